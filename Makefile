@@ -50,7 +50,7 @@ test:
 
 acceptance: tools
 	@tools/setup image
-	@tools/test build protocol operator acceptance report
+	@tools/test build static protocol operator acceptance report
 
 e2e-binary:
 	@tools/e2e-binary
