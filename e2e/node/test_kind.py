@@ -7,12 +7,11 @@ import json
 import os
 import shutil
 import subprocess
-import tempfile
 import uuid
 import xml.etree.ElementTree as xml
 from pathlib import Path
 
-from test_support import HERE, NODE_PYTHON, ClusterTest, free_port
+from test_support import HERE, NODE_PYTHON, ClusterTest, free_port, work_dir
 
 CONFIG = HERE.parents[1] / "kind/clickhouse/config"
 BINARY = HERE.parents[1] / "tools/e2e-binary"
@@ -49,7 +48,7 @@ os._exit(0)  # an attached Replicated table would hang close()
 class KindConfig(ClusterTest):
     @classmethod
     def setUpClass(cls) -> None:
-        cls.work, cls.nodes, cls.port = tempfile.mkdtemp(prefix="kind-test-"), [], free_port()
+        cls.work, cls.nodes, cls.port = work_dir("kind"), [], free_port()
         cls.zookeeper_on(cls.port)
 
     def setUp(self) -> None:

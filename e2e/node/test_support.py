@@ -35,6 +35,13 @@ def free_port(host: str = "127.0.0.1") -> int:
         return int(probe.getsockname()[1])
 
 
+def work_dir(name: str) -> str:
+    """Placed and named as those of e2e/src/workdir.rs, which sweeps what an interrupted run has left."""
+    parent = HERE.parents[1] / "target/e2e-work"
+    parent.mkdir(parents=True, exist_ok=True)
+    return tempfile.mkdtemp(prefix=f"{name}-{os.getpid()}-", dir=parent)
+
+
 def until(what: str, check: Callable[[], Any], seconds: float = DEADLINE) -> Any:
     """Polls until the check gives something true; errors count as not yet."""
     end, last = time.monotonic() + seconds, None
@@ -133,7 +140,7 @@ class ClusterTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.work = tempfile.mkdtemp(prefix="node-test-")
+        cls.work = work_dir("node")
         cls.nodes = []
         port = free_port()
         try:

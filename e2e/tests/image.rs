@@ -17,7 +17,7 @@ use publication_e2e::{Environment, Options};
 use serde_json::Value;
 use tokio::net::UdpSocket;
 use tokio::process::Command;
-use tokio::sync::OnceCell;
+use tokio::sync::{Mutex, MutexGuard};
 
 const SOON: Duration = Duration::from_secs(60);
 const NOBODY: &str = "65532";
@@ -27,26 +27,36 @@ const RESTRICTED: [&str; 5] =
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 const DOMAIN: &str = "clickhouse.svc.cluster.local";
 
-/// Its tag; built once.
-async fn image() -> &'static str {
-    const TAG: &str = "publication-operator:e2e";
-    static BUILT: OnceCell<()> = OnceCell::const_new();
-    BUILT
-        .get_or_init(|| async {
-            let engine = docker(&["version"]).await;
-            assert!(engine.is_ok(), "no Docker engine: run 'tools/test image'. {engine:?}");
-            let mut make = Command::new("make");
-            make.args(["image", &format!("IMAGE={TAG}")]).current_dir(paths::root());
-            // With what cargo says of this package, some others would be built anew.
-            for (name, _) in std::env::vars_os() {
-                if ["CARGO_PKG_", "CARGO_MANIFEST_"].iter().any(|of| name.to_string_lossy().starts_with(of)) {
-                    make.env_remove(name);
-                }
+const TAG: &str = "publication-operator:e2e";
+
+/// The image under [`TAG`], for one test at a time. It is removed afterwards: the engine may be the user's own.
+struct Image {
+    _turn: MutexGuard<'static, ()>,
+}
+
+impl Image {
+    async fn build() -> Self {
+        static TURNS: Mutex<()> = Mutex::const_new(());
+        let image = Self { _turn: TURNS.lock().await };
+        let engine = docker(&["version"]).await;
+        assert!(engine.is_ok(), "no Docker engine: run 'tools/test image'. {engine:?}");
+        let mut make = Command::new("make");
+        make.args(["image", &format!("IMAGE={TAG}")]).current_dir(paths::root());
+        // With what cargo says of this package, some others would be built anew.
+        for (name, _) in std::env::vars_os() {
+            if ["CARGO_PKG_", "CARGO_MANIFEST_"].iter().any(|of| name.to_string_lossy().starts_with(of)) {
+                make.env_remove(name);
             }
-            paths::output(&mut make, None).await.unwrap();
-        })
-        .await;
-    TAG
+        }
+        paths::output(&mut make, None).await.unwrap();
+        image
+    }
+}
+
+impl Drop for Image {
+    fn drop(&mut self) {
+        let _ = std::process::Command::new("docker").args(["image", "rm", "--force", TAG]).output();
+    }
 }
 
 async fn docker(args: &[&str]) -> publication_e2e::Result<String> {
@@ -55,9 +65,9 @@ async fn docker(args: &[&str]) -> publication_e2e::Result<String> {
 
 #[tokio::test]
 async fn it_holds_this_version_and_runs_as_nobody() {
-    let image = image().await;
+    let _image = Image::build().await;
     let run =
-        async |args: &[&str]| docker(&[&["run"], &RESTRICTED[..], &[image], args].concat()).await.unwrap();
+        async |args: &[&str]| docker(&[&["run"], &RESTRICTED[..], &[TAG], args].concat()).await.unwrap();
     assert_eq!(
         run(&["--version"]).await.trim(),
         format!("publication-operator {}", env!("CARGO_PKG_VERSION"))
@@ -68,19 +78,19 @@ async fn it_holds_this_version_and_runs_as_nobody() {
         let text = file.split_once('\n').unwrap().1;
         assert!(printed.contains(text), "crds/{name}.yaml in {printed}");
     }
-    let user = docker(&["image", "inspect", "--format", "{{.Config.User}}", image]).await.unwrap();
+    let user = docker(&["image", "inspect", "--format", "{{.Config.User}}", TAG]).await.unwrap();
     assert_eq!(user.trim(), format!("{NOBODY}:{NOBODY}"));
 }
 
 /// TLS, names from files and from DNS, threads, signals: an empty image has nothing of its own for them.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_whole_publication_from_inside() {
-    let image = image().await;
+    let _image = Image::build().await;
     let options = Options { name: "image".to_owned(), ..Options::default() };
     let mut environment = Environment::start(options).await.unwrap();
     let dns = cluster_dns().await;
     let mut launch = OperatorLaunch::new("operator-0", environment.operator_kubeconfig.clone());
-    launch.program = Some(container(&environment, image, &dns));
+    launch.program = Some(container(&environment, &dns));
     environment.launch_operator(launch).await.unwrap();
     let status = process_status(environment.operators[0].address());
     for line in [
@@ -117,7 +127,7 @@ async fn a_whole_publication_from_inside() {
 }
 
 /// A program that takes the operator's arguments and runs it in a container.
-fn container(environment: &Environment, image: &str, dns: &str) -> PathBuf {
+fn container(environment: &Environment, dns: &str) -> PathBuf {
     let account = environment.work.subdir("serviceaccount").unwrap();
     let text = std::fs::read_to_string(&environment.operator_kubeconfig).unwrap();
     let kubeconfig: Value = serde_json::from_str(&text).unwrap();
@@ -134,7 +144,7 @@ fn container(environment: &Environment, image: &str, dns: &str) -> PathBuf {
         "#!/bin/sh\nexec docker run {restricted} --volume='{account}:{ACCOUNT}:ro' \
          --env=KUBERNETES_SERVICE_HOST={host} --env=KUBERNETES_SERVICE_PORT={port} --env=POD_NAMESPACE --env=RUST_LOG \
          --add-host=ch-0:127.0.0.1 --dns={dns} --dns-search=shop.{DOMAIN} --dns-search={DOMAIN} --dns-option=ndots:5 \
-         {image} \"$@\"\n",
+         {TAG} \"$@\"\n",
         restricted = RESTRICTED.join(" "),
         account = account.display(),
     );
