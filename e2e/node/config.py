@@ -196,6 +196,7 @@ def write_engine_config(spec: Spec) -> str:
         + _tag("keeper_map_path_prefix", spec.keeper_map_prefix)
         + "<macros>" + "".join(_tag(k, v) for k, v in macros.items()) + "</macros>"
         + "".join(_tag(k, v) for k, v in spec.server_settings.items())
+        + _tag("memory_worker_period_ms", 2000)  # a dozen members share the machine, and none comes near its limit
         + _tag("tcp_port", me.tcp_port)
         + _tag("interserver_http_host", me.host)
         + _tag("default_replica_path", "/clickhouse/tables/{uuid}/{shard}")

@@ -4,6 +4,7 @@ from __future__ import annotations
 import json
 import logging
 import re
+import threading
 import time
 import uuid
 from typing import Optional
@@ -174,9 +175,15 @@ class DdlClient:
         client = self.keeper.client
         waiting = set(entry.hosts)
         active: set[str] = set()
+        changed = threading.Event()
+
+        def wake(_event: object) -> None:
+            changed.set()
+
         while waiting:
+            changed.clear()
             try:
-                finished = set(client.get_children(f"{path}/finished"))
+                finished = set(client.get_children(f"{path}/finished", watch=wake))
                 active = set(client.get_children(f"{path}/active"))
                 for host in sorted((finished - done) & set(entry.hosts)):
                     done.add(host)
@@ -219,7 +226,7 @@ class DdlClient:
                     rows.append({"host": name, "port": port, "status": None, "error": None,
                                  "num_hosts_remaining": len(waiting), "num_hosts_active": executing})
                 break
-            time.sleep(0.02)  # the server polls too
+            changed.wait(0.25)  # no watch tells of the deadline
         if failure is not None:
             raise failure
         return b"" if mode.startswith("none") else self._render(rows, fmt)

@@ -84,6 +84,7 @@ impl ControlPlane {
         args: impl IntoIterator<Item = A>,
     ) -> Result<Command> {
         let mut command = Command::new(paths::tool(name)?);
+        command.env("GOGC", super::GOGC);
         let home = self.dir.join("home");
         // Their caches and configuration stay in the work directory.
         command.args(args).env("KUBECONFIG", &self.kubeconfig).env("HOME", &home).env("TMPDIR", &self.dir);

@@ -28,6 +28,8 @@ use crate::poll::{Seen, eventually};
 use crate::ports;
 
 const READY_WITHIN: Duration = Duration::from_secs(60);
+/// Go programs collect their garbage a third as often: the tests are short of cores, not of memory.
+const GOGC: &str = "300";
 const ADMIN: &str = "e2e-admin";
 const CONTROLLERS: &str =
     "namespace-controller,garbage-collector-controller,clusterrole-aggregation-controller";
@@ -164,6 +166,7 @@ async fn start_etcd(program: PathBuf, dir: &Path, url: &str) -> Result<Leashed> 
         .arg(format!("--initial-cluster=default={peer}"))
         // A crash of the machine may lose the data; nobody will look for it.
         .args(["--unsafe-no-fsync", "--log-level=warn"])
+        .env("GOGC", GOGC)
         .grace(Duration::from_secs(1))
         .start()
         .await
@@ -202,6 +205,7 @@ async fn start_apiserver(
         .arg("--audit-log-mode=blocking")
         // In megabytes: a second file would be read by nobody.
         .arg("--audit-log-maxsize=100000")
+        .env("GOGC", GOGC)
         .grace(Duration::from_secs(1))
         .start()
         .await
