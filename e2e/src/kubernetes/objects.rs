@@ -154,7 +154,25 @@ impl ControlPlane {
         namespace: &str,
         name: &str,
     ) -> Result<BoxStream<'static, Result<Value>>> {
-        self.states(kind, namespace, name, "0", 290).await
+        self.watch_since(kind, namespace, name, "0").await
+    }
+
+    /// The same from a [`Self::version`] of a moment ago.
+    pub async fn watch_since(
+        &self,
+        kind: Kind,
+        namespace: &str,
+        name: &str,
+        version: &str,
+    ) -> Result<BoxStream<'static, Result<Value>>> {
+        self.states(kind, namespace, name, version, 290).await
+    }
+
+    /// The present `resourceVersion` of a kind's objects.
+    pub async fn version(&self, kind: Kind, namespace: &str) -> Result<String> {
+        let what = format!("version of {kind:?}");
+        let list = self.api(kind, namespace).list(&ListParams::default().limit(1)).await.context(&what)?;
+        list.metadata.resource_version.context(what)
     }
 
     /// From this version on, for this many seconds.

@@ -2,7 +2,7 @@
 //! nothing is written because of it.
 
 use crate::Case;
-use crate::errors::{Refused, few_requests, first_error, no_hot_loop, removed, traces};
+use crate::errors::{Refused, few_requests, first_error, moment, no_hot_loop, removed, traces};
 use crate::looks::text;
 use crate::stage::{SOON, Stage, expect};
 use publication_e2e::Result;
@@ -233,7 +233,7 @@ async fn balancer(s: &Stage) -> Result<()> {
     };
     s.wait(&publication.name, "no load balancer", says).await?;
     let refused = [publication];
-    few_requests(s, &refused, 1).await?;
+    few_requests(s, &refused).await?;
     removed(s, &refused).await?;
     s.env.control_plane.delete(Kind::Cluster, PLATFORM, cluster.name).await
 }
@@ -248,15 +248,15 @@ async fn errors_of_clusters(s: &mut Stage) -> Result<()> {
     for cluster in &clusters {
         apply(s, cluster).await?;
     }
-    let mut refused = Vec::new();
+    let (mut refused, since) = (Vec::new(), moment(s).await?);
     for cluster in &clusters {
         told(s, cluster).await?;
         refused.push(wanted(s, cluster).await?);
     }
     for refused in &refused {
-        first_error(s, refused).await?;
+        first_error(s, &since, refused).await?;
     }
-    no_hot_loop(s, &refused, clusters.len()).await?;
+    no_hot_loop(s, &refused).await?;
     removed(s, &refused).await?;
     for cluster in &clusters {
         s.env.control_plane.delete(Kind::Cluster, PLATFORM, cluster.name).await?;
@@ -322,8 +322,9 @@ async fn errors_of_control_tables(s: &mut Stage) -> Result<()> {
         let cluster = bad(s, name, "CAPABILITY_MISSING", message, |_| ());
         apply(s, &cluster).await?;
         told(s, &cluster).await?;
+        let since = moment(s).await?;
         let refused = [wanted(s, &cluster).await?];
-        first_error(s, &refused[0]).await?;
+        first_error(s, &since, &refused[0]).await?;
         removed(s, &refused).await?;
         s.env.control_plane.delete(Kind::Cluster, PLATFORM, name).await?;
         s.env.control_plane.wait_gone(Kind::Cluster, PLATFORM, name, SOON).await?;

@@ -23,8 +23,8 @@ pub const CASES: &[(&str, usize, Case)] = &[
 const WINDOW: Duration = Duration::from_secs(8);
 /// Passes that one object may have in the window: 0.25 + 0.5 + 1 + 2 + 4 s lie between six.
 const PASSES_MAX: u64 = 6;
-/// Requests of one examination of this cluster, generously.
-const REQUESTS_MAX: usize = 40;
+/// Requests for all objects together in the window; a few dozen are usual.
+const REQUESTS_MAX: usize = 400;
 
 /// An object, and what it must show.
 pub struct Refused {
@@ -34,16 +34,21 @@ pub struct Refused {
     pub message: String,
 }
 
-/// The first error that the object ever shows; a slow machine may say of a member before that it did not answer.
-pub async fn first_error(s: &Stage, refused: &Refused) -> Result<()> {
+/// For [`first_error`], before the object is applied.
+pub async fn moment(s: &Stage) -> Result<String> {
+    s.env.control_plane.version(Kind::Publication, SPACE).await
+}
+
+/// The first status that the object ever has, which its first pass writes, is this error; a slow machine may say of a member
+/// before that it did not answer.
+pub async fn first_error(s: &Stage, since: &str, refused: &Refused) -> Result<()> {
     let name = &refused.name;
-    let mut states = s.env.control_plane.watch(Kind::Publication, SPACE, name).await?;
+    let mut states = s.env.control_plane.watch_since(Kind::Publication, SPACE, name, since).await?;
     let found = tokio::time::timeout(SOON, async {
         while let Some(object) = states.next().await {
             let object = object?;
-            let error = &object["status"]["error"];
-            if !error.is_null() && (error["code"] != "ENDPOINT_UNAVAILABLE" || refused.code == error["code"])
-            {
+            let code = &object["status"]["error"]["code"];
+            if !object["status"].is_null() && (code != "ENDPOINT_UNAVAILABLE" || code == refused.code) {
                 return Ok(object);
             }
         }
@@ -53,7 +58,7 @@ pub async fn first_error(s: &Stage, refused: &Refused) -> Result<()> {
     let status = &object["status"];
     let said = text(&status["error"]["code"]);
     if said != refused.code {
-        return Err(Error::other(name, format!("said {}, not {}", status["error"], refused.code)));
+        return Err(Error::other(name, format!("said {status}, not {}", refused.code)));
     }
     expect(&format!("{name}: message"), &text(&status["error"]["message"]), &refused.message.as_str())?;
     let ready = condition(&object, "Ready").cloned().unwrap_or_default();
@@ -69,14 +74,14 @@ pub async fn traces(s: &Stage) -> Result<(usize, usize, usize)> {
 }
 
 /// Some periods of backoff go by: few passes, few requests, no write of an object that has nothing new to say.
-pub async fn no_hot_loop(s: &Stage, refused: &[Refused], clusters: usize) -> Result<()> {
+pub async fn no_hot_loop(s: &Stage, refused: &[Refused]) -> Result<()> {
     let user = s.env.operator_user();
     let written = || -> Result<usize> {
         let calls = s.env.control_plane.api_calls()?;
         Ok(refused.iter().map(|r| writes(&calls, &user, "clusterpublications", &r.name).len()).sum())
     };
     let before = written()?;
-    few_requests(s, refused, clusters).await?;
+    few_requests(s, refused).await?;
     let mut rewritten = written()? - before;
     let mut interrupted = false;
     for Refused { name, .. } in refused {
@@ -85,14 +90,14 @@ pub async fn no_hot_loop(s: &Stage, refused: &[Refused], clusters: usize) -> Res
     if rewritten > 0 && interrupted {
         // A busy member missed one look, which is news, and so is the next one. Not twice.
         let before = written()?;
-        few_requests(s, refused, clusters).await?;
+        few_requests(s, refused).await?;
         rewritten = written()? - before;
     }
     expect("writes of unchanged objects", &rewritten, &0)
 }
 
 /// As above, also for what has something new to say each time.
-pub async fn few_requests(s: &Stage, refused: &[Refused], clusters: usize) -> Result<()> {
+pub async fn few_requests(s: &Stage, refused: &[Refused]) -> Result<()> {
     let before = (s.passes().await?, s.env.records().len());
     let start = Instant::now();
     eventually(WINDOW * 2, "some periods of backoff", || async {
@@ -100,15 +105,16 @@ pub async fn few_requests(s: &Stage, refused: &[Refused], clusters: usize) -> Re
     })
     .await?;
     let passes = s.passes().await? - before.0;
-    let objects = refused.len() + clusters;
     let most = PASSES_MAX * u64::try_from(refused.len()).unwrap();
     if passes > most {
         return Err(Error::other("hot loop", format!("{passes} passes, at most {most} expected")));
     }
     let requests = s.env.records().len() - before.1;
-    let most = usize::try_from(PASSES_MAX).unwrap() * objects * REQUESTS_MAX;
-    if requests > most {
-        return Err(Error::other("hot loop", format!("{requests} requests, at most {most} expected")));
+    if requests > REQUESTS_MAX {
+        return Err(Error::other(
+            "hot loop",
+            format!("{requests} requests, at most {REQUESTS_MAX} expected"),
+        ));
     }
     Ok(())
 }
@@ -205,14 +211,14 @@ async fn errors_of_publications(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
     s.env.cluster.sql(1, &format!("DROP TABLE {}.{TARGET}", s.database)).await?;
     add(s, "half-a-target", ("TARGET_INVALID", "target: orders is missing on {h2} (B-7)"), |_| ());
-    let before = traces(s).await?;
+    let (before, since) = (traces(s).await?, moment(s).await?);
     for object in &objects {
         s.env.apply(object).await?;
     }
     for refused in &refused {
-        first_error(s, refused).await?;
+        first_error(s, &since, refused).await?;
     }
-    no_hot_loop(s, &refused, 0).await?;
+    no_hot_loop(s, &refused).await?;
     expect("slots, entries, effects", &traces(s).await?, &before)?;
     removed(s, &refused).await?;
     s.env.control_plane.delete(Kind::Cluster, PLATFORM, "closed").await
@@ -222,10 +228,11 @@ async fn errors_of_publications(s: &mut Stage) -> Result<()> {
 async fn unhealthy_candidate_recovers(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
     s.env.cluster.member(1)?.replica_fault(&s.database, CANDIDATE, "queue_size", json!(3)).await?;
+    let since = moment(s).await?;
     s.env.publish(&s.publication(5)).await?;
     let message = format!("candidate: queue_size = 3 on {} (B-8)", s.member_name(1));
     let refused = Refused { name: s.name(), code: "CANDIDATE_NOT_CONVERGED", message };
-    first_error(s, &refused).await?;
+    first_error(s, &since, &refused).await?;
     expect("statements with an effect", &s.effects(), &0)?;
     s.env.cluster.member(1)?.replica_clear().await?;
     s.env.wait_outcome(SPACE, &refused.name, "Succeeded", SOON).await?;

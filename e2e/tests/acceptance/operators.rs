@@ -16,6 +16,7 @@ use std::collections::BTreeSet;
 
 pub const CASES: &[(&str, usize, Case)] = &[
     ("two_operators_one_object", 2, |s| Box::pin(two_operators_one_object(s))),
+    ("two_operators_meet_at_the_cas", 2, |s| Box::pin(two_operators_meet_at_the_cas(s))),
     ("two_operators_two_objects", 2, |s| Box::pin(two_operators_two_objects(s))),
     ("two_operators_bootstrap", 2, |s| Box::pin(two_operators_bootstrap(s))),
     ("cluster_and_publication_applied_together", 2, |s| Box::pin(applied_together(s))),
@@ -55,6 +56,24 @@ async fn two_operators_one_object(s: &mut Stage) -> Result<()> {
     let moved: BTreeSet<_> = s.cas_requests("DISPATCHING").iter().map(expected_version).collect();
     expect("versions that a dispatching CAS moved", &moved.len(), &sent)?;
     expect("a dispatching CAS without a version", &moved.contains(&None), &false)
+}
+
+/// The race that the case above leaves to chance: both have sent the dispatching CAS before either arrives.
+// proves: C-3, C-6, S05
+async fn two_operators_meet_at_the_cas(s: &mut Stage) -> Result<()> {
+    s.tables(true, 5).await?;
+    s.env.start_operator().await?;
+    let both = s.env.rule(s.fault_of_cas(Fault::HoldRequest, "DISPATCHING").times(2))?;
+    s.env.publish(&s.publication(5)).await?;
+    both.reached(2, SOON).await?;
+    let versions: BTreeSet<_> = s.cas_requests("DISPATCHING").iter().map(expected_version).collect();
+    expect("versions that the two expect", &versions.len(), &1)?;
+    both.release();
+    s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
+    s.published(5).await?;
+    expect("EXCHANGE entries in Keeper", &s.entries("EXCHANGE").await?, &1)?;
+    expect("EXCHANGE executed by member", &s.executed("EXCHANGE").await?, &vec![1; 2])?;
+    check_one_shot(&s.env.records())
 }
 
 /// The version that a CAS is made over.
