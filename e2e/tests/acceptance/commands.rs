@@ -143,8 +143,11 @@ async fn every_command(s: &mut Stage) -> Result<()> {
             wrong.push(format!("{}: {}\n{error}", command.page, command.text));
         }
     }
-    // A page told the platform to accept views.
-    s.platform(|cluster| cluster["spec"]["accept"] = json!({"dependents": []})).await?;
+    // A page told the platform to accept views: the next case on this stage must not find that.
+    s.platform(|_| ()).await?;
+    s.next().await?;
+    let cluster = s.env.wait_cluster_ready(SOON).await?;
+    expect("what is still accepted", &cluster["spec"]["accept"]["dependents"].get(0), &None)?;
     if !wrong.is_empty() {
         return Err(Error::other("commands of the pages", wrong.join("\n\n")));
     }

@@ -49,7 +49,7 @@ impl Stage {
     }
 
     /// A fresh database, no faults, empty logs, everybody alive, whatever the last case left behind.
-    async fn next(&mut self) -> Result<()> {
+    pub async fn next(&mut self) -> Result<()> {
         for member in 0..self.env.cluster.members.len() {
             if !self.env.cluster.member_mut(member)?.is_running() {
                 self.env.restart_member(member).await?;
@@ -59,11 +59,25 @@ impl Stage {
         self.one_operator().await?;
         self.env.control_plane.forget_publications().await?;
         if std::mem::take(&mut self.platform_changed) {
+            self.forget_patches().await?;
             self.env.apply_platform().await?;
             self.set_statement_timeout(STATEMENT_TIMEOUT_DEFAULT).await?;
             self.examined().await?;
         }
         self.fresh_database().await
+    }
+
+    /// Takes out of the PublicationCluster the fields that its manifest does not have. Applying it again would leave those of
+    /// another field manager, such as `kubectl patch`.
+    async fn forget_patches(&self) -> Result<()> {
+        let (plane, manifest) = (&self.env.control_plane, self.env.publication_cluster());
+        let Some(stored) = plane.object(Kind::Cluster, PLATFORM, CLUSTER_OBJECT).await? else {
+            return Ok(());
+        };
+        let fields = stored["spec"].as_object().into_iter().flat_map(|spec| spec.keys());
+        let added = fields.filter(|field| manifest["spec"].get(field).is_none());
+        let spec: Value = added.map(|field| (field, Value::Null)).collect();
+        plane.merge_patch(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, &json!({ "spec": spec })).await
     }
 
     /// Ends every operator but the first, which runs afterwards.
