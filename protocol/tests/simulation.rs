@@ -1,7 +1,6 @@
 //! Long mixed runs of the async shell over the in-memory world, each scheduled by a seed.
 //!
-//! `SEED=n` replays one with its log; `SEEDS=n` sets how many run (a few by default, 20,000 in the suite). After `SECONDS_MAX`
-//! none is begun any more: a slow machine plays fewer, and says so.
+//! `SEED=n` replays one with its log; `SEEDS=n` sets how many run (a few by default, 20,000 in the suite).
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 mod sim;
@@ -9,11 +8,10 @@ mod support;
 
 use sim::run::{Simulation, Stats};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::time::{Duration, Instant};
 use support::proof::{number, on_every_core, write};
 
 const SEEDS_BY_DEFAULT: u64 = 60;
-/// With so many, everything that can be reached is; the slowest machine plays more in the suite's time.
+/// With so many, everything that can be reached is.
 const SEEDS_THAT_REACH_ALL: u64 = 1_000;
 const REPLAY: &str =
     "cargo test --locked --profile model -p publication-protocol --test simulation -- --nocapture";
@@ -33,14 +31,9 @@ fn seeded_runs_keep_every_invariant_and_come_to_rest() {
         }
         return;
     }
-    let wanted = number("SEEDS").unwrap_or(SEEDS_BY_DEFAULT);
-    let (started, within) = (Instant::now(), number("SECONDS_MAX").map(Duration::from_secs));
-    let in_time = || within.is_none_or(|within| started.elapsed() < within);
-    let (mut total, mut seeds, mut failed) = (Stats::default(), 0, 0);
-    for (seed, ran) in
-        on_every_core(wanted, |seed| in_time().then(|| (seed, run(seed, false)))).into_iter().flatten()
-    {
-        seeds += 1;
+    let seeds = number("SEEDS").unwrap_or(SEEDS_BY_DEFAULT);
+    let (mut total, mut failed) = (Stats::default(), 0);
+    for (seed, ran) in on_every_core(seeds, |seed| (seed, run(seed, false))) {
         match ran {
             Ok(stats) => total.add(stats),
             Err((violation, _)) => {
@@ -51,7 +44,7 @@ fn seeded_runs_keep_every_invariant_and_come_to_rest() {
             }
         }
     }
-    println!("{seeds} of {wanted} seeds, {failed} failed; {total:#?}");
+    println!("{seeds} seeds, {failed} failed; {total:#?}");
     if number("SEEDS").is_some() {
         write("simulation", &serde_json::json!({"simulation_seeds": seeds, "violations": failed}));
     }

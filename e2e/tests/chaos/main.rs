@@ -1,4 +1,4 @@
-//! Chaos: 15 publications on 5 targets while operator, members and Keeper are killed, answers are cut, and objects are
+//! Chaos: 20 publications on 5 targets while operator, members and Keeper are killed, answers are cut, and objects are
 //! deleted and made anew. Seeded and bounded; judged from ClickHouse and Keeper alone.
 //!
 //! `CHAOS_SEEDS=7` replays one seed, `CHAOS_SEEDS=1..40` runs many.
@@ -26,7 +26,7 @@ const AT_ONCE: usize = 3;
 const SPACE: &str = "shop";
 const DATABASE: &str = "shop";
 const TARGETS: usize = 5;
-const ROUNDS: usize = 3;
+const ROUNDS: usize = 4;
 /// Small, so that the waits of D-5 (this, and about 45 s) end within a round.
 const STATEMENT_TIMEOUT_SECONDS: u32 = 1;
 const PASSING: [&str; 5] = [
