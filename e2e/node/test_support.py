@@ -27,6 +27,8 @@ READS = {
     "receive_timeout": "5", "send_timeout": "5",
 }
 DEADLINE = 60.0
+# A server ends with the tests, also when they are killed. Not tools/leash: tests signal the server by its own pid.
+ENDS_WITH_US = ["setpriv", "--pdeathsig", "KILL"]
 
 
 def free_port(host: str = "127.0.0.1") -> int:
@@ -75,7 +77,7 @@ class Node:
 
     def start(self) -> None:
         self.process = subprocess.Popen(
-            [NODE_PYTHON, str(HERE / "main.py"), "--spec", self.spec_path, "--index", str(self.index)],
+            [*ENDS_WITH_US, NODE_PYTHON, str(HERE / "main.py"), "--spec", self.spec_path, "--index", str(self.index)],
             stdout=subprocess.PIPE, stderr=self.log,
         )
 
@@ -184,7 +186,7 @@ class ClusterTest(unittest.TestCase):
         config = Path(cls.work) / "zoo.cfg"
         port = int(config.read_text().split("clientPort=")[1].split()[0])
         with open(Path(cls.work) / "zookeeper.log", "ab") as log:
-            cls.zookeeper = subprocess.Popen([ZOOKEEPER, str(config)], stdout=log, stderr=log)
+            cls.zookeeper = subprocess.Popen([*ENDS_WITH_US, ZOOKEEPER, str(config)], stdout=log, stderr=log)
         until("ZooKeeper", lambda: socket.create_connection(("127.0.0.1", port), 1)).close()
 
     @classmethod
