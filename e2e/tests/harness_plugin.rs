@@ -160,7 +160,11 @@ async fn runs(bed: &Bed) {
     let slot = [&cluster[..], &["--database", "shop", "--target", "orders"]].concat();
     let decide = [&["adjudicate"][..], &slot, &["--decision", "NotApplied", "--reason", "a test"]].concat();
     let cases: [(&[&str], i32, &str); 12] = [
-        (&["status", "nobody", "-n", SPACE], 3, "there is no ClusterPublication shop/nobody"),
+        (
+            &["status", "nobody", "-n", SPACE],
+            3,
+            "there is no ClusterPublication shop/nobody; -n names its namespace",
+        ),
         (&["status", NAME, "--context", "other"], 3, "other"),
         (&["plan", "-f", &manifest], 1, "REFERENCE_NOT_FOUND"),
         (&[&["doctor"][..], &cluster].concat(), 1, "REFERENCE_NOT_FOUND"),

@@ -159,7 +159,7 @@ async fn run(ui: &Terminal) -> Result<ExitCode> {
     let ours = env.as_ref().is_none_or(|env| env.control_plane.is_ours());
     drop(env);
     if ours {
-        ui.line(&format!("nothing is left running ({})", seconds(ui.elapsed())));
+        ui.line(&format!("nothing is left running ({} in all)", seconds(ui.elapsed())));
     }
     Ok(ExitCode::from(code))
 }

@@ -62,8 +62,8 @@ async fn of_nobody(client: &Client, platform: &str, publication: &str) -> Result
         .filter_map(document);
     own.max_by_key(|receipt| receipt.account.updated_ms).ok_or_else(|| {
         format!(
-            "there is no ClusterPublication {publication}, and no receipt of it in {platform}; --platform-namespace names \
-             the namespace of its PublicationCluster"
+            "there is no ClusterPublication {publication}, and no receipt of it in {platform}; -n names its namespace, \
+             --platform-namespace that of its PublicationCluster"
         )
         .into()
     })

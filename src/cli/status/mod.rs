@@ -51,7 +51,12 @@ async fn show(args: &Args) -> Result<Option<Outcome>, Failure> {
     let config = args.access.config().await?;
     let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
     let api: Api<ClusterPublication> = Api::namespaced(Client::try_from(config)?, &namespace);
-    let missing = || Failure::from(format!("there is no ClusterPublication {namespace}/{}", args.name));
+    let missing = || {
+        Failure::from(format!(
+            "there is no ClusterPublication {namespace}/{}; -n names its namespace",
+            args.name
+        ))
+    };
     let object = api.get_opt(&args.name).await?.ok_or_else(missing)?;
     let view = View::of(&object);
     if args.watch {
