@@ -3,7 +3,8 @@
 
 use crate::receipt::{completed, partial, receipt_of};
 use crate::support::build::{TARGET, server};
-use publication_protocol::receipt::{Document, Flaw, verify};
+use publication_protocol::phase::Phase::{self, Completed, Dispatching, Prepared, Released};
+use publication_protocol::receipt::{Document, Flaw, Look, verify};
 use serde_json::{Value, json};
 
 type Tamper = fn(&mut Value);
@@ -150,6 +151,60 @@ fn a_stalled_receipt_is_classified_again() {
         let flaws = tampered(&document, tamper);
         assert!(flaws.iter().any(|flaw| flaw.name == name), "{what}: {flaws:?}");
     }
+}
+
+/// The flaws of a receipt that lists no verdict, if these versions are its history.
+fn with_history(mut document: Document, versions: &[(u64, Phase)]) -> Vec<&'static str> {
+    let last = document.history.pop().unwrap();
+    document.history =
+        versions.iter().map(|&(version, phase)| Look { version, phase, ..last.clone() }).collect();
+    document.record_version = versions.last().unwrap().0;
+    verify(&document.sealed()).iter().map(|flaw| flaw.name).collect()
+}
+
+/// The record of a new attempt lists no verdict of the one before, while the history tells of both.
+// proves: H-3, J-3, J-4
+#[test]
+fn only_an_earlier_attempt_may_have_a_verdict_that_is_not_listed() {
+    let flaws = |before: &[(u64, Phase)]| {
+        let last = before.last().unwrap().0;
+        let rest = [(last + 1, Dispatching), (last + 2, Phase::InProgress), (last + 9, Completed)];
+        with_history(completed(), &[before, &rest].concat())
+    };
+    for possible in [
+        &[(1, Released), (2, Released), (3, Prepared)][..],
+        &[(1, Released), (2, Released), (6, Prepared)],
+        &[(0, Prepared), (1, Prepared), (2, Released), (3, Prepared)],
+        // Nobody saw the release.
+        &[(0, Prepared), (1, Prepared), (3, Prepared)],
+        &[(0, Prepared), (1, Prepared), (2, Dispatching), (4, Prepared)],
+    ] {
+        assert_eq!(flaws(possible), [""; 0], "{possible:?}");
+    }
+    for impossible in [
+        &[(0, Prepared), (1, Prepared)][..],
+        &[(1, Released), (2, Prepared), (3, Prepared)],
+        &[(1, Released), (2, Dispatching), (3, Released), (4, Prepared)],
+        &[(1, Completed), (2, Released), (3, Prepared)],
+    ] {
+        assert_eq!(flaws(impossible), ["ImpossibleOrder"], "{impossible:?}");
+    }
+    // Nobody saw the second PREPARED.
+    assert_eq!(with_history(completed(), &[(1, Released), (2, Released), (9, Completed)]), [""; 0]);
+}
+
+// proves: H-3, C-12
+#[test]
+fn only_an_earlier_attempt_may_have_a_dispatch_that_is_not_listed() {
+    let is_missed = |versions: &[(u64, Phase)]| {
+        let mut document = completed();
+        document.account.dispatches.clear();
+        (document.account.epoch, document.account.phase) = (0, versions.last().unwrap().1);
+        with_history(document, versions).contains(&"StepMissing")
+    };
+    assert!(!is_missed(&[(1, Dispatching), (2, Released)]));
+    assert!(!is_missed(&[(1, Dispatching), (3, Prepared)]), "nobody saw the release");
+    assert!(is_missed(&[(3, Prepared), (4, Dispatching)]));
 }
 
 /// Whoever does not make the digests fit is told so, whatever was changed.

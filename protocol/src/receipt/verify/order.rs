@@ -3,7 +3,7 @@
 use super::Flaws;
 use crate::identity::Action;
 use crate::phase::{Actor, Phase, edge};
-use crate::receipt::{Account, Document, Look};
+use crate::receipt::{Document, Look};
 use std::collections::BTreeSet;
 
 /// Clocks of two operators may differ; more than this is no clock.
@@ -19,9 +19,12 @@ pub(super) fn check(document: &Document, flaws: &mut Flaws) {
     flaws.unless(ends_here, "HistoryMissing", || {
         format!("its history ends at version {}, the record is at {}", last.version, document.record_version)
     });
-    for pair in document.history.windows(2) {
-        let [from, to] = pair else { continue };
-        flaws.unless(can_follow(&document.account, from, to), "ImpossibleOrder", || {
+    let pairs = || document.history.iter().zip(document.history.iter().skip(1));
+    // H-3: the history tells of every attempt, the account only of the last one's verdicts.
+    let earlier = 0..pairs().rposition(|(from, to)| may_begin_again(from, to)).unwrap_or(0);
+    for (at, (from, to)) in pairs().enumerate() {
+        let decided = earlier.contains(&at) || !document.account.verdicts.is_empty();
+        flaws.unless(can_follow(decided, from, to), "ImpossibleOrder", || {
             format!(
                 "{} (version {}) after {} (version {}) (H)",
                 to.phase, to.version, from.phase, from.version
@@ -31,8 +34,18 @@ pub(super) fn check(document: &Document, flaws: &mut Flaws) {
     every_dispatch_is_listed(document, flaws);
 }
 
+/// H-3: whether RELEASED -> PREPARED may lie between the two, seen or not.
+fn may_begin_again(from: &Look, to: &Look) -> bool {
+    let gap = to.version.saturating_sub(from.version) > 1;
+    match from.phase {
+        Phase::Released => gap || to.phase == Phase::Prepared,
+        phase => gap && edge(Actor::Own, phase, Phase::Released).is_some(),
+    }
+}
+
 /// H: whether the table leads from one version to the other in as many steps as there are versions between.
-fn can_follow(account: &Account, from: &Look, to: &Look) -> bool {
+/// `decided`: a verdict may be among them.
+fn can_follow(decided: bool, from: &Look, to: &Look) -> bool {
     let Some(steps) = to.version.checked_sub(from.version) else { return false };
     if steps == 0 {
         return from.phase == to.phase;
@@ -42,7 +55,7 @@ fn can_follow(account: &Account, from: &Look, to: &Look) -> bool {
     for _ in 0..steps.min(Phase::ALL.len() as u64) {
         let next: Vec<Phase> = Phase::ALL
             .into_iter()
-            .filter(|to| reached.iter().any(|from| is_step(account, *from, *to)))
+            .filter(|to| reached.iter().any(|from| is_step(decided, *from, *to)))
             .collect();
         if steps == 1 {
             reached.clear();
@@ -52,8 +65,8 @@ fn can_follow(account: &Account, from: &Look, to: &Look) -> bool {
     reached.contains(&to.phase)
 }
 
-fn is_step(account: &Account, from: Phase, to: Phase) -> bool {
-    let by_verdict = !account.verdicts.is_empty() && edge(Actor::Verdict, from, to).is_some();
+fn is_step(decided: bool, from: Phase, to: Phase) -> bool {
+    let by_verdict = decided && edge(Actor::Verdict, from, to).is_some();
     // H-3: the same operation again. PREPARED over anything else is another operation's.
     let again = from == Phase::Released && edge(Actor::Taker, from, to).is_some();
     edge(Actor::Own, from, to).is_some() || by_verdict || again
@@ -66,12 +79,9 @@ fn every_dispatch_is_listed(document: &Document, flaws: &mut Flaws) {
         (Action::Retire, [Phase::RetireDispatching, Phase::RetirePending]),
         (Action::Drop, [Phase::DropDispatching, Phase::DropPending]),
     ];
-    // Before a release that sent nothing, the operation was another attempt.
-    let begun = document.history.iter().rposition(|look| look.phase == Phase::Released);
-    let present = match document.account.phase {
-        Phase::Released => document.history.len(),
-        _ => begun.map_or(0, |at| at + 1),
-    };
+    // What was dispatched before a release was another attempt's; a later PREPARED shows a release that nobody saw.
+    let unsent = |look: &Look| matches!(look.phase, Phase::Released | Phase::Prepared);
+    let present = document.history.iter().rposition(unsent).unwrap_or(0);
     for (action, phases) in kinds {
         let seen = document.history[present..].iter().find(|look| phases.contains(&look.phase));
         let listed = document.account.dispatches.iter().any(|d| d.action == action);
