@@ -12,8 +12,7 @@ use publication_protocol::ports::{Catalog, ControlTable, Ddl, MembersAsk, ReadFa
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::time::timeout;
+use std::time::{Duration, Instant};
 
 // proves: K30
 pub async fn wrong_password(live: &Live) {
@@ -110,11 +109,13 @@ pub async fn a_member_stands_still(live: &mut Live) {
         health_of: None,
         count_of: None,
     };
-    let never = Duration::from_secs(120);
-    let all = timeout(never, catalog.members(&ask(Scope::Cluster))).await.expect("the read is given up");
+    let started = Instant::now();
+    let all = catalog.members(&ask(Scope::Cluster)).await;
+    eprintln!("a stopped member: {:?} through one endpoint", started.elapsed());
     assert!(all.members.is_empty() && !all.failures.is_empty(), "{all:?}");
-    let each = timeout(never, catalog.members(&ask(Scope::Each))).await.expect("the read is given up");
+    let each = catalog.members(&ask(Scope::Each)).await;
     assert_eq!((each.members.len(), each.failures.len()), (1, 1), "{each:?}");
+    assert!(started.elapsed() < Duration::from_secs(40));
     live.cluster.sigcont(1).unwrap();
 }
 

@@ -5,7 +5,7 @@ use super::{LOST, bootstrap, insert, token};
 use publication_operator::clickhouse::{Authority, BootstrapOutcome};
 use publication_protocol::authority::{Mutation, MutationOutcome, Predicate};
 use publication_protocol::ports::ControlTable;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use MutationOutcome::{Acknowledged, Conflict, Refused, Unknown};
 
@@ -125,8 +125,10 @@ async fn answers_of_one_mutation() {
 #[tokio::test]
 async fn a_server_that_hangs_is_given_up() {
     for (script, requests) in [(Script::Hang, 1), (Script::Deaf, 0), (Script::Endless, 1)] {
-        let (outcome, calls, counts) = crate::ends(mutate(script.clone(), &insert())).await;
+        let started = Instant::now();
+        let (outcome, calls, counts) = mutate(script.clone(), &insert()).await;
         assert_eq!((outcome, calls, counts), (Unknown, 1, (1, requests)), "{script:?}");
+        assert!(started.elapsed() < Duration::from_secs(4));
     }
 }
 

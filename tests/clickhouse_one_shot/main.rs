@@ -36,8 +36,3 @@ async fn bootstrap(port: u16) -> BootstrapOutcome {
     let ddl = DistributedDdl::new(connection(port), clock());
     ddl.bootstrap(&server_uuid(), RootId::draw(&Random([1; 32])), &token()).await
 }
-
-/// Fails the test, rather than hang it, if a call is never given up.
-async fn ends<T>(call: impl Future<Output = T>) -> T {
-    tokio::time::timeout(std::time::Duration::from_secs(60), call).await.expect("the call is given up")
-}

@@ -9,6 +9,7 @@ use publication_protocol::admission::read_failures;
 use publication_protocol::ports::ReadFailure::NoAnswer;
 use publication_protocol::ports::{Catalog, ControlTable, Ddl, MembersAsk, ReadFailure, Scope, Silence};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 // proves: B-2
 #[tokio::test]
@@ -73,10 +74,12 @@ async fn reads_are_bounded() {
         (Script::KeepAlive(answer("500 X", "", LOST)), ReadFailure::KeeperUnavailable),
     ] {
         let server = Server::start(script.clone()).await;
-        let read = crate::ends(Authority::new(connection(server.port)).read_all("k")).await;
+        let started = Instant::now();
+        let read = Authority::new(connection(server.port)).read_all("k").await;
         assert_eq!(read.failures, [(format!("127.0.0.1:{}", server.port), expected)], "{script:?}");
         let message = read_failures(&read.failures).unwrap().message;
         assert!(!message.contains("garbage") && !message.contains(SECRET_VALUE), "{message}");
+        assert!(started.elapsed() < Duration::from_secs(3), "{script:?}");
         assert_eq!(server.counts().0, 1, "{script:?}");
     }
 }
