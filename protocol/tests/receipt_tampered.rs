@@ -189,6 +189,9 @@ fn only_an_earlier_attempt_may_have_a_verdict_that_is_not_listed() {
     ] {
         assert_eq!(flaws(impossible), ["ImpossibleOrder"], "{impossible:?}");
     }
+    // A gap that is too short for a release and a new attempt.
+    let short = [(0, Prepared), (1, Prepared), (3, Phase::InProgress), (9, Completed)];
+    assert_eq!(with_history(completed(), &short), ["ImpossibleOrder"]);
     // Nobody saw the second PREPARED.
     assert_eq!(with_history(completed(), &[(1, Released), (2, Released), (9, Completed)]), [""; 0]);
 }

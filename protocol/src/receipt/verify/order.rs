@@ -36,11 +36,13 @@ pub(super) fn check(document: &Document, flaws: &mut Flaws) {
 
 /// H-3: whether RELEASED -> PREPARED may lie between the two, seen or not.
 fn may_begin_again(from: &Look, to: &Look) -> bool {
-    let gap = to.version.saturating_sub(from.version) > 1;
-    match from.phase {
-        Phase::Released => gap || to.phase == Phase::Prepared,
-        phase => gap && edge(Actor::Own, phase, Phase::Released).is_some(),
-    }
+    let steps = match from.phase {
+        Phase::Released => 1,
+        Phase::Prepared | Phase::Dispatching => 2,
+        _ => return false,
+    };
+    let again = Look { version: from.version.saturating_add(steps), phase: Phase::Prepared, ..from.clone() };
+    can_follow(true, &again, to)
 }
 
 /// H: whether the table leads from one version to the other in as many steps as there are versions between.
