@@ -25,7 +25,11 @@ pub const SELF_TEST_KEY: &str = "selftest";
 #[derive(Debug, Clone)]
 pub struct Options {
     pub name: String,
+    pub shards: usize,
+    /// In each shard.
     pub members: usize,
+    /// Whether the operator's user and the control database are created.
+    pub publisher: bool,
     pub lane: Lane,
     pub chart: ChartInstall,
     /// Servers and a Keeper that run already, instead of members and a lane.
@@ -36,8 +40,10 @@ impl Default for Options {
     fn default() -> Self {
         Self {
             name: "env".to_owned(),
+            shards: 1,
             members: 2,
-            lane: Lane::V26_9,
+            publisher: true,
+            lane: Lane::V25_8,
             chart: ChartInstall::default(),
             external: None,
         }
@@ -66,11 +72,15 @@ impl Environment {
         let clickhouse = async {
             if let Some(external) = &options.external {
                 let zookeeper = ZooKeeper::elsewhere(external.keeper.clone());
-                return Ok((zookeeper, ClickHouseCluster::external(external)));
+                let cluster = ClickHouseCluster::external(external);
+                cluster.reset_publisher().await?;
+                return Ok((zookeeper, cluster));
             }
             let zookeeper = ZooKeeper::start(&work.subdir("zookeeper")?).await?;
-            let spec = ClusterSpec::new(options.members, zookeeper.address(), &dir)?;
-            let cluster = ClickHouseCluster::start_spec(spec, options.lane, &dir).await?;
+            let mut spec =
+                ClusterSpec::sharded(&vec![options.members; options.shards], zookeeper.address(), &dir)?;
+            spec.publisher = options.publisher;
+            let cluster = ClickHouseCluster::start_spec(spec, options.lane).await?;
             Ok::<_, Error>((zookeeper, cluster))
         };
         let control_plane = async {
@@ -84,7 +94,9 @@ impl Environment {
             proxies.push(FaultProxy::start(member.index, member.http()).await?);
         }
         let operator_kubeconfig = control_plane.operator_kubeconfig(&installed).await?;
-        cluster.create_database(CONTROL_DATABASE).await?;
+        if options.publisher {
+            cluster.create_database(CONTROL_DATABASE).await?;
+        }
         let operators = Vec::new();
         Ok(Self {
             operators,
@@ -159,19 +171,16 @@ impl Environment {
         Ok(installed)
     }
 
-    /// No rules, open doors, no faults and overlays of members, empty logs: for the next case on this environment.
+    /// No rules or overlays, open doors, no paused DDL worker, empty logs: for the next case on this environment.
     pub async fn clear_faults(&self) -> Result<()> {
         for proxy in &self.proxies {
             proxy.clear_rules();
             proxy.door(Door::Open).await?;
             proxy.clear_log();
         }
-        for member in self.cluster.members.iter().filter(|member| member.has_switches()) {
-            member.ddl_clear().await?;
-            member.replica_clear().await?;
-            for what in ["/statements/clear", "/queue/clear", "/system/clear", "/keeper/fresh"] {
-                member.admin("POST", what, serde_json::json!({})).await?;
-            }
+        self.clear_overlay();
+        for member in &self.cluster.members {
+            member.ddl_resume().await?;
         }
         Ok(())
     }

@@ -9,6 +9,7 @@ use base64::engine::GeneralPurpose;
 use base64::engine::general_purpose::{URL_SAFE, URL_SAFE_NO_PAD};
 use zookeeper_client as zk;
 
+use crate::cluster::HOLD_TABLE;
 use crate::ddl::{DdlEntry, parse_finished};
 use crate::error::{Context, Result};
 
@@ -46,8 +47,15 @@ impl Keeper {
         connected.context("connect to Keeper")?.context("connect to Keeper")
     }
 
-    /// Every entry of the DDL queue, oldest first. No queue yet is an empty queue.
+    /// The entries of the DDL queue, oldest first, without those by which the harness pauses a DDL worker.
     pub async fn ddl_entries(&self) -> Result<Vec<DdlEntry>> {
+        let mut entries = self.all_ddl_entries().await?;
+        entries.retain(|entry| !entry.query.contains(HOLD_TABLE));
+        Ok(entries)
+    }
+
+    /// Every entry of the DDL queue, oldest first. No queue yet is an empty queue.
+    pub async fn all_ddl_entries(&self) -> Result<Vec<DdlEntry>> {
         let client = self.client().await?;
         let mut entries = Vec::new();
         let finished = || self.finished.lock().unwrap_or_else(PoisonError::into_inner);
@@ -92,21 +100,26 @@ impl Keeper {
 
     /// Takes every entry of the DDL queue away, as the servers do with old ones (`task_max_lifetime`).
     pub async fn forget_entries(&self) -> Result<()> {
+        self.forget_in_queue(children(&self.client().await?, DDL_QUEUE).await?).await
+    }
+
+    /// Deletes these nodes of the DDL queue (an entry's name, or a path below it) with their children.
+    pub async fn forget_in_queue(&self, nodes: impl IntoIterator<Item = String>) -> Result<()> {
         let client = self.client().await?;
-        let mut paths: Vec<String> = children(&client, DDL_QUEUE).await?;
-        for path in &mut paths {
-            path.insert_str(0, &format!("{DDL_QUEUE}/"));
-        }
+        self.finished.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        let mut paths: Vec<String> = nodes.into_iter().map(|node| format!("{DDL_QUEUE}/{node}")).collect();
         // The nearer to the root, the later.
         let mut at = 0;
         while let Some(path) = paths.get(at).cloned() {
             paths.extend(children(&client, &path).await?.iter().map(|name| format!("{path}/{name}")));
             at += 1;
         }
+        // One transaction: a server that found an entry without its result would execute it again.
+        let mut deletes = client.new_multi_writer();
         for path in paths.iter().rev() {
-            client.delete(path, None).await.context(format!("delete {path}"))?;
+            deletes.add_delete(path, None).context(format!("delete {path}"))?;
         }
-        Ok(())
+        deletes.commit().await.context("delete nodes of the DDL queue").map(|_| ())
     }
 
     /// Roots of all KeeperMap tables, as `keeper_map_rows` takes them (searched to a depth of four).

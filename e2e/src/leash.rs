@@ -14,8 +14,7 @@ use crate::poll::{Seen, eventually};
 
 const STARTED_WITHIN: Duration = Duration::from_secs(10);
 const STOPPED_WITHIN: Duration = Duration::from_secs(10);
-/// Room for the stacks of a node's threads.
-const TAIL_LINES: usize = 200;
+const TAIL_LINES: usize = 40;
 
 /// What to start. `grace` is how long it may take to end after SIGTERM before SIGKILL.
 #[derive(Debug)]
@@ -172,10 +171,6 @@ impl Leashed {
 
     pub fn cont(&mut self) -> Result<()> {
         self.signal(Signal::CONT)
-    }
-
-    pub fn usr1(&mut self) -> Result<()> {
-        self.signal(Signal::USR1)
     }
 
     pub fn term(&mut self) -> Result<()> {

@@ -1,4 +1,4 @@
-//! The test bed: real ZooKeeper, the embedded ClickHouse members, a fault proxy in front of each, a real API server,
+//! The test bed: ZooKeeper, real ClickHouse servers, a fault proxy in front of each, a real API server,
 //! and the operator as a process of its own. See [`environment::Environment`] for all of it together.
 
 pub mod cluster;
@@ -8,6 +8,7 @@ mod diagnosis;
 pub mod environment;
 pub mod error;
 pub mod evidence;
+mod faults;
 pub mod http;
 pub mod keeper;
 pub mod kubernetes;
@@ -19,6 +20,7 @@ pub mod paths;
 pub mod poll;
 pub mod ports;
 pub mod proxy;
+pub mod relay;
 pub mod workdir;
 pub mod zookeeper;
 

@@ -9,6 +9,8 @@ pub const PLATFORM: &str = "platform";
 pub const CLUSTER_OBJECT: &str = "analytics";
 pub const SECRET: &str = "ch-publisher";
 pub const CONTROL_DATABASE: &str = "publication";
+/// The PublicationCluster allows the databases whose names begin with this.
+pub const DATABASE_PREFIX: &str = "shop";
 
 /// What one ClusterPublication asks for.
 #[derive(Debug, Clone, PartialEq)]
@@ -83,7 +85,7 @@ pub fn publication_cluster(endpoints: &[String]) -> Value {
             "auth": {"secretRef": {"name": SECRET}},
             "access": [{
                 "namespaces": {"from": "Selector", "selector": {"matchLabels": {}}},
-                "databases": [{"prefix": "shop"}],
+                "databases": [{"prefix": DATABASE_PREFIX}],
             }],
             "declare": {"noRetryingProxy": true},
         },

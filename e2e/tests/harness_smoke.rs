@@ -5,7 +5,9 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use publication_e2e::cluster::{ClickHouseCluster, External, Lane, Member, MemberSpec, PUBLISHER, query};
+use publication_e2e::cluster::{
+    ClickHouseCluster, ClusterSpec, External, Lane, Member, MemberSpec, PUBLISHER, query,
+};
 use publication_e2e::ddl::count_kind;
 use publication_e2e::evidence::Slot;
 use publication_e2e::kubernetes::{ControlPlane, Kind};
@@ -86,6 +88,8 @@ async fn cluster_works(lane: Lane) {
     let work = WorkDir::new("smoke").unwrap();
     let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
     let mut cluster = ClickHouseCluster::start(2, lane, zookeeper.address(), work.path()).await.unwrap();
+    let version = cluster.sql(0, "SELECT version()").await.unwrap();
+    assert!(Lane::own_binary().is_some() || version.starts_with(lane.name()), "{version}");
     cluster.table_with_rows("shop", "orders", 10, 0).await.unwrap();
     cluster.table_with_rows("shop", "orders__pub_1", 12, 100).await.unwrap();
     assert_eq!(cluster.counts("shop", "orders").await.unwrap(), [10, 10]);
@@ -135,12 +139,24 @@ async fn cluster_works(lane: Lane) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_members_replicate_ddl_and_leave_evidence() {
-    cluster_works(Lane::V26_9).await;
+    cluster_works(Lane::V25_8).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_older_engine_does_the_same() {
+async fn the_older_line_does_the_same() {
     cluster_works(Lane::V24_8).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rows_replicate_inside_their_shard_only() {
+    let work = WorkDir::new("shards").unwrap();
+    let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+    let spec = ClusterSpec::sharded(&[2, 1], zookeeper.address(), work.path()).unwrap();
+    let cluster = ClickHouseCluster::start_spec(spec, Lane::V25_8).await.unwrap();
+    cluster.table_with_rows("shop", "orders", 10, 0).await.unwrap();
+    cluster.insert_on(2, "shop", "orders", 3, 10).await.unwrap();
+    assert_eq!(cluster.counts("shop", "orders").await.unwrap(), [10, 10, 3]);
+    assert_eq!(cluster.sql(1, "SELECT count() FROM cluster(main, shop.orders)").await.unwrap(), "13\n");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -157,7 +173,7 @@ async fn an_environment_has_it_all_but_the_operator() {
     let credentials = (PUBLISHER, environment.cluster.publisher_password());
     for proxy in &environment.proxies {
         let version = query(proxy.member(), proxy.address(), credentials, "SELECT version()", &[]).await;
-        assert!(version.unwrap().starts_with("26.9"));
+        assert_eq!(version.unwrap(), environment.cluster.sql(0, "SELECT version()").await.unwrap());
         let wrong = query(proxy.member(), proxy.address(), (PUBLISHER, "no"), "SELECT 1", &[]).await;
         assert!(matches!(wrong, Err(publication_e2e::Error::Sql { code: Some(516), .. })), "{wrong:?}");
     }
@@ -179,31 +195,30 @@ async fn an_environment_has_it_all_but_the_operator() {
     environment.control_plane.wait_gone(Kind::Publication, "shop", "one", SOON).await.unwrap();
 }
 
-/// As a file describes them, with the test node's switches and without.
+/// As a file describes them.
 #[tokio::test(flavor = "multi_thread")]
 async fn servers_that_run_already_are_published_on() {
     let work = WorkDir::new("external").unwrap();
     let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
-    let cluster = ClickHouseCluster::start(2, Lane::V26_9, zookeeper.address(), work.path()).await.unwrap();
-    let member = |member: &Member, switches: bool| {
+    let cluster = ClickHouseCluster::start(2, Lane::V25_8, zookeeper.address(), work.path()).await.unwrap();
+    let member = |member: &Member| {
         let spec = &member.spec;
-        let switches = switches.then(|| spec.admin());
-        serde_json::json!({"host": spec.host, "tcpPort": spec.tcp_port, "http": spec.http(), "switches": switches})
+        serde_json::json!({"host": spec.host, "tcpPort": spec.tcp_port, "http": spec.http()})
     };
     let file = work.join("external.json");
     let (user, password) = cluster.members[0].login();
-    let describe = |switches: bool| {
+    let describe = || {
         let text = serde_json::json!({
-            "engine": "26.9", "keeper": zookeeper.address(), "publisherPassword": cluster.publisher_password(),
+            "engine": "25.8", "keeper": zookeeper.address(), "publisherPassword": cluster.publisher_password(),
             "admin": {"user": user, "password": password},
-            "members": cluster.members.iter().map(|m| member(m, switches)).collect::<Vec<_>>(),
+            "members": cluster.members.iter().map(member).collect::<Vec<_>>(),
         });
         std::fs::write(&file, text.to_string()).unwrap();
         External::read(&file).unwrap()
     };
     let options =
         |external| Options { name: "external".to_owned(), external: Some(external), ..Options::default() };
-    let mut environment = Environment::start(options(describe(true))).await.unwrap();
+    let mut environment = Environment::start(options(describe())).await.unwrap();
     environment.apply_platform().await.unwrap();
     environment.namespace("shop").await.unwrap();
     environment.start_operator().await.unwrap();
@@ -213,11 +228,11 @@ async fn servers_that_run_already_are_published_on() {
     assert_eq!(environment.cluster.counts("shop", "orders").await.unwrap(), [5, 5]);
     assert_eq!(environment.slots().await.unwrap().len(), 1);
     environment.clear_faults().await.unwrap();
-    // Somebody else's processes are left alone, and a server has no switches.
+    // Somebody else's processes are left alone.
     assert!(environment.kill_member(0).await.is_err());
     assert!(environment.zookeeper.kill9().await.is_err());
-    let servers = ClickHouseCluster::external(&describe(false));
-    assert!(servers.members[0].ddl_pause().await.is_err());
+    let servers = ClickHouseCluster::external(&describe());
+    assert!(servers.members[0].configure("").await.is_err());
     assert_eq!(servers.counts("shop", "orders").await.unwrap(), [5, 5]);
 }
 

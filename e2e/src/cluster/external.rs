@@ -1,16 +1,14 @@
-//! Servers that somebody else runs, as the file says that `E2E_CLUSTER` names. Their processes are not ours, and only test
-//! nodes have switches: cases that need either are not played on others.
+//! Servers that somebody else runs, as the file says that `E2E_CLUSTER` names. Cases that stop or reconfigure a
+//! server are not played on them.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 use uuid::Uuid;
 
-use super::spec::{CLUSTER, ClusterSpec, MemberSpec, PUBLISHER, User};
+use super::spec::{ClusterSpec, MemberSpec};
 use crate::error::{Context, Error, Result};
-use crate::keeper::{DDL_QUEUE, KEEPER_MAP_PREFIX};
 
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -41,9 +39,6 @@ pub struct ExternalMember {
     pub tcp_port: u16,
     /// Its HTTP port as it is reached from here.
     pub http: SocketAddr,
-    /// The admin port, if it is a test node.
-    #[serde(default)]
-    pub switches: Option<SocketAddr>,
 }
 
 impl External {
@@ -67,22 +62,13 @@ impl External {
             host: member.host.clone(),
             tcp_port: member.tcp_port,
             http_port: member.http.port(),
-            admin_port: member.switches.map_or(0, |at| at.port()),
+            interserver_port: 0,
             replica: format!("r{}", at + 1),
             shard: "01".to_owned(),
-            dir: String::new(),
+            dir: PathBuf::new(),
             server_uuid: Uuid::nil(),
         };
-        let publisher = User { password: self.publisher_password.clone() };
-        ClusterSpec {
-            cluster: CLUSTER.to_owned(),
-            extra_clusters: BTreeMap::new(),
-            zookeeper: self.keeper.clone(),
-            keeper_map_prefix: KEEPER_MAP_PREFIX.to_owned(),
-            ddl_queue: DDL_QUEUE.to_owned(),
-            members: self.members.iter().enumerate().map(member).collect(),
-            users: BTreeMap::from([(PUBLISHER.to_owned(), publisher)]),
-            internal_replication: true,
-        }
+        let members = self.members.iter().enumerate().map(member).collect();
+        ClusterSpec::of(members, self.keeper.clone(), self.publisher_password.clone())
     }
 }

@@ -1,58 +1,56 @@
-//! The embedded ClickHouse cluster: one process a member, one shard.
+//! A cluster of real ClickHouse servers, one process each.
 
+mod access;
+mod client;
+mod config;
 mod external;
+mod faults;
 mod member;
 mod spec;
 mod tables;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use futures::future::try_join_all;
 use uuid::Uuid;
 
+pub use client::{Client, literal, query};
 pub use external::External;
-pub use member::{Member, query};
-pub use spec::{CLUSTER, ClusterSpec, Lane, MemberSpec, OTHER_CLUSTER, PUBLISHER, User};
+pub use faults::HOLD_TABLE;
+pub use member::Member;
+pub use spec::{CLUSTER, ClusterSpec, Lane, MemberSpec, OTHER_CLUSTER, PUBLISHER};
 pub use tables::{COLUMNS, ORDER_BY};
 
-use crate::error::{Context, Error, Result};
+use crate::error::{Context, Result};
 
 #[derive(Debug)]
 pub struct ClickHouseCluster {
     pub spec: ClusterSpec,
     pub members: Vec<Member>,
-    pub spec_file: PathBuf,
 }
 
 impl ClickHouseCluster {
     /// N members on this ZooKeeper, all serving.
     pub async fn start(members: usize, lane: Lane, zookeeper: String, dir: &Path) -> Result<Self> {
-        Self::start_spec(ClusterSpec::new(members, zookeeper, dir)?, lane, dir).await
+        Self::start_spec(ClusterSpec::new(members, zookeeper, dir)?, lane).await
     }
 
-    /// From a spec the test has changed (extra clusters, internal replication, other names).
-    pub async fn start_spec(spec: ClusterSpec, lane: Lane, dir: &Path) -> Result<Self> {
-        let spec_file = dir.join("cluster.json");
-        write(&spec, &spec_file)?;
-        let start = |(index, member): (usize, &MemberSpec)| {
-            let (member, spec_file) = (member.clone(), spec_file.clone());
-            async move {
-                std::fs::create_dir_all(&member.dir).context(format!("create {}", member.dir))?;
-                let mut member = Member::start(index, member, &spec_file, dir, lane).await?;
-                member.ready().await?;
-                Ok::<_, Error>(member)
-            }
-        };
-        let members = try_join_all(spec.members.iter().enumerate().map(start)).await?;
-        let this = Self { spec, members, spec_file };
-        this.meet_keeper().await?;
+    /// From a spec that the test has shaped or changed.
+    pub async fn start_spec(spec: ClusterSpec, lane: Lane) -> Result<Self> {
+        write(&spec)?;
+        let start = |(index, member)| Member::start(index, member, lane);
+        let members = try_join_all(spec.members.iter().cloned().enumerate().map(start)).await?;
+        let this = Self { spec, members };
+        if this.spec.publisher {
+            this.reset_publisher().await?;
+        }
         Ok(this)
     }
 
-    /// Another spec: a member has it when it is started again.
+    /// Rewrites the configuration of every server, which has it after a reload or a restart.
     pub fn respec(&mut self, change: impl FnOnce(&mut ClusterSpec)) -> Result<()> {
         change(&mut self.spec);
-        write(&self.spec, &self.spec_file)
+        write(&self.spec)
     }
 
     /// Servers that run already.
@@ -60,20 +58,7 @@ impl ClickHouseCluster {
         let spec = external.spec();
         let one = |(index, at)| Member::external(index, spec.members[index].clone(), at, &external.admin);
         let members = external.members.iter().enumerate().map(one).collect();
-        Self { members, spec, spec_file: PathBuf::new() }
-    }
-
-    /// The embedded engines have one (zero) server UUID, hence one session node in Keeper: members that connect at the
-    /// same moment fail with "Node exists". So each connects here, one after the other.
-    async fn meet_keeper(&self) -> Result<()> {
-        for member in &self.members {
-            // Reads one path of Keeper, writes nothing, and is refused (305) because nothing is there.
-            match member.sql("SYSTEM DROP REPLICA 'none' FROM ZKPATH '/e2e/none'").await {
-                Err(Error::Sql { code: Some(305), .. }) => {}
-                other => return Err(Error::other("first contact with Keeper", format!("{other:?}"))),
-            }
-        }
-        Ok(())
+        Self { members, spec }
     }
 
     pub fn member(&self, index: usize) -> Result<&Member> {
@@ -86,6 +71,11 @@ impl ClickHouseCluster {
 
     pub async fn sql(&self, index: usize, statement: &str) -> Result<String> {
         self.member(index)?.sql(statement).await
+    }
+
+    /// Runs a statement on each member directly, without the DDL queue.
+    pub async fn sql_everywhere(&self, statement: &str) -> Result<()> {
+        try_join_all(self.members.iter().map(|member| member.sql(statement))).await.map(|_| ())
     }
 
     pub async fn rows(&self, index: usize, statement: &str) -> Result<Vec<Vec<String>>> {
@@ -108,30 +98,19 @@ impl ClickHouseCluster {
         self.member_mut(index)?.sigcont()
     }
 
-    /// The operator's password, as the spec has it.
-    pub fn publisher_password(&self) -> &str {
-        self.spec.users.get(PUBLISHER).map_or("", |user| user.password.as_str())
-    }
-
-    /// Changes a user's password on every member.
-    pub async fn set_password(&mut self, user: &str, password: &str) -> Result<()> {
-        try_join_all(self.members.iter().map(|m| m.set_password(user, password))).await?;
-        let user = self.spec.users.entry(user.to_owned());
-        user.or_insert_with(|| User { password: String::new() }).password = password.to_owned();
-        self.write_spec()
-    }
-
     /// The server of a member is another one from now on: the same directory and ports, another `serverUUID()`.
     pub async fn set_server_uuid(&mut self, index: usize, uuid: Uuid) -> Result<()> {
-        self.member_mut(index)?.spec.server_uuid = uuid;
+        self.member_mut(index)?.client.spec.server_uuid = uuid;
         self.spec.members.get_mut(index).context(format!("member {index}"))?.server_uuid = uuid;
-        self.write_spec()?;
+        write(&self.spec)?;
         self.restart(index).await
     }
 
-    /// A member that is restarted later reads it from there.
-    fn write_spec(&self) -> Result<()> {
-        write(&self.spec, &self.spec_file)
+    /// The server comes back with an empty data directory, and so with another `serverUUID()`.
+    pub async fn replace_disk(&mut self, index: usize) -> Result<()> {
+        self.member_mut(index)?.stop().await?;
+        std::fs::remove_dir_all(self.member(index)?.spec.dir.join("data")).context("remove the data")?;
+        self.set_server_uuid(index, Uuid::new_v4()).await
     }
 
     pub fn log_tails(&self) -> String {
@@ -140,7 +119,6 @@ impl ClickHouseCluster {
     }
 }
 
-fn write(spec: &ClusterSpec, file: &Path) -> Result<()> {
-    let text = serde_json::to_string_pretty(spec).context("cluster spec")?;
-    std::fs::write(file, text).context(format!("write {}", file.display()))
+fn write(spec: &ClusterSpec) -> Result<()> {
+    spec.members.iter().try_for_each(|member| config::write(spec, member))
 }

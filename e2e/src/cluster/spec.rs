@@ -1,15 +1,13 @@
-//! The spec file that tells each member process who the cluster is (see `node/README.md`).
+//! What a test cluster consists of.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use serde::Serialize;
 use uuid::Uuid;
 
 use crate::error::Result;
-use crate::keeper::{DDL_QUEUE, KEEPER_MAP_PREFIX};
-use crate::ports;
+use crate::keeper::KEEPER_MAP_PREFIX;
+use crate::{paths, ports};
 
 pub const CLUSTER: &str = "main";
 /// A second name for the same servers.
@@ -19,39 +17,47 @@ pub const PUBLISHER: &str = "publisher";
 pub(crate) const HARNESS: &str = "harness";
 pub(crate) const HARNESS_PASSWORD: &str = "harness";
 
-/// Which engine the members run.
+/// The release line of the servers. `CLICKHOUSE_BINARY` replaces both with the user's own program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Lane {
-    V26_9,
+    V25_8,
     V24_8,
 }
 
 impl Lane {
-    /// The engine's line.
+    /// The user's own `clickhouse` program, if one is named.
+    pub fn own_binary() -> Option<PathBuf> {
+        let named = std::env::var_os("CLICKHOUSE_BINARY").filter(|path| !path.is_empty());
+        named.map(|path| paths::root().join(path))
+    }
+
+    /// The line as reports name it.
     pub fn name(self) -> &'static str {
         match self {
-            Self::V26_9 => "26.9",
+            _ if Self::own_binary().is_some() => "binary",
+            Self::V25_8 => "25.8",
             Self::V24_8 => "24.8",
         }
     }
 
-    pub(crate) fn venv(self) -> &'static str {
-        match self {
-            Self::V26_9 => ".tools/venv",
-            Self::V24_8 => ".tools/venv-24.8",
+    pub fn program(self) -> Result<PathBuf> {
+        match Self::own_binary() {
+            Some(path) => paths::existing(path, "set CLICKHOUSE_BINARY to the path of a clickhouse program"),
+            None => paths::tool(&format!("clickhouse-{}", self.name())),
         }
     }
 }
 
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone)]
 pub struct MemberSpec {
     pub host: String,
     pub tcp_port: u16,
     pub http_port: u16,
-    pub admin_port: u16,
+    pub interserver_port: u16,
     pub replica: String,
     pub shard: String,
-    pub dir: String,
+    /// Configuration and data. Empty when the server is somebody else's.
+    pub dir: PathBuf,
     pub server_uuid: Uuid,
 }
 
@@ -65,71 +71,61 @@ impl MemberSpec {
         ports::loopback(self.http_port)
     }
 
-    pub fn admin(&self) -> SocketAddr {
-        ports::loopback(self.admin_port)
-    }
-
     /// As ClickHouse writes this host in DDL entries: `.` and `-` escaped.
     pub fn ddl_host_id(&self) -> String {
         format!("{}:{}", self.host.replace('.', "%2E").replace('-', "%2D"), self.tcp_port)
     }
 }
 
-#[derive(Debug, Clone, Serialize)]
-pub struct User {
-    pub password: String,
-}
-
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone)]
 pub struct ClusterSpec {
     pub cluster: String,
-    /// Further clusters by name: `{"internal_replication": …, "endpoints": [{"shard","replica","host","port"}]}`.
-    pub extra_clusters: BTreeMap<String, serde_json::Value>,
     pub zookeeper: String,
+    /// Empty leaves `keeper_map_path_prefix` unset.
     pub keeper_map_prefix: String,
-    pub ddl_queue: String,
+    /// Shard by shard.
     pub members: Vec<MemberSpec>,
-    pub users: BTreeMap<String, User>,
     pub internal_replication: bool,
+    /// Whether the harness creates the operator's user and grants it its rights.
+    pub publisher: bool,
+    pub publisher_password: String,
 }
 
 impl ClusterSpec {
-    /// N members on free loopback ports, one shard.
+    /// One shard of N replicas on free loopback ports.
     pub fn new(members: usize, zookeeper: String, dir: &Path) -> Result<Self> {
-        let member = |i: usize| -> Result<MemberSpec> {
-            Ok(MemberSpec {
-                host: "127.0.0.1".to_owned(),
-                tcp_port: ports::free()?,
-                http_port: ports::free()?,
-                admin_port: ports::free()?,
-                replica: format!("r{}", i + 1),
-                shard: "01".to_owned(),
-                dir: dir.join(format!("member-{i}")).display().to_string(),
-                server_uuid: Uuid::new_v4(),
-            })
-        };
-        let user = |password: String| User { password };
-        let members = (0..members).map(member).collect::<Result<Vec<_>>>()?;
-        Ok(Self {
+        Self::sharded(&[members], zookeeper, dir)
+    }
+
+    /// Any shape: `shards` has the number of replicas of each shard.
+    pub fn sharded(shards: &[usize], zookeeper: String, dir: &Path) -> Result<Self> {
+        let mut members = Vec::new();
+        for (shard, replicas) in (1..).zip(shards) {
+            for replica in 1..=*replicas {
+                members.push(MemberSpec {
+                    host: "127.0.0.1".to_owned(),
+                    tcp_port: ports::free()?,
+                    http_port: ports::free()?,
+                    interserver_port: ports::free()?,
+                    replica: format!("r{replica}"),
+                    shard: format!("{shard:02}"),
+                    dir: dir.join(format!("member-{}", members.len())),
+                    server_uuid: Uuid::new_v4(),
+                });
+            }
+        }
+        Ok(Self::of(members, zookeeper, Uuid::new_v4().to_string()))
+    }
+
+    pub(super) fn of(members: Vec<MemberSpec>, zookeeper: String, publisher_password: String) -> Self {
+        Self {
             cluster: CLUSTER.to_owned(),
-            extra_clusters: BTreeMap::from([(OTHER_CLUSTER.to_owned(), same_members(&members))]),
             zookeeper,
             keeper_map_prefix: KEEPER_MAP_PREFIX.to_owned(),
-            ddl_queue: DDL_QUEUE.to_owned(),
             members,
-            users: BTreeMap::from([
-                (PUBLISHER.to_owned(), user(Uuid::new_v4().to_string())),
-                (HARNESS.to_owned(), user(HARNESS_PASSWORD.to_owned())),
-            ]),
             internal_replication: true,
-        })
+            publisher: true,
+            publisher_password,
+        }
     }
-}
-
-fn same_members(members: &[MemberSpec]) -> serde_json::Value {
-    let endpoint = |m: &MemberSpec| serde_json::json!({"shard": m.shard, "replica": m.replica, "host": m.host, "port": m.tcp_port});
-    serde_json::json!({
-        "internal_replication": true,
-        "endpoints": members.iter().map(endpoint).collect::<Vec<_>>(),
-    })
 }

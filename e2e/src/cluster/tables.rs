@@ -5,20 +5,22 @@ use std::collections::BTreeMap;
 use futures::future::try_join_all;
 use uuid::Uuid;
 
-use super::ClickHouseCluster;
+use super::{ClickHouseCluster, literal};
 use crate::error::{Context, Result};
+use crate::manifests::CONTROL_DATABASE;
 
 /// Columns and key of the tables that tests make when they need nothing special.
 pub const COLUMNS: &str = "id UInt64, value String";
 pub const ORDER_BY: &str = "id";
 
 impl ClickHouseCluster {
-    /// An `Atomic` database on every member.
+    /// An `Atomic` database on every member. The operator may publish in it, unless it is the control database.
     pub async fn create_database(&self, database: &str) -> Result<()> {
-        let on = &self.spec.cluster;
-        self.sql(0, &format!("CREATE DATABASE IF NOT EXISTS {database} ON CLUSTER {on} ENGINE = Atomic"))
-            .await
-            .map(|_| ())
+        self.sql_everywhere(&format!("CREATE DATABASE IF NOT EXISTS {database} ENGINE = Atomic")).await?;
+        if self.spec.publisher && database != CONTROL_DATABASE {
+            self.grant_on(database.trim_matches('`')).await?;
+        }
+        Ok(())
     }
 
     /// A replicated table on every member, through one `ON CLUSTER` statement; the database must exist.
@@ -37,20 +39,26 @@ impl ClickHouseCluster {
         self.sql(0, &statement).await.map(|_| ())
     }
 
-    /// The same rows on every member: `start..start + rows`.
+    /// Inserts the rows `start..start + rows` on the first member, and waits until its replicas have them.
     pub async fn load_rows(&self, database: &str, table: &str, rows: u64, start: u64) -> Result<()> {
-        if self.members.iter().all(super::Member::has_switches) {
-            try_join_all(self.members.iter().map(|m| m.load(database, table, rows, start))).await?;
-            return Ok(());
-        }
-        // Servers replicate by themselves; the table has the usual columns.
+        self.insert_on(0, database, table, rows, start).await?;
+        self.sql_everywhere(&format!("SYSTEM SYNC REPLICA {database}.{table}")).await
+    }
+
+    /// Inserts into a table with the usual columns, without waiting for replication.
+    pub async fn insert_on(
+        &self,
+        member: usize,
+        database: &str,
+        table: &str,
+        rows: u64,
+        start: u64,
+    ) -> Result<()> {
         let insert = format!(
-            "INSERT INTO {database}.{table} SELECT number + {start}, concat('row-', toString(number + {start})) \
-             FROM numbers({rows})"
+            "INSERT INTO {database}.{table} (id, value) SETTINGS insert_deduplicate = 0 \
+             SELECT number, concat('row-', toString(number)) FROM numbers({start}, {rows})"
         );
-        self.sql(0, &insert).await?;
-        let sync = format!("SYSTEM SYNC REPLICA {database}.{table}");
-        try_join_all(self.members.iter().map(|m| m.sql(&sync))).await.map(|_| ())
+        self.sql(member, &insert).await.map(|_| ())
     }
 
     /// Database, table and rows in one go, with the usual columns.
@@ -104,8 +112,4 @@ impl ClickHouseCluster {
         }))
         .await
     }
-}
-
-fn literal(text: &str) -> String {
-    format!("'{}'", text.replace('\\', "\\\\").replace('\'', "\\'"))
 }

@@ -14,7 +14,7 @@ use std::process::ExitCode;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use crate::cluster::External;
+use crate::cluster::{Client, External};
 use crate::environment::Environment;
 use crate::error::{Context, Error, Result};
 use crate::{paths, workdir};
@@ -183,29 +183,23 @@ async fn play(ui: &Terminal, slot: &mut Option<Environment>) -> Result<(), Failu
     })
 }
 
-/// Rows go in past SQL: the test bed's engine has replication of its own, and INSERT into a Replicated table waits in vain.
+fn curl(member: &Client, statement: &str) -> String {
+    let (user, password) = member.login();
+    format!("curl -sS -u {user}:{password} http://{}/ --data-binary \"{statement}\"", member.http())
+}
+
 fn table_of_your_own(ui: &Terminal, env: &Environment) {
-    ui.text("A table of your own: the candidate on every member, its rows (here past SQL), the manifest:");
-    if let Some(member) = env.cluster.members.first() {
-        let (user, password) = member.login();
-        ui.quote(&format!(
-            "curl -sS -u {user}:{password} http://{}/ --data-binary \"CREATE TABLE shop.orders__pub_mine ON CLUSTER main AS shop.orders\"",
-            member.http()
-        ));
-    }
-    for member in &env.cluster.members {
-        ui.quote(&format!(
-            r#"curl -sS http://{}/load -d '{{"database":"shop","table":"orders__pub_mine","rows":7,"start":0}}'"#,
-            member.spec.admin()
-        ));
-    }
-    ui.quote("sed 's/20261130/mine/g; s/1482233/7/' config/samples/author.yaml > target/mine.yaml; publication-operator plan -f target/mine.yaml && kubectl apply -f target/mine.yaml");
-    ui.text("A replica whose DDL worker is paused, as in part 6 (and resumed):");
-    if let Some(member) = env.cluster.members.last() {
-        for what in ["pause", "resume"] {
-            ui.quote(&format!("curl -sS -X POST http://{}/ddl/{what}", member.spec.admin()));
-        }
-    }
+    let (Some(first), Some(last)) = (env.cluster.members.first(), env.cluster.members.last()) else { return };
+    ui.text("A table of your own. Create the candidate and load it:");
+    ui.quote(&curl(first, "CREATE TABLE shop.orders__pub_mine ON CLUSTER main AS shop.orders"));
+    ui.quote(&curl(first, "INSERT INTO shop.orders__pub_mine SETTINGS insert_deduplicate = 0 SELECT number, 'mine' FROM numbers(7)"));
+    ui.text("Optional: keep the DDL worker of replica 2 busy, as in part 6:");
+    ui.quote(&format!("{} &", curl(last, &last.pause_statement("$RANDOM"))));
+    ui.text("Publish the candidate:");
+    ui.quote("sed 's/20261130/mine/g; s/1482233/7/' config/samples/author.yaml > target/mine.yaml");
+    ui.quote("publication-operator plan -f target/mine.yaml; kubectl apply -f target/mine.yaml");
+    ui.text("If you kept the DDL worker busy, release it:");
+    ui.quote(&curl(last, &Client::resume_statement()));
 }
 
 fn keep_running(ui: &Terminal, env: &Environment) {
@@ -232,10 +226,9 @@ fn keep_running(ui: &Terminal, env: &Environment) {
     ui.quote("sed 's/name: customers-1/name: again/' config/samples/author-first.yaml | kubectl apply -f -");
     ui.text("SQL on each member, past the operator (a user of the demo's own):");
     for member in &env.cluster.members {
-        let (user, password) = member.login();
         ui.quote(&format!(
-            "curl -sS -u {user}:{password} http://{}/ --data-binary 'SELECT count() FROM shop.orders'  # {}",
-            member.http(),
+            "{}  # {}",
+            curl(member, "SELECT count() FROM shop.orders"),
             proof::called(&member.spec)
         ));
     }

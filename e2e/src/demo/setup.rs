@@ -26,7 +26,7 @@ fn check_tools() -> Result<()> {
     for tool in ["zookeeper-server", "etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "helm"] {
         paths::tool(tool)?;
     }
-    paths::existing(paths::root().join(Lane::V26_9.venv()).join("bin/python"), "tools/setup")?;
+    Lane::V25_8.program()?;
     paths::operator()?;
     paths::leash().map(|_| ())
 }
@@ -91,8 +91,8 @@ async fn clickhouse(
         let members: Vec<String> = cluster.members.iter().map(|m| m.spec.shown()).collect();
         members.join(" and ")
     };
-    let cluster = ClickHouseCluster::start_spec(spec, Lane::V26_9, dir);
-    let cluster = of_log(ui.step("2 ClickHouse members", cluster, say).await, dir.join("member-0.log"))?;
+    let cluster = ClickHouseCluster::start_spec(spec, Lane::V25_8);
+    let cluster = of_log(ui.step("2 ClickHouse servers", cluster, say).await, dir.join("member-0.log"))?;
     Ok((zookeeper, cluster))
 }
 

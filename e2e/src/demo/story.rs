@@ -143,7 +143,7 @@ pub async fn paused_replica(ui: &Terminal, env: &Environment) -> Result<()> {
     let member = env.cluster.member(PAUSED)?;
     member.ddl_pause().await?;
     ui.text(&format!("{paused}:"));
-    ui.text("the worker that executes distributed statements is paused; the server itself goes on.");
+    ui.text("a slow ON CLUSTER statement holds its DDL worker; the server still answers queries.");
 
     let mut watch = Watch::begin(env, NAMESPACE, &sample.name).await?;
     ui.command(&format!("sed '{sed}' {} \\\n    | kubectl apply -f -", samples::AUTHOR));
@@ -172,7 +172,7 @@ pub async fn paused_replica(ui: &Terminal, env: &Environment) -> Result<()> {
     ui.text("    the operator waits and sends nothing more");
 
     ui.line("");
-    ui.text(&format!("{paused}: resumed."));
+    ui.text(&format!("{paused}: the slow statement is killed."));
     member.ddl_resume().await?;
     watch.follow(ui, succeeded).await?;
     let after = proof::tables(env, &sample).await?;
@@ -207,7 +207,7 @@ pub async fn summary(ui: &Terminal, env: &Environment) -> Result<()> {
         );
     }
     for line in [
-        "The second exchange came late on replica 2, because its worker was paused, and was not sent again.",
+        "The second exchange came late on replica 2, because its DDL worker was held, and was not sent again.",
         "Keeper holds 2 EXCHANGE entries, one for each publication of shop.orders, and not one more.",
         "Old generations were dropped only after every replica was proved to serve the new one.",
     ] {

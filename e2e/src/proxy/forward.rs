@@ -11,6 +11,7 @@ use hyper::body::{Body, Frame, SizeHint};
 
 use super::log::{Entry, Outcome};
 use super::rules::{Fault, Installed};
+use super::statement::Statement;
 use crate::error::{Context, Error, Result};
 
 /// What the client gets: an answer, or (`Err`) the end of its connection without a byte.
@@ -42,6 +43,22 @@ pub(super) async fn carry(
             let mut answer = replaced(StatusCode::TEMPORARY_REDIRECT.as_u16())?;
             answer.headers_mut().insert(LOCATION, place.parse().context("redirect")?);
             Ok(answer)
+        }
+        Fault::Exception(code) => {
+            entry.outcome(Outcome::NotForwarded);
+            rule.reach();
+            exception(code)
+        }
+        Fault::ExceptionAfterEffect(code) => {
+            withheld(&entry, &forward(upstream, request, &entry).await?);
+            rule.reach();
+            exception(code)
+        }
+        Fault::Around(hook) => {
+            let statement = Statement::read(request.uri(), request.body());
+            let answer = hook.around(statement, forward(upstream, request, &entry)).await?;
+            rule.reach();
+            Ok(answered(&entry, answer))
         }
         Fault::HoldRequest => {
             rule.reach();
@@ -116,6 +133,15 @@ fn replaced(code: u16) -> Answer {
     let mut answer = Response::new(Answering::whole(Bytes::from_static(b"from the fault proxy\n")));
     *answer.status_mut() = status;
     Ok(answer)
+}
+
+fn exception(code: u16) -> Answer {
+    let text = format!("Code: {code}. DB::Exception: from the fault proxy.\n");
+    Response::builder()
+        .status(StatusCode::INTERNAL_SERVER_ERROR)
+        .header("X-ClickHouse-Exception-Code", code)
+        .body(Answering::whole(text.into()))
+        .context("an error answer")
 }
 
 /// A body that may promise more than it gives.

@@ -4,7 +4,9 @@
 //! was taken is carried to its end even when the client has gone: that is what a network does.
 
 mod forward;
+mod hook;
 mod log;
+mod overlay;
 mod rules;
 mod statement;
 mod tls;
@@ -24,7 +26,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
+pub use hook::Hook;
 pub use log::{Log, Outcome, Record};
+pub use overlay::Overlay;
 pub use rules::{Fault, Installed, Rule};
 pub use statement::{Statement, StatementKind};
 pub use tls::{ClientIdentity, Tls};
@@ -54,6 +58,7 @@ struct Shared {
     upstream: SocketAddr,
     tls: Option<Tls>,
     rules: Mutex<Vec<Installed>>,
+    overlay: Mutex<Option<Overlay>>,
     log: Mutex<Log>,
     connections: AtomicU64,
 }
@@ -86,6 +91,7 @@ impl FaultProxy {
             upstream,
             tls,
             rules: Mutex::default(),
+            overlay: Mutex::default(),
             log: Mutex::default(),
             connections: AtomicU64::new(0),
         });
@@ -128,6 +134,11 @@ impl FaultProxy {
         for rule in std::mem::take(&mut *lock(&self.shared.rules)) {
             rule.release();
         }
+    }
+
+    /// Rewrites reads with this overlay from now on, instead of the one before.
+    pub fn overlay(&self, overlay: Option<Overlay>) {
+        *lock(&self.shared.overlay) = overlay;
     }
 
     /// Back when the accept loop has done so.
@@ -256,6 +267,12 @@ async fn handle(request: Request<Incoming>, number: u64, shared: Arc<Shared>) ->
     let (parts, body) = request.into_parts();
     let body = body.collect().await.context("the client's request")?.to_bytes();
     let statement = Arc::new(Statement::read(&parts.uri, &body));
+    let body = match &*lock(&shared.overlay) {
+        Some(overlay) if statement.kind == StatementKind::Select => {
+            overlay.rewrite(&String::from_utf8_lossy(&body)).into()
+        }
+        _ => body,
+    };
     // A copy: a rule that strikes must not keep others from being added.
     let rules = lock(&shared.rules).clone();
     let struck = rules.into_iter().find_map(|rule| rule.strike(&statement).map(|fault| (rule, fault)));

@@ -1,11 +1,12 @@
 //! Which request gets which fault.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use tokio::sync::watch;
 
+use super::hook::Hook;
 use super::statement::{Statement, StatementKind};
 use crate::error::{Error, Result};
 
@@ -30,6 +31,12 @@ pub enum Fault {
     StatusAfterEffect(u16),
     /// 307 to this place, never forwarded.
     Redirect(String),
+    /// Answered as ClickHouse answers an error with this code, never forwarded.
+    Exception(u16),
+    /// Forwarded; the answer is replaced with such an error.
+    ExceptionAfterEffect(u16),
+    /// Forwarded and answered unchanged, between the two steps of the hook.
+    Around(Hook),
 }
 
 /// A fault for the requests that match every condition given.
@@ -96,6 +103,7 @@ impl Rule {
 pub struct Installed {
     rule: Arc<Rule>,
     matched: Arc<AtomicUsize>,
+    removed: Arc<AtomicBool>,
     struck: Arc<watch::Sender<usize>>,
     /// Requests that have come as far as the fault lets them (held, or their answer read and dropped).
     reached: Arc<watch::Sender<usize>>,
@@ -107,6 +115,7 @@ impl Installed {
         Self {
             rule: Arc::new(rule),
             matched: Arc::default(),
+            removed: Arc::default(),
             struck: Arc::new(watch::Sender::new(0)),
             reached: Arc::new(watch::Sender::new(0)),
             released: Arc::new(watch::Sender::new(false)),
@@ -115,7 +124,7 @@ impl Installed {
 
     /// The fault for this request, if the rule matches and still has shots.
     pub(super) fn strike(&self, statement: &Statement) -> Option<Fault> {
-        if !self.rule.matches(statement) {
+        if self.removed.load(Ordering::SeqCst) || !self.rule.matches(statement) {
             return None;
         }
         let at = self.matched.fetch_add(1, Ordering::SeqCst);
@@ -150,6 +159,12 @@ impl Installed {
             Ok(Ok(_)) => Ok(()),
             _ => Err(Error::Timeout { what: format!("{:?} reached {n} times", self.rule), within, last }),
         }
+    }
+
+    /// The rule matches no further request.
+    pub fn remove(&self) {
+        self.removed.store(true, Ordering::SeqCst);
+        self.release();
     }
 
     /// Lets go of what is held, now and from now on.

@@ -2,12 +2,13 @@
 
 use crate::Case;
 use crate::looks::{CANDIDATE, TARGET, text};
-use crate::obstacles::Obstacle::{self, Denied, Everywhere, Joins, OnSecond, Shown, ShownEverywhere};
+use crate::obstacles::Obstacle::{self, Configured, Everywhere, Joins, OnSecond, Reshaped, Revoked, Shown};
 use crate::obstacles::{IN_THE_WAY, MV, POLICY, Refusal, WRONG_DATABASES, WRONG_KINDS, WRONG_TOPOLOGIES};
 use crate::stage::{SOON, SPACE, Stage, expect};
-use publication_e2e::cluster::OTHER_CLUSTER;
+use publication_e2e::cluster::{ClusterSpec, OTHER_CLUSTER, PUBLISHER};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, condition};
+use publication_e2e::proxy::Overlay;
 use publication_e2e::{Error, Result};
 use serde_json::{Value, json};
 
@@ -40,13 +41,12 @@ impl Stage {
         Ok(())
     }
 
-    async fn show(&self, member: usize, table: &str, how: fn(&str) -> Value) -> Result<()> {
-        let mut overlay = how(&self.database);
-        overlay["table"] = json!(table);
-        self.env.cluster.member(member)?.admin("POST", "/system/overlay", overlay).await.map(|_| ())
+    async fn reshape(&mut self, change: impl FnOnce(&mut ClusterSpec)) -> Result<()> {
+        self.env.cluster.respec(change)?;
+        self.env.cluster.sql_everywhere("SYSTEM RELOAD CONFIG").await
     }
 
-    pub async fn arrange(&self, obstacle: Obstacle) -> Result<()> {
+    pub async fn arrange(&mut self, obstacle: Obstacle) -> Result<()> {
         let members = 0..self.env.cluster.members.len();
         match obstacle {
             Everywhere(statements) => {
@@ -55,17 +55,10 @@ impl Stage {
                 }
             }
             OnSecond(statements) => self.run(1, statements).await?,
-            Shown(table, how) => self.show(1, table, how).await?,
-            ShownEverywhere(table, how) => {
-                for member in members {
-                    self.show(member, table, how).await?;
-                }
-            }
-            Denied(table) => {
-                let message = "publisher: Not enough privileges.";
-                let body = json!({"code": 497, "match": format!("system.{table}"), "message": message, "where": "http", "user": "publisher"});
-                self.env.cluster.member(1)?.admin("POST", "/statements/fail", body).await?;
-            }
+            Configured(xml) => self.env.cluster.member(1)?.configure(xml).await?,
+            Reshaped(change) => self.reshape(change).await?,
+            Shown(how) => self.env.overlay_on(1, how(Overlay::system("clusters"))).await?,
+            Revoked(rights) => self.run(1, &[&format!("REVOKE {rights} ON *.* FROM {PUBLISHER}")]).await?,
             Joins(table) => {
                 let path = format!(
                     "SELECT zookeeper_path FROM system.replicas WHERE database = '{}' AND table = '{table}'",
@@ -82,17 +75,14 @@ impl Stage {
         Ok(())
     }
 
-    /// The members as they are.
-    pub async fn clear(&self, obstacle: Obstacle) -> Result<()> {
-        for member in &self.env.cluster.members {
-            if let Shown(table, _) | ShownEverywhere(table, _) = obstacle {
-                member.admin("POST", "/system/clear", json!({ "table": table })).await?;
-            }
-            member.admin("POST", "/statements/clear", json!({})).await?;
-        }
-        // What joined a replica set would be there for the next case as well.
-        if let Joins(_) = obstacle {
-            self.run(1, &["DROP TABLE {other}.joined"]).await?;
+    /// Undoes what reaches beyond the case's databases.
+    async fn clear(&mut self, obstacle: Obstacle, spec: ClusterSpec) -> Result<()> {
+        match obstacle {
+            Configured(_) => self.env.cluster.member(1)?.configure("").await?,
+            Reshaped(_) => self.reshape(|changed| *changed = spec).await?,
+            Shown(_) => self.env.clear_overlay(),
+            Revoked(_) => self.env.cluster.reset_publisher().await?,
+            Everywhere(_) | OnSecond(_) | Joins(_) => {}
         }
         Ok(())
     }
@@ -129,6 +119,7 @@ async fn refusals(s: &mut Stage, refusals: &[Refusal]) -> Result<()> {
         if refusal.target {
             s.env.cluster.table_with_rows(&s.database, TARGET, 3, 0).await?;
         }
+        let spec = s.env.cluster.spec.clone();
         let found = match s.arrange(refusal.obstacle).await {
             Ok(()) => s.refused(refusal.code, refusal.named).await,
             Err(error) => Err(error),
@@ -138,7 +129,7 @@ async fn refusals(s: &mut Stage, refusals: &[Refusal]) -> Result<()> {
             s.env.control_plane.delete(Kind::Publication, SPACE, &s.name()).await?;
             s.env.control_plane.wait_gone(Kind::Publication, SPACE, &s.name(), SOON).await?;
         }
-        s.clear(refusal.obstacle).await?;
+        s.clear(refusal.obstacle, spec).await?;
         // All are tried: one run says everything that is wrong.
         if let Err(error) = found {
             let said = error.to_string().chars().take(700).collect::<String>();
@@ -165,7 +156,6 @@ async fn accepted_dependents(s: &mut Stage) -> Result<()> {
     expect("EXCHANGE entries in Keeper", &s.entries("EXCHANGE").await?, &0)?;
     s.platform(accepted(json!(["MaterializedView", "RowPolicy"]))).await?;
     let object = s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
-    s.clear(POLICY).await?;
     s.expect_entries(1, 1, 1).await?;
     let admitted = condition(&object, "Admitted").cloned().unwrap_or_default();
     expect("reason of Admitted", &text(&admitted["reason"]), &"AdmittedWithWarnings")?;

@@ -23,7 +23,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("exchange_redirected", 2, |s| Box::pin(exchange_redirected(s))),
     ("exchange_answered_341", 2, |s| Box::pin(exchange_answered_with(s, 341))),
     ("exchange_answered_497", 2, |s| Box::pin(exchange_answered_with(s, 497))),
-    ("exchange_denied_before_it_took_effect", 2, |s| Box::pin(exchange_denied(s))),
+    ("exchange_answered_241_without_effect", 2, |s| Box::pin(exchange_out_of_memory(s))),
     ("exchange_sent_twice", 2, |s| Box::pin(exchange_sent_twice(s))),
     ("prepared_answer_lost", 2, |s| Box::pin(prepared_answer_lost(s))),
     ("dispatching_answer_lost", 2, |s| Box::pin(dispatching_answer_lost(s))),
@@ -46,15 +46,10 @@ async fn publish_with(s: &mut Stage, rule: publication_e2e::proxy::Rule) -> Resu
 
 /// One request, which was never forwarded; nothing in Keeper; both generations where they were; and so it stays.
 async fn nothing_arrived(s: &mut Stage, generations: &Generations) -> Result<()> {
-    without_effect(s, generations, 0).await
-}
-
-/// The same, and whether the one request reached a server.
-async fn without_effect(s: &mut Stage, generations: &Generations, forwarded: usize) -> Result<()> {
     s.stays_as_it_is().await?;
     let requests = s.requests(StatementKind::Exchange);
     expect("EXCHANGE requests", &requests.len(), &1)?;
-    expect("forwarded", &requests[0].forwarded, &forwarded)?;
+    expect("forwarded", &requests[0].forwarded, &0)?;
     s.expect_entries(0, 0, 0).await?;
     s.expect_tables(&[generations.before(), generations.before()]).await?;
     expect("phase in Keeper", &s.slot().await?.phase.as_str(), &"DISPATCHING")?;
@@ -104,17 +99,16 @@ async fn exchange_cut_before_sent(s: &mut Stage) -> Result<()> {
     let (generations, rule) = publish_with(s, rule).await?;
     rule.reached(1, SOON).await?;
     let cut = Instant::now();
-    blocked_after_the_visibility_wait(s, &generations, cut, 0).await
+    blocked_after_the_visibility_wait(s, &generations, cut).await
 }
 
 async fn blocked_after_the_visibility_wait(
     s: &mut Stage,
     generations: &Generations,
     sent: Instant,
-    forwarded: usize,
 ) -> Result<()> {
     s.entry_not_found().await?;
-    without_effect(s, generations, forwarded).await?;
+    nothing_arrived(s, generations).await?;
     // As long as the entry may still appear, nobody is alarmed.
     let rest = VISIBILITY_WAIT.saturating_sub(sent.elapsed());
     let stalled = |object: &serde_json::Value| {
@@ -130,16 +124,7 @@ async fn blocked_after_the_visibility_wait(
     s.nudged_until("Blocked", SOON, |o| o["status"]["outcome"] == "Blocked").await?;
     let object = s.blocked("OUTCOME_UNKNOWN").await?;
     expect("cause", &text(&object["status"]["cause"]), &"EntryNotFound")?;
-    without_effect(s, generations, forwarded).await
-}
-
-/// The member that the EXCHANGE goes to answers with this error, before or after it took effect.
-async fn answers_with(s: &Stage, code: u16, after: bool) -> Result<()> {
-    for member in &s.env.cluster.members {
-        let rule = json!({"code": code, "match": "EXCHANGE TABLES", "where": "http", "after": after});
-        member.admin("POST", "/statements/fail", rule).await?;
-    }
-    Ok(())
+    nothing_arrived(s, generations).await
 }
 
 /// An answer proves nothing about the queue: the entry is there, and what it did is what counts.
@@ -147,13 +132,12 @@ async fn answers_with(s: &Stage, code: u16, after: bool) -> Result<()> {
 async fn exchange_answered_with(s: &mut Stage, code: u16) -> Result<()> {
     s.tables(true, 5).await?;
     let generations = s.generations().await?;
-    answers_with(s, code, true).await?;
+    s.env.rule(s.fault(Fault::ExceptionAfterEffect(code), StatementKind::Exchange))?;
     s.env.publish(&s.publication(5)).await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     let requests = s.requests(StatementKind::Exchange);
     expect("EXCHANGE requests", &requests.len(), &1)?;
-    let failed = matches!(requests[0].outcome, Outcome::Answered { status, .. } if status != 200);
-    expect(&format!("its answer: {:?}", requests[0].outcome), &failed, &true)?;
+    expect("its real answer", &matches!(requests[0].outcome, Outcome::Withheld { .. }), &true)?;
     s.published(5).await?;
     s.expect_entries(1, 1, 1).await?;
     s.expect_executed(1, 1, 1).await?;
@@ -161,14 +145,14 @@ async fn exchange_answered_with(s: &mut Stage, code: u16) -> Result<()> {
     check_one_shot(&s.env.records())
 }
 
-/// A missing right that preflight did not see: nothing was queued, which only the visibility wait can tell.
+/// A server can raise 241 (memory limit) after it has queued the statement, so this answer releases nothing.
 // proves: D-3, D-5, C-4, K19
-async fn exchange_denied(s: &mut Stage) -> Result<()> {
+async fn exchange_out_of_memory(s: &mut Stage) -> Result<()> {
     let generations = s.impatient_tables().await?;
-    answers_with(s, 497, false).await?;
+    s.env.rule(s.fault(Fault::Exception(241), StatementKind::Exchange))?;
     let sent = Instant::now();
     s.env.publish(&s.publication(5)).await?;
-    blocked_after_the_visibility_wait(s, &generations, sent, 1).await
+    blocked_after_the_visibility_wait(s, &generations, sent).await
 }
 
 // proves: C-4, D-5

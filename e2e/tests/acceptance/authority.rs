@@ -5,13 +5,14 @@ use crate::admission::{OTHER, other_name_refused};
 use crate::looks::{CANDIDATE, TARGET, text};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use crate::verdicts::PRIVATE;
+use publication_e2e::cluster::literal;
 use publication_e2e::environment::FACADE_KEY;
 use publication_e2e::error::Context;
 use publication_e2e::evidence::{Slot, check_one_shot};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, condition};
 use publication_e2e::poll::{Seen, eventually};
-use publication_e2e::proxy::StatementKind;
+use publication_e2e::proxy::{Overlay, StatementKind};
 use publication_e2e::{Error, Result};
 use serde_json::{Value, json};
 
@@ -50,9 +51,7 @@ impl Stage {
 
     /// The statement fails everywhere: unresolved, dispatched, and nothing moved. The root that the object has shown.
     async fn failed_unchanged(&self, publication: &Publication) -> Result<String> {
-        for member in 0..self.env.cluster.members.len() {
-            self.env.cluster.member(member)?.ddl_fail("EXCHANGE", 48, "not here", 1).await?;
-        }
+        self.env.fail_next(StatementKind::Exchange, &[0, 1])?;
         self.env.publish(publication).await?;
         let blocked = |o: &Value| (o["status"]["error"]["code"] == "FAILED_UNCHANGED").then(|| o.clone());
         let object = self.wait(&publication.name, "FAILED_UNCHANGED", blocked).await?;
@@ -167,11 +166,9 @@ async fn stale_read(s: &mut Stage) -> Result<()> {
     s.env.publish(&s.publication(5)).await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.env.cluster.table_with_rows(&s.database, "orders__pub_2", 6, 200).await?;
-    let stale = |on: bool| json!({"database": "publication", "table": "publication_authority", "on": on});
-    s.env.cluster.member(1)?.admin("POST", "/keeper/stale", stale(true)).await?;
-    let played = prepared_and_stale(s).await;
-    s.env.cluster.member(1)?.admin("POST", "/keeper/stale", stale(false)).await?;
-    let second = played?;
+    s.env.overlay_on(1, slot_as_it_is_now(s).await?).await?;
+    let second = prepared_and_stale(s).await?;
+    s.env.clear_overlay();
     // Its own next look may be far away.
     s.run_sh("look-at-cluster", &[]).await?;
     s.env.wait_outcome(SPACE, &second, "Succeeded", SOON).await?;
@@ -179,6 +176,19 @@ async fn stale_read(s: &mut Stage) -> Result<()> {
     expect("EXCHANGE requests", &s.requests(StatementKind::Exchange).len(), &2)?;
     s.published(6).await?;
     check_one_shot(&s.env.records())
+}
+
+/// A single Keeper never serves an old row, so the proxy does.
+async fn slot_as_it_is_now(s: &Stage) -> Result<Overlay> {
+    const TABLE: &str = "`publication`.publication_authority";
+    let columns =
+        ["operation_id", "fence_token", "phase", "dispatch_epoch", "payload", "payload_sha256", "_version"];
+    let row = format!("target_key = '{}'", s.slot().await?.target_key);
+    let now =
+        s.env.cluster.rows(0, &format!("SELECT {} FROM {TABLE} WHERE {row}", columns.join(", "))).await?;
+    let values: Vec<String> = now.iter().flatten().map(|value| literal(value)).collect();
+    let frozen: Vec<_> = columns.into_iter().zip(values.iter().map(String::as_str)).collect();
+    Ok(Overlay::table(TABLE, "*, _version").change(&row, &frozen))
 }
 
 async fn prepared_and_stale(s: &Stage) -> Result<String> {

@@ -11,7 +11,7 @@ use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{PLATFORM, condition};
 use publication_e2e::misbehaving::{Manner, Misbehaving};
-use publication_e2e::proxy::{FaultProxy, Tls};
+use publication_e2e::proxy::{FaultProxy, Overlay, Tls};
 use serde_json::{Value, json};
 
 pub const CASES: &[(&str, usize, Case)] = &[
@@ -295,21 +295,25 @@ async fn errors_of_control_tables(s: &mut Stage) -> Result<()> {
         ),
     ];
     let tables = tables.map(|(name, shown, message)| {
-        let shown = format!("if(name = 'publication_authority', {shown}, create_table_query)");
-        (name, json!({"table": "tables", "replace": {"create_table_query": shown}}), message)
+        (
+            name,
+            Overlay::system("tables")
+                .change("name = 'publication_authority'", &[("create_table_query", &shown)]),
+            message,
+        )
     });
     let queue = "table = 'distributed_ddl_queue' AND name = 'settings'";
     let columns = [
         (
             "no-settings-in-the-queue",
-            json!({"table": "columns", "where": format!("NOT ({queue})")}),
+            Overlay::system("columns").hide(queue),
             format!(
                 "system.distributed_ddl_queue shows no settings on {second}; grant SELECT on it, or run a tested server version"
             ),
         ),
         (
             "other-settings-in-the-queue",
-            json!({"table": "columns", "replace": {"type": format!("if({queue}, 'String', type)")}}),
+            Overlay::system("columns").change(queue, &[("type", "'String'")]),
             format!(
                 "system.distributed_ddl_queue shows settings as String on {second}, not as Map(String, String); run a tested server version"
             ),
@@ -317,8 +321,7 @@ async fn errors_of_control_tables(s: &mut Stage) -> Result<()> {
     ];
     let before = traces(s).await?;
     for (name, overlay, message) in tables.into_iter().chain(columns) {
-        let table = overlay["table"].clone();
-        s.env.cluster.member(1)?.admin("POST", "/system/overlay", overlay).await?;
+        s.env.overlay_on(1, overlay).await?;
         let cluster = bad(s, name, "CAPABILITY_MISSING", message, |_| ());
         apply(s, &cluster).await?;
         told(s, &cluster).await?;
@@ -328,7 +331,7 @@ async fn errors_of_control_tables(s: &mut Stage) -> Result<()> {
         removed(s, &refused).await?;
         s.env.control_plane.delete(Kind::Cluster, PLATFORM, name).await?;
         s.env.control_plane.wait_gone(Kind::Cluster, PLATFORM, name, SOON).await?;
-        s.env.cluster.member(1)?.admin("POST", "/system/clear", json!({ "table": table })).await?;
+        s.env.clear_overlay();
     }
     expect("slots, entries, effects", &traces(s).await?, &before)
 }

@@ -13,7 +13,6 @@ use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::condition;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Outcome, Record, StatementKind};
-use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
@@ -200,10 +199,10 @@ async fn events_are_told_once(s: &mut Stage) -> Result<()> {
     }
     expect("events of the finished one", &events(s, &done).await?, &of_done)?;
     // What comes back after something else was told is counted with its first time.
-    s.env.cluster.member(0)?.replica_fault(&s.database, CANDIDATE, "queue_size", json!(3)).await?;
+    s.env.cluster.lag(0, &s.database, CANDIDATE).await?;
     s.poke().await?;
     events_with(s, &s.name(), "CandidateNotConverged").await?;
-    s.env.cluster.member(0)?.replica_clear().await?;
+    s.env.cluster.catch_up(0, &s.database, CANDIDATE).await?;
     s.poke().await?;
     eventually(SOON, "the first one, again", || async {
         let found = events(s, &s.name()).await?;
@@ -224,7 +223,7 @@ async fn queued_in_order(s: &mut Stage) -> Result<()> {
     for (candidate, rows) in &next {
         s.env.cluster.table_with_rows(&s.database, candidate, *rows, 100).await?;
     }
-    s.env.cluster.member(1)?.ddl_hold("EXCHANGE").await?;
+    s.env.cluster.member(1)?.ddl_pause().await?;
     let first = s.publication(5);
     s.env.publish(&first).await?;
     let has = |kind: &'static str, reason: &'static str| {
@@ -241,7 +240,7 @@ async fn queued_in_order(s: &mut Stage) -> Result<()> {
         s.env.wait_for(Kind::Publication, SPACE, &next.name, SOON, "waits for the slot", waits).await?;
         names.push(next.name);
     }
-    s.env.cluster.member(1)?.ddl_release("EXCHANGE").await?;
+    s.env.cluster.member(1)?.ddl_resume().await?;
     for name in &names {
         s.env.wait_outcome(SPACE, name, "Succeeded", SOON).await?;
     }

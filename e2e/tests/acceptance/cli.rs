@@ -195,31 +195,35 @@ async fn candidate_missing(s: &mut Stage) -> Result<()> {
 async fn dependents(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
     for member in 0..2 {
-        let view = format!("CREATE VIEW {0}.orders_view AS SELECT id FROM {0}.orders", s.database);
+        let view = format!(
+            "CREATE MATERIALIZED VIEW {0}.orders_view ENGINE = Null AS SELECT id FROM {0}.orders",
+            s.database
+        );
         s.env.cluster.sql(member, &view).await?;
     }
-    s.env.cluster.member(0)?.replica_fault(&s.database, "orders__pub_1", "queue_size", json!(3)).await?;
+    s.env.cluster.lag(0, &s.database, "orders__pub_1").await?;
     s.arrange(POLICY).await?;
-    let report = plan(s, &s.publication(4), 1).await;
-    s.clear(POLICY).await?;
-    let report = report?;
+    let report = plan(s, &s.publication(4), 1).await?;
     let both = format!("{}, {}", s.member_name(0), s.member_name(1));
     let view = format!("view {}.orders_view reads orders on {both}", s.database);
     said(&report, "block", "DEPENDENTS_PRESENT", &view)?;
     let policy = format!("row policy tenant is on orders and not on orders__pub_1 on {}", s.member_name(1));
     said(&report, "block", "DEPENDENTS_PRESENT", &policy)?;
-    said(&report, "wait", "CANDIDATE_NOT_CONVERGED", &format!("queue_size = 3 on {}", s.member_name(0)))?;
+    said(&report, "wait", "CANDIDATE_NOT_CONVERGED", &format!("queue_size = 1 on {}", s.member_name(0)))?;
     said(&report, "wait", "ROW_COUNT_MISMATCH", "5 counted on")
 }
 
 // proves: B-8
 async fn candidate_unhealthy(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
-    s.env.cluster.member(0)?.replica_fault(&s.database, "orders__pub_1", "queue_size", json!(3)).await?;
+    s.env.cluster.lag(0, &s.database, "orders__pub_1").await?;
     let report = plan(s, &s.publication(4), 2).await?;
-    said(&report, "wait", "CANDIDATE_NOT_CONVERGED", &format!("queue_size = 3 on {}", s.member_name(0)))?;
+    said(&report, "wait", "CANDIDATE_NOT_CONVERGED", &format!("queue_size = 1 on {}", s.member_name(0)))?;
+    s.env.cluster.catch_up(0, &s.database, "orders__pub_1").await?;
+    s.env.cluster.sql(0, &format!("SYSTEM SYNC REPLICA {}.orders__pub_1", s.database)).await?;
+    let report = plan(s, &s.publication(4), 2).await?;
     // The same on both is one finding.
-    let both = format!("5 counted on {}, {}", s.member_name(0), s.member_name(1));
+    let both = format!("6 counted on {}, {}", s.member_name(0), s.member_name(1));
     said(&report, "wait", "ROW_COUNT_MISMATCH", &both)
 }
 
@@ -239,7 +243,7 @@ async fn slot_held(s: &mut Stage) -> Result<()> {
     // Before the hold: each server runs its queue in order.
     s.env.cluster.table_with_rows(&s.database, "orders__pub_2", 7, 100).await?;
     for member in &s.env.cluster.members {
-        member.ddl_hold("EXCHANGE").await?;
+        member.ddl_pause().await?;
     }
     let first = s.publication(5);
     s.env.publish(&first).await?;
@@ -255,7 +259,7 @@ async fn slot_held(s: &mut Stage) -> Result<()> {
         expect(&format!("{part} in\n{shown}"), &shown.contains(part), &true)?;
     }
     for member in &s.env.cluster.members {
-        member.ddl_release("EXCHANGE").await?;
+        member.ddl_resume().await?;
     }
     s.env.wait_outcome(SPACE, &first.name, "Succeeded", SOON).await.map(|_| ())
 }

@@ -4,7 +4,7 @@
 use crate::Case;
 use crate::looks::{TARGET, text, truth};
 use crate::stage::{SOON, Stage, expect};
-use publication_e2e::cluster::{ClickHouseCluster, Lane, PUBLISHER};
+use publication_e2e::cluster::{ClickHouseCluster, PUBLISHER};
 use publication_e2e::evidence::check_one_shot;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, CONTROL_DATABASE, PLATFORM, condition};
@@ -114,7 +114,7 @@ async fn repointed(s: &mut Stage) -> Result<()> {
     let slot = s.slot().await?;
     let dir = s.env.work.subdir("another")?;
     let zookeeper = ZooKeeper::start(&dir).await?;
-    let mut another = ClickHouseCluster::start(2, Lane::V26_9, zookeeper.address(), &dir).await?;
+    let mut another = ClickHouseCluster::start(2, s.lane, zookeeper.address(), &dir).await?;
     another.set_password(PUBLISHER, s.env.cluster.publisher_password()).await?;
     another.create_database(CONTROL_DATABASE).await?;
     another.table_with_rows(&s.database, TARGET, 3, 0).await?;

@@ -12,12 +12,9 @@ pub const CASES: &[(&str, usize, Case)] =
     &[("commands_of_the_error_pages", 2, |s| Box::pin(every_command(s)))];
 
 /// What cannot be run on this test bed, by its beginning.
-const ELSEWHERE: [(&str, &str); 5] = [
+const ELSEWHERE: [(&str, &str); 2] = [
     ("kubectl logs ", "no pod runs without a node"),
     ("curl ", "the members speak plain HTTP, and curl need not be there"),
-    ("SELECT * FROM system.zookeeper", "the engine has no such table"),
-    ("SELECT event_time, user, query FROM system.query_log", "the engine keeps no log of queries"),
-    ("SYSTEM SYNC REPLICA", "the test nodes do not replicate"),
 ];
 
 /// A digit of digests that YAML takes for text.
@@ -127,6 +124,8 @@ async fn every_command(s: &mut Stage) -> Result<()> {
     let made =
         s.env.control_plane.create(publication_e2e::kubernetes::Kind::Verdict, PLATFORM, verdict).await?;
     let verdict = made["metadata"]["name"].as_str().context("a verdict")?.to_owned();
+    // The query log exists from its first flush on.
+    s.env.cluster.sql(0, "SYSTEM FLUSH LOGS").await?;
     let (mut ran, mut wrong, mut left) = (0, Vec::new(), Vec::new());
     for command in commands()? {
         if let Some((begin, _)) = ELSEWHERE.iter().find(|(begin, _)| command.text.starts_with(begin)) {

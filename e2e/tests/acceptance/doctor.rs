@@ -157,10 +157,10 @@ async fn self_test(s: &mut Stage) -> Result<()> {
 /// tables are removed.
 // proves: C-4, C-5
 async fn self_test_fails(s: &mut Stage) -> Result<()> {
-    s.env.cluster.member(1)?.ddl_fail("EXCHANGE", 48, "not here", 1).await?;
+    s.env.fail_next(StatementKind::Exchange, &[1])?;
     let before = s.env.ddl_entries().await?;
     let report = told(s, &["--self-test"], 1).await?;
-    said(&report, "block", "self-test: EXCHANGE", &format!("{} code 48", s.member_name(1)))?;
+    said(&report, "block", "self-test: EXCHANGE", &format!("{} code 60", s.member_name(1)))?;
     said(&report, "ok", "self-test: clean-up", "gone from every member")?;
     let entries = since(s, &before).await?;
     expect("EXCHANGE entries in Keeper", &count_kind(&entries, "EXCHANGE", None), &1)?;

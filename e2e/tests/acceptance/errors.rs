@@ -226,15 +226,15 @@ async fn errors_of_publications(s: &mut Stage) -> Result<()> {
 
 // proves: B-8, K25
 async fn unhealthy_candidate_recovers(s: &mut Stage) -> Result<()> {
-    s.tables(true, 5).await?;
-    s.env.cluster.member(1)?.replica_fault(&s.database, CANDIDATE, "queue_size", json!(3)).await?;
+    s.tables(true, 4).await?;
+    s.env.cluster.lag(1, &s.database, CANDIDATE).await?;
     let since = moment(s).await?;
     s.env.publish(&s.publication(5)).await?;
-    let message = format!("candidate: queue_size = 3 on {} (B-8)", s.member_name(1));
+    let message = format!("candidate: queue_size = 1 on {} (B-8)", s.member_name(1));
     let refused = Refused { name: s.name(), code: "CANDIDATE_NOT_CONVERGED", message };
     first_error(s, &since, &refused).await?;
     expect("statements with an effect", &s.effects(), &0)?;
-    s.env.cluster.member(1)?.replica_clear().await?;
+    s.env.cluster.catch_up(1, &s.database, CANDIDATE).await?;
     s.env.wait_outcome(SPACE, &refused.name, "Succeeded", SOON).await?;
     s.published(5).await
 }

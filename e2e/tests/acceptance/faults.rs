@@ -7,7 +7,7 @@ use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::error::Context;
 use publication_e2e::evidence::check_one_shot;
-use publication_e2e::proxy::StatementKind;
+use publication_e2e::proxy::{Fault, Installed, Overlay, StatementKind};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use uuid::Uuid;
@@ -34,6 +34,26 @@ async fn publish(s: &Stage) -> Result<()> {
 async fn prepared(s: &Stage) -> Result<Generations> {
     s.tables(true, 5).await?;
     s.generations().await
+}
+
+impl Stage {
+    /// Publishes. Returns when every member has executed the EXCHANGE, with the rule that withholds its answer.
+    pub async fn exchange_unanswered(&self) -> Result<Installed> {
+        let answer = self.env.rule(self.fault(Fault::HoldAnswer, StatementKind::Exchange))?;
+        publish(self).await?;
+        answer.reached(1, SOON).await?;
+        // The server answers also when a member is late.
+        self.exchange_ends().await?;
+        Ok(answer)
+    }
+
+    /// Publishes. Every member serves the new table, and one read-only replica keeps the cleanup from starting.
+    pub async fn committed_and_read_only_on(&self, member: usize) -> Result<()> {
+        let answer = self.exchange_unanswered().await?;
+        self.env.cluster.make_read_only(member, &self.database, TARGET).await?;
+        answer.release();
+        self.status("Committed", |o| o["status"]["phase"] == "Committed").await.map(|_| ())
+    }
 }
 
 /// The one statement reached every member in the end.
@@ -83,11 +103,11 @@ async fn worker_paused(s: &mut Stage) -> Result<()> {
     succeeds_with_one_exchange(s).await
 }
 
-/// Active instead of Inactive, and on the member that the statement was sent to.
+/// The held member is the one that the statement was sent to.
 // proves: F, K13
 async fn worker_holds_the_entry(s: &mut Stage) -> Result<()> {
     let generations = prepared(s).await?;
-    s.env.cluster.member(0)?.ddl_hold("EXCHANGE").await?;
+    s.env.cluster.member(0)?.ddl_pause().await?;
     publish(s).await?;
     let object =
         s.status("PartialInProgress", |o| o["status"]["classification"] == "PartialInProgress").await?;
@@ -95,7 +115,7 @@ async fn worker_holds_the_entry(s: &mut Stage) -> Result<()> {
     expect("replica 2", &replica(&object, 1), &("Committed", "TerminalSuccess"))?;
     s.stays_as_it_is().await?;
     s.expect_tables(&[generations.before(), generations.after()]).await?;
-    s.env.cluster.member(0)?.ddl_release("EXCHANGE").await?;
+    s.env.cluster.member(0)?.ddl_resume().await?;
     succeeds_with_one_exchange(s).await
 }
 
@@ -151,22 +171,25 @@ async fn member_killed(s: &mut Stage) -> Result<()> {
 async fn one_member_fails(s: &mut Stage) -> Result<()> {
     let generations = prepared(s).await?;
     let last = s.env.cluster.members.len() - 1;
-    let long = format!("not here\0\n{}\r\n", "a row's value\n".repeat(2_300));
-    s.env.cluster.member(last)?.ddl_fail("EXCHANGE", 48, &long, 1).await?;
+    s.env.fail_next(StatementKind::Exchange, &[last])?;
+    let long = r"concat(exception_text, '\0\n', repeat('a value of a row\n', 2300))";
+    s.env.overlay(
+        &Overlay::system("distributed_ddl_queue").change("exception_code > 0", &[("exception_text", long)]),
+    );
     publish(s).await?;
     let object = s.blocked("PARTIAL_TERMINAL").await?;
     expect("classification", &text(&object["status"]["classification"]), &"PartialTerminal")?;
     let message = text(&object["status"]["error"]["message"]);
-    let named = message.contains(&s.member_name(last)) && message.contains("(code 48)");
+    let named = message.contains(&s.member_name(last)) && message.contains("(code 60)");
     expect(message, &named, &true)?;
     let shown = object.to_string();
     expect(
         "the server's text is shown",
-        &(shown.contains("not here") || shown.contains("a row's value")),
+        &(shown.contains("DB::Exception") || shown.contains("a value of a row")),
         &false,
     )?;
     expect("its state", &replica(&object, last), &("Pending", "TerminalFailure"))?;
-    expect("its code", &object["status"]["replicas"][last]["exceptionCode"], &json!(48))?;
+    expect("its code", &object["status"]["replicas"][last]["exceptionCode"], &json!(60))?;
     expect("the others", &replica(&object, 0), &("Committed", "TerminalSuccess"))?;
     s.stays_as_it_is().await?;
     // Neither does a new operator with no memory do anything about it.
@@ -188,9 +211,7 @@ async fn one_member_fails(s: &mut Stage) -> Result<()> {
 // proves: F, G-5
 async fn all_members_fail(s: &mut Stage) -> Result<()> {
     let generations = prepared(s).await?;
-    for member in &s.env.cluster.members {
-        member.ddl_fail("EXCHANGE", 48, "not here", 1).await?;
-    }
+    s.env.fail_next(StatementKind::Exchange, &[0, 1])?;
     publish(s).await?;
     let object = s.blocked("FAILED_UNCHANGED").await?;
     expect("classification", &text(&object["status"]["classification"]), &"FailedUnchanged")?;
@@ -206,7 +227,7 @@ async fn all_members_fail(s: &mut Stage) -> Result<()> {
 // proves: G-4, K21
 async fn drop_fails_on_one_member(s: &mut Stage) -> Result<()> {
     let generations = prepared(s).await?;
-    s.env.cluster.member(1)?.ddl_fail("DROP TABLE", 359, "too large", 0).await?;
+    s.env.fail_next(StatementKind::Drop, &[1])?;
     publish(s).await?;
     let object = s.blocked("CLEANUP_BLOCKED").await?;
     expect("cause", &text(&object["status"]["cause"]), &"DropFailed")?;
@@ -230,7 +251,6 @@ async fn drop_fails_on_one_member(s: &mut Stage) -> Result<()> {
     expect("tables of member 0", &s.tables_of(0).await?, &live)?;
     expect("predecessor on member 1", &retired(&s.tables_of(1).await?), &Some(generations.old))?;
     // The limit is raised, and somebody says so, while no operator runs.
-    s.env.cluster.member(1)?.ddl_clear().await?;
     s.env.operator(0)?.kill9().await?;
     let patch = json!({"metadata": {"labels": {"limit": "raised"}}});
     let kind = publication_e2e::kubernetes::Kind::Publication;
@@ -254,11 +274,17 @@ fn retired(tables: &BTreeMap<String, Uuid>) -> Option<Uuid> {
 // proves: F, K31
 async fn member_runs_it_twice(s: &mut Stage) -> Result<()> {
     let generations = prepared(s).await?;
-    s.env.cluster.member(1)?.ddl_crash_after_execute("EXCHANGE").await?;
-    publish(s).await?;
-    expect("exit code", &s.env.cluster.member_mut(1)?.wait_exit(SOON).await?, &137)?;
+    let answer = s.exchange_unanswered().await?;
+    s.env.operator(0)?.kill9().await?;
+    answer.release();
+    expect("EXCHANGE executed by member", &s.executed("EXCHANGE").await?, &vec![1, 1])?;
+    s.env.kill_member(1).await?;
+    let entry = s.own_entries().await?.pop().context("the EXCHANGE")?;
+    let result = format!("{}/finished/{}", entry.name, s.env.cluster.member(1)?.spec.ddl_host_id());
+    s.env.keeper().forget_in_queue([result]).await?;
     s.env.restart_member(1).await?;
     s.exchange_ends().await?;
+    s.env.operator(0)?.restart().await?;
     let object = s.blocked("PARTIAL_TERMINAL").await?;
     expect("replica 1", &replica(&object, 0), &("Committed", "TerminalSuccess"))?;
     expect("replica 2", &replica(&object, 1), &("Pending", "TerminalSuccess"))?;
@@ -272,15 +298,11 @@ async fn member_runs_it_twice(s: &mut Stage) -> Result<()> {
 // proves: G-1, G-2, F-2, K16
 async fn member_reverts_before_cleanup(s: &mut Stage) -> Result<()> {
     let generations = prepared(s).await?;
-    // By name: the candidate's values are untouched, the published table's keep cleanup from beginning.
-    let member = s.env.cluster.member(1)?;
-    member.replica_fault(&s.database, TARGET, "queue_size", json!(3)).await?;
-    publish(s).await?;
-    s.status("Committed, not yet healthy", |o| o["status"]["phase"] == "Committed").await?;
+    s.committed_and_read_only_on(1).await?;
     s.stays_as_it_is().await?;
     s.expect_entries(1, 0, 0).await?;
     s.swap_on(1).await?;
-    s.env.cluster.member(1)?.replica_clear().await?;
+    s.env.cluster.restore_replica(1, &s.database, CANDIDATE).await?;
     s.poke().await?;
     let object = s.blocked("CLEANUP_BLOCKED").await?;
     expect("cause", &text(&object["status"]["cause"]), &"MemberPending")?;
@@ -298,7 +320,7 @@ async fn member_reverts_before_cleanup(s: &mut Stage) -> Result<()> {
 // proves: G-3, G-2, K16
 async fn member_reverts_during_cleanup(s: &mut Stage) -> Result<()> {
     let generations = prepared(s).await?;
-    let fault = s.fault_of_cas(publication_e2e::proxy::Fault::HoldRequest, "RETIRE_DISPATCHING");
+    let fault = s.fault_of_cas(Fault::HoldRequest, "RETIRE_DISPATCHING");
     let rule = s.env.rule(fault)?;
     publish(s).await?;
     rule.reached(1, SOON).await?;

@@ -5,7 +5,7 @@ use crate::Case;
 use crate::cli;
 use crate::looks::{TARGET, text};
 use crate::stage::{SOON, SPACE, Stage, expect};
-use publication_e2e::cluster::{CLUSTER, ClickHouseCluster, ClusterSpec, Lane, PUBLISHER};
+use publication_e2e::cluster::{CLUSTER, ClickHouseCluster, ClusterSpec, PUBLISHER};
 use publication_e2e::ddl::{DdlEntry, count_kind};
 use publication_e2e::environment::FACADE_KEY;
 use publication_e2e::error::Context;
@@ -40,10 +40,9 @@ impl Beside {
         let name = format!("{}-{name}", s.database);
         let dir = s.env.work.subdir(&name)?;
         let mut spec = ClusterSpec::new(2, at.address(), &dir)?;
-        spec.users.get_mut(PUBLISHER).context("the operator's user")?.password =
-            s.env.cluster.publisher_password().to_owned();
+        spec.publisher_password = s.env.cluster.publisher_password().to_owned();
         change(&mut spec);
-        let cluster = ClickHouseCluster::start_spec(spec, Lane::V26_9, &dir).await?;
+        let cluster = ClickHouseCluster::start_spec(spec, s.lane).await?;
         cluster.create_database(CONTROL_DATABASE).await?;
         Ok(Self { name, cluster, keeper: at.keeper() })
     }
@@ -66,11 +65,12 @@ impl Beside {
         s.env.wait_for(Kind::Cluster, PLATFORM, &self.name, SOON, &what, exactly).await
     }
 
-    /// Statements of the operator that a member was sent.
+    /// Statements of the operator that a member has accepted.
     async fn statements(&self, member: usize, part: &str) -> Result<usize> {
-        let queries = self.cluster.member(member)?.queries().await?;
-        let own = |q: &&Value| q["user"] == PUBLISHER && text(&q["query"]).contains(part);
-        Ok(queries.iter().filter(own).count())
+        let sent = format!(
+            "user = '{PUBLISHER}' AND is_initial_query AND type = 'QueryStart' AND position(query, '{part}') > 0"
+        );
+        Ok(self.cluster.member(member)?.logged(&sent).await?.len())
     }
 
     /// Has it looked at, and waits until the look begins: any earlier one is over then.
@@ -86,16 +86,9 @@ impl Beside {
         .await
     }
 
-    /// Entries in Keeper that the operator made; the harness makes databases by statements of its own.
-    async fn entries(&self) -> Result<Vec<DdlEntry>> {
-        let mut entries = self.keeper.ddl_entries().await?;
-        entries.retain(|entry| entry.kind() != "CREATE" || !entry.query.contains("DATABASE"));
-        Ok(entries)
-    }
-
     /// The statement was sent so many times, and nothing else was.
     async fn sent(&self, times: usize) -> Result<()> {
-        let entries = self.entries().await?;
+        let entries = self.keeper.ddl_entries().await?;
         let facade = format!("{CONTROL_DATABASE}.publication_authority");
         expect("CREATE entries in Keeper", &count_kind(&entries, "CREATE", Some(&facade)), &times)?;
         expect("entries in Keeper", &entries.len(), &times)
@@ -208,7 +201,7 @@ async fn refused_by_the_servers(s: &mut Stage) -> Result<()> {
     let edit = json!({"spec": {"statementTimeoutSeconds": 179}});
     s.env.control_plane.merge_patch(Kind::Cluster, PLATFORM, &beside.name, &edit).await?;
     eventually(SOON, "another attempt", || async {
-        let entries = beside.entries().await?;
+        let entries = beside.keeper.ddl_entries().await?;
         let done = entries.len() == 2 && entries.iter().all(DdlEntry::is_terminal_everywhere);
         Ok(Seen::when(done, format!("{} entries", entries.len())))
     })
@@ -237,21 +230,17 @@ async fn on_one_member(s: &mut Stage) -> Result<()> {
     let zookeeper = ZooKeeper::start(&s.env.work.subdir(&format!("{}-keeper", s.database))?).await?;
     let beside = Beside::start(s, "partly", &zookeeper, |_| ()).await?;
     // For want of a right a server refuses the statement itself, and nothing comes into the queue.
-    for member in &beside.cluster.members {
-        let refuse =
-            json!({"code": 497, "match": "CREATE TABLE IF NOT EXISTS", "message": "Not enough privileges"});
-        member.admin("POST", "/statements/fail", refuse).await?;
-    }
+    beside
+        .cluster
+        .sql_everywhere(&format!("REVOKE CREATE TABLE ON {CONTROL_DATABASE}.* FROM {PUBLISHER}"))
+        .await?;
     beside.apply(s).await?;
     let refused =
         "the facade could not be created: the server refuses the statement for want of a right (B-6)";
     beside.says(s, "AccessDenied", refused).await?;
     beside.sent(0).await?;
     s.env.operator(0)?.kill9().await?;
-    for member in &beside.cluster.members {
-        member.admin("POST", "/statements/clear", json!({})).await?;
-        member.clear_queries().await?;
-    }
+    beside.cluster.reset_publisher().await?;
     let second = beside.cluster.member(1)?;
     second.ddl_pause().await?;
     s.env.operator(0)?.restart().await?;
@@ -269,7 +258,7 @@ async fn on_one_member(s: &mut Stage) -> Result<()> {
     s.env.operator(0)?.kill9().await?;
     second.ddl_resume().await?;
     eventually(SOON, "the entry ends", || async {
-        let entries = beside.entries().await?;
+        let entries = beside.keeper.ddl_entries().await?;
         Ok(Seen::when(entries.iter().all(DdlEntry::is_terminal_everywhere), format!("{entries:?}")))
     })
     .await?;

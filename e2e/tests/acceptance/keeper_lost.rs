@@ -8,6 +8,7 @@ use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::manifests::Publication;
 use publication_e2e::poll::{Seen, eventually};
+use publication_e2e::proxy::StatementKind;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use uuid::Uuid;
@@ -45,7 +46,7 @@ impl Stage {
 
     /// The usual publication is dispatched, and fails on the second member.
     async fn partly_published(&self) -> Result<String> {
-        self.env.cluster.member(1)?.ddl_fail("EXCHANGE TABLES", 48, "not here", 1).await?;
+        self.env.fail_next(StatementKind::Exchange, &[1])?;
         self.env.publish(&self.publication(5)).await?;
         let object = self.blocked("PARTIAL_TERMINAL").await?;
         Ok(text(&object["status"]["facadeRoot"]).to_owned())
@@ -93,11 +94,7 @@ impl Stage {
         expect("a replica was lost", &(restored > 0), &true)?;
         self.run_sql("private-name", 0).await?;
         self.run_sql("swap", 1).await?;
-        // A restored replica fetches what another one has; the embedded members do not reach each other for parts.
-        let counts = self.env.cluster.counts(&self.database, TARGET).await?;
-        for (member, _) in counts.iter().enumerate().filter(|(_, rows)| **rows == 0) {
-            self.env.cluster.member(member)?.load(&self.database, TARGET, 5, 100).await?;
-        }
+        self.env.cluster.sql_everywhere(&format!("SYSTEM SYNC REPLICA {}.{TARGET}", self.database)).await?;
         self.expect_rows(5).await
     }
 

@@ -161,14 +161,14 @@ async fn deleted_while_in_flight(s: &mut Stage) -> Result<()> {
 // proves: F, G-5
 async fn deleted_while_fail_closed(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
-    s.env.cluster.member(1)?.ddl_fail("EXCHANGE TABLES", 48, "not here", 1).await?;
+    s.env.fail_next(StatementKind::Exchange, &[1])?;
     s.env.publish(&s.publication(5)).await?;
     s.blocked("PARTIAL_TERMINAL").await?;
     s.deleted_but_there().await?;
     let object = s.status("says why it stays", |o| truth(o, "DeletionBlocked") == Some("True")).await?;
     let blocked = condition(&object, "DeletionBlocked").cloned().unwrap_or_default();
     expect("reason", &text(&blocked["reason"]), &"PartialTerminal")?;
-    expect("names the member", &text(&blocked["message"]).contains("code 48"), &true)?;
+    expect("names the member", &text(&blocked["message"]).contains("code 60"), &true)?;
     s.stays_as_it_is().await?;
     s.expect_entries(1, 0, 0).await
 }

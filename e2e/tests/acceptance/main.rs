@@ -1,4 +1,4 @@
-//! Acceptance: the operator as its own process, the chart's ServiceAccount, a real API server, the embedded cluster.
+//! Acceptance: the operator as its own process, the chart's ServiceAccount, a real API server, real ClickHouse servers.
 //! Every verdict comes from outside: entries counted in Keeper, tables read on the members.
 
 #![allow(clippy::unwrap_used, clippy::panic)] // the whole target is tests
@@ -27,14 +27,13 @@ mod looks;
 mod names;
 mod namespaces;
 mod obstacles;
-mod old_engine;
 mod operators;
 mod own_clusters;
 mod page;
-mod portable;
 mod receipts;
 mod retention;
 mod scenarios;
+mod selection;
 mod some_namespaces;
 mod stage;
 mod stuck;
@@ -44,7 +43,7 @@ mod verdicts_beside;
 mod ways_out;
 
 use libtest_mimic::{Arguments, Failed, Trial};
-use publication_e2e::cluster::{External, Lane};
+use publication_e2e::cluster::External;
 use publication_e2e::kubernetes::{begin_run, end_whole_run};
 use stage::Stage;
 use std::pin::Pin;
@@ -96,11 +95,14 @@ fn main() {
         scenarios::CASES,
         keeper_lost::CASES,
     ];
-    let mut trials: Vec<_> = topics
+    let cases = topics.concat();
+    let unknown = selection::unknown(&cases.iter().map(|(name, ..)| *name).collect::<Vec<_>>());
+    assert!(unknown.is_empty(), "selection.rs names cases that do not exist: {unknown:?}");
+    let mut trials: Vec<_> = cases
         .iter()
-        .flat_map(|cases| cases.iter().map(|case| (Lane::V26_9, case)))
-        .chain(old_engine::CASES.iter().map(|case| (Lane::V24_8, case)))
-        .filter(|(_, (name, ..))| portable::played(name, external.as_ref()))
+        .flat_map(|case| {
+            selection::lines(case.0, external.is_some()).into_iter().map(move |lane| (lane, case))
+        })
         .enumerate()
         .map(|(at, (lane, (name, members, case)))| {
             let (runtime, stages, members, case) =
@@ -111,8 +113,9 @@ fn main() {
             });
             // Printed with the name, for the report of `make acceptance`.
             let trial = trial.with_kind(external.as_ref().map_or(lane.name(), |external| &external.engine));
-            // The longest first. Neighbours are alike: one that waits for a deadline is played beside others that work.
-            ((!name.contains("every"), at % APART), trial)
+            // Cases for one kind of stage stay together, the longest first.
+            // Neighbours are alike: one that waits for a deadline is played beside others that work.
+            ((lane, members, !name.contains("every"), at % APART), trial)
         })
         .collect();
     trials.sort_by_key(|(turn, _)| *turn);

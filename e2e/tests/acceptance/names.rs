@@ -37,7 +37,7 @@ async fn hostile_names(s: &mut Stage) -> Result<()> {
                 .cluster
                 .create_replicated(&quoted(&database), &quoted(name), "id UInt64, value String", "id")
                 .await?;
-            s.env.cluster.load_rows(&database, name, rows, 0).await?;
+            s.env.cluster.load_rows(&quoted(&database), &quoted(name), rows, 0).await?;
         }
         let name = format!("{}-{at}", s.database);
         publications.push(Publication::new(SPACE, &name, &database, target, ROWS));

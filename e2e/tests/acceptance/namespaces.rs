@@ -216,7 +216,7 @@ async fn partial_terminal(s: &mut Stage) -> Result<()> {
     s.fresh_database().await?;
     s.tables(true, 5).await?;
     let before = s.generations().await?;
-    s.env.cluster.member(1)?.ddl_fail("EXCHANGE TABLES", 48, "not here", 1).await?;
+    s.env.fail_next(StatementKind::Exchange, &[1])?;
     let space = s.publish_in_a_space().await?;
     let blocked = |o: &Value| (o["status"]["error"]["code"] == "PARTIAL_TERMINAL").then_some(());
     s.in_space(&space, "PARTIAL_TERMINAL", blocked).await?;
@@ -233,7 +233,7 @@ async fn partial_terminal(s: &mut Stage) -> Result<()> {
 async fn drop_failed(s: &mut Stage) -> Result<()> {
     s.fresh_database().await?;
     s.tables(true, 5).await?;
-    s.env.cluster.member(1)?.ddl_fail("DROP TABLE", 359, "too large", 1).await?;
+    s.env.fail_next(StatementKind::Drop, &[1])?;
     let space = s.publish_in_a_space().await?;
     let blocked = |o: &Value| (o["status"]["error"]["code"] == "CLEANUP_BLOCKED").then_some(());
     s.in_space(&space, "CLEANUP_BLOCKED", blocked).await?;

@@ -1,7 +1,8 @@
 //! B: what stands in the way of a publication, with its code and what its message must name.
 
 use crate::looks::{CANDIDATE, TARGET};
-use serde_json::{Value, json};
+use publication_e2e::cluster::ClusterSpec;
+use publication_e2e::proxy::Overlay;
 
 /// What stands in the way on the members, in order. `{db}` is the case's database, `{other}` another one.
 #[derive(Clone, Copy)]
@@ -10,17 +11,19 @@ pub enum Obstacle {
     Everywhere(&'static [&'static str]),
     /// Statements on the second member.
     OnSecond(&'static [&'static str]),
-    /// A system table of the second member, shown otherwise.
-    Shown(&'static str, fn(&str) -> Value),
-    /// A system table of every member, shown otherwise.
-    ShownEverywhere(&'static str, fn(&str) -> Value),
-    /// Reads of the operator that name this are refused on the second member.
-    Denied(&'static str),
+    /// Server settings of the second member.
+    Configured(&'static str),
+    /// Another cluster definition on every member.
+    Reshaped(fn(&mut ClusterSpec)),
+    /// `system.clusters` of the second member, as the proxy shows it.
+    Shown(fn(Overlay) -> Overlay),
+    /// Rights that the operator's user loses on the second member.
+    Revoked(&'static str),
     /// A table of database `{other}` on the second member, in the replica set of this one.
     Joins(&'static str),
 }
 
-use Obstacle::{Denied, Everywhere, Joins, OnSecond, Shown, ShownEverywhere};
+use Obstacle::{Configured, Everywhere, Joins, OnSecond, Reshaped, Revoked, Shown};
 
 pub struct Refusal {
     pub target: bool,
@@ -39,10 +42,7 @@ const SECOND: &str = "replica 2";
 pub const MV: Obstacle = Everywhere(&[
     "CREATE MATERIALIZED VIEW {db}.orders_mv ENGINE = MergeTree ORDER BY id AS SELECT id FROM {db}.orders",
 ]);
-pub const POLICY: Obstacle = Shown(
-    "row_policies",
-    |db| json!({"where": "0", "rows": [{"short_name": "tenant", "database": db, "table": TARGET}]}),
-);
+pub const POLICY: Obstacle = OnSecond(&["CREATE ROW POLICY tenant ON {db}.orders USING id > 0 TO default"]);
 
 /// B-9, and what else preflight finds.
 pub const IN_THE_WAY: &[Refusal] = &[
@@ -56,7 +56,10 @@ pub const IN_THE_WAY: &[Refusal] = &[
         &["materialized view {db}.filler writes to orders__pub_1", SECOND],
     ),
     refusal(
-        OnSecond(&["CREATE VIEW {other}.seen AS SELECT id FROM {db}.orders"]),
+        OnSecond(&[
+            "ALTER TABLE {db}.orders ADD COLUMN note String SETTINGS alter_sync = 2",
+            "CREATE VIEW {other}.seen AS SELECT note FROM {db}.orders",
+        ]),
         "DEPENDENTS_PRESENT",
         &["view {other}.seen reads orders", SECOND],
     ),
@@ -69,39 +72,34 @@ pub const IN_THE_WAY: &[Refusal] = &[
     ),
     refusal(POLICY, "DEPENDENTS_PRESENT", &["row policy tenant is on orders", SECOND]),
     refusal(
-        Shown("grants", |db| {
-            let column = json!({"user_name": "analyst", "access_type": "SELECT", "database": db, "table": TARGET, "column": "id"});
-            json!({"rows": [column]})
-        }),
+        OnSecond(&["CREATE ROLE IF NOT EXISTS analyst", "GRANT SELECT(id) ON {db}.orders TO analyst"]),
         "DEPENDENTS_PRESENT",
         &["column grant SELECT(id) to analyst is on orders and not on orders__pub_1", SECOND],
     ),
     refusal(Joins(CANDIDATE), "CANDIDATE_INVALID", &["{other}.joined", SECOND]),
     refusal(Joins(TARGET), "TARGET_INVALID", &["orders has 3 replicas", "no member: r9", "replica 1"]),
     refusal(
-        Shown(
-            "server_settings",
-            |_| json!({"replace": {"value": "if(name = 'max_table_size_to_drop', '1', value)"}}),
-        ),
+        Configured("<max_table_size_to_drop>1</max_table_size_to_drop>"),
         "CAPABILITY_MISSING",
         &["target: orders has", "max_table_size_to_drop is 1", SECOND],
     ),
     refusal(
-        Shown("grants", |_| json!({"where": "toString(access_type) NOT IN ('CLUSTER', 'DROP', 'ALL')"})),
+        Revoked("CLUSTER, DROP TABLE"),
         "ACCESS_DENIED",
         &["CLUSTER ON *.*", "DROP TABLE ON {db}.orders", "{db}.orders__retired_*", SECOND],
     ),
-    // Tables are seen by SELECT on everything; dictionaries would be hidden, without an error.
+    // Dictionaries would be hidden, without an error.
     refusal(
-        Shown(
-            "grants",
-            |_| json!({"where": "toString(access_type) NOT IN ('SHOW', 'SHOW DICTIONARIES', 'ALL')"}),
-        ),
+        Revoked("SHOW DICTIONARIES"),
         "ACCESS_DENIED",
         &["SHOW DICTIONARIES ON *.*; run there: GRANT SHOW DICTIONARIES ON *.* TO <user>", SECOND],
     ),
-    refusal(Denied("row_policies"), "ACCESS_DENIED", &["SHOW ROW POLICIES ON *.*", "{second}"]),
-    refusal(Denied("grants"), "ACCESS_DENIED", &["SHOW USERS, SHOW ROLES ON *.*", "{second}"]),
+    refusal(Revoked("SHOW ROW POLICIES"), "ACCESS_DENIED", &["SHOW ROW POLICIES ON *.*", "{second}"]),
+    refusal(
+        Revoked("SHOW USERS, SHOW ROLES"),
+        "ACCESS_DENIED",
+        &["SHOW USERS, SHOW ROLES ON *.*", "{second}"],
+    ),
 ];
 
 const fn no_target(obstacle: Obstacle, code: &'static str, named: &'static [&'static str]) -> Refusal {
@@ -184,23 +182,20 @@ pub const WRONG_KINDS: &[Refusal] = &[
 /// B-3, K18: databases.
 pub const WRONG_DATABASES: &[Refusal] = &[
     refusal(
-        Shown("databases", |db| json!({"where": format!("name != '{db}'")})),
+        OnSecond(&["DROP DATABASE {db} SYNC"]),
         "TARGET_INVALID",
         &["database: {db} does not exist", SECOND],
     ),
     refusal(
-        Shown(
-            "databases",
-            |db| json!({"replace": {"engine": format!("if(name = '{db}', 'Ordinary', engine)")}}),
-        ),
+        OnSecond(&["DROP DATABASE {db} SYNC", "CREATE DATABASE {db} ENGINE = Memory"]),
         "TARGET_INVALID",
-        &["database: {db} has the engine Ordinary", SECOND],
+        &["database: {db} has the engine Memory", SECOND],
     ),
     refusal(
-        ShownEverywhere(
-            "databases",
-            |db| json!({"replace": {"engine": format!("if(name = '{db}', 'Replicated', engine)")}}),
-        ),
+        Everywhere(&[
+            "DROP DATABASE {db} SYNC",
+            "CREATE DATABASE {db} ENGINE = Replicated('/databases/{db}', '{shard}', '{replica}')",
+        ]),
         "TARGET_INVALID",
         &["database: {db} has the engine Replicated", "replica 1"],
     ),
@@ -208,28 +203,24 @@ pub const WRONG_DATABASES: &[Refusal] = &[
 
 /// B-1, K07, K08: topologies.
 pub const WRONG_TOPOLOGIES: &[Refusal] = &[
+    refusal(Reshaped(|spec| spec.members[1].shard = "02".to_owned()), "UNSUPPORTED_TOPOLOGY", &["2 shards"]),
     refusal(
-        ShownEverywhere("clusters", |_| json!({"replace": {"shard_num": "replica_num"}})),
-        "UNSUPPORTED_TOPOLOGY",
-        &["2 shards"],
-    ),
-    refusal(
-        ShownEverywhere("clusters", |_| json!({"replace": {"internal_replication": "0"}})),
+        Reshaped(|spec| spec.internal_replication = false),
         "UNSUPPORTED_TOPOLOGY",
         &["internal_replication is off"],
     ),
     refusal(
-        Shown("clusters", |_| json!({"replace": {"is_local": "0"}})),
+        Shown(|clusters| clusters.change("1", &[("is_local", "0")])),
         "INCOMPLETE_INVENTORY",
         &["replica 2", "takes 0 rows of the cluster for itself"],
     ),
     refusal(
-        Shown("clusters", |_| json!({"replace": {"is_local": "1"}})),
+        Shown(|clusters| clusters.change("1", &[("is_local", "1")])),
         "INCOMPLETE_INVENTORY",
         &["takes 2 rows of the cluster for itself"],
     ),
     refusal(
-        Shown("clusters", |_| json!({"where": "cluster != 'main'"})),
+        Shown(|clusters| clusters.hide("cluster = 'main'")),
         "INCOMPLETE_INVENTORY",
         &["replica 2", "another system.clusters"],
     ),

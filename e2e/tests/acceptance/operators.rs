@@ -159,7 +159,7 @@ async fn applied_together(_: &mut Stage) -> Result<()> {
     env.namespace(SPACE).await?;
     env.cluster.table_with_rows("shop", "orders__pub_1", 5, 100).await?;
     let mut states = env.control_plane.watch(Kind::Publication, SPACE, "orders").await?;
-    env.cluster.member(1)?.ddl_hold("CREATE").await?;
+    env.cluster.member(1)?.ddl_pause().await?;
     let create = env.rule(Rule::new(Fault::HoldRequest).kind(StatementKind::Create))?;
     env.start_operator().await?;
     env.apply_platform().await?;
@@ -175,7 +175,7 @@ async fn applied_together(_: &mut Stage) -> Result<()> {
             let status = object?["status"].take();
             if status["error"]["code"] == "AUTHORITY_UNAVAILABLE" {
                 if waited.is_empty() {
-                    env.cluster.member(1)?.ddl_release("CREATE").await?;
+                    env.cluster.member(1)?.ddl_resume().await?;
                 }
                 waited.push(status["error"]["message"].clone());
             }

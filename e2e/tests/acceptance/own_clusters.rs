@@ -109,7 +109,7 @@ async fn with_its_cluster_in_use(s: &mut Stage) -> Result<()> {
 async fn given_up(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
     let space = s.space_with_a_cluster("own").await?;
-    s.env.cluster.member(1)?.ddl_fail("EXCHANGE TABLES", 48, "not here", 1).await?;
+    s.env.fail_next(StatementKind::Exchange, &[1])?;
     s.env.apply(&of_its_own_cluster(s, &space)).await?;
     let code =
         |code: &'static str| move |o: &Value| (o["status"]["error"]["code"] == code).then(|| o.clone());

@@ -6,9 +6,9 @@ use crate::looks::{CANDIDATE, Generations, TARGET, text};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::evidence::check_one_shot;
 use publication_e2e::poll::{Seen, eventually};
-use publication_e2e::proxy::{Fault, StatementKind};
+use publication_e2e::proxy::{Fault, Overlay, Rule, StatementKind};
 use publication_e2e::{Error, Result};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 pub const CASES: &[(&str, usize, Case)] = &[
     ("every_drift_blocks_before_mutation", 2, |s| Box::pin(every_drift(s))),
@@ -19,23 +19,21 @@ pub const CASES: &[(&str, usize, Case)] = &[
 /// A system table, shown otherwise, in what one identity or the inventory is made of and in nothing else.
 struct Drift {
     what: &'static str,
-    table: &'static str,
     on_every_member: bool,
-    shown: fn(&str) -> Value,
+    shown: fn(&str) -> Overlay,
     code: &'static str,
     named: &'static str,
 }
 
 /// `column` of this table is shown as `sql`.
-fn of_table(db: &str, name: &str, column: &str, sql: &str) -> Value {
+fn of_table(db: &str, name: &str, column: &str, sql: &str) -> Overlay {
     let here = format!("database = '{db}' AND name = '{name}'");
-    json!({"replace": {column: format!("if({here}, {sql}, {column})")}})
+    Overlay::system("tables").change(&here, &[(column, sql)])
 }
 
 const DRIFTS: &[Drift] = &[
     Drift {
         what: "UUID of the candidate",
-        table: "tables",
         on_every_member: false,
         shown: |db| of_table(db, CANDIDATE, "uuid", "toUUID('00000000-0000-4000-8000-000000000001')"),
         code: "CANDIDATE_INVALID",
@@ -43,7 +41,6 @@ const DRIFTS: &[Drift] = &[
     },
     Drift {
         what: "engine of the candidate",
-        table: "tables",
         on_every_member: false,
         shown: |db| {
             let other = "replaceOne(engine_full, 'ReplicatedMergeTree', 'ReplicatedReplacingMergeTree')";
@@ -54,7 +51,6 @@ const DRIFTS: &[Drift] = &[
     },
     Drift {
         what: "schema of the target",
-        table: "tables",
         on_every_member: false,
         shown: |db| {
             let other = "replaceOne(create_table_query, '`value` String', '`value` Nullable(String)')";
@@ -65,24 +61,20 @@ const DRIFTS: &[Drift] = &[
     },
     Drift {
         what: "Keeper path of the candidate",
-        table: "replicas",
         on_every_member: false,
         shown: |db| {
             let here = format!("database = '{db}' AND table = '{CANDIDATE}'");
-            json!({"replace": {"zookeeper_path": format!("if({here}, '/elsewhere/01', zookeeper_path)")}})
+            Overlay::system("replicas").change(&here, &[("zookeeper_path", "'/elsewhere/01'")])
         },
         code: "CANDIDATE_INVALID",
         named: "another generation",
     },
     Drift {
         what: "a third member",
-        table: "clusters",
         on_every_member: true,
         shown: |_| {
-            json!({"rows": [{
-                "cluster": "main", "shard_num": 1, "replica_num": 3, "host_name": "127.0.0.1", "port": 1,
-                "internal_replication": 1, "is_local": 0,
-            }]})
+            Overlay::system("clusters")
+                .copy("replica_num = 2", &[("replica_num", "3"), ("port", "1"), ("is_local", "0")])
         },
         code: "INCOMPLETE_INVENTORY",
         named: "2 of 3 members answered",
@@ -91,19 +83,11 @@ const DRIFTS: &[Drift] = &[
 
 impl Stage {
     async fn shown_otherwise(&self, drift: &Drift) -> Result<()> {
-        let mut overlay = (drift.shown)(&self.database);
-        overlay["table"] = json!(drift.table);
-        let from = usize::from(!drift.on_every_member);
-        for member in self.env.cluster.members.iter().skip(from) {
-            member.admin("POST", "/system/overlay", overlay.clone()).await?;
+        let overlay = (drift.shown)(&self.database);
+        if !drift.on_every_member {
+            return self.env.overlay_on(1, overlay).await;
         }
-        Ok(())
-    }
-
-    async fn shown_as_it_is(&self, drift: &Drift) -> Result<()> {
-        for member in &self.env.cluster.members {
-            member.admin("POST", "/system/clear", json!({"table": drift.table})).await?;
-        }
+        self.env.overlay(&overlay);
         Ok(())
     }
 }
@@ -117,7 +101,7 @@ async fn every_drift(s: &mut Stage) -> Result<()> {
         let played = one_drift(s, drift).await;
         // Some drifts are looked at again within a second: it would go on before the tables are compared.
         s.env.operator(0)?.kill9().await?;
-        s.shown_as_it_is(drift).await?;
+        s.env.clear_overlay();
         let generations = played.map_err(|e| Error::other(drift.what, e))?;
         let unchanged = [generations.before(), generations.before()];
         s.expect_tables(&unchanged).await?;
@@ -153,29 +137,17 @@ async fn one_drift(s: &Stage, drift: &Drift) -> Result<Generations> {
 /// What the queue shows of the one entry, and the cause that status must give for it.
 struct Doubt {
     what: &'static str,
-    /// Rules of the queue's overlay for an entry with this token, of which this is the second member's row.
-    rules: fn(&str, &Value) -> Value,
+    /// Takes conditions for the rows of the entry, and for the second member's row among them.
+    shown: fn(&str, &str) -> Overlay,
     cause: &'static str,
 }
 
-/// What tells the second member's row from the others.
-fn second_row(s: &Stage) -> Result<Value> {
-    let spec = &s.env.cluster.member(1)?.spec;
-    Ok(json!({"host": spec.host, "port": spec.tcp_port}))
+fn queue() -> Overlay {
+    Overlay::system("distributed_ddl_queue")
 }
 
-/// The second member's row with these columns.
-fn set(token: &str, row: &Value, columns: &Value) -> Value {
-    json!([{"token": token, "match": row, "set": columns}])
-}
-
-/// One more row: the second member's with these columns.
-fn more(token: &str, row: &Value, columns: &Value) -> Value {
-    json!([{"token": token, "match": row, "duplicate": columns}])
-}
-
-const fn doubt(what: &'static str, cause: &'static str, rules: fn(&str, &Value) -> Value) -> Doubt {
-    Doubt { what, rules, cause }
+const fn doubt(what: &'static str, cause: &'static str, shown: fn(&str, &str) -> Overlay) -> Doubt {
+    Doubt { what, shown, cause }
 }
 
 const STATUS: &str = "QueueStatus";
@@ -183,68 +155,63 @@ const HOSTS: &str = "QueueHosts";
 
 /// The truth is Finished with code 0 and no text on both members, which serve the new generation.
 const DOUBTS: &[Doubt] = &[
-    doubt("Removing", STATUS, |t, p| {
-        set(t, p, &json!({"status": "Removing", "exception_code": null, "exception_text": null}))
+    doubt("Removing", STATUS, |_, row| {
+        queue()
+            .change(row, &[("status", "'Removing'"), ("exception_code", "NULL"), ("exception_text", "NULL")])
     }),
-    doubt("Removing, code 0", STATUS, |t, p| set(t, p, &json!({"status": "Removing"}))),
-    doubt("Unknown", STATUS, |t, p| {
-        set(t, p, &json!({"status": "Unknown", "exception_code": null, "exception_text": null}))
+    doubt("Removing, code 0", STATUS, |_, row| queue().change(row, &[("status", "'Removing'")])),
+    doubt("Unknown", STATUS, |_, row| {
+        queue()
+            .change(row, &[("status", "'Unknown'"), ("exception_code", "NULL"), ("exception_text", "NULL")])
     }),
-    doubt("Unknown, code 0", STATUS, |t, p| set(t, p, &json!({"status": "Unknown"}))),
-    doubt("NULL status, both NULL", STATUS, |t, p| {
-        set(t, p, &json!({"status": null, "exception_code": null, "exception_text": null}))
+    doubt("Unknown, code 0", STATUS, |_, row| queue().change(row, &[("status", "'Unknown'")])),
+    doubt("NULL status, both NULL", STATUS, |_, row| {
+        queue().change(row, &[("status", "NULL"), ("exception_code", "NULL"), ("exception_text", "NULL")])
     }),
-    doubt("NULL status", STATUS, |t, p| set(t, p, &json!({"status": null}))),
-    doubt("Inactive with code and text", STATUS, |t, p| set(t, p, &json!({"status": "Inactive"}))),
-    doubt("Inactive with a code", STATUS, |t, p| {
-        set(t, p, &json!({"status": "Inactive", "exception_text": null}))
+    doubt("NULL status", STATUS, |_, row| queue().change(row, &[("status", "NULL")])),
+    doubt("Inactive with code and text", STATUS, |_, row| queue().change(row, &[("status", "'Inactive'")])),
+    doubt("Inactive with a code", STATUS, |_, row| {
+        queue().change(row, &[("status", "'Inactive'"), ("exception_text", "NULL")])
     }),
-    doubt("Active with a text", STATUS, |t, p| {
-        set(t, p, &json!({"status": "Active", "exception_code": null}))
+    doubt("Active with a text", STATUS, |_, row| {
+        queue().change(row, &[("status", "'Active'"), ("exception_code", "NULL")])
     }),
-    doubt("Finished, both NULL", STATUS, |t, p| {
-        set(t, p, &json!({"exception_code": null, "exception_text": null}))
+    doubt("Finished, both NULL", STATUS, |_, row| {
+        queue().change(row, &[("exception_code", "NULL"), ("exception_text", "NULL")])
     }),
-    doubt("Finished, NULL code", STATUS, |t, p| set(t, p, &json!({"exception_code": null}))),
-    doubt("Finished, NULL text", STATUS, |t, p| set(t, p, &json!({"exception_text": null}))),
-    doubt("Finished, code 0 and a text", STATUS, |t, p| set(t, p, &json!({"exception_text": "no"}))),
-    doubt("Finished, code 48 and no text", STATUS, |t, p| set(t, p, &json!({"exception_code": 48}))),
-    doubt("a missing host", HOSTS, |t, p| json!([{"token": t, "match": p, "drop": true}])),
-    doubt("an extra host", HOSTS, |t, p| more(t, p, &json!({"port": 1}))),
-    doubt("the same host twice", HOSTS, |t, p| more(t, p, &json!({}))),
-    doubt("the same host twice, contradicting", HOSTS, |t, p| {
-        more(t, p, &json!({"status": "Active", "exception_code": null, "exception_text": null}))
+    doubt("Finished, NULL code", STATUS, |_, row| queue().change(row, &[("exception_code", "NULL")])),
+    doubt("Finished, NULL text", STATUS, |_, row| queue().change(row, &[("exception_text", "NULL")])),
+    doubt("Finished, code 0 and a text", STATUS, |_, row| queue().change(row, &[("exception_text", "'no'")])),
+    doubt("Finished, code 48 and no text", STATUS, |_, row| queue().change(row, &[("exception_code", "48")])),
+    doubt("a missing host", HOSTS, |_, row| queue().hide(row)),
+    doubt("an extra host", HOSTS, |_, row| queue().copy(row, &[("port", "1")])),
+    doubt("the same host twice", HOSTS, |_, row| queue().copy(row, &[])),
+    doubt("the same host twice, contradicting", HOSTS, |_, row| {
+        queue().copy(row, &[("status", "'Active'"), ("exception_code", "NULL"), ("exception_text", "NULL")])
     }),
-    doubt("NULL host", HOSTS, |t, p| set(t, p, &json!({"host": null}))),
-    doubt("NULL port", HOSTS, |t, p| set(t, p, &json!({"port": null}))),
-    doubt(
-        "a second entry of the token",
-        "SeveralEntries",
-        |t, _| json!([{"token": t, "duplicate": {"entry": "query-9999999999"}}]),
-    ),
-    doubt(
-        "another entry of the token",
-        "EntryChanged",
-        |t, _| json!([{"token": t, "set": {"entry": "query-9999999999"}}]),
-    ),
-    doubt(
-        "another statement",
-        "ForeignStatement",
-        |t, _| json!([{"token": t, "set": {"query": "DROP TABLE IF EXISTS shop.orders ON CLUSTER main"}}]),
-    ),
-    doubt(
-        "a cluster that cannot be parsed",
-        "ForeignStatement",
-        |t, _| json!([{"token": t, "set": {"cluster": ""}}]),
-    ),
-    doubt("removed before it was proved", "EntryNotFound", |t, _| json!([{"token": t, "drop": true}])),
+    doubt("NULL host", HOSTS, |_, row| queue().change(row, &[("host", "NULL")])),
+    doubt("NULL port", HOSTS, |_, row| queue().change(row, &[("port", "NULL")])),
+    doubt("a second entry of the token", "SeveralEntries", |entry, _| {
+        queue().copy(entry, &[("entry", "'query-9999999999'")])
+    }),
+    doubt("another entry of the token", "EntryChanged", |entry, _| {
+        queue().change(entry, &[("entry", "'query-9999999999'")])
+    }),
+    doubt("another statement", "ForeignStatement", |entry, _| {
+        queue().change(entry, &[("query", "'DROP TABLE IF EXISTS shop.orders ON CLUSTER main'")])
+    }),
+    doubt("a cluster that cannot be parsed", "ForeignStatement", |entry, _| {
+        queue().change(entry, &[("cluster", "''")])
+    }),
+    doubt("removed before it was proved", "EntryNotFound", |entry, _| queue().hide(entry)),
 ];
 
-/// As each member's engine shows the queue from now on.
-async fn queue_shows(s: &Stage, rules: &Value) -> Result<()> {
-    for member in &s.env.cluster.members {
-        member.admin("POST", "/queue/overlay", json!({"rules": rules})).await?;
-    }
+/// From now on the operator reads this of the entry with this token.
+fn queue_shows(s: &Stage, doubt: &Doubt, token: &str) -> Result<()> {
+    let second = &s.env.cluster.member(1)?.spec;
+    let entry = format!("settings['log_comment'] = '{token}'");
+    let row = format!("{entry} AND host = '{}' AND port = {}", second.host, second.tcp_port);
+    s.env.overlay(&(doubt.shown)(&entry, &row));
     Ok(())
 }
 
@@ -253,30 +220,25 @@ async fn queue_shows(s: &Stage, rules: &Value) -> Result<()> {
 async fn every_doubt(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
     let generations = s.generations().await?;
-    s.env.cluster.member(1)?.ddl_hold("EXCHANGE").await?;
+    s.env.cluster.member(1)?.ddl_pause().await?;
     s.env.publish(&s.publication(5)).await?;
     s.status("PartialInProgress", |o| o["status"]["classification"] == "PartialInProgress").await?;
     let token = text(&s.slot().await?.payload["dispatches"][0]["token"]).to_owned();
-    let row = second_row(s)?;
-    queue_shows(s, &(DOUBTS[0].rules)(&token, &row)).await?;
-    s.env.cluster.member(1)?.ddl_release("EXCHANGE").await?;
+    queue_shows(s, &DOUBTS[0], &token)?;
+    s.env.cluster.member(1)?.ddl_resume().await?;
     s.exchange_ends().await?;
     for doubt in DOUBTS {
-        queue_shows(s, &(doubt.rules)(&token, &row)).await?;
+        queue_shows(s, doubt, &token)?;
         unproved(s, doubt.what, doubt.cause).await?;
     }
     // First the one, then the other: between the two the queue would show what happened.
-    for member in &s.env.cluster.members {
-        let broken =
-            json!({"code": 341, "match": "distributed_ddl_queue", "where": "http", "user": "publisher"});
-        member.admin("POST", "/statements/fail", broken).await?;
-    }
-    queue_shows(s, &json!([])).await?;
+    let broken = s
+        .env
+        .rule(Rule::new(Fault::Exception(341)).containing("FROM system.distributed_ddl_queue").lasting())?;
+    s.env.clear_overlay();
     unproved(s, "a queue that cannot be read", "QueueUnreadable").await?;
     s.expect_tables(&[generations.after(), generations.after()]).await?;
-    for member in &s.env.cluster.members {
-        member.admin("POST", "/statements/clear", json!({})).await?;
-    }
+    broken.remove();
     s.nudge().await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(5).await?;
@@ -290,16 +252,15 @@ async fn every_doubt(s: &mut Stage) -> Result<()> {
 // proves: E, E-1, E-2, G-3, G-4, K12, O09, S13
 async fn every_doubt_of_the_retirement(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
-    s.env.cluster.member(1)?.ddl_hold("RENAME").await?;
+    s.env.pause_before(StatementKind::Rename, 1)?;
     s.env.publish(&s.publication(5)).await?;
     s.status("its entry is bound", |o| o["status"]["cleanup"]["entry"].is_string()).await?;
     let token = text(&s.slot().await?.payload["dispatches"][1]["token"]).to_owned();
-    let row = second_row(s)?;
-    queue_shows(s, &(DOUBTS[0].rules)(&token, &row)).await?;
-    s.env.cluster.member(1)?.ddl_release("RENAME").await?;
+    queue_shows(s, &DOUBTS[0], &token)?;
+    s.env.cluster.member(1)?.ddl_resume().await?;
     s.ends("RENAME").await?;
     for doubt in DOUBTS.iter().filter(|doubt| doubt.cause != "EntryNotFound") {
-        queue_shows(s, &(doubt.rules)(&token, &row)).await?;
+        queue_shows(s, doubt, &token)?;
         s.poke().await?;
         s.poke().await?;
         let what = format!("{}: CleanupBlocked, {}", doubt.what, doubt.cause);
@@ -313,7 +274,7 @@ async fn every_doubt_of_the_retirement(s: &mut Stage) -> Result<()> {
         s.expect_entries(1, 1, 0).await?;
         expect("DROP requests", &s.requests(StatementKind::Drop).len(), &0)?;
     }
-    queue_shows(s, &json!([])).await?;
+    s.env.clear_overlay();
     s.nudge().await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(5).await?;

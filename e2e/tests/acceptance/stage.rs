@@ -1,16 +1,16 @@
-//! One environment for each number of members and engine, started when first needed, and a database of its own for
+//! One environment for each number of members and server line, started when first needed, and a database of its own for
 //! each case.
 
-use publication_e2e::cluster::{External, Lane};
+use publication_e2e::cluster::{External, HOLD_TABLE, Lane};
 use publication_e2e::ddl::{DdlEntry, count_kind};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, condition};
+use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{Environment, Error, Options, Result};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::runtime::Handle;
-use tokio::sync::{Mutex, Semaphore};
+use tokio::sync::Mutex;
 
 pub const SOON: Duration = Duration::from_secs(60);
 pub const SPACE: &str = "shop";
@@ -19,6 +19,7 @@ const STATEMENT_TIMEOUT_DEFAULT: u32 = 180;
 /// What a case plays on.
 pub struct Stage {
     pub env: Environment,
+    pub lane: Lane,
     databases: usize,
     /// Of the names of databases; servers that are not ours keep those of earlier runs.
     prefix: String,
@@ -40,7 +41,7 @@ impl Stage {
         env.start_operator().await?;
         env.wait_cluster_ready(SOON).await?;
         let (prefix, database) = (format!("shop{run}"), String::new());
-        Ok(Self { env, databases: 0, prefix, platform_changed: false, spoilt: false, database })
+        Ok(Self { env, lane, databases: 0, prefix, platform_changed: false, spoilt: false, database })
     }
 
     async fn play(&mut self, case: crate::Case) -> Result<()> {
@@ -58,6 +59,7 @@ impl Stage {
         self.env.clear_faults().await?;
         self.one_operator().await?;
         self.env.control_plane.forget_publications().await?;
+        self.tidy_servers().await?;
         if std::mem::take(&mut self.platform_changed) {
             self.forget_patches().await?;
             self.env.apply_platform().await?;
@@ -65,6 +67,28 @@ impl Stage {
             self.examined().await?;
         }
         self.fresh_database().await
+    }
+
+    /// Removes what earlier cases left: each table has background tasks, and each queue entry slows every read of the queue.
+    async fn tidy_servers(&self) -> Result<()> {
+        let (cluster, keeper) = (&self.env.cluster, self.env.keeper());
+        let entries = eventually(SOON, "an idle DDL queue", || async {
+            let entries = keeper.all_ddl_entries().await?;
+            let open = entries.iter().find(|entry| !entry.is_terminal_everywhere()).cloned();
+            Ok(open.map_or(Seen::Done(entries), |entry| Seen::not_yet(entry.query)))
+        });
+        let old = |entry: &DdlEntry| entry.query.contains(&self.prefix) || entry.query.contains(HOLD_TABLE);
+        keeper.forget_in_queue(entries.await?.into_iter().filter(old).map(|entry| entry.name)).await?;
+        let databases =
+            format!("SELECT name FROM system.databases WHERE startsWith(name, '{}')", self.prefix);
+        for member in &cluster.members {
+            for database in member.rows(&databases).await?.concat() {
+                member
+                    .sql_with(&format!("DROP DATABASE `{database}`"), &[("check_table_dependencies", "0")])
+                    .await?;
+            }
+        }
+        cluster.reset_publisher().await
     }
 
     /// Takes out of the PublicationCluster the fields that its manifest does not have. Applying it again would leave those of
@@ -165,7 +189,7 @@ impl Stage {
         Ok(all.into_iter().filter(|entry| entry.query.contains(&self.database)).collect())
     }
 
-    /// How often each member's engine was given a statement of a kind that names this case's database.
+    /// How often each member's DDL worker executed a statement of a kind that names this case's database.
     pub async fn executed(&self, kind: &str) -> Result<Vec<usize>> {
         let own = |query: &&String| query.starts_with(kind) && query.contains(&self.database);
         let mut counts = Vec::new();
@@ -175,7 +199,7 @@ impl Stage {
         Ok(counts)
     }
 
-    /// Every member's engine was given this many of each, by its DDL worker.
+    /// Every member's DDL worker executed this many of each.
     pub async fn expect_executed(&self, exchange: usize, rename: usize, drop: usize) -> Result<()> {
         let members = self.env.cluster.members.len();
         for (kind, wanted) in [("EXCHANGE", exchange), ("RENAME", rename), ("DROP", drop)] {
@@ -209,17 +233,12 @@ pub fn expect<T: PartialEq + std::fmt::Debug>(what: &str, found: &T, wanted: &T)
     }
 }
 
-/// Stages of one kind that may play at once: most of a case is waiting, and the machine has two cores.
+/// Stages that exist at once: most of a case is waiting, and the machine has two cores.
 pub const AT_ONCE: usize = 6;
-
-type Bed = (usize, Lane);
 
 /// All stages of the run. A case has one for itself.
 pub struct Stages {
-    free: Mutex<BTreeMap<Bed, Vec<Stage>>>,
-    /// Two-member stages of the main engine, which nearly all cases play on, come in `AT_ONCE`; others alone.
-    common: Semaphore,
-    rare: Semaphore,
+    free: Mutex<Vec<Stage>>,
     external: Option<External>,
     /// One environment starts at a time: a port that was free for one must not be found by the next.
     starting: Mutex<()>,
@@ -227,31 +246,32 @@ pub struct Stages {
 
 impl Stages {
     pub fn new(external: Option<External>) -> Self {
-        Self {
-            external,
-            free: Mutex::default(),
-            common: Semaphore::new(AT_ONCE),
-            rare: Semaphore::new(1),
-            starting: Mutex::default(),
+        Self { external, free: Mutex::default(), starting: Mutex::default() }
+    }
+
+    /// A free stage of this kind, or a new one in the place of a free one of another kind.
+    async fn take(&self, members: usize, lane: Lane) -> Result<Stage> {
+        let mut free = self.free.lock().await;
+        if let Some(at) =
+            free.iter().position(|stage| (stage.env.cluster.members.len(), stage.lane) == (members, lane))
+        {
+            return Ok(free.remove(at));
         }
+        let other = free.pop();
+        drop(free);
+        drop(other);
+        let _alone = self.starting.lock().await;
+        Stage::start(members, lane, self.external.clone()).await
     }
 
     pub async fn run(&self, members: usize, lane: Lane, case: crate::Case) -> Result<()> {
-        let bed = (members, lane);
-        let turns = if bed == (2, Lane::V26_9) { &self.common } else { &self.rare };
-        let _turn = turns.acquire().await.map_err(|e| Error::other("stage", e.to_string()))?;
-        let free = self.free.lock().await.get_mut(&bed).and_then(Vec::pop);
-        let mut stage = if let Some(stage) = free {
-            stage
-        } else {
-            let _alone = self.starting.lock().await;
-            Stage::start(members, lane, self.external.clone()).await?
-        };
-        let result = stage.play(case).await;
+        let mut stage = self.take(members, lane).await?;
+        // A failed case may have left its fault in place, so its stage ends with it.
+        stage.play(case).await?;
         if !stage.spoilt {
-            self.free.lock().await.entry(bed).or_default().push(stage);
+            self.free.lock().await.push(stage);
         }
-        result
+        Ok(())
     }
 
     /// Ends every process; each stage waits for its own.
@@ -259,7 +279,7 @@ impl Stages {
         let stages = std::mem::take(&mut *self.free.lock().await);
         let runtime = &Handle::current();
         std::thread::scope(|scope| {
-            for stage in stages.into_values().flatten() {
+            for stage in stages {
                 scope.spawn(move || {
                     let _entered = runtime.enter();
                     drop(stage);

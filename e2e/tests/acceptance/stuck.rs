@@ -4,13 +4,14 @@
 use crate::Case;
 use crate::looks::{Generations, TARGET, replica, text, truth};
 use crate::stage::{SOON, SPACE, Stage, expect};
+use publication_e2e::cluster::HOLD_TABLE;
 use publication_e2e::error::Context;
 use publication_e2e::evidence::check_one_shot;
 use publication_e2e::manifests::condition;
-use publication_e2e::poll::{Seen, eventually};
-use publication_e2e::proxy::StatementKind;
-use publication_e2e::{Error, Result};
-use serde_json::{Value, json};
+use publication_e2e::proxy::{Overlay, StatementKind};
+use publication_e2e::relay::Relay;
+use publication_e2e::{Error, Result, ports};
+use serde_json::Value;
 
 pub const CASES: &[(&str, usize, Case)] = &[
     ("stuck_worker_is_named", 2, |s| Box::pin(worker(s))),
@@ -57,7 +58,7 @@ async fn named(s: &Stage, cause: &str, member: usize, said: &[&str]) -> Result<V
     }
     let other = &object["status"]["replicas"][1 - member];
     expect("the member that is done", &other["message"], &Value::Null)?;
-    for shown in ["EXCHANGE", "CREATE DATABASE", "chpub"] {
+    for shown in ["EXCHANGE", "CREATE TABLE", "chpub"] {
         expect(&format!("{shown} in {message}"), &message.contains(shown), &false)?;
     }
     s.stays_as_it_is().await?;
@@ -76,11 +77,17 @@ async fn goes_through(s: &Stage) -> Result<()> {
     check_one_shot(&s.env.records())
 }
 
+/// The queue without the entry that keeps the DDL worker busy. No command stops an idle worker.
+fn without_the_hold() -> Overlay {
+    Overlay::system("distributed_ddl_queue").hide(&format!("position(query, '{HOLD_TABLE}') > 0"))
+}
+
 /// Named also by an operator that starts in the middle of it.
 // proves: K13, F
 async fn worker(s: &mut Stage) -> Result<()> {
     let generations = prepared(s).await?;
     s.env.cluster.member(1)?.ddl_pause().await?;
+    s.env.overlay(&without_the_hold());
     publish(s).await?;
     let object = named(s, "WorkerStopped", 1, &["its DDL worker takes no entry"]).await?;
     expect("replica 2", &replica(&object, 1), &("Pending", "InProgress"))?;
@@ -94,45 +101,44 @@ async fn worker(s: &mut Stage) -> Result<()> {
 // proves: K13, F
 async fn running(s: &mut Stage) -> Result<()> {
     prepared(s).await?;
-    s.env.cluster.member(1)?.ddl_hold("EXCHANGE").await?;
+    s.env.cluster.member(1)?.ddl_pause().await?;
+    s.env.overlay(&without_the_hold().change("status = 'Inactive'", &[("status", "'Active'")]));
     publish(s).await?;
     named(s, "StatementRunning", 1, &["has begun the statement and is not done"]).await?;
-    s.env.cluster.member(1)?.ddl_release("EXCHANGE").await?;
+    s.env.cluster.member(1)?.ddl_resume().await?;
     goes_through(s).await
 }
 
 // proves: K13, F
 async fn older_entry(s: &mut Stage) -> Result<()> {
-    const BLOCKER: &str = "CREATE DATABASE IF NOT EXISTS blocker ON CLUSTER main";
     prepared(s).await?;
-    s.env.cluster.member(1)?.ddl_hold("blocker").await?;
-    // Sent without waiting for the hosts, so its answer says nothing (159); the queue does.
-    let _ = s.env.cluster.member(0)?.sql_with(BLOCKER, &[("distributed_ddl_task_timeout", "0")]).await;
-    let blocker = eventually(SOON, "the older entry runs on member 1", || async {
-        let all = s.env.ddl_entries().await?;
-        let held = all.iter().find(|e| e.query.contains("blocker") && e.active.len() == 1);
-        Ok(held.map_or_else(|| Seen::not_yet(format!("{all:?}")), |entry| Seen::Done(entry.name.clone())))
-    })
-    .await?;
+    s.env.cluster.member(1)?.ddl_pause().await?;
+    let blocker = s.env.keeper().all_ddl_entries().await?.pop().context("the older entry")?.name;
     publish(s).await?;
     named(s, "OlderEntry", 1, &[&blocker, "created", "replica 2 Active"]).await?;
-    s.env.cluster.member(1)?.ddl_release("blocker").await?;
+    s.env.cluster.member(1)?.ddl_resume().await?;
     goes_through(s).await
 }
 
 /// The first endpoint, through which the queue is scanned as long as it can reach Keeper.
 // proves: K13, D-3
 async fn keeper(s: &mut Stage) -> Result<()> {
+    s.spoilt = true;
+    let port = ports::free()?;
+    let relay = Relay::start(port, s.env.zookeeper.address()).await?;
+    s.env
+        .cluster
+        .member(0)?
+        .configure(&format!("<zookeeper><node><port>{port}</port></node></zookeeper>"))
+        .await?;
+    s.env.restart_member(0).await?;
     prepared(s).await?;
     s.env.cluster.member(0)?.ddl_pause().await?;
     publish(s).await?;
     s.status("PartialInProgress", |o| o["status"]["classification"] == "PartialInProgress").await?;
-    for what in ["publication_authority", "distributed_ddl_queue"] {
-        let fault = json!({"match": what, "code": 999, "where": "any"});
-        s.env.cluster.member(0)?.admin("POST", "/statements/fail", fault).await?;
-    }
+    drop(relay);
     named(s, "KeeperUnreachable", 0, &["its Keeper session does not work"]).await?;
-    s.env.cluster.member(0)?.admin("POST", "/statements/clear", json!({})).await?;
+    let _relay = Relay::start(port, s.env.zookeeper.address()).await?;
     s.env.cluster.member(0)?.ddl_resume().await?;
     goes_through(s).await
 }
@@ -141,12 +147,14 @@ async fn keeper(s: &mut Stage) -> Result<()> {
 async fn read_only(s: &mut Stage) -> Result<()> {
     prepared(s).await?;
     s.env.cluster.member(1)?.ddl_pause().await?;
-    let fault = json!({"database": s.database, "table": TARGET, "field": "is_readonly", "value": 1});
     publish(s).await?;
     s.status("PartialInProgress", |o| o["status"]["classification"] == "PartialInProgress").await?;
-    s.env.cluster.member(1)?.admin("POST", "/replica/fault", fault).await?;
+    // The table is detached for a moment, which the operator would report as another fault.
+    s.env.operator(0)?.kill9().await?;
+    s.env.cluster.make_read_only(1, &s.database, TARGET).await?;
+    s.env.operator(0)?.restart().await?;
     named(s, "MemberReadOnly", 1, &["its replica of the target is read-only"]).await?;
-    s.env.cluster.member(1)?.admin("POST", "/replica/clear", json!({ "database": s.database })).await?;
+    s.env.cluster.restore_replica(1, &s.database, TARGET).await?;
     s.env.cluster.member(1)?.ddl_resume().await?;
     goes_through(s).await
 }
@@ -177,11 +185,9 @@ async fn not_local(s: &mut Stage) -> Result<()> {
     s.env.cluster.member(1)?.ddl_pause().await?;
     publish(s).await?;
     s.status("PartialInProgress", |o| o["status"]["classification"] == "PartialInProgress").await?;
-    let nobody = json!({"table": "clusters", "replace": {"is_local": "0"}});
-    s.env.cluster.member(1)?.admin("POST", "/system/overlay", nobody).await?;
-    let told = named_not_local(s, &generations).await;
-    s.env.cluster.member(1)?.admin("POST", "/system/clear", json!({"table": "clusters"})).await?;
-    told?;
+    s.env.overlay_on(1, Overlay::system("clusters").change("1", &[("is_local", "0")])).await?;
+    named_not_local(s, &generations).await?;
+    s.env.clear_overlay();
     s.env.cluster.member(1)?.ddl_resume().await?;
     goes_through(s).await
 }

@@ -31,7 +31,7 @@ pub const PRIVATE: &str = "orders_private";
 
 pub async fn partial(s: &mut Stage) -> Result<Generations> {
     let generations = s.impatient_tables().await?;
-    s.env.cluster.member(1)?.ddl_fail("EXCHANGE", 48, "not here", 1).await?;
+    s.env.fail_next(StatementKind::Exchange, &[1])?;
     s.env.publish(&s.publication(5)).await?;
     s.blocked("PARTIAL_TERMINAL").await?;
     Ok(generations)
@@ -145,7 +145,7 @@ async fn stale_or_too_early(s: &mut Stage) -> Result<()> {
     expect("digest", &text(&seen["slot"]["evidenceDigest"]), &evidence)?;
     expect("statements sent by inspect", &s.effects(), &effects)?;
     let screen = s.run_sh("inspect", &[]).await?;
-    expect(&screen, &(screen.contains("Pending") && screen.contains("failed with code 48")), &true)?;
+    expect(&screen, &(screen.contains("Pending") && screen.contains("failed with code 60")), &true)?;
     let (kind, reason, _) = decided(s, &object, "Committed", &"0".repeat(64)).await?;
     expect("stale", &(kind.as_str(), reason.as_str()), &("Refused", "VerdictStale"))?;
     let (kind, _, message) = decided(s, &object, "Committed", evidence).await?;
@@ -205,7 +205,7 @@ async fn absent_target(s: &mut Stage) -> Result<()> {
     ] {
         s.fresh_database().await?;
         s.tables(false, 5).await?;
-        s.env.cluster.member(1)?.ddl_fail("RENAME", 48, "not here", 1).await?;
+        s.env.fail_next(StatementKind::Rename, &[1])?;
         s.env.publish(&s.publication(5)).await?;
         s.blocked("PARTIAL_TERMINAL").await?;
         // Member 0 has no table of that name any more: its part of this rename fails, as it should.
@@ -224,9 +224,7 @@ async fn absent_target(s: &mut Stage) -> Result<()> {
 async fn failed_unchanged(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
     let generations = s.generations().await?;
-    for member in &s.env.cluster.members {
-        member.ddl_fail("EXCHANGE", 48, "not here", 1).await?;
-    }
+    s.env.fail_next(StatementKind::Exchange, &[0, 1])?;
     s.env.publish(&s.publication(5)).await?;
     s.blocked("FAILED_UNCHANGED").await?;
     applied(s, "failed-unchanged").await?;

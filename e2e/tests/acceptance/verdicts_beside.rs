@@ -2,7 +2,7 @@
 
 use crate::Case;
 use crate::authors::{Author, forbidden};
-use crate::looks::{TARGET, text, truth};
+use crate::looks::{CANDIDATE, TARGET, text, truth};
 use crate::page::nothing_is_left_out;
 use crate::stage::{SOON, SPACE, Stage, expect};
 use crate::verdicts::{
@@ -37,7 +37,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
 // proves: G-4
 async fn drop_failed(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
-    s.env.cluster.member(1)?.ddl_fail("DROP TABLE", 359, "too large", 1).await?;
+    s.env.fail_next(StatementKind::Drop, &[1])?;
     s.env.publish(&s.publication(5)).await?;
     s.blocked("CLEANUP_BLOCKED").await?;
     s.run_sh("drop-again", &[]).await?;
@@ -50,11 +50,9 @@ async fn drop_failed(s: &mut Stage) -> Result<()> {
 async fn member_reverted(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
     // Published everywhere, and kept from cleanup until the member has gone back.
-    s.env.cluster.member(1)?.replica_fault(&s.database, TARGET, "queue_size", json!(3)).await?;
-    s.env.publish(&s.publication(5)).await?;
-    s.status("Committed", |o| o["status"]["phase"] == "Committed").await?;
+    s.committed_and_read_only_on(1).await?;
     s.swap_on(1).await?;
-    s.env.cluster.member(1)?.replica_clear().await?;
+    s.env.cluster.restore_replica(1, &s.database, CANDIDATE).await?;
     s.nudge().await?;
     s.blocked("CLEANUP_BLOCKED").await?;
     s.run_sql("finish-reverted", 1).await?;
@@ -101,18 +99,17 @@ async fn retire_sent_twice(s: &mut Stage) -> Result<()> {
     s.expect_entries(1, 3, 0).await
 }
 
-/// From some moment on every member prints the tables of this case differently, as after an upgrade.
+/// Somebody alters both tables: their UUIDs and Keeper paths stay, and their definitions read differently.
 // way out: OUTCOME_UNKNOWN TextDrift
 // proves: J-5
 async fn rebaselined(s: &mut Stage) -> Result<()> {
     partial(s).await?;
-    let printed = format!(
-        "if(database = '{}', replaceOne(create_table_query, 'String', 'String DEFAULT \\'x\\''), create_table_query)",
-        s.database
-    );
-    for member in &s.env.cluster.members {
-        let overlay = json!({"table": "tables", "replace": {"create_table_query": printed}});
-        member.admin("POST", "/system/overlay", overlay).await?;
+    for table in [TARGET, CANDIDATE] {
+        let alter = format!(
+            "ALTER TABLE {}.{table} MODIFY COLUMN value DEFAULT 'x' SETTINGS alter_sync = 2",
+            s.database
+        );
+        s.env.cluster.sql(0, &alter).await?;
     }
     s.nudge().await?;
     s.blocked("OUTCOME_UNKNOWN").await?;
@@ -123,11 +120,7 @@ async fn rebaselined(s: &mut Stage) -> Result<()> {
     s.blocked("PARTIAL_TERMINAL").await?;
     s.run_sql("finish-in-place", 1).await?;
     s.nudge().await?;
-    let ended = ends(s, "Succeeded", "COMPLETED").await;
-    for member in &s.env.cluster.members {
-        member.admin("POST", "/system/clear", json!({"table": "tables"})).await?;
-    }
-    ended
+    ends(s, "Succeeded", "COMPLETED").await
 }
 
 /// A record that does not decode is never overwritten by the operator; a person puts it back under its version.

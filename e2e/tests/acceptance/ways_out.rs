@@ -12,8 +12,8 @@ use publication_e2e::Result;
 use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::poll::{Seen, eventually};
-use publication_e2e::proxy::{Fault, Installed, StatementKind};
-use serde_json::{Value, json};
+use publication_e2e::proxy::{Fault, Installed, Overlay, StatementKind};
+use serde_json::Value;
 
 pub const CASES: &[(&str, usize, Case)] = &[
     ("way_out_of_a_queue_that_proves_nothing", 2, |s| Box::pin(queue_proves_nothing(s))),
@@ -28,18 +28,8 @@ pub const CASES: &[(&str, usize, Case)] = &[
 
 impl Stage {
     /// Every member shows these columns of a system table so.
-    async fn members_show(&self, table: &str, columns: &Value) -> Result<()> {
-        for member in &self.env.cluster.members {
-            member.admin("POST", "/system/overlay", json!({"table": table, "replace": columns})).await?;
-        }
-        Ok(())
-    }
-
-    async fn no_longer_members_show(&self, table: &str) -> Result<()> {
-        for member in &self.env.cluster.members {
-            member.admin("POST", "/system/clear", json!({"table": table})).await?;
-        }
-        Ok(())
+    fn members_show(&self, table: &str, columns: &[(&str, &str)]) {
+        self.env.overlay(&Overlay::system(table).change("1", columns));
     }
 
     async fn blocked_by(&self, code: &str, cause: &str) -> Result<()> {
@@ -59,24 +49,22 @@ fn is_blocked_by(object: &Value, code: &str, cause: &str) -> bool {
 async fn queue_proves_nothing(s: &mut Stage) -> Result<()> {
     const QUEUE: &str = "distributed_ddl_queue";
     let generations = s.impatient_tables().await?;
-    for member in &s.env.cluster.members {
-        member.ddl_fail("EXCHANGE", 48, "not here", 1).await?;
-    }
+    s.env.fail_next(StatementKind::Exchange, &[0, 1])?;
     let unparsed =
-        json!({"cluster": "''", "status": "'Active'", "exception_code": "NULL", "exception_text": "NULL"});
-    s.members_show(QUEUE, &unparsed).await?;
+        [("cluster", "''"), ("status", "'Active'"), ("exception_code", "NULL"), ("exception_text", "NULL")];
+    s.members_show(QUEUE, &unparsed);
     s.env.publish(&s.publication(5)).await?;
     s.blocked_by("OUTCOME_UNKNOWN", "ForeignStatement").await?;
     for (columns, cause) in [
-        (json!({"status": "'Removing'"}), "QueueStatus"),
-        (json!({"host": "'elsewhere'"}), "QueueHosts"),
-        (json!({"query": "concat(query, ' SYNC')"}), "ForeignStatement"),
+        ([("status", "'Removing'")], "QueueStatus"),
+        ([("host", "'elsewhere'")], "QueueHosts"),
+        ([("query", "concat(query, ' SYNC')")], "ForeignStatement"),
     ] {
-        s.members_show(QUEUE, &columns).await?;
+        s.members_show(QUEUE, &columns);
         s.run_sh("look-again", &[]).await?;
         s.blocked_by("OUTCOME_UNKNOWN", cause).await?;
     }
-    s.members_show(QUEUE, &unparsed).await?;
+    s.members_show(QUEUE, &unparsed);
     s.run_sql("private-name", 0).await?;
     let before = verdicts(s).await?;
     s.run_sh("not-applied", &[]).await?;
@@ -85,10 +73,10 @@ async fn queue_proves_nothing(s: &mut Stage) -> Result<()> {
     expect("the first verdict", &(kind.as_str(), reason.as_str()), &("Refused", "VerdictStale"))?;
     expect(&message, &message.contains("is unfinished on"), &true)?;
     // The entry ends, as another piece of evidence; and still nothing says how.
-    s.members_show(QUEUE, &json!({"host": "'elsewhere'"})).await?;
+    s.members_show(QUEUE, &[("host", "'elsewhere'")]);
     applied(s, "not-applied").await?;
     let ended = ends(s, "Failed", "ABANDONED").await;
-    s.no_longer_members_show(QUEUE).await?;
+    s.env.clear_overlay();
     ended?;
     target_is(s, generations.old).await?;
     s.expect_entries(1, 1, 0).await
@@ -106,12 +94,7 @@ async fn halfway(s: &mut Stage) -> Result<Generations> {
 /// The statement has run on every member, and the operator does not know it yet.
 async fn executed(s: &mut Stage) -> Result<(Generations, Installed)> {
     let generations = s.impatient_tables().await?;
-    let answer = s.env.rule(s.fault(Fault::HoldAnswer, StatementKind::Exchange))?;
-    s.env.publish(&s.publication(5)).await?;
-    answer.reached(1, SOON).await?;
-    // The server answers also when a member is late.
-    s.exchange_ends().await?;
-    Ok((generations, answer))
+    Ok((generations, s.exchange_unanswered().await?))
 }
 
 /// The queue no longer shows what the record is bound to.
@@ -121,10 +104,10 @@ async fn entry_changed(s: &mut Stage) -> Result<()> {
     const QUEUE: &str = "distributed_ddl_queue";
     let generations = halfway(s).await?;
     for (columns, cause) in [
-        (json!({"entry": "'query-9999999998'"}), "EntryChanged"),
-        (json!({"query": "concat(query, ' ')"}), "QueryChanged"),
+        ([("entry", "'query-9999999998'")], "EntryChanged"),
+        ([("query", "concat(query, ' ')")], "QueryChanged"),
     ] {
-        s.members_show(QUEUE, &columns).await?;
+        s.members_show(QUEUE, &columns);
         s.run_sh("look-again", &[]).await?;
         s.blocked_by("OUTCOME_UNKNOWN", cause).await?;
     }
@@ -132,7 +115,7 @@ async fn entry_changed(s: &mut Stage) -> Result<()> {
     s.run_sql("private-name", 0).await?;
     applied(s, "committed").await?;
     let ended = ends(s, "Succeeded", "COMPLETED").await;
-    s.no_longer_members_show(QUEUE).await?;
+    s.env.clear_overlay();
     ended?;
     target_is(s, generations.new).await?;
     s.expect_entries(1, 1, 0).await
@@ -204,7 +187,7 @@ async fn stranger(s: &mut Stage) -> Result<()> {
 // proves: G-4, J-2
 async fn epoch_limit(s: &mut Stage) -> Result<()> {
     let generations = s.impatient_tables().await?;
-    s.env.cluster.member(1)?.ddl_fail("__retired_", 48, "not here", 0).await?;
+    let failing = s.env.rule(s.fault(s.env.failure_on(&[1])?, StatementKind::Rename).lasting())?;
     s.env.publish(&s.publication(5)).await?;
     // By itself it takes ten minutes; a change of the object does not wait for the pause.
     let used_up = |o: &Value| is_blocked_by(o, "CLEANUP_BLOCKED", "EpochLimit");
@@ -213,7 +196,7 @@ async fn epoch_limit(s: &mut Stage) -> Result<()> {
     s.stays_as_it_is().await?;
     // A nudge may have come during a pass, and another one follow: it would go on by what is now done by hand.
     s.quiet().await?;
-    s.env.cluster.member(1)?.ddl_clear().await?;
+    failing.remove();
     let retired: Vec<String> =
         s.tables_of(0).await?.into_keys().filter(|name| name.contains("__retired_")).collect();
     let [retired] = retired.as_slice() else { return expect("retired names", &retired.len(), &1) };
@@ -294,8 +277,8 @@ async fn more_fences(s: &Stage, count: u32) -> Result<()> {
 // proves: J-4, D-5
 async fn another_number(s: &mut Stage) -> Result<()> {
     let generations = partial(s).await?;
-    let renumbered = json!({"replica_num": "if(replica_num = 2, 3, replica_num)"});
-    s.members_show("clusters", &renumbered).await?;
+    let renumbered = [("replica_num", "if(replica_num = 2, 3, replica_num)")];
+    s.members_show("clusters", &renumbered);
     s.run_sh("look-again", &[]).await?;
     s.blocked_by("OUTCOME_UNKNOWN", "InventoryDrift").await?;
     let rebound = applied(s, "rebound-slot").await;
@@ -311,7 +294,7 @@ async fn another_number(s: &mut Stage) -> Result<()> {
         Ok(()) => ends(s, "Succeeded", "COMPLETED").await,
         error => error,
     };
-    s.no_longer_members_show("clusters").await?;
+    s.env.clear_overlay();
     ended?;
     target_is(s, generations.new).await?;
     expect("the candidate is gone", &s.tables_of(1).await?.contains_key(CANDIDATE), &false)

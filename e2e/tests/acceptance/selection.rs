@@ -1,0 +1,88 @@
+//! Which cases a run plays, and on which server lines.
+
+use publication_e2e::cluster::Lane;
+
+/// The lines on which this run plays the case.
+///
+/// By default that is 25.8, and 24.8 too for the scenarios. `E2E_FULL=1` plays every case on both lines, and
+/// `E2E_LINE` on the one that it names.
+pub fn lines(case: &str, external: bool) -> Vec<Lane> {
+    let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty() && value != "0");
+    let both = [Lane::V25_8, Lane::V24_8];
+    if external && !ON_FOREIGN_SERVERS.contains(&case) {
+        Vec::new()
+    } else if external || Lane::own_binary().is_some() {
+        vec![Lane::V25_8]
+    } else if let Some(line) = variable("E2E_LINE") {
+        vec![both.into_iter().find(|lane| lane.name() == line).expect("E2E_LINE is 25.8 or 24.8")]
+    } else if variable("E2E_FULL").is_some() || ON_BOTH_LINES.contains(&case) {
+        both.to_vec()
+    } else {
+        vec![Lane::V25_8]
+    }
+}
+
+/// Names in the lists below that no case has.
+pub fn unknown(cases: &[&str]) -> Vec<&'static str> {
+    [ON_BOTH_LINES, ON_FOREIGN_SERVERS].concat().into_iter().filter(|name| !cases.contains(name)).collect()
+}
+
+/// S01 to S13 (S06 and S08 are in `tests/clickhouse_live`), and what only 24.8 shows.
+const ON_BOTH_LINES: &[&str] = &[
+    "existing_target",
+    "absent_target",
+    "exchange_answer_lost",
+    "member_killed",
+    "one_member_fails",
+    "two_operators_one_object",
+    "dispatching_answer_lost",
+    "exchange_sent_twice",
+    "cleanup_answers_lost",
+    "every_drift_blocks_before_mutation",
+    "authority_foreign_facade_on_one_member",
+    "no_doubtful_evidence_reaches_cleanup",
+];
+
+/// For servers that are not ours (`E2E_CLUSTER`): none of these stops or reconfigures a server or Keeper.
+const ON_FOREIGN_SERVERS: &[&str] = &[
+    "worker_paused",
+    "worker_holds_the_entry",
+    "all_workers_paused",
+    "one_member_fails",
+    "all_members_fail",
+    "member_reverts_before_cleanup",
+    "member_reverts_during_cleanup",
+    "every_drift_blocks_before_mutation",
+    "no_doubtful_evidence_reaches_cleanup",
+    // It drops the control table of a member.
+    "authority_foreign_facade_on_one_member",
+    "existing_target",
+    "absent_target",
+    "empty_candidate",
+    "exchange_answer_lost",
+    "exchange_answer_truncated",
+    "exchange_answered_500",
+    "exchange_then_a_refused_status_write",
+    "exchange_cut_before_sent",
+    "exchange_answered_503",
+    "exchange_redirected",
+    "exchange_sent_twice",
+    "prepared_answer_lost",
+    "dispatching_answer_lost",
+    "dispatching_answered_503",
+    "dispatching_redirected",
+    "cleanup_answers_lost",
+    "candidate_replaced_after_prepared",
+    "target_replaced_after_prepared",
+    "candidate_emptied_after_prepared",
+    "target_appears_after_prepared",
+    "exchange_arrives_late",
+    "retire_arrives_late",
+    "two_operators_one_object",
+    "killed_at_every_boundary",
+    "late_effects_of_a_killed_operator",
+    "a_permit_outlived_by_a_pause",
+    "sigterm_while_dispatching",
+    "same_invocation_again",
+    "ten_publications_in_a_row",
+];
