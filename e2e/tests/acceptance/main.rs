@@ -57,7 +57,8 @@ const APART: usize = 15;
 fn main() {
     let mut arguments = Arguments::from_args();
     let external = External::from_env().unwrap_or_else(|error| panic!("{error}"));
-    arguments.test_threads = Some(if external.is_some() { 1 } else { stage::AT_ONCE });
+    arguments.test_threads =
+        Some(if external.is_some() { 1 } else { arguments.test_threads.unwrap_or(stage::AT_ONCE) });
     let runtime = Arc::new(tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap());
     let stages = Arc::new(stage::Stages::new(external.clone()));
     let topics = [
