@@ -2,14 +2,15 @@
 SHELL := /bin/bash
 export CARGO_TERM_COLOR ?= auto
 
-.PHONY: help demo test acceptance e2e-binary e2e-kind e2e-pods node node-down chaos soak mutants lint rules crds chart tools build image bench clean-tools
+.PHONY: help demo test test-full acceptance e2e-binary e2e-kind e2e-pods node node-down chaos soak mutants lint rules crds chart tools build image bench clean-tools
 
 help:
 	@printf '%s\n' \
-	  'make demo        the main job end to end on an embedded cluster; KEEP=1 leaves it running; BACKEND=pods plays it in pods' \
-	  'make test        every suite (ONLY="protocol acceptance" runs some)' \
-	  'make acceptance  every scenario and field case with its result (the contract lane on both engine lines); target/acceptance-report.json' \
-	  'make e2e-binary  the cases that need no test node on real servers, CLICKHOUSE_BINARY=/path/to/clickhouse (untested)' \
+	  'make demo        a publication end to end on real ClickHouse servers; KEEP=1 leaves them running; BACKEND=pods runs it in pods' \
+	  'make test        every layer at a size that suits each commit (ONLY="protocol acceptance" runs some suites)' \
+	  'make test-full   the same at full size on both server lines, plus planted bugs, mutants and the image' \
+	  'make acceptance  every scenario and field case on both server lines; writes target/acceptance-report.json' \
+	  'make e2e-binary  make acceptance on your own server, CLICKHOUSE_BINARY=/path/to/clickhouse' \
 	  'make e2e-pods    the operator and a cluster as pods of a local node (root; Linux with namespaces)' \
 	  'make e2e-kind    the same on kind with the official images (untested: needs a registry)' \
 	  'make node        that node alone, for KUBECONFIG=target/node/kubeconfig; make node-down ends it' \
@@ -18,7 +19,7 @@ help:
 	  'make mutants     which changes of the protocol crate no test notices (ONLY="authority.rs" tries one file); half an hour' \
 	  'make image       the static binary in an image of its own, IMAGE=name:tag (docs/image.md)' \
 	  'make bench       what a publication costs, against the same SQL by hand, and what 10,000 finished ones cost (docs/benchmarks.md)' \
-	  'make lint        rustfmt, clippy, cargo-deny, generated files' \
+	  'make lint        rustfmt, clippy, cargo-deny, ruff, mypy, shellcheck, generated files' \
 	  'make rules       which test proves which rule of the protocol and which case from the field' \
 	  'make crds        regenerate crds/, the copies in the chart, and docs/api.md' \
 	  'make chart       regenerate config/ and what the chart renders in its tests' \
@@ -45,15 +46,23 @@ demo: tools build
 	esac
 
 test:
-	@tools/setup all
-	@tools/test $(ONLY)
+	@tools/setup test
+	@env -u E2E_FULL tools/test $(ONLY)
+	@$(if $(ONLY),,tools/check-suites target/suites.ran tools/suites.expected)
 
-acceptance: tools
+test-full:
+	@tools/setup all
+	@tools/test --full $(ONLY)
+	@$(if $(ONLY),,tools/check-suites target/suites.ran tools/suites.expected tools/suites-full.expected)
+
+acceptance:
+	@tools/setup servers
 	@tools/setup image
-	@tools/test build static protocol operator acceptance report
+	@tools/test --full build static protocol operator acceptance report
 
 e2e-binary:
-	@tools/e2e-binary
+	@[ -x "$(CLICKHOUSE_BINARY)" ] || { echo 'e2e-binary: set CLICKHOUSE_BINARY to the path of a clickhouse program' >&2; exit 64; }
+	@$(MAKE) --no-print-directory acceptance
 
 e2e-kind: tools build
 	@tools/setup image
@@ -90,7 +99,7 @@ mutants:
 	@tools/mutants $(ONLY)
 
 lint:
-	@tools/setup all
+	@tools/setup lint
 	@tools/test lint
 
 rules:

@@ -1,6 +1,6 @@
 //! Long mixed runs of the async shell over the in-memory world, each scheduled by a seed.
 //!
-//! `SEED=n` replays one with its log; `SEEDS=n` sets how many run (a few by default, 20,000 in the suite).
+//! `SEED=n` replays one with its log; `SEEDS=n` sets how many run (a few by default, 2,000 in `make test`).
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 mod sim;
@@ -13,6 +13,8 @@ use support::proof::{number, on_every_core, write};
 const SEEDS_BY_DEFAULT: u64 = 60;
 /// With so many, everything that can be reached is.
 const SEEDS_THAT_REACH_ALL: u64 = 1_000;
+/// Seeds that once found a bug. Every run plays them.
+const FAILED_ONCE: &[u64] = &[8_352, 14_762];
 const REPLAY: &str =
     "cargo test --locked --profile model -p publication-protocol --test simulation -- --nocapture";
 
@@ -31,9 +33,12 @@ fn seeded_runs_keep_every_invariant_and_come_to_rest() {
         }
         return;
     }
-    let seeds = number("SEEDS").unwrap_or(SEEDS_BY_DEFAULT);
+    let wanted = number("SEEDS").unwrap_or(SEEDS_BY_DEFAULT);
+    let beyond = FAILED_ONCE.iter().copied().filter(|seed| *seed >= wanted);
+    let played: Vec<u64> = (0..wanted).chain(beyond).collect();
+    let seeds = played.len() as u64;
     let (mut total, mut failed) = (Stats::default(), 0);
-    for (seed, ran) in on_every_core(seeds, |seed| (seed, run(seed, false))) {
+    for (seed, ran) in on_every_core(seeds, |at| (played[at as usize], run(played[at as usize], false))) {
         match ran {
             Ok(stats) => total.add(stats),
             Err((violation, _)) => {
@@ -49,7 +54,7 @@ fn seeded_runs_keep_every_invariant_and_come_to_rest() {
         write("simulation", &serde_json::json!({"simulation_seeds": seeds, "violations": failed}));
     }
     assert_eq!(failed, 0, "of {seeds} seeds");
-    assert!(seeds > 0, "no seed was played");
+    assert!(wanted > 0, "SEEDS must be at least 1");
     if seeds >= SEEDS_THAT_REACH_ALL {
         everything_was_reached(&total);
     }

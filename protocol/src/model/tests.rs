@@ -11,7 +11,7 @@ use std::time::Instant;
 const BOUNDS: Bounds = Bounds { states_max: 3_000_000, rss_mib_max: u64::MAX, progress: false };
 /// Each takes memory of its own.
 const AT_ONCE: usize = 2;
-/// What all configurations of `make test` may take, as many at a time.
+/// What all configurations of `make test-full` may take, as many at a time.
 const PEAK_MIB_MAX: u64 = 4_096;
 /// One configuration after the other; a machine with 8 GiB does it.
 const SOAK: Bounds = Bounds { states_max: 25_000_000, rss_mib_max: 6_000, progress: true };
@@ -43,6 +43,7 @@ fn look(config: &Config, bounds: Bounds) -> Explored {
 fn configurations_are_exhausted() {
     match std::env::var("MODEL").as_deref() {
         Ok("all") => everything_is_reached(),
+        Ok("small") => write(&on_every_core(&light())),
         Ok(wanted) => some(wanted),
         Err(_) => light().iter().for_each(|config| {
             check(config);

@@ -1,0 +1,46 @@
+# `make test` on every pull request. The workflow has not yet been run on GitHub.
+name: test
+on:
+  pull_request: {}
+  # A pull request can only read the caches of its base branch, so that branch has to write them.
+  push:
+    branches: [main]
+permissions:
+  contents: read
+concurrency:
+  group: test-${{ github.ref }}
+  cancel-in-progress: true
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    env:
+      CARGO_INCREMENTAL: "0"
+      CARGO_PROFILE_DEV_DEBUG: "false"
+    steps:
+      - uses: actions/checkout@v4
+        with: {persist-credentials: false}
+      # Rust, Python and Java are on the runner.
+      - uses: actions/setup-go@v5
+        with: {go-version: "1.26", cache: false}
+      # With micromamba, tools/setup downloads Kubernetes and cargo-deny instead of compiling them.
+      - uses: mamba-org/setup-micromamba@v2
+        with: {init-shell: none}
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/publication-operator
+            ~/.cargo/registry
+          key: test-${{ hashFiles('Cargo.lock', 'tools/setup', 'tools/**/go.sum', 'tools/requirements-*.txt') }}
+          restore-keys: test-
+      - run: echo "CI_CACHE=$HOME/.cache/publication-operator" >>"$GITHUB_ENV"
+      - run: mkdir -p "$CI_CACHE" && tools/ci-cache restore
+      # tools/setup unpacks ZooKeeper and promtool from the distribution's packages.
+      - run: sudo apt-get update
+      - run: make test
+      - run: tools/ci-cache save
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: reports
+          path: target/*-report.json
