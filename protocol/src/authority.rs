@@ -169,8 +169,7 @@ impl PendingCas {
         CasResult::Verified(Box::new(Slot { record: self.record, version: self.version }), permit)
     }
 
-    /// What a planted retry sends again.
-    #[cfg(planted)]
+    /// The record that is being written.
     pub(crate) fn record(&self) -> Record {
         self.record.clone()
     }

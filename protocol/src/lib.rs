@@ -49,6 +49,7 @@ pub mod quoting;
 pub mod receipt;
 pub mod record;
 mod record_codec;
+pub mod refusal;
 pub mod remedies;
 pub mod replica;
 pub mod revalidation;

@@ -20,7 +20,7 @@ pub const BOOTSTRAP_AGAIN_MS: u64 = 3_600_000;
 pub const STALLED_REOBSERVE_MS: u64 = 600_000;
 /// G-4: cleanup dispatches of one operation.
 pub const CLEANUP_EPOCHS_MAX: u64 = 8;
-/// F-3: a retire step that failed on a member is sent again after this, doubled each time: all epochs last ten minutes.
+/// F-3: a cleanup step that failed on a member is sent again after this, doubled each time: all epochs last ten minutes.
 pub const RETIRE_AGAIN_MS: u64 = 5_000;
 /// C-9: a payload above this is refused.
 pub const RECORD_BYTES_MAX: usize = 65_536;

@@ -88,6 +88,15 @@ bugs! {
     ClearUnfinishedFence "J-3" "a fence is cleared while its entry is unfinished"
     ReboundUnclear "J-4" "an inventory is bound although a member fits no state"
     RebaselineAnything "J-5" "a table of the same UUID is the same table"
+    RelayedErrorIsRefusal "N-6" "an error that a host raised counts as the initiator's refusal"
+    AnyErrorIsRefusal "N-6" "every error code of the initiator counts as raised before enqueueing"
+    RefusalOfAnyDispatch "N-6" "a remembered refusal releases a later dispatch"
+    RefusalConfirmedElsewhere "N-6" "any server may confirm that a refused statement has no entry"
+    RefusalUnconfirmed "N-6" "a refused dispatch is released although the initiator's queue cannot be read"
+    RefusalDespiteEntry "N-6" "a refused dispatch is released although the initiator shows its entry"
+    RefusalDespiteSwap "N-6" "a refused dispatch is released although a replica has swapped"
+    DispatchWithoutQueue "N-7" "a statement is sent although the DDL queue cannot be read"
+    CleanupWithoutQueue "N-7" "the DDL queue is not checked before a cleanup statement"
 }
 
 /// Whether this is the mistake to make.

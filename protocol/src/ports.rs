@@ -8,6 +8,7 @@ use crate::inventory::ClusterRow;
 use crate::preflight::{Backlog, PreflightAnswer, PreflightAsk};
 use crate::queue::QueueRow;
 use crate::record::{Owner, VersionedRow};
+use crate::refusal::Refusal;
 use crate::sqltext::Statement;
 use std::collections::BTreeMap;
 
@@ -232,6 +233,24 @@ pub trait Ddl {
     ) -> impl Future<Output = Result<Vec<QueueRow>, ReadFailure>> + Send;
     /// K13: what the cluster's hosts have not finished, of any token: one more scan, made only for a diagnosis.
     fn backlog(&self, cluster: &str) -> impl Future<Output = Result<Vec<Backlog>, ReadFailure>> + Send;
+    /// N-6: like [`Self::send`], and also reports whether the initiator refused the statement. The default never does.
+    fn dispatch(
+        &self,
+        permit: DispatchPermit,
+        order: &Order,
+    ) -> impl Future<Output = (SendOutcome, Option<Refusal>)> + Send {
+        let sent = self.send(permit, order);
+        async { (sent.await, None) }
+    }
+    /// N-6: like [`Self::scan`], on exactly this server. Only needed when [`Self::dispatch`] reports refusals.
+    fn scan_on(
+        &self,
+        _server: &ServerUuid,
+        _cluster: &str,
+        _tokens: &[CorrelationToken],
+    ) -> impl Future<Output = Result<Vec<QueueRow>, ReadFailure>> + Send {
+        async { Err(ReadFailure::Unavailable) }
+    }
 }
 
 /// What the protocol asks of Kubernetes.

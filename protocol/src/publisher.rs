@@ -1,7 +1,8 @@
 //! The thin async shell: performs what the driver asks, over the ports. No decision is made here.
 
-use crate::driver::{Call, Driver, Input, Memory, Report, Tick};
+use crate::driver::{Call, Driver, Input, Memory, Report, Retries, Tick};
 use crate::intent::Intent;
+use crate::phase::Phase;
 use crate::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
 
 /// The ports of one pass.
@@ -35,23 +36,56 @@ where
     O: Owners,
     E: Environment,
 {
-    let mut driver = Driver::new(intent, memory);
+    resume(intent, memory, &mut Retries::default(), ports, stopping, |_| {}).await
+}
+
+/// Like [`pass`], for a caller that keeps [`Retries`] between passes. `written` is called with each phase as soon as its
+/// write is verified, before the statement that follows it is sent.
+pub async fn resume<C, K, D, O, E>(
+    intent: Intent,
+    memory: Memory,
+    retries: &mut Retries,
+    ports: &Ports<'_, C, K, D, O, E>,
+    stopping: impl Fn() -> bool,
+    written: impl Fn(Phase),
+) -> Report
+where
+    C: ControlTable,
+    K: Catalog,
+    D: Ddl,
+    O: Owners,
+    E: Environment,
+{
+    let mut driver = Driver::new(intent, memory).with_retries(std::mem::take(retries));
     let mut input = Input::Begin;
     loop {
         let env = ports.environment;
         let tick = Tick { now: env.now(), random: env.random(), stopping: stopping() };
-        input = match driver.next(input, &tick) {
+        let known = driver.passed().len();
+        let call = driver.next(input, &tick);
+        driver.passed().iter().skip(known).copied().for_each(&written);
+        input = match call {
             Call::ReadSlot(key) => Input::Slot(ports.control.read_all(&key).await),
             Call::Members(ask) => Input::Members(ports.catalog.members(&ask).await),
             Call::Preflight(ask) => Input::Preflight(ports.catalog.preflight(&ask).await),
-            Call::Scan(cluster, tokens) => Input::Scan(ports.ddl.scan(&cluster, &tokens).await),
+            Call::Scan(cluster, tokens) => Input::Scan(match driver.scan_server() {
+                Some(server) => ports.ddl.scan_on(server, &cluster, &tokens).await,
+                None => ports.ddl.scan(&cluster, &tokens).await,
+            }),
             Call::Backlog(cluster) => Input::Backlog(ports.ddl.backlog(&cluster).await),
             Call::Mutate(server, mutation) => Input::Mutated(ports.control.mutate(&server, &mutation).await),
             Call::ReadExact(server, key) => Input::Exact(ports.control.read_exact(&server, &key).await),
             Call::Witness(root, version) => Input::Witnessed(ports.owners.witness(root, version).await),
             Call::OwnerGone(owner) => Input::OwnerGone(ports.owners.owner_gone(&owner).await),
-            Call::Send(permit, order) => Input::Sent(ports.ddl.send(permit, &order).await),
-            Call::Finish(report) => return *report,
+            Call::Send(permit, order) => {
+                let (outcome, refusal) = ports.ddl.dispatch(permit, &order).await;
+                driver.note_refusal(refusal);
+                Input::Sent(outcome)
+            }
+            Call::Finish(report) => {
+                retries.clone_from(driver.retries());
+                return *report;
+            }
         };
     }
 }

@@ -91,6 +91,9 @@ pub const MEMBER_MISSING: &str = "Bring that member back, or list its endpoint i
 pub const INTERNAL_REPLICATION: &str =
     "Set internal_replication to true for the shard, in remote_servers of every member.";
 
+/// B-5: a server answers, but cannot reach Keeper.
+pub const KEEPER_OUTAGE: &str = "Check that Keeper has a quorum and that the server can reach it. The operator continues by itself when Keeper is back.";
+
 /// B-5: its rows are records of publications.
 pub const FACADE_KEPT: &str = "Keep the table until it is known that no PublicationCluster uses it: its rows are the records of publications. `publication-operator doctor` shows what each member has.";
 

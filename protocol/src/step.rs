@@ -10,6 +10,11 @@ use crate::record::{Dispatch, ErrorNote, Record};
 use crate::replica::{Drift, MemberState};
 use std::collections::BTreeMap;
 
+/// G-4: errors of a busy host (timeout, query limit, memory limit, lock timeout, Keeper). A DROP that got one is retried.
+const TRANSIENT_ERRORS: [u32; 5] = [159, 202, 241, 473, 999];
+/// Cleanup epochs that those retries leave unused, so that a person can still ask for another DROP.
+const EPOCHS_RESERVED: u64 = 2;
+
 /// Everything that was observed of one record version.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Evidence {
@@ -246,8 +251,11 @@ impl Planner<'_> {
         else {
             return Ok(());
         };
+        // Epoch 1 is the publication, so the next cleanup statement has the number of the present epoch.
+        let may_retry = self.record.epoch <= CLEANUP_EPOCHS_MAX - EPOCHS_RESERVED;
+        let blocks = |code: &u32| *code != 0 && !(may_retry && TRANSIENT_ERRORS.contains(code));
         let failed = self.evidence.states.iter().any(|(server, state)| {
-            *state == MemberState::Retired(from.clone()) && codes.get(server).is_some_and(|code| *code != 0)
+            *state == MemberState::Retired(from.clone()) && codes.get(server).is_some_and(blocks)
         });
         if failed && !self.allowance.retry_failed_drop && !planted!(RetryFailedDrop) {
             return Err(Classification::CleanupBlocked(CleanupBlock::DropFailed));

@@ -126,6 +126,7 @@ fn remedy(failure: ReadFailure) -> Option<&'static str> {
     match failure {
         ReadFailure::BetweenMembers => Some(remedies::BETWEEN_MEMBERS),
         ReadFailure::Forbidden => Some(remedies::PROFILE),
+        ReadFailure::KeeperUnavailable => Some(remedies::KEEPER_OUTAGE),
         ReadFailure::Lacks(_) => Some(remedies::SERVER_LACKS),
         _ => None,
     }

@@ -9,7 +9,7 @@ use publication_protocol::replica::MemberState;
 
 // proves: G-3, G-5, D-6, C-3
 #[test]
-fn an_existing_target_costs_five_mutations_three_statements_three_scans() {
+fn an_existing_target_costs_five_mutations_three_statements_four_scans() {
     for members in [2, 3, 5] {
         let world = World::new(members, true);
         let report = one(&world, &intent(), Default::default()).expect("no crash");
@@ -17,7 +17,7 @@ fn an_existing_target_costs_five_mutations_three_statements_three_scans() {
         let expected = Counts {
             mutations: 5,
             sends: 3,
-            scans: 3,
+            scans: 4,
             // Only a statement that does not progress is diagnosed.
             backlogs: 0,
             exact_reads: 5,
@@ -48,7 +48,7 @@ fn an_absent_target_costs_three_mutations_and_one_statement() {
     let report = one(&world, &intent(), Default::default()).expect("no crash");
     assert_eq!(report.end, End::Succeeded, "{report:?}");
     let counts = world.counts();
-    assert_eq!((counts.mutations, counts.sends, counts.scans, counts.witnesses), (3, 1, 1, 1));
+    assert_eq!((counts.mutations, counts.sends, counts.scans, counts.witnesses), (3, 1, 2, 1));
     assert_eq!(world.phases(), ["PREPARED", "DISPATCHING", "COMPLETED"]);
     assert_eq!(world.at(TARGET), [Some(NEW), Some(NEW)]);
     assert_eq!(world.at(CANDIDATE), [None, None]);

@@ -28,6 +28,8 @@ mod receipt;
 mod receipt_live;
 mod receipt_schema;
 mod receipt_tampered;
+mod refusals;
+mod retries;
 mod revalidation;
 mod review;
 mod slot;

@@ -83,6 +83,8 @@ fn everything_was_reached(total: &Stats) {
             "verdict NotApplied",
             "verdict NameCleared",
             "by hand",
+            "rule N-6",
+            "rule N-7",
             "code CANDIDATE_NAME_SPENT",
             "code FAILED_UNCHANGED",
             "code UNSAFE_CLEANUP_IDENTITY",

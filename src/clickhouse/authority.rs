@@ -82,7 +82,7 @@ pub(super) async fn mutate(
     let Some(endpoint) = connection.endpoint_of(server).await else { return unsent };
     let Some(query_id) = query_id() else { return unsent };
     let limit = connection.timeouts().mutation;
-    let sent = connection.one_shot(endpoint, statement, settings::mutation(query_id), limit, None).await;
+    let (sent, _) = connection.one_shot(endpoint, statement, settings::mutation(query_id), limit, None).await;
     MutationAnswer { outcome: outcome(mutation, sent.answer), transport_calls: sent.calls }
 }
 

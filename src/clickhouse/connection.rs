@@ -11,6 +11,7 @@ use clickhouse::{RowOwned, RowRead};
 use futures::future::join_all;
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::ports::ReadFailure;
+use publication_protocol::refusal::ErrorResponse;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Mutex, PoisonError};
@@ -167,7 +168,7 @@ impl Connection {
         settings: Vec<(&'static str, String)>,
         deadline: Duration,
         gate: Option<Gate>,
-    ) -> OneShot {
+    ) -> (OneShot, Option<ErrorResponse>) {
         self.transport.one_shot(endpoint, sql, settings, deadline, gate).await
     }
 

@@ -12,6 +12,7 @@ use publication_protocol::identity::{Action, CorrelationToken, RootId, ServerUui
 use publication_protocol::ports::{Ddl, Order, ReadFailure, SendOutcome};
 use publication_protocol::preflight::Backlog;
 use publication_protocol::queue::{ExceptionText, QueueRow};
+use publication_protocol::refusal::{ErrorResponse, Refusal};
 use publication_protocol::sqltext;
 use std::fmt;
 use std::sync::Arc;
@@ -90,7 +91,7 @@ impl DistributedDdl {
         let Some(endpoint) = self.connection.endpoint_of(server).await else {
             return BootstrapOutcome::NotSent;
         };
-        let sent = self.submit(endpoint, statement, token, None).await;
+        let (sent, _) = self.submit(endpoint, statement, token, None).await;
         match (sent.calls, sent.answer) {
             (1, Answer::Done { .. }) => BootstrapOutcome::Answered(None),
             (1, Answer::Exception(error)) => BootstrapOutcome::Answered(Some(error.code)),
@@ -106,7 +107,7 @@ impl DistributedDdl {
         statement: &sql::Sql,
         token: &CorrelationToken,
         gate: Option<super::wire::Gate>,
-    ) -> OneShot {
+    ) -> (OneShot, Option<ErrorResponse>) {
         let timeouts = self.connection.timeouts();
         let settings = settings::distributed(token, timeouts.ddl_wait);
         self.connection.one_shot(endpoint, statement, settings, timeouts.ddl_send, gate).await
@@ -152,29 +153,50 @@ impl DistributedDdl {
 
 impl Ddl for DistributedDdl {
     async fn send(&self, permit: DispatchPermit, order: &Order) -> SendOutcome {
+        self.dispatch(permit, order).await.0
+    }
+
+    async fn dispatch(&self, permit: DispatchPermit, order: &Order) -> (SendOutcome, Option<Refusal>) {
         // A permit is for one action: another kind of statement is a bug of the caller, and nothing is sent.
         let Some(statement) = sql::statement(&order.statement).filter(|_| allows(&permit, order)) else {
-            return SendOutcome::NotSent(permit);
+            return (SendOutcome::NotSent(permit), None);
         };
         let Some(endpoint) = self.connection.endpoint_of(permit.server()).await else {
-            return SendOutcome::NotSent(permit);
+            return (SendOutcome::NotSent(permit), None);
         };
         let token = permit.token().clone();
         let permit = match permit.redeem((self.clock)()) {
             // Too old already: not even a connection is made.
-            Err(late) => return SendOutcome::NotSent(late),
+            Err(late) => return (SendOutcome::NotSent(late), None),
             Ok(in_time) => in_time.not_sent(),
         };
         let gate = PermitGate::new(permit, Arc::clone(&self.clock));
-        let sent = self.submit(endpoint, &statement, &token, Some(gate.ask())).await;
+        let (sent, response) = self.submit(endpoint, &statement, &token, Some(gate.ask())).await;
         let held = gate.take();
-        match (sent.calls, sent.answer, held) {
+        let outcome = match (sent.calls, sent.answer, held) {
+            (1, Answer::Exception(_), Held::Redeemed(redeemed)) => {
+                return (
+                    SendOutcome::Answered,
+                    response.and_then(|response| Refusal::new(redeemed, response)),
+                );
+            }
             (1, Answer::NotSent, Held::Kept(permit)) => SendOutcome::NotSent(permit),
             (1, Answer::NotSent, Held::Redeemed(redeemed)) => SendOutcome::NotSent(redeemed.not_sent()),
             (1, Answer::Done { .. } | Answer::Exception(_), _) => SendOutcome::Answered,
             (1, Answer::Broken | Answer::NotSent, _) => SendOutcome::Unknown,
             _ => SendOutcome::OneShotViolation,
-        }
+        };
+        (outcome, None)
+    }
+
+    async fn scan_on(
+        &self,
+        server: &ServerUuid,
+        cluster: &str,
+        tokens: &[CorrelationToken],
+    ) -> Result<Vec<QueueRow>, ReadFailure> {
+        let endpoint = self.connection.endpoint_of(server).await.ok_or(ReadFailure::Unavailable)?;
+        self.scan_at(endpoint, &sql::queue(cluster, tokens)).await
     }
 
     async fn scan(&self, cluster: &str, tokens: &[CorrelationToken]) -> Result<Vec<QueueRow>, ReadFailure> {

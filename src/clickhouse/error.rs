@@ -2,6 +2,7 @@
 
 use publication_protocol::authority::{Mutation, MutationOutcome};
 use publication_protocol::ports::{ReadFailure, Silence};
+use publication_protocol::refusal::ErrorResponse;
 
 /// What error 999 says of a strict write: conflicts and hardware errors share that code (C-5).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -47,6 +48,20 @@ impl ServerError {
     pub fn find(body: &str) -> Option<Self> {
         body.match_indices("Code: ").find_map(|(at, _)| Self::parse(&body[at..]))
     }
+}
+
+/// N-6: who raised the error that is the whole of a response. `None` if the text is cut short or is no error.
+pub(super) fn error_response(text: &str) -> Option<ErrorResponse> {
+    let code = ServerError::parse(text)?.code;
+    // A server ends every error with its version.
+    let (_, version) = text.trim_end().rsplit_once(" (version ")?;
+    // The initiator quotes a host's error after these words. Either sign is enough.
+    let relayed = text.contains("There was an error on") || text.matches("Code: ").count() > 1;
+    version.ends_with(')').then_some(if relayed {
+        ErrorResponse::Relayed(code)
+    } else {
+        ErrorResponse::Own(code)
+    })
 }
 
 /// Only the message of the write's own transaction counts. The same words stand in messages about the server's
@@ -250,6 +265,25 @@ mod tests {
             }
             assert_eq!(read_failure(error), read, "{code}");
         }
+    }
+
+    // proves: N-6
+    #[test]
+    fn only_a_complete_error_that_quotes_no_host_is_the_initiators_own() {
+        let own = "Code: 497. DB::Exception: p: Not enough privileges. (ACCESS_DENIED) (version 24.8.4.1)";
+        let official = own.replace(".1)", ".1 (official build))\n");
+        assert_eq!([own, &official].map(error_response), [Some(ErrorResponse::Own(497)); 2]);
+        assert!((0..own.len()).all(|end| error_response(&own[..end]).is_none()));
+        for quoted in [
+            format!("There was an error on [h:9000]: {own}"),
+            format!("Host h failed: {own}"),
+            "There was an error on [h:9000]: no".into(),
+        ] {
+            let text = format!("Code: 497. DB::Exception: {quoted}. (ACCESS_DENIED) (version 24.8.4.1)");
+            assert_eq!(error_response(&text), Some(ErrorResponse::Relayed(497)));
+            assert!((0..text.len()).all(|end| error_response(&text[..end]) != Some(ErrorResponse::Own(497))));
+        }
+        assert_eq!(error_response(&format!("h\t9000\t0\n{own}")), None, "a host has reported already");
     }
 
     // proves: C-5

@@ -4,7 +4,7 @@
 //! does the HTTP of both kinds of call; what it hides (whether a byte was written, how often it connected) is seen
 //! on the wire, and an exception inside of a successful answer is looked for here.
 
-use super::error::{ServerError, read_failure};
+use super::error::{ServerError, error_response, read_failure};
 use super::rows::Read;
 use super::silence::{silence, without_exception};
 use super::sql::Sql;
@@ -16,6 +16,7 @@ use hyper_util::client::legacy;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use publication_protocol::ports::{ReadFailure, Silence};
+use publication_protocol::refusal::ErrorResponse;
 use std::fmt;
 use std::time::Duration;
 use tracing::instrument::WithSubscriber;
@@ -184,19 +185,25 @@ impl Transport {
         settings: Vec<(&'static str, String)>,
         deadline: Duration,
         gate: Option<Gate>,
-    ) -> OneShot {
+    ) -> (OneShot, Option<ErrorResponse>) {
         let wire = Wire::new(ONE_SHOT_BYTES_MAX, gate);
         let client = settings
             .into_iter()
             .fold(self.client(endpoint, &wire), |client, (name, value)| client.with_setting(name, value));
         let result = tokio::time::timeout(deadline, quietly(whole_body(&client, sql))).await;
         let traffic = wire.seal();
+        let response = match (&result, traffic.opening) {
+            // After status 200 the statement had started.
+            (Ok(Err(ClientError::BadResponse(text))), Opening::Http(400..)) => error_response(text),
+            _ => None,
+        };
         let answer = match result {
             Ok(Ok(body)) => judge(&body),
             Ok(Err(error)) => exception(&error).map_or(Answer::Broken, Answer::Exception),
             Err(_) => Answer::Broken,
         };
-        OneShot { answer: if traffic.written == 0 { Answer::NotSent } else { answer }, calls: calls(traffic) }
+        let answer = if traffic.written == 0 { Answer::NotSent } else { answer };
+        (OneShot { answer, calls: calls(traffic) }, response)
     }
 }
 

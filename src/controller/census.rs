@@ -2,7 +2,7 @@
 //! just started says the same, and nothing is left of an object that is gone.
 
 use super::health::Readiness;
-use crate::api::{ClusterPublication, ConditionType, Outcome, Phase, Reason};
+use crate::api::{ClusterPublication, ConditionType, Outcome, Phase, Reason, Word};
 use kube::runtime::reflector::Store;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelSet};
@@ -125,7 +125,11 @@ impl Words {
         let codes = ErrorCode::ALL.iter().map(|code| code.reason());
         Self {
             phases: Phase::ALL.iter().map(|phase| phase.as_str()).collect(),
-            classes: Classification::EACH.iter().map(|class| class.as_str()).collect(),
+            classes: Classification::EACH
+                .iter()
+                .map(|class| class.as_str())
+                .chain([Word::Completed.as_str()])
+                .collect(),
             causes: Reason::words().into_iter().chain(codes).collect(),
         }
     }

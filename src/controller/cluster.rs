@@ -10,6 +10,7 @@ use super::environment::now;
 use super::guard::InUse;
 use super::kube_writes::{Finalizer, Version, apply_status_over, has_finalizer, set_finalizer};
 use super::loss::{Accepted, Loss};
+use super::reprobe::is_keeper_outage;
 use super::room::{Room, fitted};
 use super::{log, resolve};
 use crate::api::{
@@ -40,6 +41,8 @@ use tracing::Instrument;
 const USERS_AGAIN: Duration = Duration::from_secs(2);
 /// The same where each look is an examination, because the last one failed.
 const EXAMINED_AGAIN_MAX: Duration = Duration::from_secs(10);
+/// The longest pause during a Keeper outage. Its end changes the status, which wakes the publications.
+const KEEPER_AGAIN_MAX: Duration = Duration::from_secs(5);
 
 /// How often a cluster is examined that publications are bound to otherwise.
 const USERS_LOOK: Duration = Duration::from_secs(30);
@@ -107,6 +110,7 @@ async fn reconciled(cluster: Arc<PublicationCluster>, ctx: Arc<Context>) -> kube
     }
     Ok(match result {
         Err(_) if examined.in_use.deletion().is_some() => Action::requeue(backoff.min(EXAMINED_AGAIN_MAX)),
+        Err(finding) if is_keeper_outage(&finding) => Action::requeue(backoff.min(KEEPER_AGAIN_MAX)),
         Err(_) => Action::requeue(backoff),
         Ok(()) if !settled => Action::requeue(backoff),
         Ok(()) if examined.in_use.deletion().is_some() => Action::requeue(USERS_AGAIN),
@@ -311,7 +315,9 @@ fn projected(
     } else if !examined.complete && (!complete || examined.drawn) {
         // Kept until the facade was complete once: it tells an unfinished bootstrap from a lost authority (B-6).
         c.set(ConditionType::FacadeReady, false, Word::Bootstrapping, message);
-    } else if examined.complete || finding.is_some_and(|f| f.rule == "B-5" || f.rule == "B-6") {
+    } else if examined.complete
+        || finding.is_some_and(|f| matches!(f.rule, "B-5" | "B-6") && !is_keeper_outage(f))
+    {
         // Kept likewise until the queue was shown to work (B-4).
         let reason = if proved { reason } else { Word::Unproven.into() };
         c.set(ConditionType::FacadeReady, false, reason, message);

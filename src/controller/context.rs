@@ -21,7 +21,7 @@ use kube::runtime::controller::Action;
 use kube::runtime::events::Recorder;
 use kube::runtime::reflector::{ObjectRef, Store};
 use publication_protocol::canonical::Digest;
-use publication_protocol::driver::Memory;
+use publication_protocol::driver::{Memory, Retries};
 use publication_protocol::receipt::Look;
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -34,6 +34,7 @@ const STARTING_MS: u64 = 10_000;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Remembered {
     pub(super) memory: Memory,
+    pub(super) retries: Retries,
     /// G-4: what a person may have changed since the last pass; none = first pass of this process.
     pub(super) inputs: Option<String>,
     /// For the receipt: what was written and seen of the present operation.
@@ -140,6 +141,11 @@ impl Context {
 
     pub(super) fn remembered(&self, uid: &str) -> Remembered {
         self.lock().get(uid).cloned().unwrap_or_default()
+    }
+
+    pub(super) fn status_is_unwritable(&self, object: &ClusterPublication) -> bool {
+        let Some(uid) = &object.metadata.uid else { return false };
+        self.lock().get(uid).is_some_and(|known| known.retries.status_is_unwritable())
     }
 
     pub(super) fn remember(&self, uid: &str, what: Remembered) {

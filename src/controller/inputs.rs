@@ -32,7 +32,11 @@ pub(super) fn shown(
 /// Whether a pass could take a change into account. One that could not read everything, or came second, leaves it to the next.
 pub(super) fn considered(report: &Report) -> bool {
     let unread = report.class.is_none_or(|class| class.code().is_some() && class.is_transient());
-    !unread && report.findings.iter().all(|finding| finding.code != ErrorCode::CasConflict)
+    !unread
+        && report
+            .findings
+            .iter()
+            .all(|finding| finding.code != ErrorCode::CasConflict && finding.rule != "N-7")
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use crate::api::{ClusterPublication, Outcome, PublicationCluster, PublicationVer
 use kube::ResourceExt;
 use publication_protocol::driver::{End, Report};
 use publication_protocol::finding::Finding;
+use publication_protocol::phase::Phase;
 use tracing::{Span, error, error_span, info, warn};
 
 /// Longest text of a line, in bytes.
@@ -45,12 +46,14 @@ pub(super) fn identify(object: &ClusterPublication, operation: &str) {
     }
 }
 
+/// Called as soon as the write is verified, so that phases and statements appear in the order in which they happened.
+pub(super) fn phase(phase: Phase) {
+    info!(phase = camel(phase), "a phase is written to the record");
+}
+
 /// What a pass found that the object does not say yet.
 pub(super) fn tell(object: &ClusterPublication, report: &Report) {
     let old = object.status.clone().unwrap_or_default();
-    for phase in &report.passed {
-        info!(phase = camel(*phase), "a phase is written to the record");
-    }
     if let Some((code, reason)) = told(&report.findings, TEXT_BYTES_MAX)
         && !is_said(&old, code, report.end)
     {

@@ -7,7 +7,6 @@ use http::{Request, Response};
 use kube::Client;
 use kube::client::Body;
 use publication_protocol::code::ErrorCode;
-use publication_protocol::phase::Phase;
 use serde_json::{Value, json};
 use std::convert::Infallible;
 use std::future::{Ready, ready};
@@ -49,6 +48,7 @@ fn passed(status: &Value, report: &Report) {
     let object = object("orders", 1, status);
     publication(&object).in_scope(|| {
         identify(&object, OPERATION);
+        report.passed.iter().copied().for_each(phase);
         tell(&object, report);
     });
 }

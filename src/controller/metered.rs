@@ -7,6 +7,7 @@ use publication_protocol::ports::{AuthorityRead, ControlTable, Ddl, Order, ReadF
 use publication_protocol::preflight::Backlog;
 use publication_protocol::queue::QueueRow;
 use publication_protocol::record::VersionedRow;
+use publication_protocol::refusal::Refusal;
 use std::sync::{Mutex, PoisonError};
 
 /// C-5: what became of a compare-and-swap.
@@ -119,9 +120,13 @@ impl<P: ControlTable + Sync> ControlTable for Metered<'_, P> {
 
 impl<P: Ddl + Sync> Ddl for Metered<'_, P> {
     async fn send(&self, permit: DispatchPermit, order: &Order) -> SendOutcome {
+        self.dispatch(permit, order).await.0
+    }
+
+    async fn dispatch(&self, permit: DispatchPermit, order: &Order) -> (SendOutcome, Option<Refusal>) {
         let (kind, epoch) = (permit.action(), permit.epoch());
         tracing::info!(kind = kind.as_str(), epoch, "a statement is about to be sent");
-        let outcome = self.port.send(permit, order).await;
+        let (outcome, refusal) = self.port.dispatch(permit, order).await;
         let answer = Dispatched::of(&outcome);
         tracing::info!(
             kind = kind.as_str(),
@@ -130,7 +135,16 @@ impl<P: Ddl + Sync> Ddl for Metered<'_, P> {
             "the queue tells what became of it"
         );
         self.metrics.dispatched(kind, answer);
-        outcome
+        (outcome, refusal)
+    }
+
+    async fn scan_on(
+        &self,
+        server: &ServerUuid,
+        cluster: &str,
+        tokens: &[CorrelationToken],
+    ) -> Result<Vec<QueueRow>, ReadFailure> {
+        self.port.scan_on(server, cluster, tokens).await
     }
 
     async fn scan(&self, cluster: &str, tokens: &[CorrelationToken]) -> Result<Vec<QueueRow>, ReadFailure> {

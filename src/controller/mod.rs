@@ -49,6 +49,7 @@ mod stuck;
 mod turns;
 mod verdict;
 mod watch;
+mod watch_backoff;
 mod written;
 
 use crate::api::{ClusterPublication, PublicationCluster, PublicationVerdict};

@@ -20,7 +20,7 @@ use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::identity::RootId;
 use publication_protocol::intent::Intent;
 use publication_protocol::ports::Environment;
-use publication_protocol::publisher::{Ports, pass};
+use publication_protocol::publisher::{Ports, resume};
 use publication_protocol::receipt::{history, merged};
 use std::sync::Arc;
 
@@ -126,7 +126,9 @@ pub(super) async fn run(
     let operation = intent.operation;
     // The platform may suspend while the pass is under way.
     let suspended = || ctx.clusters.get(&resolve::cluster_ref(object)).is_some_and(|c| c.spec.suspend);
-    let mut report = pass(intent, remembered.memory, &ports, || ctx.is_stopping() || suspended()).await;
+    let stopping = || ctx.is_stopping() || suspended();
+    let mut retries = remembered.retries;
+    let mut report = resume(intent, remembered.memory, &mut retries, &ports, stopping, log::phase).await;
     if report.held == Some(Held::Stopping) && !ctx.is_stopping() {
         report.held = Some(Held::Suspended);
     }
@@ -151,7 +153,7 @@ pub(super) async fn run(
     let behind_ms = matches!(report.held, Some(Held::Behind(_))).then(|| now().boot_ms);
     ctx.remember(
         &uid,
-        Remembered { memory, inputs, history: seen, entered, behind_ms, ..Remembered::default() },
+        Remembered { memory, retries, inputs, history: seen, entered, behind_ms, ..Remembered::default() },
     );
     report
 }

@@ -4,7 +4,7 @@ use super::conditions::cut;
 use super::findings::{remedy, told};
 use super::room::{Room, fitted};
 use super::{evidence, inputs, stages, stuck};
-use crate::api::{ClusterPublicationStatus, ErrorStatus, GenerationStatus, MESSAGE_BYTES_MAX, Outcome};
+use crate::api::{ClusterPublicationStatus, ErrorStatus, GenerationStatus, MESSAGE_BYTES_MAX, Outcome, Word};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use publication_protocol::driver::{End, Report};
 use publication_protocol::finding::Finding;
@@ -85,6 +85,10 @@ fn projected(
             new.classification =
                 report.class.map(|c| c.as_str().to_owned()).or_else(|| last_seen(old, report));
         }
+    }
+    if report.end == End::Succeeded {
+        // The report's classification is the one that led to the last write.
+        new.classification = Some(Word::Completed.as_str().to_owned());
     }
     remember(&mut new, old, report);
     for replica in &mut new.replicas {

@@ -40,7 +40,9 @@ pub(super) fn behind(ctx: &Context, object: &ClusterPublication) -> Option<Strin
     let is_new = |since_ms: u64| now_ms < since_ms.max(ctx.since_ms).saturating_add(UNSEEN_MS_MAX);
     let returns = ctx.clusters.get(&cluster_ref(object)).is_some_and(|cluster| returns(&cluster, is_new));
     let line = Line { is_new: &is_new, returns };
-    first_before(object, &ctx.publications.state(), &ctx.ended, &line)
+    let mut others = ctx.publications.state();
+    others.retain(|other| !ctx.status_is_unwritable(other));
+    first_before(object, &others, &ctx.ended, &line)
 }
 
 /// Whether the cluster is in trouble that keeps every publication out, or was until just now: they are looked at again.

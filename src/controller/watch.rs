@@ -4,39 +4,22 @@ use super::listed::{self, Listed};
 use super::merged::merged;
 use super::resolve::is_finished;
 use super::scope::Scope;
+use super::watch_backoff::with_backoff;
 use crate::api::{ClusterPublication, ClusterPublicationStatus, PublicationCluster, PublicationVerdict};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use k8s_openapi::NamespaceResourceScope;
 use kube::runtime::reflector::{self, Store};
-use kube::runtime::utils::Backoff;
 use kube::runtime::{WatchStreamExt, predicates, watcher};
 use kube::{Api, Client, Resource, ResourceExt};
 use std::collections::hash_map::DefaultHasher;
 use std::error::Error;
 use std::hash::{Hash, Hasher};
-use std::time::Duration;
 
 /// Objects in one page of a list: each may have a megabyte.
 const PAGE_SIZE: u32 = 50;
 /// A watch is begun anew so often, from where it was. Of a connection that died without a word nothing else tells.
 const WATCH_SECONDS: u32 = 60;
-
-/// A watch says that it begins before it lists, which is no success yet: only time without an error resets the pauses.
-#[derive(Default)]
-struct Patient(watcher::DefaultBackoff);
-
-impl Iterator for Patient {
-    type Item = Duration;
-
-    fn next(&mut self) -> Option<Duration> {
-        self.0.next()
-    }
-}
-
-impl Backoff for Patient {
-    fn reset(&mut self) {}
-}
 
 /// What a store need not keep of an object.
 pub(super) trait Pruned {
@@ -122,8 +105,7 @@ where
         + 'static,
 {
     let watched = |api: Api<Listed<K>>| {
-        watcher(api, watcher::Config::default().page_size(PAGE_SIZE).timeout(WATCH_SECONDS))
-            .backoff(Patient::default())
+        with_backoff(watcher(api, watcher::Config::default().page_size(PAGE_SIZE).timeout(WATCH_SECONDS)))
             .try_filter_map(|event| std::future::ready(Ok(listed::event(event))))
             .modify(|object| {
                 object.managed_fields_mut().clear();
@@ -197,18 +179,6 @@ mod tests {
             self.metadata.namespace = Some(namespace.to_owned());
             self
         }
-    }
-
-    /// As when a namespace may not be listed: once a second, for ever, helps nobody.
-    #[tokio::test]
-    async fn a_list_that_keeps_failing_is_asked_for_less_and_less() {
-        let mut pauses = Patient::default();
-        let mut last = Duration::ZERO;
-        for _ in 0..10 {
-            last = pauses.next().expect("a pause");
-            pauses.reset();
-        }
-        assert!(last >= Duration::from_secs(15), "{last:?}");
     }
 
     /// A blocked object is looked at again in ten minutes: the pass that a change starts must see that change.

@@ -34,44 +34,52 @@ pub fn troubled(memory: &mut Memory, findings: &[Finding], now: Now, random: &Ra
     (End::Stalled, Requeue::AfterMs(pause.min(STALLED_REOBSERVE_MS)))
 }
 
-/// When to go on after evidence was stored: at once, but for a retire step that failed on a member (G-4). The reason may pass in
-/// seconds or minutes, and there are only so many epochs.
-pub(super) fn stored(record: &Record, states: &BTreeMap<ServerUuid, MemberState>) -> (Vec<Finding>, Requeue) {
-    let (names, members) = (&record.payload.names, &record.payload.inventory.members);
-    let sent = record.payload.dispatches.iter().filter(|d| d.action != Action::Publish).count() as u64;
-    let failed: Vec<String> = match record.last_dispatch() {
-        Some(Dispatch { action: Action::Retire, from, receipt: Some(receipt), .. }) => {
-            let bears = |member: &&Member| match states.get(&member.server_uuid) {
-                Some(MemberState::Committed) => *from == names.candidate,
-                Some(MemberState::Retired(name)) => name == from,
-                _ => false,
-            };
-            let code = |member: &Member| receipt.codes.get(&member.server_uuid).copied().unwrap_or_default();
-            members.iter().filter(bears).map(|m| format!("{} (code {})", m.name(), code(m))).collect()
-        }
-        _ => vec![],
+/// G-4: the rest of the pause after a cleanup statement that left the old table in place on some replica, `waited_ms` after
+/// its result was stored. The cause may take minutes to pass, and there are only eight epochs.
+pub(super) fn cleanup_pause(
+    record: &Record,
+    states: &BTreeMap<ServerUuid, MemberState>,
+    waited_ms: u64,
+) -> Option<(Finding, Requeue)> {
+    let Dispatch { action, from, receipt: Some(receipt), .. } = record.last_dispatch()? else { return None };
+    let done = match action {
+        Action::Retire => "set aside",
+        Action::Drop => "dropped",
+        Action::Publish | Action::Bootstrap => return None,
     };
+    let (names, members) = (&record.payload.names, &record.payload.inventory.members);
+    let bears = |member: &&Member| match states.get(&member.server_uuid) {
+        Some(MemberState::Committed) => *from == names.candidate,
+        Some(MemberState::Retired(name)) => name == from,
+        _ => false,
+    };
+    let code = |member: &Member| receipt.codes.get(&member.server_uuid).copied().unwrap_or_default();
+    let failed: Vec<String> =
+        members.iter().filter(bears).map(|m| format!("{} (code {})", m.name(), code(m))).collect();
+    let sent = record.payload.dispatches.iter().filter(|d| d.action != Action::Publish).count() as u64;
     if failed.is_empty() || sent >= CLEANUP_EPOCHS_MAX {
-        return (vec![], Requeue::Now);
+        return None;
     }
     let pause = RETIRE_AGAIN_MS << (sent - 1);
     let message = format!(
-        "the old table was not set aside on {}; statement {} of {CLEANUP_EPOCHS_MAX} follows in {} s",
+        "the old table was not {done} on {}; statement {} of {CLEANUP_EPOCHS_MAX} follows in {} s",
         failed.join(", "),
         sent + 1,
         pause / 1_000,
     );
-    (vec![Finding::wait(ErrorCode::CleanupBlocked, "G-4", message)], Requeue::AfterMs(pause))
+    let rest = Requeue::AfterMs(pause.saturating_sub(waited_ms).max(BACKOFF_FIRST_MS));
+    (waited_ms < pause).then(|| (Finding::wait(ErrorCode::CleanupBlocked, "G-4", message), rest))
 }
 
-/// A member gives no answer, or has none from Keeper.
+/// A member gives no answer, has none from Keeper, or cannot read the DDL queue.
 fn is_silence(finding: &Finding) -> bool {
     finding.code == ErrorCode::EndpointUnavailable
         || (finding.code == ErrorCode::AuthorityUnavailable && finding.rule == "B-5")
+        || finding.rule == "N-7"
 }
 
 /// Nothing is known of the tables: the servers could not be asked.
-fn is_about_the_way(finding: &Finding) -> bool {
+pub(super) fn is_about_the_way(finding: &Finding) -> bool {
     matches!(
         finding.code,
         ErrorCode::EndpointUnavailable

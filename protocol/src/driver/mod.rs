@@ -13,7 +13,10 @@ mod overdue;
 #[cfg(planted)]
 mod planted;
 mod prepare;
+mod queue_check;
+mod refused;
 mod report;
+mod retries;
 mod review;
 mod swap;
 
@@ -21,6 +24,7 @@ pub use again::troubled;
 pub(crate) use authority_read::lost_authority;
 pub use call::{Call, Input, Tick};
 pub use report::{End, Held, Memory, Report, Requeue};
+pub use retries::Retries;
 pub use review::{Review, Standing, admission_ask, review};
 
 use crate::admission::Bound;
@@ -38,7 +42,7 @@ use crate::phase::Phase;
 use crate::ports::{AuthorityRead, MemberAnswer, MembersAnswer};
 use crate::queue::QueueView;
 use crate::receipt::Look;
-use crate::record::Slot;
+use crate::record::{Record, Slot};
 use crate::replica::MemberState;
 use std::collections::BTreeMap;
 use swap::After;
@@ -72,6 +76,10 @@ enum State {
     SwapReading(PendingCas, After),
     /// C-14.
     Witnessing(Slot),
+    /// N-7, with the next record if a cleanup statement waits for the check.
+    CheckingQueue(Slot, Option<Box<Record>>),
+    /// N-6, with the record that takes the dispatch back.
+    ConfirmingRefusal(Slot, Box<Record>),
     /// D-1: catalogs, then the authority again.
     Revalidating(Slot),
     RevalidatingSlot(Slot),
@@ -95,6 +103,7 @@ enum State {
 pub struct Driver {
     intent: Intent,
     memory: Memory,
+    retries: Retries,
     state: State,
     /// The server to write to and to read exactly: one that answered in this pass.
     server: Option<ServerUuid>,
@@ -134,6 +143,7 @@ impl Driver {
         Self {
             intent,
             memory,
+            retries: Retries::default(),
             state: State::Start,
             server: None,
             facades: Vec::new(),
@@ -158,6 +168,19 @@ impl Driver {
             states: BTreeMap::new(),
             queues: BTreeMap::new(),
         }
+    }
+
+    pub(crate) fn with_retries(self, retries: Retries) -> Self {
+        Self { retries, ..self }
+    }
+
+    pub(crate) fn retries(&self) -> &Retries {
+        &self.retries
+    }
+
+    /// The phases written so far.
+    pub(crate) fn passed(&self) -> &[Phase] {
+        &self.passed
     }
 
     /// Takes the result of the last call and gives the next one. Total: an input that does not fit the state ends
@@ -185,6 +208,12 @@ impl Driver {
                 self.swap_judged(cas.after_read(read), after, tick)
             }
             (State::Witnessing(slot), Input::Witnessed(shown)) => self.witnessed(slot, shown, tick),
+            (State::CheckingQueue(slot, cleanup), Input::Scan(rows)) => {
+                self.queue_checked(slot, cleanup, &rows, tick)
+            }
+            (State::ConfirmingRefusal(slot, next), Input::Scan(rows)) => {
+                self.refusal_scanned(slot, *next, &rows, tick)
+            }
             (State::Revalidating(slot), Input::Members(answer)) => self.revalidated(slot, &answer, tick),
             (State::RevalidatingSlot(slot), Input::Slot(read)) => self.revalidated_slot(&slot, &read, tick),
             (State::Sending(slot), Input::Sent(outcome)) => self.sent(&slot, outcome, tick),
@@ -226,6 +255,7 @@ impl Driver {
         self.server_versions.clear();
         self.states.clear();
         self.queues.clear();
+        self.retries.keep_only_the_refusal();
         self.class.take()
     }
 
@@ -246,6 +276,7 @@ impl Driver {
                 self.memory.stale_since = None;
                 self.server = Some(found.server.clone());
                 self.facades.clone_from(&found.facades);
+                self.forget_settled_refusal(found.slot.as_ref());
                 Ok(found)
             }
             Err(finding) => {
@@ -304,7 +335,7 @@ impl Driver {
             end,
             slot: own,
             class: self.class,
-            findings,
+            findings: self.with_refusal(end, findings),
             warnings: std::mem::take(&mut self.warnings),
             states: std::mem::take(&mut self.states),
             queues: std::mem::take(&mut self.queues),
@@ -312,7 +343,7 @@ impl Driver {
             evidence: self.evidence.take(),
             held: self.held.take(),
             converged: self.converged,
-            passed: std::mem::take(&mut self.passed),
+            passed: self.passed.clone(),
             history: std::mem::take(&mut self.history),
             looked_at: self.looked_at_version,
             target: self.target.take(),

@@ -1,5 +1,6 @@
 //! After the first dispatch: observe, decide, perform (F, G).
 
+use super::again::cleanup_pause;
 use super::overdue::Ended;
 use super::prepare::abandoned;
 use super::{
@@ -46,7 +47,7 @@ impl Driver {
     }
 
     /// D-5: the wait counts from this observer's first read of the version.
-    fn remember(&mut self, slot: &Slot, tick: &Tick) {
+    pub(super) fn remember(&mut self, slot: &Slot, tick: &Tick) {
         if self.memory.seen.is_none_or(|(version, _)| version != slot.version) {
             self.memory.seen = Some((slot.version, tick.now.boot_ms));
             self.memory.attempt = 0;
@@ -131,11 +132,21 @@ impl Driver {
         if self.memory.attempt >= POLLS_OFTEN_MAX {
             findings.extend(unfit(&slot.record, decided.class, answer));
         }
+        let taken_back = self.without_refused(&slot, decided.class, &evidence, allowance, tick);
         self.states = evidence.states;
         self.queues = evidence.queues;
+        if let Some(next) = taken_back {
+            return self.confirm_refusal(slot, next);
+        }
         match decided.decision {
             Decision::Store(next) => self.swap(&slot, *next, After::Stored, tick),
-            Decision::Dispatch(next) => self.swap(&slot, *next, After::Dispatch, tick),
+            Decision::Dispatch(next) => match cleanup_pause(&slot.record, &self.states, seen_for) {
+                // Many things start a pass early. Only a person's change cuts the pause short.
+                Some((finding, rest)) if !self.intent.changed => {
+                    self.finish(End::Waiting, vec![finding], rest)
+                }
+                _ => self.check_queue_for_cleanup(slot, next, tick),
+            },
             Decision::Done => self.final_phase(slot.record.phase),
             Decision::Wait => {
                 let ended = self.wait(decided.class, findings, allowance.visibility_over, tick);

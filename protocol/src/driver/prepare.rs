@@ -7,11 +7,12 @@ use crate::authority::PendingCas;
 use crate::code::ErrorCode;
 use crate::facade::bound_to;
 use crate::finding::{Finding, Severity};
+use crate::identity::FenceToken;
 use crate::intent::{publish, release};
 use crate::phase::Phase;
 use crate::ports::{AuthorityRead, MembersAnswer, MembersAsk, Scope};
 use crate::preflight::{self, PreflightAnswer};
-use crate::record::{Ending, Slot};
+use crate::record::{Ending, Record, Slot};
 use crate::replica::observe;
 use crate::revalidation::{Revalidation, revalidate};
 
@@ -122,7 +123,7 @@ impl Driver {
             return self.finish(End::Gone, vec![], Requeue::Never);
         }
         if let Some(expired) = self.expired() {
-            return self.finish(End::Failed, vec![expired], Requeue::Never);
+            return self.fail_expired(slot, expired, tick);
         }
         if let Some(denied) = self.intent.denied.clone() {
             return self.give_up(denied, tick);
@@ -138,6 +139,18 @@ impl Driver {
         }
         self.state = State::Admitting(slot);
         Call::Members(admission_ask(&self.intent.names))
+    }
+
+    /// C-10: a PREPARED write that got no response could still land and take the slot for a failed object. So the slot is
+    /// first taken and released: the late write then no longer matches its version.
+    fn fail_expired(&mut self, slot: Option<Slot>, expired: Finding, tick: &Tick) -> Call {
+        let version = slot.as_ref().map(|slot| slot.version);
+        match self.retries.unanswered_prepare.take() {
+            Some((over, record)) if over == version && record.operation == self.intent.operation => {
+                self.take_slot(slot, Record { fence: FenceToken::draw(&tick.random), ..*record }, tick)
+            }
+            _ => self.finish(End::Failed, vec![expired], Requeue::Never),
+        }
     }
 
     pub(super) fn admission_read(&mut self, slot: Option<Slot>, answer: &MembersAnswer, tick: &Tick) -> Call {
@@ -187,6 +200,10 @@ impl Driver {
             Ok(record) => record,
             Err(finding) => return self.give_up(finding, tick),
         };
+        self.take_slot(slot, record, tick)
+    }
+
+    fn take_slot(&mut self, slot: Option<Slot>, record: Record, tick: &Tick) -> Call {
         let Some(server) = self.server.clone() else { return self.halt() };
         match slot {
             Some(slot) => self.swap(&slot, record, After::Prepared, tick),
@@ -216,7 +233,7 @@ impl Driver {
             if let Some(call) = self.planted_unread(&slot, tick) {
                 return call;
             }
-            return self.revalidate(slot);
+            return self.check_queue(slot, None);
         }
         let shown = Call::Witness(self.intent.root, slot.version);
         self.state = State::Witnessing(slot);
@@ -231,7 +248,7 @@ impl Driver {
         self.finish(End::Waiting, vec![], wait)
     }
 
-    fn held_back(&mut self, tick: &Tick) -> Call {
+    pub(super) fn held_back(&mut self, tick: &Tick) -> Call {
         self.hold(if tick.stopping { Held::Stopping } else { Held::Suspended }, tick)
     }
 
@@ -239,13 +256,19 @@ impl Driver {
     pub(super) fn witnessed(&mut self, slot: Slot, shown: bool, tick: &Tick) -> Call {
         if shown {
             self.intent.witnessed = Some((self.intent.root, slot.version));
-            return self.revalidate(slot);
+            self.retries.witness_failures = 0;
+            return self.check_queue(slot, None);
         }
         let message = "the object's status could not be written; nothing is dispatched without it";
-        self.give_up(Finding::wait(ErrorCode::CasConflict, "C-14", message), tick)
+        let finding = Finding::wait(ErrorCode::CasConflict, "C-14", message);
+        self.retries.witness_failures = self.retries.witness_failures.saturating_add(1);
+        if self.retries.status_is_unwritable() {
+            return self.release(&slot, Some(finding), tick);
+        }
+        self.give_up(finding, tick)
     }
 
-    fn revalidate(&mut self, slot: Slot) -> Call {
+    pub(super) fn revalidate(&mut self, slot: Slot) -> Call {
         let ask = admission_ask(&self.intent.names);
         self.state = State::Revalidating(slot);
         Call::Members(ask)

@@ -2,6 +2,7 @@
 
 use super::{Call, Driver, End, Requeue, State, Tick, again};
 use crate::authority::{CasResult, DispatchPermit, MutationAnswer, PendingCas};
+use crate::classify::Classification;
 use crate::code::ErrorCode;
 use crate::finding::Finding;
 use crate::phase::{Actor, Edge, edge};
@@ -20,6 +21,8 @@ pub(super) enum After {
     Stored,
     /// PREPARED was released; report why.
     Released(Option<Finding>),
+    /// N-6: a dispatch that the initiator refused was released.
+    Refused,
 }
 
 impl Driver {
@@ -51,6 +54,10 @@ impl Driver {
             return call;
         }
         if let Some(result) = cas.after_answer(answer) {
+            if after == After::Prepared && matches!(result, CasResult::OutcomeUnknown) {
+                let over = self.seen_slot.as_ref().map(|slot| slot.version);
+                self.retries.unanswered_prepare = Some((over, Box::new(cas.record())));
+            }
             return self.swap_judged(result, after, tick);
         }
         let (server, key) = cas.exact_read();
@@ -95,9 +102,16 @@ impl Driver {
                 self.finish(End::Succeeded, vec![], Requeue::Never)
             }
             (After::Stored, None) => {
-                let (findings, again) = again::stored(&slot.record, &self.states);
-                self.finish(End::Waiting, findings, again)
+                let goes_on = self.class == Some(Classification::Cleanup);
+                match again::cleanup_pause(&slot.record, &self.states, 0).filter(|_| goes_on) {
+                    Some((finding, pause)) => {
+                        self.remember(&slot, tick);
+                        self.finish(End::Waiting, vec![finding], pause)
+                    }
+                    None => self.finish(End::Waiting, vec![], Requeue::Now),
+                }
             }
+            (After::Refused, None) => self.refusal_released(),
             (After::Released(why), None) => self.released(why, tick),
             _ => self.halt(),
         }

@@ -33,12 +33,31 @@ pub(super) fn light() -> Vec<Config> {
             again: true,
             ..base("n2_w1_deletion")
         },
+        Config { busy: true, removal: true, snapshot: true, coarse: true, ..base("n2_w1_refusals") },
     ]
 }
 
 pub(super) fn heavy() -> Vec<Config> {
     vec![
         Config { loss: true, crash: true, ..base("n2_w1_loss") },
+        Config {
+            busy: true,
+            refuse: true,
+            loss: true,
+            delay: true,
+            crash: true,
+            coarse: true,
+            snapshot: true,
+            ..base("n2_w1_refusals_and_loss")
+        },
+        Config {
+            workers: vec![0, 0],
+            faults: 1,
+            busy: true,
+            snapshot: true,
+            coarse: true,
+            ..base("n2_w2_refusals")
+        },
         Config { loss: true, refuse: true, delay: true, coarse: true, ..verdict("n2_w1_verdict") },
         Config {
             faults: 1,

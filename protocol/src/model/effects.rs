@@ -7,6 +7,7 @@ use super::state::{Busy, Held, Stage, State};
 use super::worker::{answer, crash, up};
 use crate::authority::{Mutation, MutationOutcome};
 use crate::identity::ServerUuid;
+use crate::refusal::ErrorResponse;
 
 fn set_applied(state: &mut State, at: usize, applied: bool) {
     if let Stage::Busy(busy) = &mut state.workers[at].stage {
@@ -95,6 +96,18 @@ pub(super) fn send(steps: &mut Steps<'_>, at: usize, busy: &Busy, stmt: u32) {
         enqueue(e, s, stmt)?;
         answer(e, s, at, key(Sent::Unknown))
     });
+    steps.fault(config.busy, Label("is refused by the initiator: worker", at, 0), |e, s| {
+        answer(e, s, at, key(Sent::Error(ErrorResponse::Own(202))))
+    });
+    for (label, response) in [
+        ("sends, and gets a host's error: worker", ErrorResponse::Relayed(202)),
+        ("sends, and exceeds its quota: worker", ErrorResponse::Own(201)),
+    ] {
+        steps.fault(config.busy, Label(label, at, 0), |e, s| {
+            enqueue(e, s, stmt)?;
+            answer(e, s, at, key(Sent::Error(response)))
+        });
+    }
     steps.fault(config.crash, Label("sends, and dies: worker", at, 0), |e, s| {
         enqueue(e, s, stmt)?;
         crash(s, at);

@@ -7,12 +7,13 @@ use super::real;
 use crate::authority::{DispatchPermit, Mutation};
 use crate::classify::Classification;
 use crate::code::ErrorCode;
-use crate::driver::{Call, Driver, End, Memory};
+use crate::driver::{Call, Driver, End, Memory, Retries};
 use crate::identity::{Action, CorrelationToken, ServerUuid};
 use crate::intent::Intent;
 use crate::ports::{MembersAsk, SendOutcome};
 use crate::preflight::PreflightAsk;
 use crate::record::{Record, VersionedRow};
+use crate::refusal::Refusal;
 use crate::sqltext::Statement;
 use std::collections::{BTreeSet, HashMap};
 use std::rc::Rc;
@@ -66,6 +67,7 @@ pub(crate) struct Stmt {
 pub(crate) struct Engine {
     pub(crate) intents: Vec<Intent>,
     pub(crate) drivers: Interner<Driver>,
+    pub(crate) retries: Interner<Retries>,
     pub(crate) calls: Interner<CallData>,
     pub(crate) rows: Interner<VersionedRow>,
     pub(crate) stmts: Interner<Stmt>,
@@ -83,6 +85,7 @@ impl Engine {
         Self {
             intents: (0..operations).filter_map(|op| real::intent(op, &candidate(op))).collect(),
             drivers: Interner::new(),
+            retries: Interner::new(),
             calls: Interner::new(),
             rows: Interner::new(),
             stmts: Interner::new(),
@@ -94,9 +97,22 @@ impl Engine {
     }
 
     /// A new pass and its first call.
-    pub(crate) fn begin(&mut self, intent: Intent, memory: Memory, tick: Tick) -> Result<(u32, u32), String> {
-        let driver = self.drivers.id(Driver::new(intent, memory));
+    pub(crate) fn begin(
+        &mut self,
+        intent: Intent,
+        memory: Memory,
+        retries: Option<u32>,
+        tick: Tick,
+    ) -> Result<(u32, u32), String> {
+        let retries = retries.map(|id| (*self.retries.get(id)).clone()).unwrap_or_default();
+        let driver = self.drivers.id(Driver::new(intent, memory).with_retries(retries));
         self.step(driver, InputKey::Begin, tick)
+    }
+
+    /// What a finished pass leaves to the next.
+    pub(crate) fn retries_of(&mut self, driver: u32) -> Option<u32> {
+        let retries = self.drivers.get(driver).retries().clone();
+        (retries != Retries::default()).then(|| self.retries.id(retries))
     }
 
     /// One step of the real driver.
@@ -116,6 +132,9 @@ impl Engine {
     fn run(&mut self, driver: u32, key: &InputKey, tick: Tick) -> Result<(Driver, Call), String> {
         let input = super::input::real(self, key)?;
         let mut next = (*self.drivers.get(driver)).clone();
+        if let InputKey::Sent(call, sent) = key {
+            next.note_refusal(self.sent(*call, *sent)?.1);
+        }
         let call = next.next(input, &tick.real());
         if let Some(class) = next.forget_what_only_reports_show() {
             self.note_class(class);
@@ -130,7 +149,8 @@ impl Engine {
         let epoch = rows.iter().flatten().flatten().next().map(|row| self.rows.get(*row).row.dispatch_epoch);
         let decision = match call {
             Call::Mutate(_, Mutation::Update { row, .. }) if Some(row.dispatch_epoch) == epoch => "Store",
-            Call::Mutate(..) => "Dispatch",
+            // The scans of N-6 and N-7 come between the decision and its write.
+            Call::Mutate(..) | Call::Scan(..) => "Dispatch",
             Call::Finish(report) => match report.end {
                 End::Waiting => "Wait",
                 End::Stalled => "FailClosed",
@@ -154,7 +174,7 @@ impl Engine {
     }
 
     /// C-12 by the real code: in time it is accepted, late it comes back.
-    pub(crate) fn sent(&mut self, call: u32, sent: Sent) -> Result<SendOutcome, String> {
+    pub(crate) fn sent(&mut self, call: u32, sent: Sent) -> Result<(SendOutcome, Option<Refusal>), String> {
         let CallData::Send(origin, stmt) = (*self.calls.get(call)).clone() else {
             return Err("an answer to a statement that was not sent".into());
         };
@@ -165,15 +185,18 @@ impl Engine {
         }
         let begun = origin.tick.real().now;
         match sent {
-            Sent::NotWritten => Ok(SendOutcome::NotSent(permit)),
+            Sent::NotWritten => Ok((SendOutcome::NotSent(permit), None)),
             Sent::TooLate => match permit.redeem(real::later(begun)) {
-                Err(permit) => Ok(SendOutcome::NotSent(permit)),
+                Err(permit) => Ok((SendOutcome::NotSent(permit), None)),
                 Ok(_) => Err("C-12: a permit was accepted long after its time".into()),
             },
-            Sent::Answered | Sent::Unknown => match permit.redeem(begun) {
-                Ok(_) if sent == Sent::Answered => Ok(SendOutcome::Answered),
-                Ok(_) => Ok(SendOutcome::Unknown),
-                Err(_) => Err("C-12: a fresh permit was refused".into()),
+            Sent::Answered | Sent::Unknown | Sent::Error(_) => match (permit.redeem(begun), sent) {
+                (Ok(redeemed), Sent::Error(response)) => {
+                    Ok((SendOutcome::Answered, Refusal::new(redeemed, response)))
+                }
+                (Ok(_), Sent::Answered) => Ok((SendOutcome::Answered, None)),
+                (Ok(_), _) => Ok((SendOutcome::Unknown, None)),
+                (Err(_), _) => Err("C-12: a fresh permit was refused".into()),
             },
         }
     }

@@ -11,6 +11,7 @@ use crate::ports::{AuthorityRead, MembersAnswer, MembersAsk, ReadFailure, Scope}
 use crate::preflight::FailedRead;
 use crate::preflight::rights::Right;
 use crate::queue::{ExceptionText, QueueRow};
+use crate::refusal::ErrorResponse;
 
 /// What one host has done with an entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -28,6 +29,7 @@ pub(crate) enum Sent {
     Unknown,
     TooLate,
     NotWritten,
+    Error(ErrorResponse),
 }
 
 /// An answer, by the numbers of [`Engine`].
@@ -110,7 +112,7 @@ pub(crate) fn real(engine: &mut Engine, key: &InputKey) -> Result<Input, String>
         }),
         InputKey::Witnessed(shown) => Input::Witnessed(*shown),
         InputKey::OwnerGone(gone) => Input::OwnerGone(*gone),
-        InputKey::Sent(call, sent) => Input::Sent(engine.sent(*call, *sent)?),
+        InputKey::Sent(call, sent) => Input::Sent(engine.sent(*call, *sent)?.0),
     })
 }
 

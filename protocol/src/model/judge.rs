@@ -91,10 +91,16 @@ fn judge_row(engine: &mut Engine, state: &mut State, row: u32) -> Judged<()> {
         if dispatches && (!dispatching || next.epoch != last.epoch + 1) {
             return Err("H: an epoch that no dispatching phase began".into());
         }
-        if dispatches && next.phase != Phase::Dispatching {
+        let replaced =
+            last.last_dispatch().filter(|old| next.payload.dispatches.iter().all(|d| d.token != old.token));
+        if replaced.is_some_and(|old| was_sent(engine, state, |stmt| stmt.token == old.token.as_str())) {
+            return Err("N-6: a statement that was sent was removed from the record".into());
+        }
+        if (dispatches || replaced.is_some()) && next.phase != Phase::Dispatching {
             judge_cleanup(engine, state, op, &next)?;
         }
-        if next.phase == Phase::Released && was_sent(engine, state, op) {
+        let own = |stmt: &Stmt| usize::from(stmt.op) == op && stmt.action != Action::Bootstrap;
+        if next.phase == Phase::Released && was_sent(engine, state, own) {
             return Err("C-10, C-12: RELEASED although a statement was sent".into());
         }
     }
@@ -108,9 +114,9 @@ fn judge_row(engine: &mut Engine, state: &mut State, row: u32) -> Judged<()> {
     Ok(())
 }
 
-/// A statement of this operation is an entry, on its way, or ordered with a permit that somebody holds. One that was lost
+/// Such a statement is an entry, on its way, or ordered with a permit that somebody holds. One that was lost
 /// looks to its sender like one that arrived, so every way to a release that ignores the first is seen with the second.
-fn was_sent(engine: &Engine, state: &State, op: usize) -> bool {
+fn was_sent(engine: &Engine, state: &State, is: impl Fn(&Stmt) -> bool) -> bool {
     let on_its_way = state.network.iter().filter_map(|held| match held {
         Held::Statement(stmt) => Some(*stmt),
         Held::Mutation(_) => None,
@@ -122,10 +128,13 @@ fn was_sent(engine: &Engine, state: &State, op: usize) -> bool {
         },
         Stage::Idle(_) => None,
     });
-    state.queue.iter().map(|entry| entry.stmt).chain(on_its_way).chain(ordered).any(|stmt| {
-        let stmt = engine.stmts.get(stmt);
-        usize::from(stmt.op) == op && stmt.action != Action::Bootstrap
-    })
+    state
+        .queue
+        .iter()
+        .map(|entry| entry.stmt)
+        .chain(on_its_way)
+        .chain(ordered)
+        .any(|stmt| is(&engine.stmts.get(stmt)))
 }
 
 /// G-1..G-3: nothing of the predecessor is touched before all is proved and stored.

@@ -177,7 +177,7 @@ fn member_steps(steps: &mut Steps<'_>, member: usize) {
                     config.refuse,
                     Label("refuses its entry: member, entry", member, at),
                     |_, next| {
-                        next.queue[at].hosts[member] = Exec::Finished(241);
+                        next.queue[at].hosts[member] = Exec::Finished(if config.busy { 241 } else { 48 });
                         Ok(())
                     },
                 );

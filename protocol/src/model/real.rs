@@ -23,7 +23,8 @@ pub(crate) const OLD: u8 = 1;
 /// Added to a generation's number: the same table, printed differently (J-5).
 pub(crate) const REPRINTED: u8 = 16;
 const DEADLINES: Deadlines = Deadlines { statement_timeout_ms: 180_000 };
-const START_MS: u64 = 1_000;
+/// Later than the longest pause between two cleanup statements.
+const START_MS: u64 = 1_000_000;
 
 /// What operation `op` (0, 1, …) is to publish.
 pub(crate) fn desired(op: u8) -> u8 {

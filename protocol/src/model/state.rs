@@ -66,6 +66,8 @@ pub(crate) struct Worker {
     /// Memory between passes: the version first seen long enough ago or not, and whether members disagreed.
     pub(crate) seen: Option<u64>,
     pub(crate) stale: bool,
+    /// Its `Retries`; none = empty.
+    pub(crate) retries: Option<u32>,
 }
 
 /// An operation's object, and what a judge remembers of the operation.
@@ -128,6 +130,8 @@ pub(crate) struct Config {
     pub(crate) delay: bool,
     pub(crate) down: bool,
     pub(crate) refuse: bool,
+    /// Initiators answer with errors, before or after they enqueue (N-6), and the errors of hosts are transient.
+    pub(crate) busy: bool,
     pub(crate) twice: bool,
     pub(crate) undo: bool,
     pub(crate) removal: bool,
@@ -156,7 +160,13 @@ impl State {
         }
         tables.sort();
         let tables = engine.tables.id(tables);
-        let idle = |op: &u8| Worker { op: *op, stage: Stage::Idle(Last::Waiting), seen: None, stale: false };
+        let idle = |op: &u8| Worker {
+            op: *op,
+            stage: Stage::Idle(Last::Waiting),
+            seen: None,
+            stale: false,
+            retries: None,
+        };
         let operation =
             Operation { witness: None, deleted: false, predecessor: None, desired: None, settled: false };
         Self {

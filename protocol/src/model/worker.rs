@@ -53,6 +53,7 @@ pub(super) fn crash(state: &mut State, at: usize) {
     worker.stage = Stage::Idle(Last::Waiting);
     worker.seen = None;
     worker.stale = false;
+    worker.retries = None;
 }
 
 fn tick(engine: &Engine, state: &State, at: usize, late: bool) -> Tick {
@@ -68,16 +69,24 @@ fn begin(engine: &mut Engine, state: &mut State, at: usize) -> Done {
     intent.witnessed = operation.witness.map(|version| (real::root(), version));
     let early = real::now(false).boot_ms;
     let memory = Memory {
-        seen: worker.seen.map(|version| (version, early)),
+        seen: after_cleanup_pause(engine, state)?.or(worker.seen.map(|version| (version, early))),
         stale_since: worker.stale.then_some(early),
         trouble_since: None,
         attempt: 0,
     };
     let tick = tick(engine, state, at, false);
-    let (driver, call) = engine.begin(intent, memory, tick)?;
+    let (driver, call) = engine.begin(intent, memory, worker.retries, tick)?;
     let busy = Busy { driver, call, late: false, expired: false, applied: false, partial: Vec::new() };
     state.workers[at].stage = Stage::Busy(busy);
     Ok(())
+}
+
+/// A pause after a failed cleanup statement only delays the next one, so every pass begins when it is over.
+fn after_cleanup_pause(engine: &mut Engine, state: &State) -> Result<Option<(u64, u64)>, String> {
+    let Some(row) = state.row() else { return Ok(None) };
+    let record = engine.record(row)?;
+    let ended = record.last_dispatch().is_some_and(|last| last.epoch > 1 && last.is_accounted());
+    Ok((ended && record.phase.is_cleanup()).then(|| (engine.rows.get(row).version, 0)))
 }
 
 /// Hands an answer to the driver and takes its next call. Preflight facts never change here, and
@@ -145,6 +154,7 @@ fn give(engine: &mut Engine, state: &mut State, at: usize, input: InputKey) -> D
             let remembers = !matches!(last, Last::Succeeded | Last::Over) && wait_matters(engine, state)?;
             let worker = &mut state.workers[at];
             worker.stage = Stage::Idle(last);
+            worker.retries = engine.retries_of(driver);
             worker.seen = ended.seen.filter(|_| remembers);
             worker.stale = ended.stale && !matches!(last, Last::Succeeded | Last::Over);
             return Ok(());

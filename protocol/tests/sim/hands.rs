@@ -3,10 +3,10 @@
 use crate::sim::mix::{chance, pick};
 use crate::sim::run::Simulation;
 use crate::support::ports::Worker;
-use crate::support::run::{Pass, Receipts, begin_until, poll};
+use crate::support::run::{Pass, Receipts, begin_with, poll};
 use publication_protocol::classify::Classification;
 use publication_protocol::code::ErrorCode;
-use publication_protocol::driver::{End, Memory, Report, Requeue};
+use publication_protocol::driver::{End, Memory, Report, Requeue, Retries};
 use publication_protocol::identity::RootId;
 use publication_protocol::intent::Intent;
 use rand::Rng;
@@ -23,6 +23,7 @@ pub enum Stage {
 /// One worker of an object.
 pub struct Hand {
     pub memory: Memory,
+    retries: Rc<Cell<Retries>>,
     pub stage: Stage,
     pub worker: u32,
     pub stopping: Rc<Cell<bool>>,
@@ -36,6 +37,7 @@ impl Hand {
     pub fn new() -> Self {
         Self {
             memory: Memory::default(),
+            retries: Rc::default(),
             stage: Stage::Asleep(0),
             worker: 0,
             stopping: Rc::new(Cell::new(false)),
@@ -118,7 +120,10 @@ impl Simulation {
         hand.worker = id;
         hand.stopping = Rc::new(Cell::new(false));
         let stopping = hand.stopping.clone();
-        let pass = begin_until(worker, intent, std::mem::take(&mut hand.memory), move || stopping.get());
+        let pass =
+            begin_with(worker, intent, std::mem::take(&mut hand.memory), hand.retries.clone(), move || {
+                stopping.get()
+            });
         hand.stage = Stage::Busy(pass, 0);
     }
 
@@ -202,6 +207,7 @@ impl Simulation {
             *reached.entry(format!("class {}", class.as_str())).or_default() += 1;
         }
         for finding in &report.findings {
+            *reached.entry(format!("rule {}", finding.rule)).or_default() += 1;
             *reached.entry(format!("code {}", finding.code.as_str())).or_default() += 1;
         }
     }

@@ -1,14 +1,15 @@
 //! The judge: sees rows that Keeper takes, permits, entries, and statements that members run; knows what was built
 //! and asked for because the simulation did it. Never reads a report.
 
-use crate::sim::mix::{Mix, chance};
-use crate::support::world::{Fault, Inner, Watch};
+use crate::sim::mix::{Mix, chance, pick};
+use crate::support::world::{Fault, Inner, SendError, Watch};
 use publication_protocol::authority::Mutation;
 use publication_protocol::canonical::Digest;
 use publication_protocol::identity::{Action, RETIRED_INFIX};
 use publication_protocol::limits::DISPATCH_PERMIT_MS_MAX;
 use publication_protocol::phase::Phase;
 use publication_protocol::record::{Record, VersionedRow};
+use publication_protocol::refusal::ErrorResponse::{Own, Relayed};
 use publication_protocol::sqltext::{Ddl, Statement};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
@@ -162,6 +163,10 @@ impl Ghost {
             Fault::Silent(rng.random_range(0..members))
         } else if kind == "scan" && chance(rng, mix.stale) {
             Fault::Stale(rng.random_range(1..20_000))
+        } else if kind == "send" && chance(rng, mix.error) {
+            let (response, enqueued) =
+                pick(rng, &[(Own(202), false), (Own(497), false), (Own(201), true), (Relayed(497), true)]);
+            Fault::Error(SendError { response, enqueued })
         } else {
             return None;
         };
@@ -207,7 +212,15 @@ impl Ghost {
     }
 
     fn advanced(&mut self, inner: &Inner, last: &Record, next: &Record) -> Result<(), String> {
-        if next.epoch == last.epoch {
+        let previous = last.last_dispatch().map(|d| d.token.as_str());
+        let replaced = next.epoch == last.epoch && next.last_dispatch().map(|d| d.token.as_str()) != previous;
+        // Once forgotten here, a statement that arrives late is an entry without a dispatch.
+        if (replaced || next.phase == Phase::Released)
+            && previous.and_then(|token| self.dispatched.remove(token)).is_some_and(|d| d.queued)
+        {
+            return Err("N-6: a dispatch was taken back although its statement was queued".into());
+        }
+        if next.epoch == last.epoch && !replaced {
             return Ok(());
         }
         let dispatch = next.last_dispatch().ok_or("H: an epoch without a dispatch")?;
@@ -216,7 +229,7 @@ impl Ghost {
             Action::Retire => Phase::RetireDispatching,
             _ => Phase::DropDispatching,
         };
-        if next.phase != phase || next.epoch != last.epoch + 1 {
+        if next.phase != phase || !(replaced || next.epoch == last.epoch + 1) {
             return Err("H: an epoch that no dispatching phase began".into());
         }
         let target = &next.payload.names.target;

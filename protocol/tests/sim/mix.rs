@@ -11,6 +11,8 @@ pub struct Mix {
     pub delay: u32,
     pub silent: u32,
     pub stale: u32,
+    /// An error response, at a statement.
+    pub error: u32,
     /// A future dropped at an await, at a poll.
     pub cut: u32,
     /// A worker stopped for long, at a poll.
@@ -46,6 +48,7 @@ impl Mix {
             pause: rate() / 2,
             slow: rate() * 10,
             events: 20 + rate(),
+            error: rate() * 10,
             ..Self::default()
         };
         // What servers do against their word is known residue (K); most runs are without, and judged in full.

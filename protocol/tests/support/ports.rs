@@ -15,6 +15,7 @@ use publication_protocol::preflight::rights::Right;
 use publication_protocol::preflight::{Backlog, FailedRead, PreflightAnswer, PreflightAsk};
 use publication_protocol::queue::QueueRow;
 use publication_protocol::record::{Owner, VersionedRow};
+use publication_protocol::refusal::Refusal;
 use std::future::{pending, poll_fn};
 use std::ops::Range;
 use std::task::Poll;
@@ -67,6 +68,7 @@ impl Worker {
                 Some(Fault::Delayed(ms) | Fault::CrashDelayed(ms)) => inner.delaying_ms = Some(now + ms),
                 Some(Fault::Silent(member)) => inner.silent = Some(member),
                 Some(Fault::Stale(ms)) => inner.stale_ms = ms,
+                Some(Fault::Error(error)) => inner.send_error = Some(error),
                 _ => {}
             }
             let value = effect(&mut inner);
@@ -262,27 +264,47 @@ fn read_preflight(inner: &mut Inner, ask: &PreflightAsk) -> PreflightAnswer {
 
 impl Ddl for Worker {
     async fn send(&self, permit: DispatchPermit, order: &Order) -> SendOutcome {
+        self.dispatch(permit, order).await.0
+    }
+
+    async fn dispatch(&self, permit: DispatchPermit, order: &Order) -> (SendOutcome, Option<Refusal>) {
         // The permit is redeemed when the first byte is written, which is when the call is let through.
         let effect = |inner: &mut Inner| {
+            let error = inner.send_error.take().or(inner.send_errors.get(permit.action().as_str()).copied());
             if inner.unsendable {
-                return SendOutcome::NotSent(permit);
+                return (SendOutcome::NotSent(permit), None);
             }
             match permit.redeem(inner.now) {
                 Ok(redeemed) => {
                     inner.counts.sends += 1;
                     inner.watched(|watch, inner| watch.sent(inner, redeemed.token().as_str()));
-                    inner.enqueue(redeemed.token().as_str(), &order.statement);
-                    SendOutcome::Answered
+                    if error.is_none_or(|error| error.enqueued) {
+                        inner.enqueue(redeemed.token().as_str(), &order.statement);
+                    }
+                    (SendOutcome::Answered, error.and_then(|error| Refusal::new(redeemed, error.response)))
                 }
-                Err(late) => SendOutcome::NotSent(late),
+                Err(late) => (SendOutcome::NotSent(late), None),
             }
         };
-        self.call("send", effect, || SendOutcome::Unknown).await
+        self.call("send", effect, || (SendOutcome::Unknown, None)).await
+    }
+
+    async fn scan_on(
+        &self,
+        _: &ServerUuid,
+        cluster: &str,
+        tokens: &[CorrelationToken],
+    ) -> Result<Vec<QueueRow>, ReadFailure> {
+        let rows = self.scan(cluster, tokens).await;
+        self.world.lock().initiator_scan.clone().unwrap_or(rows)
     }
 
     async fn scan(&self, _: &str, tokens: &[CorrelationToken]) -> Result<Vec<QueueRow>, ReadFailure> {
         let effect = |inner: &mut Inner| {
             inner.counts.scans += 1;
+            if let Some(failure) = inner.scan_failure {
+                return Err(failure);
+            }
             Ok(inner.rows(&tokens.iter().map(CorrelationToken::as_str).collect::<Vec<_>>()))
         };
         self.call("scan", effect, || Err(ReadFailure::Unavailable)).await

@@ -3,11 +3,13 @@
 use super::ports::Worker;
 use super::world::World;
 use futures::task::noop_waker;
-use publication_protocol::driver::{End, Memory, Report, Requeue};
+use publication_protocol::driver::{End, Memory, Report, Requeue, Retries};
 use publication_protocol::intent::Intent;
-use publication_protocol::publisher::{Ports, pass};
+use publication_protocol::publisher::{Ports, resume};
 use publication_protocol::receipt::{self, Document, Flaw, Look, Scene, merged, verify};
+use std::cell::Cell;
 use std::pin::Pin;
+use std::rc::Rc;
 use std::task::{Context, Poll};
 
 pub type Pass = Pin<Box<dyn Future<Output = Report>>>;
@@ -28,10 +30,24 @@ pub fn begin_until(
     memory: Memory,
     stopping: impl Fn() -> bool + 'static,
 ) -> Pass {
+    begin_with(worker, intent, memory, Rc::default(), stopping)
+}
+
+/// As [`begin_until`]. The pass takes `kept`, and puts it back unless it dies.
+pub fn begin_with(
+    worker: Worker,
+    intent: Intent,
+    memory: Memory,
+    kept: Rc<Cell<Retries>>,
+    stopping: impl Fn() -> bool + 'static,
+) -> Pass {
+    let mut retries = kept.take();
     Box::pin(async move {
         let ports =
             Ports { control: &worker, catalog: &worker, ddl: &worker, owners: &worker, environment: &worker };
-        pass(intent, memory, &ports, stopping).await
+        let report = resume(intent, memory, &mut retries, &ports, stopping, |_| {}).await;
+        kept.set(retries);
+        report
     })
 }
 
@@ -73,6 +89,36 @@ impl Receipts {
         let document = receipt::of(Scene { history: self.history.clone(), ..scene }, self.last.as_ref());
         self.history.clone_from(&document.history);
         verify(self.last.insert(document))
+    }
+}
+
+/// An operator process that keeps its memory between passes, and verifies each receipt.
+#[derive(Default)]
+pub struct Process {
+    memory: Memory,
+    retries: Rc<Cell<Retries>>,
+    receipts: Receipts,
+}
+
+impl Process {
+    pub fn pass(&mut self, world: &World, intent: &Intent) -> Report {
+        let worker = Worker { uid: intent.owner.uid.clone(), ..Worker::new(world) };
+        let intent = Intent { witnessed: world.lock().witnesses.get(&worker.uid).copied(), ..intent.clone() };
+        let report =
+            finish(&mut begin_with(worker, intent, self.memory.clone(), self.retries.clone(), || false));
+        self.memory = report.memory.clone();
+        self.receipts.of(&report, world.lock().now.wall_ms);
+        world.judge();
+        report
+    }
+
+    /// One pass, and the pause that it asks for.
+    pub fn pass_and_wait(&mut self, world: &World, intent: &Intent) -> Report {
+        let report = self.pass(world, intent);
+        if let Requeue::AfterMs(ms) = report.requeue {
+            world.advance(ms);
+        }
+        report
     }
 }
 

@@ -7,8 +7,11 @@ use publication_protocol::authority::{Mutation, MutationOutcome, Now};
 use publication_protocol::facade::{BINDING_KEY, FacadeBinding, FacadeSeen};
 use publication_protocol::identity::RootId;
 use publication_protocol::phase::Phase;
+use publication_protocol::ports::ReadFailure;
 use publication_protocol::preflight::Backlog;
+use publication_protocol::queue::QueueRow;
 use publication_protocol::record::{Record, VersionedRow};
+use publication_protocol::refusal::ErrorResponse;
 use publication_protocol::sqltext::{Ddl, Statement};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -32,6 +35,15 @@ pub enum Fault {
     Silent(usize),
     /// A scan shows the queue as it was this long ago.
     Stale(u64),
+    /// A statement gets an error response.
+    Error(SendError),
+}
+
+/// An error response to a statement, and what really happened to the statement.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SendError {
+    pub response: ErrorResponse,
+    pub enqueued: bool,
 }
 
 impl Fault {
@@ -45,7 +57,7 @@ impl Fault {
 
     /// The call is answered all the same.
     pub fn is_answered(self) -> bool {
-        matches!(self, Self::Silent(_) | Self::Stale(_))
+        matches!(self, Self::Silent(_) | Self::Stale(_) | Self::Error(_))
     }
 }
 
@@ -160,6 +172,12 @@ pub struct Inner {
     pub invisible: bool,
     /// The send path cannot write a byte.
     pub unsendable: bool,
+    /// By action text (`drop`): how the initiator answers.
+    pub send_errors: BTreeMap<&'static str, SendError>,
+    /// How every scan of the queue fails.
+    pub scan_failure: Option<ReadFailure>,
+    /// What the initiator answers to a scan, where it differs from the other servers.
+    pub initiator_scan: Option<Result<Vec<QueueRow>, ReadFailure>>,
     /// Before each host's name in `system.clusters`.
     pub host_prefix: String,
     /// Kind of each port call, in order.
@@ -177,6 +195,7 @@ pub struct Inner {
     pub delaying_ms: Option<u64>,
     pub silent: Option<usize>,
     pub stale_ms: u64,
+    pub send_error: Option<SendError>,
 }
 
 #[derive(Clone)]
@@ -214,6 +233,9 @@ impl World {
             owner_gone: Some(false),
             invisible: false,
             unsendable: false,
+            send_errors: BTreeMap::new(),
+            scan_failure: None,
+            initiator_scan: None,
             host_prefix: String::new(),
             trace: Vec::new(),
             violations: Vec::new(),
@@ -225,6 +247,7 @@ impl World {
             delaying_ms: None,
             silent: None,
             stale_ms: 0,
+            send_error: None,
         })))
     }
 
