@@ -106,10 +106,10 @@ impl ClickHouseCluster {
         self.restart(index).await
     }
 
-    /// The server comes back with an empty data directory, and so with another `serverUUID()`.
+    /// The server comes back without tables and users, and with another `serverUUID()`.
     pub async fn replace_disk(&mut self, index: usize) -> Result<()> {
         self.member_mut(index)?.stop().await?;
-        std::fs::remove_dir_all(self.member(index)?.spec.dir.join("data")).context("remove the data")?;
+        std::fs::remove_dir_all(&self.member(index)?.spec.dir).context("remove the data")?;
         self.set_server_uuid(index, Uuid::new_v4()).await
     }
 

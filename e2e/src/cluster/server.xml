@@ -28,7 +28,7 @@
     <shutdown_wait_unfinished>0</shutdown_wait_unfinished>
 
     <!-- A dozen servers share two cores. -->
-    <background_schedule_pool_size>16</background_schedule_pool_size>
+    <background_schedule_pool_size>4</background_schedule_pool_size>
     <background_buffer_flush_schedule_pool_size>1</background_buffer_flush_schedule_pool_size>
     <background_distributed_schedule_pool_size>2</background_distributed_schedule_pool_size>
     <background_message_broker_schedule_pool_size>1</background_message_broker_schedule_pool_size>

@@ -26,6 +26,7 @@ mod lifecycle;
 mod looks;
 mod names;
 mod namespaces;
+mod new_disk;
 mod obstacles;
 mod operators;
 mod own_clusters;
@@ -48,6 +49,7 @@ use publication_e2e::kubernetes::{begin_run, end_whole_run};
 use stage::Stage;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::time::Instant;
 
 type Case = for<'a> fn(&'a mut Stage) -> Pin<Box<dyn Future<Output = publication_e2e::Result<()>> + 'a>>;
 
@@ -89,6 +91,7 @@ fn main() {
         errors::CASES,
         bad_clusters::CASES,
         names::CASES,
+        new_disk::CASES,
         api::CASES,
         authors::CASES,
         authority::CASES,
@@ -96,6 +99,7 @@ fn main() {
         scenarios::CASES,
         keeper_lost::CASES,
     ];
+    let verbose = arguments.nocapture;
     let cases = topics.concat();
     let unknown = selection::unknown(&cases.iter().map(|(name, ..)| *name).collect::<Vec<_>>());
     assert!(unknown.is_empty(), "selection.rs names cases that do not exist: {unknown:?}");
@@ -105,11 +109,16 @@ fn main() {
             selection::lines(case.0, external.is_some()).into_iter().map(move |lane| (lane, case))
         })
         .enumerate()
-        .map(|(at, (lane, (name, members, case)))| {
-            let (runtime, stages, members, case) =
-                (Arc::clone(&runtime), Arc::clone(&stages), *members, *case);
-            let trial = Trial::test(*name, move || {
+        .map(|(at, (lane, &(name, members, case)))| {
+            let (runtime, stages) = (Arc::clone(&runtime), Arc::clone(&stages));
+            let trial = Trial::test(name, move || {
+                let begun = Instant::now();
                 let run = runtime.block_on(stages.run(members, lane, case));
+                if verbose {
+                    // The runner itself tells why a case failed only when all have ended.
+                    let said = run.as_ref().map_or_else(ToString::to_string, |()| "ok".to_owned());
+                    eprintln!("case {name} after {} s: {said}", begun.elapsed().as_secs());
+                }
                 run.map_err(|error| Failed::from(error.to_string()))
             });
             // Printed with the name, for the report of `make acceptance`.

@@ -45,9 +45,14 @@ impl Stage {
 
     /// The same with more replaced.
     pub async fn run_sql_with(&self, name: &str, member: usize, more: &[(&str, &str)]) -> Result<()> {
+        self.ask_sql(name, member, more).await.map(|_| ())
+    }
+
+    /// The same, with the server's answer.
+    pub async fn ask_sql(&self, name: &str, member: usize, more: &[(&str, &str)]) -> Result<String> {
         let text = self.localised(block(name, "sql")?.trim_end().trim_end_matches(';'));
         let statement = more.iter().fold(text, |text, (from, to)| text.replace(from, to));
-        self.env.cluster.sql(member, &statement).await.map(|_| ())
+        self.env.cluster.sql(member, &statement).await
     }
 
     /// Runs a block of commands in a shell, as the cluster's admin. Nobody sits at a terminal to be asked.
