@@ -110,7 +110,7 @@ fn running() -> Value {
 }
 
 fn succeeded() -> Value {
-    json!({"phase": "Completed", "classification": "Cleanup", "outcome": "Succeeded", "replicasCommitted": "2/2",
+    json!({"phase": "Completed", "classification": "Completed", "outcome": "Succeeded", "replicasCommitted": "2/2",
         "replicas": [replica(1, "Cleaned", "TerminalSuccess"), replica(2, "Cleaned", "TerminalSuccess")]})
 }
 

@@ -234,7 +234,8 @@ pub fn signs(
             return Some(StuckCause::HostNotLocal);
         }
         let health = found.health.as_ref();
-        let no_session = health.is_some_and(|h| h.session_expired || h.keeper_exception);
+        // A replica without metadata in Keeper is read-only and shows an exception, although its session works.
+        let no_session = health.is_some_and(|h| h.session_expired || (h.keeper_exception && !h.readonly));
         if no_session || no_keeper(&member.server_uuid) {
             return Some(StuckCause::KeeperUnreachable);
         }

@@ -134,6 +134,8 @@ fn a_member_that_is_not_well_is_named_with_what_it_lacks() {
     });
     assert_eq!(expired, [StuckCause::KeeperUnreachable]);
     assert_eq!(health(|h| h.keeper_exception = true), [StuckCause::KeeperUnreachable]);
+    let without_metadata = health(|h| (h.readonly, h.keeper_exception) = (true, true));
+    assert_eq!(without_metadata, [StuckCause::ReadOnly]);
     // It answers, but reads nothing that lies in Keeper.
     let mut half = read(2);
     half.rows.pop();

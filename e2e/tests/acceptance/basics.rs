@@ -61,10 +61,11 @@ async fn existing_target(s: &mut Stage) -> Result<()> {
     within_budget(&records)
 }
 
-/// 5 writes of the authority and a scan for each statement. Late answers, of a busy member say, cost more.
+/// 5 writes of the authority, a scan before the swap (N-7) and one for each statement.
+/// Late answers, of a busy member say, cost more.
 pub fn within_budget(records: &[Record]) -> Result<()> {
     let late = few_writes(records)?;
-    expect("queue scans, unless an answer was late", &(late || queue_scans(records).len() == 3), &true)
+    expect("queue scans, unless an answer was late", &(late || queue_scans(records).len() == 4), &true)
 }
 
 /// Whether a statement for all members had no answer in time, as on a busy machine: then there is more to say and to store.

@@ -79,10 +79,10 @@ async fn another_server(s: &mut Stage) -> Result<()> {
     let prepared = s.env.rule(s.fault(Fault::HoldAnswer, StatementKind::Insert))?;
     s.env.publish(&s.publication(5)).await?;
     prepared.reached(1, SOON).await?;
-    s.env.cluster.set_server_uuid(1, Uuid::new_v4()).await?;
+    s.second_server_becomes(Uuid::new_v4()).await?;
     prepared.release();
     let played = nothing_dispatched(s, &story).await;
-    s.env.cluster.set_server_uuid(1, was).await?;
+    s.second_server_becomes(was).await?;
     played?;
     s.expect_tables(&[generations.before(), generations.before()]).await?;
     s.platform(|cluster| cluster["spec"]["statementTimeoutSeconds"] = 179.into()).await?;

@@ -7,11 +7,25 @@ use crate::verdicts::applied;
 use publication_e2e::Result;
 use publication_e2e::cluster::PUBLISHER;
 use serde_json::json;
+use uuid::Uuid;
 
 pub const CASES: &[(&str, usize, Case)] = &[
     ("disk_replaced_by_the_printed_steps", 2, |s| Box::pin(disk_replaced(s))),
     ("test_user_has_exactly_the_printed_grants", 2, |s| Box::pin(printed_grants(s))),
 ];
+
+impl Stage {
+    /// The second member restarts with its tables and another `serverUUID()`. A KeeperMap table is registered in Keeper
+    /// under its server's UUID and would fail with code 668, so the control table is created again.
+    pub async fn second_server_becomes(&mut self, uuid: Uuid) -> Result<()> {
+        const TABLE: &str = "publication.publication_authority";
+        let cluster = &mut self.env.cluster;
+        let create = cluster.sql(1, &format!("SHOW CREATE TABLE {TABLE} FORMAT TSVRaw")).await?;
+        cluster.sql(1, &format!("DROP TABLE {TABLE} SYNC")).await?;
+        cluster.set_server_uuid(1, uuid).await?;
+        cluster.sql(1, &create).await.map(|_| ())
+    }
+}
 
 /// Creates a user on the second member with what `grants` prints.
 async fn create_user(s: &mut Stage, user: &str) -> Result<()> {

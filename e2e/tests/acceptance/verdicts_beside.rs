@@ -214,7 +214,7 @@ async fn replaced(s: &mut Stage) -> Result<()> {
     let was = s.env.cluster.member(1)?.spec.server_uuid;
     // Until the cluster is as it was, no other case can play on it.
     s.spoilt = true;
-    s.env.cluster.set_server_uuid(1, Uuid::new_v4()).await?;
+    s.second_server_becomes(Uuid::new_v4()).await?;
     s.run_sh("look-at-all", &[]).await?;
     let said = s.cluster_says("FacadeReady", "False", "IncompleteInventory").await?;
     expect(&said, &said.contains("the facade is bound to other servers"), &true)?;
@@ -233,7 +233,7 @@ async fn replaced(s: &mut Stage) -> Result<()> {
     s.env.wait_for(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, SOON, "nothing is bound otherwise", free).await?;
     s.published(5).await?;
     s.expect_entries(1, 1, 1).await?;
-    s.env.cluster.set_server_uuid(1, was).await?;
+    s.second_server_becomes(was).await?;
     s.run_sh("look-at-all", &[]).await?;
     s.cluster_says("FacadeReady", "False", "IncompleteInventory").await?;
     applied(s, "rebound-cluster").await?;
