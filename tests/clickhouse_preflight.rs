@@ -1,11 +1,12 @@
-//! Preflight against the embedded cluster, on both engine lines: what the catalogs say arrives as the protocol's facts.
+//! Preflight against real servers of both lines: what the catalogs say arrives as the protocol's facts.
 
 #![allow(clippy::unwrap_used, clippy::panic)] // the whole target is tests
 
 mod clickhouse_support;
 
-use clickhouse_support::live_spec;
+use clickhouse_support::{Script, Server, live_spec};
 use publication_e2e::cluster::{CLUSTER, ClickHouseCluster, Lane, PUBLISHER};
+use publication_e2e::manifests::CONTROL_DATABASE;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::workdir::WorkDir;
 use publication_e2e::zookeeper::ZooKeeper;
@@ -53,15 +54,16 @@ async fn facts_arrive(lane: Lane) {
         cluster.sql(1, statement).await.unwrap();
     }
     // Whose tables a server would have to ask another one for, which is away: no read over all databases may touch it.
-    let away = "ATTACH DATABASE away ENGINE = MySQL('127.0.0.1:1', 'd', 'u', 'p')";
-    cluster.sql(1, away).await.unwrap();
-    let connection = Arc::new(Connection::new(live_spec(&cluster, "control")).unwrap());
+    let mysql = Server::start(Script::Close).await;
+    let away = format!("ATTACH DATABASE away ENGINE = MySQL('127.0.0.1:{}', 'd', 'u', 'p')", mysql.port);
+    cluster.sql(1, &away).await.unwrap();
+    let connection = Arc::new(Connection::new(live_spec(&cluster, CONTROL_DATABASE)).unwrap());
     let probes = probe(&connection).await;
     assert!(probes.iter().all(|found| found.answer.is_ok()), "{probes:?}");
     let catalog = MemberCatalog::new(connection);
     let answer = ask(&cluster, &catalog, false).await;
     assert_eq!((answer.failures.as_slice(), answer.members.len()), (&[][..], 2));
-    assert_eq!(answer.facade, named("control", "publication_authority"));
+    assert_eq!(answer.facade, named(CONTROL_DATABASE, "publication_authority"));
     assert!(answer.backlog.is_empty());
     let second = cluster.members[1].spec.server_uuid.to_string();
     for facts in &answer.members {
@@ -74,8 +76,12 @@ async fn facts_arrive(lane: Lane) {
         cluster.member(0).unwrap().sql_with(create, &[("distributed_ddl_task_timeout", "0")]).await.map(drop);
     eventually(WITHIN, "the entry waits for the second member alone", || async {
         let answer = ask(&cluster, &catalog, true).await;
-        let rows: Vec<_> = answer.backlog.iter().map(|entry| (entry.port, entry.state)).collect();
-        let seen = rows == [(cluster.members[1].spec.tcp_port, EntryState::Inactive)];
+        let mut backlog: Vec<_> = answer.backlog.iter().collect();
+        backlog.sort_by_key(|row| &row.entry);
+        let rows: Vec<_> = backlog.iter().map(|entry| (entry.port, entry.state)).collect();
+        // The active entry is the one that keeps the worker busy.
+        let port = cluster.members[1].spec.tcp_port;
+        let seen = rows == [(port, EntryState::Active), (port, EntryState::Inactive)];
         Ok(Seen::when(seen && answer.failures.is_empty(), format!("{sent:?} {answer:?}")))
     })
     .await
@@ -115,8 +121,8 @@ fn check(facts: &MemberFacts, second: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn facts_arrive_from_26_9() {
-    facts_arrive(Lane::V26_9).await;
+async fn facts_arrive_from_25_8() {
+    facts_arrive(Lane::V25_8).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,6 +2,9 @@
 
 #![allow(clippy::unwrap_used, clippy::panic)] // helpers of tests are tests as well
 
+#[path = "clickhouse_support/in_process.rs"]
+mod in_process;
+
 use publication_e2e::cluster::{ClickHouseCluster, Lane};
 use publication_e2e::workdir::WorkDir;
 use publication_e2e::zookeeper::ZooKeeper;
@@ -132,13 +135,17 @@ fn unhex(text: &str) -> String {
     String::from_utf8(digits.chunks(2).map(|pair| pair[0] << 4 | pair[1]).collect()).unwrap()
 }
 
-async fn agree(name: &str, lane: Lane) {
+async fn on_a_server(name: &str, lane: Lane) {
     let work = WorkDir::new(name).unwrap();
     let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
-    let cluster = ClickHouseCluster::start(2, lane, zookeeper.address(), work.path()).await.unwrap();
+    let cluster = ClickHouseCluster::start(1, lane, zookeeper.address(), work.path()).await.unwrap();
+    agree(name, &cluster).await;
+}
+
+async fn agree(name: &str, cluster: &ClickHouseCluster) {
     for names in names().chunks(A_QUERY) {
-        identifiers_and_literals(&cluster, names).await;
-        statements(&cluster, names).await;
+        identifiers_and_literals(cluster, names).await;
+        statements(cluster, names).await;
     }
     println!("{name}: {NAMES} names");
     let parts = Path::new(env!("CARGO_MANIFEST_DIR")).join("target/proof-parts");
@@ -149,12 +156,21 @@ async fn agree(name: &str, lane: Lane) {
 
 // proves: K01, D-3
 #[tokio::test(flavor = "multi_thread")]
-async fn names_on_the_newest_engine() {
-    agree("quoting-26-9", Lane::V26_9).await;
+async fn names_on_26_9() {
+    let work = WorkDir::new("quoting-26-9").unwrap();
+    let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+    let (_engine, cluster) = in_process::start(&zookeeper.address(), work.path()).await;
+    agree("quoting-26-9", &cluster).await;
 }
 
 // proves: K01, D-3
 #[tokio::test(flavor = "multi_thread")]
-async fn names_on_the_oldest_engine() {
-    agree("quoting-24-8", Lane::V24_8).await;
+async fn names_on_25_8() {
+    on_a_server("quoting-25-8", Lane::V25_8).await;
+}
+
+// proves: K01, D-3
+#[tokio::test(flavor = "multi_thread")]
+async fn names_on_24_8() {
+    on_a_server("quoting-24-8", Lane::V24_8).await;
 }

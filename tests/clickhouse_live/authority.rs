@@ -86,6 +86,7 @@ pub fn inventory(probes: &[ServerProbe]) -> Inventory {
 pub async fn compare_and_swap(live: &Live) {
     let authority = Authority::new(live.connection());
     let servers = live.servers();
+    let last = servers.last().unwrap();
     let payload = "{\"a\":\"it's \\\\ `q` ? {x:y} \\u0000 таблица\"}";
     let first = row("key", "PREPARED", 0, payload);
     let absent = authority.read_all("key").await;
@@ -96,12 +97,12 @@ pub async fn compare_and_swap(live: &Live) {
     for (_, seen) in &absent.facades {
         assert_eq!(*seen, FacadeSeen { table: Some(facade.clone()), binding: None });
     }
-    assert_eq!(absent.facades.len(), 2);
+    assert_eq!(absent.facades.len(), servers.len());
     let insert = Mutation::Insert(first.clone());
     assert_eq!(authority.mutate(&servers[0], &insert).await, one(MutationOutcome::Acknowledged));
     // C-2: an existing key is a conflict, on whichever member.
     assert_eq!(authority.mutate(&servers[0], &insert).await, one(MutationOutcome::Conflict));
-    assert_eq!(authority.mutate(&servers[1], &insert).await, one(MutationOutcome::Conflict));
+    assert_eq!(authority.mutate(last, &insert).await, one(MutationOutcome::Conflict));
     let read = authority.read_all("key").await;
     assert!(read.failures.is_empty());
     for (_, found) in &read.rows {
@@ -110,13 +111,13 @@ pub async fn compare_and_swap(live: &Live) {
     }
     let second = row("key", "DISPATCHING", 1, &format!("{payload}{}", "x".repeat(65_000)));
     let swap = update(&second, 0, &first);
-    assert_eq!(authority.mutate(&servers[1], &swap).await, one(MutationOutcome::Acknowledged));
-    let (server, found) = authority.read_exact(&servers[1], "key").await.unwrap();
+    assert_eq!(authority.mutate(last, &swap).await, one(MutationOutcome::Acknowledged));
+    let (server, found) = authority.read_exact(last, "key").await.unwrap();
     let found = found.unwrap();
-    assert_eq!((server, found.version, found.row), (servers[1].clone(), 1, second.clone()));
+    assert_eq!((server, found.version, found.row), (last.clone(), 1, second.clone()));
     // C-3: a stale predicate is acknowledged and does nothing.
-    assert_eq!(authority.mutate(&servers[1], &swap).await, one(MutationOutcome::Acknowledged));
-    let (_, found) = authority.read_exact(&servers[1], "key").await.unwrap();
+    assert_eq!(authority.mutate(last, &swap).await, one(MutationOutcome::Acknowledged));
+    let (_, found) = authority.read_exact(last, "key").await.unwrap();
     assert_eq!(found.unwrap().version, 1);
     one_wrong_column(&authority, &servers[0], &second, 1).await;
     race(&authority, &servers, &second).await;

@@ -1,13 +1,11 @@
 //! What the catalogs say: members, tables under hostile names, running statements.
 
-use super::Live;
-use publication_e2e::cluster::CLUSTER;
-use publication_operator::clickhouse::{MemberCatalog, MemberProcesses};
+use super::{Live, WITHIN, ask};
+use publication_e2e::cluster::{CLUSTER, PUBLISHER};
+use publication_e2e::poll::{Seen, eventually};
+use publication_operator::clickhouse::{Connection, MemberCatalog, MemberProcesses};
 use publication_protocol::generation::{NotAGeneration, TableFact};
-use publication_protocol::ports::{
-    Catalog, Health, MembersAnswer, MembersAsk, Processes, ReadFailure, Scope,
-};
-use serde_json::json;
+use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk, Processes, ReadFailure, Scope};
 use std::sync::Arc;
 
 // proves: B-2, B-3, B-8, A-4
@@ -20,7 +18,7 @@ pub async fn members(live: &Live) {
         let quoted = format!("`{}`", name.replace('\\', "\\\\").replace('`', "\\`"));
         cluster.create_replicated("`my-db`", &quoted, "id UInt64, value String", "id").await.unwrap();
     }
-    cluster.load_rows(database, "order", 10, 0).await.unwrap();
+    cluster.load_rows("`my-db`", "`order`", 10, 0).await.unwrap();
     for member in &cluster.members {
         member.sql("CREATE TABLE `my-db`.plain (id UInt64) ENGINE = MergeTree ORDER BY id").await.unwrap();
     }
@@ -58,58 +56,6 @@ pub async fn members(live: &Live) {
     assert_eq!(catalog.members(&ask).await.members.len(), 2);
 }
 
-type Change = fn(&mut Health);
-
-/// Each column of a replica's health, and only that, changes what is told of it.
-// proves: B-8
-pub async fn health(live: &Live) {
-    let catalog = MemberCatalog::new(live.connection());
-    let ask = MembersAsk {
-        scope: Scope::Each,
-        cluster: CLUSTER.into(),
-        database: "my-db".into(),
-        names: vec!["order".into()],
-        health_of: Some("order".into()),
-        count_of: None,
-    };
-    let member = &live.cluster.members[1];
-    let read = || async {
-        let answer = catalog.members(&ask).await;
-        let found = answer.members.iter().find(|m| m.server_uuid == live.servers()[1]);
-        found.and_then(|m| m.health.clone()).unwrap_or_else(|| panic!("{answer:?}"))
-    };
-    let well = read().await;
-    let columns: [(&str, serde_json::Value, Change); 11] = [
-        ("is_readonly", json!(1), |h| h.readonly = true),
-        ("is_session_expired", json!(1), |h| h.session_expired = true),
-        ("queue_size", json!(31), |h| h.queue_size = 31),
-        ("lost_part_count", json!(32), |h| h.lost_parts = 32),
-        ("parts_to_check", json!(33), |h| h.parts_to_check = 33),
-        ("active_replicas", json!(34), |h| h.active_replicas = 34),
-        ("total_replicas", json!(35), |h| h.total_replicas = 35),
-        ("log_max_index", json!(36), |h| h.log_max_index = 36),
-        ("log_pointer", json!(37), |h| h.log_pointer = 37),
-        ("zookeeper_exception", json!("gone"), |h| h.keeper_exception = true),
-        // A server that lost a session and has a new one keeps saying this.
-        ("last_queue_update_exception", json!("Session expired"), |_| {}),
-    ];
-    for (field, value, change) in columns {
-        let fault = json!({"database": "my-db", "table": "order", "field": field, "value": value});
-        member.admin("POST", "/replica/fault", fault).await.unwrap();
-        let mut expected = well.clone();
-        change(&mut expected);
-        assert_eq!(read().await, expected, "{field}");
-        member.admin("POST", "/replica/clear", json!({})).await.unwrap();
-    }
-    let mutation = |id: &str, done: u8| json!({"database": "my-db", "table": "order", "mutation_id": id, "is_done": done});
-    let rows =
-        json!({"table": "mutations", "rows": [mutation("m1", 0), mutation("m2", 1), mutation("m3", 0)]});
-    member.admin("POST", "/system/overlay", rows).await.unwrap();
-    assert_eq!(read().await, Health { unfinished_mutations: 2, ..well.clone() });
-    member.admin("POST", "/system/clear", json!({"table": "mutations"})).await.unwrap();
-    assert_eq!(read().await, well);
-}
-
 fn check_members(live: &Live, answer: &MembersAnswer, hostile: &[&str]) {
     assert!(answer.failures.is_empty(), "{answer:?}");
     let mut found: Vec<_> = answer.members.iter().map(|m| m.server_uuid.clone()).collect();
@@ -139,37 +85,43 @@ fn check_members(live: &Live, answer: &MembersAnswer, hostile: &[&str]) {
 // proves: K19, B-2
 pub async fn hidden_is_not_absent(live: &Live) {
     let catalog = MemberCatalog::new(live.connection());
-    let ask = |scope| MembersAsk {
-        scope,
-        cluster: CLUSTER.into(),
-        database: "my-db".into(),
-        names: vec!["order".into(), "absent".into()],
-        health_of: None,
-        count_of: None,
-    };
     let member = &live.cluster.members[1];
-    let denied =
-        serde_json::json!({"match": "EXISTS TABLE", "code": 497, "message": "u: Not enough privileges"});
-    member.admin("POST", "/statements/fail", denied).await.unwrap();
+    member.sql(&format!("REVOKE ALL ON `my-db`.* FROM {PUBLISHER}")).await.unwrap();
     let label = format!("127.0.0.1:{}", member.spec.http_port);
     for (scope, answered) in [(Scope::Each, 1), (Scope::Cluster, 0)] {
         let answer = catalog.members(&ask(scope)).await;
         assert_eq!(answer.failures, [(label.clone(), ReadFailure::AccessDenied)], "{scope:?}");
         assert_eq!(answer.members.len(), answered);
     }
-    member.admin("POST", "/statements/clear", serde_json::Value::Null).await.unwrap();
+    live.cluster.reset_publisher().await.unwrap();
+    live.cluster.grant_on("my-db").await.unwrap();
     assert_eq!(catalog.members(&ask(Scope::Each)).await.members.len(), 2);
 }
 
 // proves: J-3
 pub async fn running_statements(live: &Live) {
-    let processes = MemberProcesses::new(live.connection());
-    let ids = ["chpub1-late".to_owned()];
-    assert_eq!(processes.running(&ids).await, Some(false));
-    let late = json!({"table": "processes", "rows": [{"query_id": "x", "initial_query_id": "chpub1-late"}]});
-    live.cluster.members[1].admin("POST", "/system/overlay", late).await.unwrap();
-    assert_eq!(processes.running(&ids).await, Some(true));
-    assert_eq!(processes.running(&["chpub1-other".to_owned()]).await, Some(false));
-    let clear = json!({"table": "processes"});
-    live.cluster.members[1].admin("POST", "/system/clear", clear).await.unwrap();
+    let both = MemberProcesses::new(live.connection());
+    let mut spec = live.spec();
+    spec.endpoints.remove(0);
+    let second = MemberProcesses::new(Arc::new(Connection::new(spec).unwrap()));
+    let slow = "SELECT sleepEachRow(0.1) AS x FROM numbers(6000)";
+    // The second member knows a query that the first one passes on only by its initial_query_id.
+    let passed_on = format!("SELECT * FROM clusterAllReplicas({CLUSTER}, view({slow}))");
+    for (id, initiator, query) in [("chpub1-direct", 1, slow), ("chpub1-passed-on", 0, &passed_on)] {
+        let ids = [id.to_owned()];
+        assert_eq!(both.running(&ids).await, Some(false));
+        let settings = [("query_id", id), ("max_block_size", "1")];
+        let seen = async {
+            let runs = || async { Ok(Seen::when(second.running(&ids).await == Some(true), "not running")) };
+            eventually(WITHIN, id, runs).await.unwrap();
+            assert_eq!(both.running(&ids).await, Some(true));
+            assert_eq!(both.running(&["chpub1-other".to_owned()]).await, Some(false));
+            live.cluster
+                .sql_everywhere(&format!("KILL QUERY WHERE initial_query_id = '{id}' SYNC"))
+                .await
+                .unwrap();
+        };
+        let (_cancelled, ()) = tokio::join!(live.cluster.members[initiator].sql_with(query, &settings), seen);
+        assert_eq!(both.running(&ids).await, Some(false));
+    }
 }

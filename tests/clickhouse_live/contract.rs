@@ -41,6 +41,7 @@ const COLUMNS: &[(&str, &str, &str)] = &[
     ("replicas", "is_readonly", "UInt8"),
     ("replicas", "is_session_expired", "UInt8"),
     ("replicas", "queue_size", "UInt32"),
+    ("replicas", "merges_in_queue", "UInt32"),
     ("replicas", "parts_to_check", "UInt32"),
     ("replicas", "lost_part_count", "UInt64"),
     ("replicas", "log_max_index", "UInt64"),
@@ -133,12 +134,14 @@ pub async fn tokens(live: &Live) {
     let ddl = DistributedDdl::new(live.connection(), clock());
     let token = token(8, Action::Bootstrap);
     let harmless =
-        "/* a leading comment */ DROP TABLE IF EXISTS control.nobody ON CLUSTER main -- and another";
+        "/* a leading comment */ DROP TABLE IF EXISTS publication.nobody ON CLUSTER main -- and another";
     let settings = [("log_comment", token.as_str())];
     let send = || live.cluster.members[0].sql_with(harmless, &settings);
     send().await.unwrap();
     let statement = Statement {
-        ddl: Kind::DropIfExists { table: TableName { database: "control".into(), table: "nobody".into() } },
+        ddl: Kind::DropIfExists {
+            table: TableName { database: "publication".into(), table: "nobody".into() },
+        },
         cluster: CLUSTER.into(),
     };
     let inventory = inventory(&probes(&live.connection()).await);
@@ -148,7 +151,7 @@ pub async fn tokens(live: &Live) {
     assert!(receipt.is_success());
     assert_eq!((rows.len(), rows.iter().filter(|row| row.entry == binding.entry).count()), (2, 2));
     for row in &rows {
-        assert_eq!(row.query, "DROP TABLE IF EXISTS control.nobody ON CLUSTER main");
+        assert_eq!(row.query, "DROP TABLE IF EXISTS publication.nobody ON CLUSTER main");
     }
     // As it lies in Keeper.
     let entries = live.zookeeper.keeper().ddl_entries().await.unwrap();

@@ -1,18 +1,19 @@
 //! Wrong credentials, wrong servers, members and a Keeper that are gone.
 
 use super::authority::update;
-use super::{Live, clock, one, random, row, token};
-use publication_e2e::cluster::CLUSTER;
+use super::{Live, WITHIN, ask, clock, one, random, row, token};
+use publication_e2e::cluster::{CLUSTER, literal};
+use publication_e2e::keeper::DDL_QUEUE;
+use publication_e2e::poll::eventually;
+use publication_e2e::proxy::{Fault, Rule};
 use publication_operator::clickhouse::{
     Authority, BootstrapOutcome, Connection, ConnectionSpec, DistributedDdl, Endpoint, MemberCatalog,
 };
 use publication_protocol::authority::{Mutation, MutationOutcome};
 use publication_protocol::identity::{Action, RootId, ServerUuid};
-use publication_protocol::ports::{Catalog, ControlTable, Ddl, MembersAsk, ReadFailure, Scope, Silence};
-use serde_json::json;
+use publication_protocol::ports::{Catalog, ControlTable, Ddl, ReadFailure, Scope, Silence};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 // proves: K30
 pub async fn wrong_password(live: &Live) {
@@ -25,9 +26,9 @@ pub async fn wrong_password(live: &Live) {
         assert!(read.failures.iter().all(|(_, failure)| *failure == ReadFailure::Credentials), "{read:?}");
     }
     for password in ["a@^b/", "naïve: пароль\n", " space "] {
-        for member in &live.cluster.members {
-            member.set_password("rotated", password).await.unwrap();
-        }
+        let user = format!("CREATE USER OR REPLACE rotated IDENTIFIED BY {}", literal(password));
+        live.cluster.sql_everywhere(&user).await.unwrap();
+        live.cluster.sql_everywhere("GRANT SELECT ON *.* TO rotated").await.unwrap();
         let spec = ConnectionSpec { user: "rotated".into(), password: password.into(), ..live.spec() };
         let authority = Authority::new(Arc::new(Connection::new(spec).unwrap()));
         assert_eq!(authority.read_all("key").await.rows.len(), 2);
@@ -64,14 +65,6 @@ pub async fn a_member_is_gone(live: &mut Live) {
     let authority = Authority::new(Arc::clone(&connection));
     assert!(authority.read_exact(&servers[1], "key").await.is_some());
     live.cluster.kill9(0).await.unwrap();
-    let ask = |scope| MembersAsk {
-        scope,
-        cluster: CLUSTER.into(),
-        database: "my-db".into(),
-        names: vec!["order".into()],
-        health_of: None,
-        count_of: None,
-    };
     let label = connection.endpoints()[0].label().to_owned();
     let each = catalog.members(&ask(Scope::Each)).await;
     let refused = ReadFailure::NoAnswer(Silence::Refused);
@@ -101,21 +94,13 @@ pub async fn a_member_is_gone(live: &mut Live) {
 pub async fn a_member_stands_still(live: &mut Live) {
     let catalog = MemberCatalog::new(live.connection());
     live.cluster.sigstop(1).await.unwrap();
-    let ask = |scope| MembersAsk {
-        scope,
-        cluster: CLUSTER.into(),
-        database: "my-db".into(),
-        names: vec!["order".into()],
-        health_of: None,
-        count_of: None,
-    };
-    let started = Instant::now();
-    let all = catalog.members(&ask(Scope::Cluster)).await;
-    eprintln!("a stopped member: {:?} through one endpoint", started.elapsed());
+    // Both reads end by themselves: the member continues only afterwards.
+    let (through_one, direct) = (ask(Scope::Cluster), ask(Scope::Each));
+    let (all, each) = tokio::join!(catalog.members(&through_one), catalog.members(&direct));
     assert!(all.members.is_empty() && !all.failures.is_empty(), "{all:?}");
-    let each = catalog.members(&ask(Scope::Each)).await;
-    assert_eq!((each.members.len(), each.failures.len()), (1, 1), "{each:?}");
-    assert!(started.elapsed() < Duration::from_secs(40));
+    let label = live.spec().endpoints[1].label().to_owned();
+    assert_eq!(each.failures, [(label, ReadFailure::NoAnswer(Silence::TimedOut))]);
+    assert_eq!(each.members.len(), 1);
     live.cluster.sigcont(1).unwrap();
 }
 
@@ -125,44 +110,53 @@ pub async fn members_refuse_each_other(live: &Live) {
     let catalog = MemberCatalog::new(live.connection());
     let label = live.connection().endpoints()[0].label().to_owned();
     let member = &live.cluster.members[0];
-    for code in [516, 497] {
-        let fault = json!({"match": "clusterAllReplicas", "code": code, "message": "default: refused"});
-        member.admin("POST", "/statements/fail", fault).await.unwrap();
-        let ask = MembersAsk {
-            scope: Scope::Cluster,
-            cluster: CLUSTER.into(),
-            database: "my-db".into(),
-            names: vec!["order".into()],
-            health_of: None,
-            count_of: None,
-        };
-        let answer = catalog.members(&ask).await;
-        assert_eq!(answer.failures, [(label.clone(), ReadFailure::BetweenMembers)], "{code}");
-        member.admin("POST", "/statements/clear", json!({})).await.unwrap();
+    live.cluster.sql_everywhere("CREATE USER without_rights").await.unwrap();
+    // The second member answers 516 to the first user and 497 to the other.
+    for user in ["unknown", "without_rights"] {
+        let replica =
+            |port| format!("<replica><host>127.0.0.1</host><port>{port}</port><user>{user}</user></replica>");
+        let replicas: String = live.cluster.members.iter().map(|m| replica(m.spec.tcp_port)).collect();
+        let cluster = format!("<{CLUSTER} replace='1'><shard>{replicas}</shard></{CLUSTER}>");
+        member.configure(&format!("<remote_servers>{cluster}</remote_servers>")).await.unwrap();
+        let answer = catalog.members(&ask(Scope::Cluster)).await;
+        assert_eq!(answer.failures, [(label.clone(), ReadFailure::BetweenMembers)], "{user}");
     }
+    member.configure("").await.unwrap();
 }
 
 /// Before 25.6 one entry that a server cannot parse hides the whole queue there; a newer member shows it.
 // proves: D-3
 pub async fn an_entry_is_not_parsed(live: &Live) {
-    let ddl = DistributedDdl::new(live.connection(), clock());
-    let tokens = [token(10, Action::Bootstrap)];
-    let fault = json!({"match": "distributed_ddl_queue", "code": 62, "message": "Syntax error"});
-    for (member, seen) in live.cluster.members.iter().zip([true, false]) {
-        member.admin("POST", "/statements/fail", fault.clone()).await.unwrap();
-        let scan = ddl.scan(CLUSTER, &tokens).await;
-        assert_eq!(scan, if seen { Ok(vec![]) } else { Err(ReadFailure::Lacks(62)) });
-    }
-    for member in &live.cluster.members {
-        member.admin("POST", "/statements/clear", json!({})).await.unwrap();
-    }
+    let (proxies, connection) = live.through_proxies().await;
+    let ddl = DistributedDdl::new(connection, clock());
+    let tokens = [token(1, Action::Bootstrap)];
+
+    // The harness starts one version at a time, so the proxy answers for the older member of a mixed cluster.
+    let older = proxies[0].rule(Rule::new(Fault::Exception(62)).containing("distributed_ddl_queue"));
+    assert_eq!(ddl.scan(CLUSTER, &tokens).await.map(|rows| rows.len()), Ok(2));
+    assert_eq!(older.hits(), 1);
+
+    live.cluster.sql(0, "DROP TABLE IF EXISTS default.foreign ON CLUSTER main").await.unwrap();
+    let keeper = live.zookeeper.keeper();
+    let entry = format!("{DDL_QUEUE}/{}", keeper.ddl_entries().await.unwrap().pop().unwrap().name);
+    let client = keeper.client().await.unwrap();
+    let (text, _) = client.get_data(&entry).await.unwrap();
+    let unparsable = String::from_utf8_lossy(&text).replace("DROP TABLE", "SHRED TABLE");
+    client.set_data(&entry, unparsable.as_bytes(), None).await.unwrap();
+    let is_old = "SELECT arrayMap(n -> toUInt32OrZero(n), splitByChar('.', version())) < [25, 6]";
+    let is_old = live.cluster.sql(0, is_old).await.unwrap().trim() == "1";
+    let scan = ddl.scan(CLUSTER, &tokens).await.map(|rows| rows.len());
+    assert_eq!(scan, if is_old { Err(ReadFailure::Lacks(62)) } else { Ok(2) });
+    client.set_data(&entry, &text, None).await.unwrap();
 }
 
 // proves: C-5, B-5
 pub async fn keeper_is_gone(live: &mut Live) {
     let authority = Authority::new(live.connection());
     let servers = live.servers();
-    assert!(authority.read_exact(&servers[0], "key").await.is_some());
+    // Members that were restarted or stopped need a new Keeper session first.
+    let connected = || async { Ok(authority.read_all("key").await.failures.is_empty().then_some(())) };
+    eventually::<(), _, _, _>(WITHIN, "every member reads Keeper", connected).await.unwrap();
     live.zookeeper.kill9().await.unwrap();
     let other = row("other", "PREPARED", 0, "{}");
     let answer = authority.mutate(&servers[0], &update(&other, 0, &other)).await;

@@ -1,5 +1,5 @@
-//! The adapters against the embedded engines: every statement that they send, on both supported server lines.
-//! Needs `tools/setup`; what is missing fails with its remedy.
+//! The adapters against real servers: every statement that they send, on both supported server lines.
+//! Needs `tools/setup test`; what is missing fails with its remedy.
 
 #![allow(clippy::unwrap_used, clippy::panic)] // helpers of tests are tests as well
 
@@ -10,21 +10,25 @@ mod authority;
 mod catalog;
 mod contract;
 mod failures;
+mod health;
+mod newest_engine;
 mod publish;
 
 use clickhouse_support::live_spec;
-use publication_e2e::cluster::{ClickHouseCluster, Lane};
+use publication_e2e::cluster::{CLUSTER, ClickHouseCluster, Lane};
+use publication_e2e::manifests::CONTROL_DATABASE as CONTROL;
+use publication_e2e::proxy::FaultProxy;
 use publication_e2e::workdir::WorkDir;
 use publication_e2e::zookeeper::ZooKeeper;
-use publication_operator::clickhouse::{Clock, Connection, ConnectionSpec};
+use publication_operator::clickhouse::{Clock, Connection, ConnectionSpec, Endpoint};
 use publication_protocol::authority::{MutationAnswer, MutationOutcome, Now};
 use publication_protocol::canonical::Digest;
 use publication_protocol::identity::{Action, CorrelationToken, Random, ServerUuid};
+use publication_protocol::ports::{MembersAsk, Scope};
 use publication_protocol::record::RawRow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-const CONTROL: &str = "control";
 const WITHIN: Duration = Duration::from_secs(60);
 
 struct Live {
@@ -50,9 +54,30 @@ impl Live {
         Arc::new(Connection::new(self.spec()).unwrap())
     }
 
+    async fn through_proxies(&self) -> (Vec<FaultProxy>, Arc<Connection>) {
+        let mut proxies = Vec::new();
+        for member in &self.cluster.members {
+            proxies.push(FaultProxy::start(member.index, member.http()).await.unwrap());
+        }
+        let endpoints = proxies.iter().map(|proxy| Endpoint::parse(&proxy.url()).unwrap()).collect();
+        (proxies, Arc::new(Connection::new(ConnectionSpec { endpoints, ..self.spec() }).unwrap()))
+    }
+
     fn servers(&self) -> Vec<ServerUuid> {
-        let members = self.cluster.members.iter();
-        members.map(|m| ServerUuid::parse(&m.spec.server_uuid.to_string()).unwrap()).collect()
+        let members = self.cluster.spec.members.iter();
+        members.map(|m| ServerUuid::parse(&m.server_uuid.to_string()).unwrap()).collect()
+    }
+}
+
+/// Asks for a table that `catalog::members` has created.
+fn ask(scope: Scope) -> MembersAsk {
+    MembersAsk {
+        scope,
+        cluster: CLUSTER.into(),
+        database: "my-db".into(),
+        names: vec!["order".into()],
+        health_of: None,
+        count_of: None,
     }
 }
 
@@ -97,7 +122,8 @@ async fn contract(name: &str, lane: Lane) {
         contract::tokens(&live).await;
         contract::errors(&live).await;
         catalog::members(&live).await;
-        catalog::health(&live).await;
+        health::each_column(&live).await;
+        health::real_faults(&live).await;
         failures::wrong_password(&live).await;
         failures::wrong_servers(&live).await;
         catalog::hidden_is_not_absent(&live).await;
@@ -112,12 +138,12 @@ async fn contract(name: &str, lane: Lane) {
         failures::a_member_stands_still(&mut live).await;
         failures::keeper_is_gone(&mut live).await;
     };
-    tokio::time::timeout(WITHIN * 4, run).await.unwrap();
+    tokio::time::timeout(WITHIN * 10, run).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn contract_on_26_9() {
-    contract("ch-26-9", Lane::V26_9).await;
+async fn contract_on_25_8() {
+    contract("ch-25-8", Lane::V25_8).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

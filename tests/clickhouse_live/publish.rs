@@ -58,7 +58,7 @@ pub async fn publish(live: &Live, target: &str, with_predecessor: bool) {
         .create_replicated("`pub-db`", &quoted(&candidate), "id UInt64, value String", "id")
         .await
         .unwrap();
-    cluster.load_rows("pub-db", &candidate, 10, 0).await.unwrap();
+    cluster.load_rows("`pub-db`", &quoted(&candidate), 10, 0).await.unwrap();
     let desired = cluster.generation(0, "pub-db", &candidate).await.unwrap().unwrap();
 
     let world = World { clock: clock(), seed: AtomicU8::new(20) };

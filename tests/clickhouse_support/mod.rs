@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, dead_code)]
 
+pub mod in_process;
+
 use publication_e2e::cluster::{CLUSTER, ClickHouseCluster, PUBLISHER};
 use publication_operator::clickhouse::{Connection, ConnectionSpec, Endpoint, Timeouts, TlsMaterial};
 use publication_protocol::canonical::Digest;
@@ -245,7 +247,7 @@ pub fn spec(url: &str) -> ConnectionSpec {
     }
 }
 
-/// For the embedded cluster.
+/// For the harness's servers, as the operator's user.
 pub fn live_spec(cluster: &ClickHouseCluster, control_database: &str) -> ConnectionSpec {
     let url = |port: u16| Endpoint::parse(&format!("http://127.0.0.1:{port}")).unwrap();
     let mut timeouts = Timeouts::with_send_deadline(Duration::from_secs(60));

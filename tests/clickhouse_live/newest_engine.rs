@@ -1,0 +1,128 @@
+//! The operator's reads and KeeperMap writes on the in-process 26.x engine, which has no replication, DDL worker or logins.
+
+use super::authority::{compare_and_swap, probes};
+use super::clickhouse_support::in_process;
+use super::{CONTROL, Live, clock, contract, random, token};
+use publication_e2e::cluster::CLUSTER;
+use publication_e2e::workdir::WorkDir;
+use publication_e2e::zookeeper::ZooKeeper;
+use publication_operator::clickhouse::checkup::checkup;
+use publication_operator::clickhouse::probe::Facade;
+use publication_operator::clickhouse::{DistributedDdl, MemberCatalog, MemberProcesses, sql};
+use publication_protocol::generation::TableFact;
+use publication_protocol::identity::{Action, RootId};
+use publication_protocol::ports::{Catalog, Ddl, MembersAsk, Processes, Scope};
+use publication_protocol::preflight::{EntryState, PreflightAsk};
+use publication_protocol::queue::{HostResult, host_result};
+use publication_protocol::sqltext::TableName;
+
+const TABLES: &[&str] = &[
+    "CREATE DATABASE shop ENGINE = Atomic",
+    "CREATE TABLE shop.orders (id UInt64) ENGINE = MergeTree ORDER BY id",
+    "INSERT INTO shop.orders SELECT number FROM numbers(10)",
+    "CREATE TABLE shop.orders__pub_1 (id UInt64) ENGINE = ReplicatedMergeTree('/tables/new/{shard}', '{replica}') ORDER BY id",
+    "CREATE VIEW shop.seen AS SELECT id FROM shop.orders",
+    "CREATE TABLE default.distributed_ddl_queue AS system.distributed_ddl_queue ENGINE = Memory",
+];
+
+#[tokio::test(flavor = "multi_thread")]
+async fn reads_and_keeper_map_writes_on_26_9() {
+    let work = WorkDir::new("ch-26-9").unwrap();
+    let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+    let (engine, cluster) = in_process::start(&zookeeper.address(), work.path()).await;
+    let live = Live { cluster, zookeeper, _work: work };
+    // Declared last, so that it ends before its directory is removed.
+    let _engine = engine;
+    for statement in TABLES {
+        live.cluster.sql(0, statement).await.unwrap();
+    }
+    control_table(&live).await;
+    compare_and_swap(&live).await;
+    contract::catalog_schemas(&live).await;
+    contract::query_texts(&live).await;
+    contract::errors(&live).await;
+    tables(&live).await;
+    preflight(&live).await;
+    queue(&live).await;
+}
+
+fn shop(table: &str) -> TableName {
+    TableName { database: "shop".into(), table: table.into() }
+}
+
+async fn control_table(live: &Live) {
+    let root = RootId::draw(&random(7));
+    live.cluster.create_database(CONTROL).await.unwrap();
+    live.cluster.sql(0, sql::facade_text(CONTROL, root).text()).await.unwrap();
+    let probe = probes(&live.connection()).await.remove(0);
+    assert_eq!(probe.facades, [Facade::expected(CONTROL, root)]);
+    assert_eq!(probe.control_database_engine.as_deref(), Some("Atomic"));
+    assert_eq!(probe.ddl_queue_settings.as_deref(), Some("Map(String, String)"));
+    assert!(probe.ddl_entry_format_version >= Some(2) && probe.view[0].is_local, "{probe:?}");
+}
+
+async fn tables(live: &Live) {
+    let catalog = MemberCatalog::new(live.connection());
+    for scope in [Scope::Each, Scope::Cluster] {
+        let ask = MembersAsk {
+            scope,
+            cluster: CLUSTER.into(),
+            database: "shop".into(),
+            names: vec!["orders__pub_1".into(), "absent".into()],
+            health_of: Some("orders__pub_1".into()),
+            count_of: Some("orders".into()),
+        };
+        let answer = catalog.members(&ask).await;
+        let [member] = &answer.members[..] else { panic!("{answer:?}") };
+        assert!(matches!(member.tables["orders__pub_1"], TableFact::Generation { .. }), "{member:?}");
+        assert_eq!(member.tables["absent"], TableFact::Absent);
+        let health = member.health.as_ref().unwrap();
+        assert_eq!((member.count, health.total_replicas, health.queue_size), (Some(10), 1, 0));
+    }
+    let present = catalog.borne("shop", &["orders", "absent"], &["orders"]).await.unwrap();
+    assert_eq!(present[0].1, ["orders"]);
+    assert_eq!(MemberProcesses::new(live.connection()).running(&["nobody".into()]).await, Some(false));
+}
+
+async fn preflight(live: &Live) {
+    let ask = PreflightAsk {
+        cluster: CLUSTER.into(),
+        database: "shop".into(),
+        target: "orders".into(),
+        candidate: "orders__pub_1".into(),
+        zookeeper_path: "/tables/new/01".into(),
+        replaced_path: Some("/tables".into()),
+        backlog: false,
+    };
+    let answer = MemberCatalog::new(live.connection()).preflight(&ask).await;
+    let [facts] = &answer.members[..] else { panic!("{answer:?}") };
+    assert!(facts.definitions.iter().any(|definition| definition.name == shop("seen")), "{facts:?}");
+    assert!(facts.tables.iter().any(|table| table.name == "orders" && table.bytes > 0), "{facts:?}");
+    assert_eq!(facts.same_path, [shop("orders__pub_1")]);
+    assert_eq!(facts.below_target, facts.same_path);
+    assert_eq!(facts.replicas[0].names, ["r1"]);
+    assert!(facts.grants.iter().any(|grant| grant.own), "{facts:?}");
+    let checked = checkup(&live.connection()).await;
+    assert_eq!(checked.grants[0].as_ref().unwrap().1, facts.grants);
+}
+
+/// Shows that the statements fit this engine's columns and types. The rows are the test's own.
+async fn queue(live: &Live) {
+    let tokens = [token(1, Action::Bootstrap)];
+    let (token, port) = (tokens[0].as_str(), live.cluster.members[0].spec.tcp_port);
+    let insert = format!(
+        "INSERT INTO default.distributed_ddl_queue (entry, cluster, settings, host, port, status, exception_code, exception_text) \
+         VALUES ('query-1', 'main', map('log_comment', '{token}'), '127.0.0.1', {port}, 'Finished', 0, ''), \
+         ('query-2', 'main', map(), '127.0.0.1', {port}, 'Inactive', NULL, NULL)"
+    );
+    live.cluster.sql(0, &insert).await.unwrap();
+    let ddl = DistributedDdl::new(live.connection(), clock());
+    for rows in [ddl.scan(CLUSTER, &tokens).await, ddl.all_ours().await, ddl.bootstraps().await] {
+        let Ok([row]) = rows.as_deref() else { panic!("{rows:?}") };
+        let result = host_result(row.status.as_deref(), row.exception_code, row.exception_text);
+        assert_eq!((row.entry.as_str(), result), ("query-1", HostResult::TerminalSuccess));
+    }
+    let backlog = ddl.backlog(CLUSTER).await.unwrap();
+    let waiting: Vec<_> = backlog.iter().map(|row| (row.entry.as_str(), row.state)).collect();
+    assert_eq!(waiting, [("query-2", EntryState::Inactive)]);
+}
