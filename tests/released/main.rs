@@ -1,0 +1,26 @@
+//! What release 0.1.0 stored (`tests/fixtures`) still works.
+
+#![allow(clippy::unwrap_used, clippy::panic)] // the whole target is tests
+
+mod objects;
+mod receipts;
+mod records;
+mod upgrade;
+
+use serde_json::Value;
+use std::path::Path;
+
+fn fixture(name: &str) -> String {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/0.1.0").join(name);
+    std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+}
+
+fn stored(name: &str) -> Vec<Value> {
+    let lines = fixture(&format!("{name}.jsonl"));
+    assert!(!lines.is_empty(), "{name}");
+    lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_else(|| panic!("not a string: {value}"))
+}

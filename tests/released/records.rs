@@ -1,0 +1,80 @@
+//! Rows of the control table.
+
+use super::{fixture, stored, text};
+use publication_operator::clickhouse::probe::Facade;
+use publication_protocol::facade::FacadeBinding;
+use publication_protocol::phase::Phase;
+use publication_protocol::receipt::account;
+use publication_protocol::record::{RawRow, Record, Slot};
+use serde_json::Value;
+use std::collections::BTreeSet;
+
+fn raw(row: &Value) -> RawRow {
+    let column = |name: &str| text(&row[name]).to_owned();
+    RawRow {
+        target_key: column("target_key"),
+        operation_id: column("operation_id"),
+        fence_token: column("fence_token"),
+        phase: column("phase"),
+        dispatch_epoch: row["dispatch_epoch"].as_u64().unwrap(),
+        payload: column("payload"),
+        payload_sha256: column("payload_sha256"),
+    }
+}
+
+fn slot(row: &Value) -> Slot {
+    let record = Record::decode(&raw(row)).unwrap_or_else(|error| panic!("{error}: {row}"));
+    Slot { record, version: row["_version"].as_u64().unwrap() }
+}
+
+pub fn slots() -> Vec<Slot> {
+    stored("records").iter().map(slot).collect()
+}
+
+/// `encode` computes the target key anew, so this also shows that the keys are unchanged.
+// proves: A-1, C-9
+#[test]
+fn a_record_in_any_phase_opens_and_is_written_back_unchanged() {
+    let mut phases = BTreeSet::new();
+    for row in stored("records") {
+        let record = slot(&row).record;
+        assert_eq!(record.encode(), raw(&row));
+        assert_eq!(record.payload.receipt, Some(account(&record).digest()), "{row}");
+        phases.insert(record.phase);
+    }
+    assert_eq!(phases.len(), 11, "{phases:?}");
+}
+
+#[test]
+fn the_next_operation_inherits_the_same_history_fences_and_verdicts() {
+    let slots = slots();
+    let mut targets = Vec::new();
+    for next in slots.iter().filter(|slot| slot.record.phase == Phase::Prepared && slot.version > 0) {
+        let precedes =
+            |slot: &&Slot| slot.record.key() == next.record.key() && slot.version + 1 == next.version;
+        let Slot { record, version } = slots.iter().find(precedes).unwrap();
+        let inherited = &next.record.payload;
+        assert_eq!(record.recent_with_self(*version), inherited.recent);
+        assert_eq!(record.fences(), inherited.fenced);
+        assert_eq!(record.settled_verdicts(), inherited.earlier_verdicts);
+        targets.push((inherited.names.target.as_str(), inherited.fenced.len()));
+    }
+    assert_eq!(targets, [("orders", 0), ("lost", 1), ("released", 0)]);
+}
+
+// proves: B-5
+#[test]
+fn the_binding_row_binds_its_servers_and_no_others() {
+    let (slots, rows) = (slots(), stored("bindings"));
+    let binding = |slot: Option<&Slot>| FacadeBinding::of(&slot.unwrap().record.payload.inventory);
+    let (three, two) = (binding(slots.first()), binding(slots.last()));
+    assert_eq!(three.matches(&raw(&rows[0])), Ok(()));
+    assert_eq!(two.matches(&raw(&rows[1])), Ok(()));
+    assert!(two.matches(&raw(&rows[0])).is_err());
+}
+
+#[test]
+fn the_control_table_is_recognised() {
+    let table = Facade::read("publication", &fixture("control-table.sql")).as_fact("publication");
+    assert_eq!((table.root, table.schema_matches), (Some(slots()[0].record.payload.root), true));
+}
