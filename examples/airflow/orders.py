@@ -12,7 +12,10 @@ PROJECT = os.environ["DBT_PROJECT_DIR"]  # examples/dbt
 def build() -> str:
     """Each try builds a candidate of its own; what dbt prints is the manifest."""
     command = ["dbt", "--quiet", "run", "--select", "orders"]
-    return subprocess.run(command, cwd=PROJECT, check=True, stdout=subprocess.PIPE, text=True).stdout
+    done = subprocess.run(command, cwd=PROJECT, check=False, stdout=subprocess.PIPE, text=True)
+    if done.returncode:
+        raise RuntimeError(f"dbt failed:\n{done.stdout}")  # dbt prints its errors there too
+    return done.stdout
 
 
 @task(retries=2)

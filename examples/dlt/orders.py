@@ -8,6 +8,7 @@ from datetime import datetime, timezone
 import dlt
 
 DATABASE, TARGET, CLUSTER = "shop", "orders", "main"
+ALLOW_EMPTY = False  # whether an empty load may replace the live table
 
 
 @dlt.resource(name=TARGET, primary_key="id", write_disposition="replace")  # a key is not Nullable, as ORDER BY wants it
@@ -27,8 +28,11 @@ def candidate(client) -> dict:
         "ENGINE = ReplicatedMergeTree('/clickhouse/tables/{uuid}/{shard}', '{replica}') ORDER BY id "
         f"EMPTY AS {select}"
     )
-    client.execute_sql(f"INSERT INTO {table} ({columns}) {select}")
+    # A replicated table drops an inserted block that equals an earlier one, even within one INSERT.
+    client.execute_sql(f"INSERT INTO {table} ({columns}) SETTINGS insert_deduplicate = 0 {select}")
     [[count]] = client.execute_sql(f"SELECT count() FROM {table}")
+    if count == 0 and not ALLOW_EMPTY:
+        raise ValueError(f"{table} has no rows, and publishing it would empty {DATABASE}.{TARGET}. Check the source, or set ALLOW_EMPTY.")
     return {
         "apiVersion": "clickhouse.dpone.dev/v1alpha1",
         "kind": "ClusterPublication",

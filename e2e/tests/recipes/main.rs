@@ -2,17 +2,60 @@
 
 #![allow(clippy::unwrap_used, clippy::panic)] // the whole target is tests
 
+mod dbt;
+
+use futures::future::LocalBoxFuture;
+use libtest_mimic::{Arguments, Trial};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::condition;
 use publication_e2e::{Environment, Options, Result, paths};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::process::ExitCode;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::process::Command;
+use tokio::sync::OnceCell;
 
 const SPACE: &str = "shop";
 const SOON: Duration = Duration::from_secs(60);
+
+type Case = (&'static str, fn(&Bed) -> LocalBoxFuture<'_, Result<()>>);
+
+macro_rules! case {
+    ($function:ident) => {
+        (stringify!($function), |bed| Box::pin($function(bed)))
+    };
+}
+use case;
+
+const CASES: &[Case] = &[
+    case!(builders_publish_and_git_may_come_again),
+    case!(dlt_keeps_equal_insert_blocks),
+    case!(airflow_and_dlt_refuse_an_empty_source),
+];
+
+/// The cases run one after the other in one environment, which the first of them starts.
+fn main() -> ExitCode {
+    let arguments = Arguments { test_threads: Some(1), ..Arguments::from_args() };
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let handle = runtime.handle().clone();
+    let mut trials = vec![Trial::test("argo_cd_and_flux_understand_every_state", move || {
+        handle.block_on(argo_cd_and_flux_understand_every_state());
+        Ok(())
+    })];
+    let bed = Arc::new(OnceCell::new());
+    trials.extend(CASES.iter().chain(dbt::CASES).map(|(name, case)| {
+        let (handle, bed) = (runtime.handle().clone(), Arc::clone(&bed));
+        Trial::test(*name, move || {
+            Ok(handle.block_on(async { case(bed.get_or_try_init(Bed::new).await?).await })?)
+        })
+    }));
+    let conclusion = libtest_mimic::run(&arguments, trials);
+    runtime.block_on(async { drop(bed) });
+    conclusion.exit_code()
+}
 
 /// Each file of examples/gitops/fixtures with what Argo CD and Flux make of it.
 const STATES: [(&str, &str, &str); 14] = [
@@ -49,14 +92,13 @@ async fn health(objects: &[Value]) -> Vec<[String; 2]> {
         .collect();
     let checks = flux["spec"]["healthCheckExprs"].as_array().unwrap().iter();
     let cel: BTreeMap<_, _> = checks.map(|check| (check["kind"].as_str().unwrap(), check)).collect();
-    let judge = paths::existing(paths::root().join(".tools/bin/health"), "tools/setup all").unwrap();
+    let judge = paths::existing(paths::root().join(".tools/bin/health"), "tools/setup test").unwrap();
     let input = json!({"lua": lua, "cel": cel, "objects": objects}).to_string();
     let answer = paths::output(&mut Command::new(judge), Some(&input)).await.unwrap();
     let answer: Vec<Value> = serde_json::from_str(&answer).unwrap();
     answer.iter().map(|one| [&one["argo"], &one["flux"]].map(|v| v.as_str().unwrap().to_owned())).collect()
 }
 
-#[tokio::test]
 async fn argo_cd_and_flux_understand_every_state() {
     let folder = std::fs::read_dir(paths::root().join("examples/gitops/fixtures")).unwrap();
     let mut names: Vec<String> =
@@ -89,6 +131,7 @@ async fn argo_cd_and_flux_understand_every_state() {
 
 struct Bed {
     env: Environment,
+    dbt: OnceCell<dbt::Run>,
 }
 
 impl Bed {
@@ -99,14 +142,25 @@ impl Bed {
         env.start_operator().await?;
         env.wait_cluster_ready(SOON).await?;
         env.cluster.table_with_rows(SPACE, "orders", 3, 0).await?;
-        env.cluster.table_with_rows(SPACE, "staged", 5, 100).await?;
-        Ok(Self { env })
+        Ok(Self { env, dbt: OnceCell::new() })
+    }
+
+    /// Replaces the source of the examples with so many equal rows.
+    async fn stage(&self, rows: u64) -> Result<()> {
+        // A candidate is named after the current second, so one that an earlier run left could be in the way.
+        for left in self.env.cluster.sql(0, "SHOW TABLES FROM shop LIKE 'orders__pub_%'").await?.lines() {
+            self.env.cluster.sql(0, &format!("DROP TABLE shop.{left} ON CLUSTER main")).await?;
+        }
+        let view = format!(
+            "CREATE OR REPLACE VIEW shop.staged AS SELECT 1 AS id, 'a' AS value FROM numbers({rows})"
+        );
+        self.env.cluster.sql(0, &view).await.map(drop)
     }
 
     /// In a shell that has kubectl, the operator, dbt, and stand-ins for Airflow and dlt.
     async fn sh(&self, text: &str) -> Result<String> {
         let root = paths::root();
-        let venv = paths::existing(root.join(".tools/venv-recipes/bin"), "tools/setup all")?;
+        let venv = paths::existing(root.join(".tools/venv-recipes/bin"), "tools/setup test")?;
         let kubectl = paths::tool("kubectl")?;
         let folders = [venv.as_path(), kubectl.parent().unwrap_or(Path::new("/"))];
         let path = folders.map(|f| f.display().to_string()).join(":");
@@ -123,8 +177,6 @@ impl Bed {
         command.env("CLICKHOUSE_USER", user).env("CLICKHOUSE_PASSWORD", password);
         command.env("DBT_PROJECT_DIR", root.join("examples/dbt")).env("DO_NOT_TRACK", "1");
         command.env("DBT_TARGET_PATH", work.join("dbt")).env("DBT_LOG_PATH", work.join("dbt"));
-        // The test node cannot answer dbt's question for all tables of the cluster (e2e/node/README.md).
-        command.env("DBT_POPULATE_CACHE", "false");
         paths::output(&mut command, None).await.map_err(|error| self.env.explain(&error))
     }
 
@@ -159,10 +211,28 @@ impl Bed {
     }
 }
 
-/// One environment for all: its start is most of the time.
-#[tokio::test(flavor = "multi_thread")]
-async fn builders_publish_and_git_may_come_again() -> Result<()> {
-    let bed = Bed::new().await?;
+async fn dlt_keeps_equal_insert_blocks(bed: &Bed) -> Result<()> {
+    bed.stage(3_000_000).await?;
+    let manifest: Value = serde_json::from_str(&bed.sh("python examples/dlt/orders.py").await?).unwrap();
+    assert_eq!(manifest["spec"]["rows"], json!({"exact": 3_000_000}));
+    let count = format!("SELECT count() FROM shop.{}", manifest["spec"]["candidate"].as_str().unwrap());
+    assert_eq!(bed.env.cluster.sql(0, &count).await?.trim(), "3000000");
+    Ok(())
+}
+
+async fn airflow_and_dlt_refuse_an_empty_source(bed: &Bed) -> Result<()> {
+    let before = bed.env.cluster.counts(SPACE, "orders").await?;
+    for recipe in ["airflow", "dlt"] {
+        bed.stage(0).await?;
+        let said = bed.sh(&format!("! python examples/{recipe}/orders.py 2>&1")).await?;
+        assert!(said.contains("has no rows") && !said.contains("ClusterPublication"), "{recipe}: {said}");
+    }
+    assert_eq!(bed.env.cluster.counts(SPACE, "orders").await?, before);
+    Ok(())
+}
+
+async fn builders_publish_and_git_may_come_again(bed: &Bed) -> Result<()> {
+    bed.stage(5).await?;
     let rows = || bed.env.cluster.counts(SPACE, "orders");
 
     // dbt builds, kubectl applies and waits.

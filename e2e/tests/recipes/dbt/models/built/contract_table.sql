@@ -1,0 +1,2 @@
+{{ config(materialized='table') }}
+select number + 100 amount, number id from numbers(3) -- not in the order of the contract

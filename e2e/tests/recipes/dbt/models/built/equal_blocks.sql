@@ -1,0 +1,1 @@
+select number % 3 id from numbers(5000000)

@@ -1,0 +1,1 @@
+select toString(number) amount, number id from numbers(3)
