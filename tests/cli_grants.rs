@@ -51,7 +51,7 @@ fn file(path: &str) -> String {
 
 // proves: B-4
 #[test]
-fn the_pages_and_the_kind_cluster_grant_what_is_printed() {
+fn the_pages_grant_what_is_printed() {
     let printed: Vec<String> =
         of(&json!([{"name": "shop"}]), "publisher").statements.into_iter().map(|s| s.sql).collect();
     for page in ["charts/publication-operator/README.md", "docs/quickstart.md"] {
@@ -61,13 +61,4 @@ fn the_pages_and_the_kind_cluster_grant_what_is_printed() {
         let told: Vec<&str> = grants.map(|line| line.strip_suffix(';').unwrap()).collect();
         assert_eq!(told, printed, "{page}");
     }
-    let users = file("kind/clickhouse/config/users.xml");
-    let configured: Vec<String> = users
-        .lines()
-        .filter_map(|line| line.trim().strip_prefix("<query>")?.strip_suffix("</query>"))
-        .map(|query| format!("{query} TO `publisher`"))
-        .collect();
-    // Its tests make databases of their own.
-    let all: Vec<String> = printed.iter().map(|sql| sql.replace("`shop`.*", "*.*")).collect();
-    assert_eq!(configured, all);
 }

@@ -36,9 +36,6 @@ spec:
                 fieldRef: {fieldPath: metadata.name}
             - name: POD_HOST
               value: $(POD_NAME).ch.clickhouse.svc.cluster.local
-            - name: PUBLISHER_PASSWORD
-              valueFrom:
-                secretKeyRef: {name: ch-access, key: password}
             - name: ADMIN_PASSWORD
               valueFrom:
                 secretKeyRef: {name: ch-access, key: adminPassword}
@@ -58,7 +55,7 @@ spec:
             limits: {memory: 2Gi}
           volumeMounts:
             - {name: config, mountPath: /etc/clickhouse-server/config.d/cluster.xml, subPath: cluster.xml}
-            - {name: users, mountPath: /etc/clickhouse-server/users.d/publisher.xml, subPath: users.xml}
+            - {name: users, mountPath: /etc/clickhouse-server/users.d/harness.xml, subPath: users.xml}
             - {name: databases, mountPath: /docker-entrypoint-initdb.d}
             - {name: data, mountPath: /var/lib/clickhouse}
       volumes:

@@ -1,4 +1,4 @@
-# Two replicas in one shard, one Keeper. The Secret `ch-access` (keys password, adminPassword, clusterSecret) is made by tools/e2e-pods.
+# Two replicas in one shard, one Keeper. The Secret `ch-access` (keys adminPassword, clusterSecret) is made by tools/e2e-pods.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: clickhouse

@@ -1,5 +1,6 @@
 """Where the pods run: the local node with images that are built here, or kind with the official ones. The suite is the same."""
 import json
+import secrets
 import shutil
 import subprocess
 
@@ -14,7 +15,7 @@ VALUES = ["image.repository=publication-operator", "image.tag=e2e", "image.pullP
 
 
 class LocalNode:
-    name, members, switches = "pods", "kind/embedded", True
+    name, members = "pods", "kind/local"
     # Whether it was started here: nobody else's is taken down.
     ours = False
     kubeconfig = ROOT / "target/node/kubeconfig"
@@ -44,8 +45,8 @@ class LocalNode:
 
 
 class Kind:
-    """Never run by the project so far (docs/testing.md): it needs docker, kind and a registry that has the images."""
-    name, members, switches = "kind", "kind/clickhouse", False
+    """Never run by the project so far (docs/testing-pods.md): it needs docker, kind and a registry that has the images."""
+    name, members = "kind", "kind/clickhouse"
     ours = False
     kubeconfig = ROOT / "target/kind/kubeconfig"
     cluster, image = "publication", "publication-operator:e2e"
@@ -80,17 +81,18 @@ class Bed(Kubernetes):
     def __init__(self, where, again=False):
         super().__init__(where.kubeconfig)
         self.where = where
-        self.members = Members.left(where.switches) if again else Members(where.switches)
+        self.members = Members.left() if again else Members()
         where.ours = again
         if not again:
             self._start()
         where.operator_image()
+        self.kubectl("apply", "-f", "kind/publication-cluster.yaml")
+        self._create_publisher()
         self.install()
         if again:
             # The image has the tag of before: nothing else would start it.
             self.kubectl("-n", OPERATOR, "rollout", "restart", "deployment/publication-operator")
             self.rolled_out(OPERATOR, "deployment/publication-operator")
-        self.kubectl("apply", "-f", "kind/publication-cluster.yaml")
         self.ready()
         self.engine = self.members.sql("ch-0", "SELECT version()")
         self.members.remember(self.engine)
@@ -99,7 +101,7 @@ class Bed(Kubernetes):
         self.where.up()
         for namespace in ("clickhouse", "platform", SPACE):
             self.namespace(namespace)
-        self.members.apply_secrets(self)
+        self.secret("clickhouse", "ch-access", adminPassword=self.members.admin, clusterSecret=secrets.token_hex(16))
         self.kubectl("apply", "-k", self.where.members)
         for workload in ("keeper", "ch"):
             self.rolled_out("clickhouse", f"statefulset/{workload}")
@@ -108,6 +110,17 @@ class Bed(Kubernetes):
             for pod in PODS:
                 until(pod, lambda: self.members.sql(pod, create))  # pylint: disable=cell-var-from-loop
         self.kubectl("apply", "--server-side", "-k", "crds")
+
+    def _create_publisher(self):
+        """The operator's ClickHouse user, with exactly the rights that `grants` prints."""
+        self.members.everywhere(f"CREATE USER OR REPLACE publisher IDENTIFIED BY '{self.members.password}'")
+        self.store_password()
+        printed = run("target/image/publication-operator", "grants", "--cluster", "analytics", "-n", "platform", "-o", "json", env=self.env)
+        for statement in json.loads(printed)["statements"]:
+            self.members.everywhere(statement["sql"])
+
+    def store_password(self):
+        self.secret("platform", "ch-publisher", username="publisher", password=self.members.password)
 
     def older_kinds(self):
         """ClusterPublications as in a release that did not have one of their fields yet."""

@@ -1,8 +1,10 @@
 """What only pods show. Each case takes the bed and gives its evidence; an error is its failure."""
+import json
 import secrets
 import subprocess
 
 from beds import NEWER_FIELD, OPERATOR, SPACE
+from holds import Hold, release_all
 from kube import OUTCOME_S, READY_S, TOOLS, check, until
 from members import PODS
 
@@ -25,20 +27,27 @@ class Publication:
         bed.members.table(self.candidate, 5, 100)
         self.desired = bed.members.tables(self.target)[0][self.candidate]
 
-    def start(self, *options, **spec):
-        self.bed.apply({"apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "ClusterPublication",
-                        "metadata": {"name": self.name, "namespace": self.space},
-                        "spec": {"clusterRef": {"name": "analytics", "namespace": "platform"}, "database": "shop",
-                                 "target": self.target, "candidate": self.candidate, "rows": {"exact": 5}, **spec}}, options=options)
+    def manifest(self, **spec):
+        return {"apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "ClusterPublication",
+                "metadata": {"name": self.name, "namespace": self.space},
+                "spec": {"clusterRef": {"name": "analytics", "namespace": "platform"}, "database": "shop",
+                         "target": self.target, "candidate": self.candidate, "rows": {"exact": 5}, **spec}}
 
-    def held(self, kind="EXCHANGE"):
-        """Started, and its statement is in the queue, where the members hold it."""
-        self.bed.members.hold(kind)
+    def start(self, *options, **spec):
+        self.bed.apply(self.manifest(**spec), options=options)
+
+    def held(self):
+        """Starts it, and returns the hold behind which its EXCHANGE waits in the queue."""
+        hold = Hold(self.bed.members)
         self.start()
-        self.enqueued(kind)
+        self.enqueued("EXCHANGE")
+        return hold
 
     def enqueued(self, kind):
+        """Waits until that statement is queued, and checks that no server has started it."""
         until(f"{kind} of {self.target} in the queue", lambda: kind in self.bed.members.entries(self.target) or None)
+        states = f"SELECT status FROM system.distributed_ddl_queue WHERE startsWith(query, '{kind}') AND position(query, '{self.target}') > 0"
+        check(f"the held {kind} by pod", self.bed.members.sql("ch-0", states).split(), ["Inactive"] * 2)
 
     def succeeded(self):
         self.bed.kubectl("-n", self.space, "wait", f"clusterpublication/{self.name}", "--for=jsonpath={.status.outcome}=Succeeded",
@@ -65,6 +74,11 @@ def leader(bed, after=None):
         identity = lease["spec"].get("holderIdentity") or ""
         return identity if identity.partition("_")[0] in operators(bed) and identity != after else None
     return until("an operator leads", holder)
+
+
+def send_signal(bed, namespace, pod, signal):
+    container = bed.get("pod", pod, "-n", namespace)["status"]["containerStatuses"][0]["containerID"].removeprefix("containerd://")
+    bed.where.on_node("ctr", "-n", "k8s.io", "tasks", "kill", "-s", signal, container)
 
 
 def evictable(bed):
@@ -101,6 +115,16 @@ def published(bed):
     return publication.succeeded()
 
 
+def commands_in_pod(bed):
+    """doctor and plan run in the operator's pod, as the quickstart advises where only pods reach the servers"""
+    program = ("-n", OPERATOR, "exec", "-i", "deploy/publication-operator", "--", "/publication-operator")
+    bed.kubectl(*program, "doctor", "--cluster", "analytics", "-n", "platform", text="")
+    publication = Publication(bed, "planned")
+    plan = bed.kubectl(*program, "plan", "-f", "-", text=json.dumps(publication.manifest()))
+    return ["doctor and plan exit with 0", check("the plan shows an EXCHANGE", "EXCHANGE TABLES" in plan, True),
+            check("statements in the queue", bed.members.entries(publication.target), [])]
+
+
 def compare_and_swap(bed):
     """The servers' compare-and-swap in Keeper: the first wins, a stale one changes nothing"""
     table = f"publication.cas_{secrets.token_hex(3)}"
@@ -130,8 +154,10 @@ def token_found(bed):
 def member_moved(bed):
     """A ClickHouse pod deleted after enqueue comes back under another address and executes: the identity decides"""
     publication = Publication(bed, "moved")
-    publication.held()
+    hold = publication.held()
     (uid, address), = bed.pods("clickhouse", "statefulset.kubernetes.io/pod-name=ch-1").values()
+    # A server that shuts down cancels its queries. That would end the hold, and the old pod could still run the EXCHANGE.
+    send_signal(bed, "clickhouse", "ch-1", "SIGSTOP")
     bed.kubectl("-n", "clickhouse", "delete", "pod", "ch-1", "--grace-period=1")
 
     def anew():
@@ -140,11 +166,10 @@ def member_moved(bed):
     now = until("ch-1 is back", anew)
     if now == address:
         raise AssertionError(f"ch-1 came back under {address}: this shows nothing")
-    bed.members.release("ch-0")
+    hold.release("ch-0")
     bed.rolled_out("clickhouse", "statefulset/ch")
-    # The node's proxy learns of the new address a moment after the pod is ready, for each port by itself.
+    # The node's proxy learns of the new address a moment after the pod is ready.
     until("ch-1 is reached from here", lambda: bed.members.sql("ch-1", "SELECT 1"))
-    until("its switches are", lambda: bed.members.release("ch-1") or True)
     seen = [f"ch-1 was {address}, is {now}", *publication.succeeded()]
     # The next one needs reads between the members, by name.
     publication = Publication(bed, "behind")
@@ -155,16 +180,16 @@ def member_moved(bed):
 def leader_killed(bed):
     """The leading operator of two is killed by SIGKILL at the exchange, the retire and the drop of one publication"""
     publication = Publication(bed, "killed")
-    bed.members.hold(*WHOLE)
-    publication.start()
+    hold = publication.held()
     seen = []
     for kind in WHOLE:
         publication.enqueued(kind)
         killed = leader(bed)
-        pod = bed.get("pod", killed.partition("_")[0], "-n", OPERATOR)
-        container = pod["status"]["containerStatuses"][0]["containerID"].removeprefix("containerd://")
-        bed.where.on_node("ctr", "-n", "k8s.io", "tasks", "kill", "-s", "SIGKILL", container)
-        bed.members.release(match=kind)
+        send_signal(bed, OPERATOR, killed.partition("_")[0], "SIGKILL")
+        # Queued between this statement and the next one.
+        following = Hold(bed.members) if kind != WHOLE[-1] else None
+        hold.release()
+        hold = following
         seen.append(f"{kind}: {killed} was killed, {leader(bed, after=killed)} leads")
     return seen + publication.succeeded()
 
@@ -172,7 +197,7 @@ def leader_killed(bed):
 def drained(bed):
     """kubectl drain in the middle of an exchange: the leader goes and hands over, the budget holds the other pod until there is a third"""
     publication = Publication(bed, "drained")
-    publication.held()
+    hold = publication.held()
     node = bed.get("nodes")["items"][0]["metadata"]["name"]
     # One that was killed a moment ago may still be starting.
     evictable(bed)
@@ -196,7 +221,7 @@ def drained(bed):
     seen.append(check(f"exit code of the drain ({''.join(said[-1:]).strip().splitlines()[-1:]})", drain.returncode, 0))
     bed.rolled_out(OPERATOR, "deployment/publication-operator")
     seen += [check("pods of before", sorted(set(before) & set(operators(bed))), []), f"{led} led, now {leader(bed)}"]
-    bed.members.release()
+    hold.release()
     return seen + publication.succeeded()
 
 
@@ -204,14 +229,14 @@ def upgraded(bed):
     """New kinds over stored objects, then helm upgrade --wait replaces the operators, while a publication is held at its exchange"""
     bed.older_kinds()
     publication = Publication(bed, "upgraded")
-    publication.held()
+    hold = publication.held()
     before, stored = operators(bed), specs(bed)
     # As docs/upgrade.md says.
     bed.kubectl("apply", "--server-side", "--force-conflicts", "-f", "-", text=bed.helm("show", "crds", "charts/publication-operator"))
     bed.install("env[0].name=E2E", f"env[0].value={publication.name}")
     seen = [check("pods of before", sorted(set(before) & set(operators(bed))), []),
             check("stored objects that changed", [name for name, spec in specs(bed).items() if spec != stored.get(name)], [])]
-    bed.members.release()
+    hold.release()
     seen += publication.succeeded()
     newer = Publication(bed, "newer")
     # The API server takes a new schema up a moment after it was stored.
@@ -227,13 +252,13 @@ def specs(bed):
 def password_changed(bed):
     """The operator's password changes on the members and in the Secret while a publication is held: no pod is started again"""
     publication = Publication(bed, "password")
-    publication.held()
+    hold = publication.held()
     before = operators(bed)
     bed.members.password = secrets.token_hex(16)
-    bed.members.switch("/users", publisher={"password": bed.members.password})
-    bed.members.apply_secrets(bed)
+    bed.members.everywhere(f"ALTER USER publisher IDENTIFIED BY '{bed.members.password}'")
+    bed.store_password()
     bed.members.remember(bed.engine)
-    bed.members.release()
+    hold.release()
     seen = publication.succeeded()
     return [*seen, check("the operators' pods are those of before", operators(bed), before)]
 
@@ -243,10 +268,10 @@ def namespace_deleted(bed):
     space = f"leaving-{secrets.token_hex(3)}"
     bed.namespace(space)
     publication = Publication(bed, "left", space)
-    publication.held()
+    hold = publication.held()
     bed.kubectl("delete", "namespace", space, "--wait=false")
     phase = until("the namespace is ending", lambda: bed.get("namespace", space)["status"]["phase"] == "Terminating" or None)
-    bed.members.release()
+    hold.release()
     bed.kubectl("wait", "--for=delete", f"namespace/{space}", f"--timeout={OUTCOME_S}s")
     return [f"Terminating while it was held: {phase}", *publication.published()]
 
@@ -266,20 +291,17 @@ def uninstalled(bed):
 
 
 # In this order; the last one ends the operator.
-CASES = (rights, published, compare_and_swap, token_found, member_moved, leader_killed, drained, upgraded, password_changed,
-         namespace_deleted, uninstalled)
-# A server cannot be given another password from outside: kind/clickhouse has it in the pods' environment.
-ON_TEST_NODES = (password_changed,)
+CASES = (rights, published, commands_in_pod, compare_and_swap, token_found, member_moved, leader_killed, drained, upgraded,
+         password_changed, namespace_deleted, uninstalled)
 
 
 def play(bed, only):
     """An entry of the report each."""
     for case in CASES:
-        if only and case.__name__ not in only or case in ON_TEST_NODES and not bed.members.switches:
+        if only and case.__name__ not in only:
             continue
         try:
-            if bed.members.switches:
-                bed.members.switch("/ddl/clear")
+            release_all(bed.members)
             result, evidence = "pass", case(bed)
         except (RuntimeError, AssertionError, LookupError, ValueError, OSError) as error:
             result, evidence = "fail", [str(error)]

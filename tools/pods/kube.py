@@ -3,11 +3,14 @@ import json
 import os
 import subprocess
 import time
+from collections.abc import Callable
 from pathlib import Path
+from typing import TypeVar
 
 ROOT = Path(__file__).resolve().parents[2]
 TOOLS = ROOT / ".tools/bin"
 READY_S, OUTCOME_S = 300, 180
+T = TypeVar("T")
 
 
 def run(*command, text=None, env=None):
@@ -18,7 +21,7 @@ def run(*command, text=None, env=None):
     return done.stdout
 
 
-def until(what, found, within=OUTCOME_S):
+def until(what: str, found: Callable[[], T | None], within: float = OUTCOME_S) -> T:
     """The first value that is not None."""
     end, last = time.monotonic() + within, None
     while time.monotonic() < end:

@@ -1,16 +1,14 @@
-"""Two ClickHouse servers in pods, as they are reached from outside: the published HTTP ports, and the switches of test nodes."""
-import base64
+"""Two ClickHouse servers in pods, reached from outside through their published HTTP ports."""
 import json
 import secrets
-import urllib.error
 import urllib.parse
-import urllib.request
-import uuid
+from contextlib import closing
+from http.client import HTTPConnection
 
 from kube import ROOT
 
 PODS = ("ch-0", "ch-1")
-HTTP, SWITCHES, KEEPER = (30123, 30124), (30223, 30224), "127.0.0.1:30181"
+HTTP, KEEPER = (30123, 30124), "127.0.0.1:30181"
 # Read by the acceptance suite (E2E_CLUSTER) and by a run that goes on with the same pods.
 SERVERS = ROOT / "target/pods-servers.json"
 
@@ -19,80 +17,48 @@ def host(pod):
     return f"{pod}.ch.clickhouse.svc.cluster.local"
 
 
-def answer(request, what):
-    try:
-        with urllib.request.urlopen(request, timeout=60) as got:
-            return got.read().decode()
-    except urllib.error.HTTPError as error:
-        raise RuntimeError(f"{what}: {error.code}: {error.read().decode()}") from error
-
-
 class Members:
-    def __init__(self, switches, password=None, admin=None):
-        self.switches = switches
+    def __init__(self, password=None, admin=None):
         self.password, self.admin = password or secrets.token_hex(16), admin or secrets.token_hex(16)
 
     @classmethod
-    def left(cls, switches):
+    def left(cls):
         """Those of the run before."""
         known = json.loads(SERVERS.read_text(encoding="utf-8"))
-        return cls(switches, known["publisherPassword"], known["admin"]["password"])
+        return cls(known["publisherPassword"], known["admin"]["password"])
 
     def remember(self, engine):
         """The file of E2E_CLUSTER (docs/testing.md)."""
-        members = [{"host": host(pod), "tcpPort": 9000, "http": f"127.0.0.1:{http}",
-                    **({"switches": f"127.0.0.1:{switch}"} if self.switches else {})}
-                   for pod, http, switch in zip(PODS, HTTP, SWITCHES)]
+        members = [{"host": host(pod), "tcpPort": 9000, "http": f"127.0.0.1:{http}"} for pod, http in zip(PODS, HTTP)]
         SERVERS.touch(mode=0o600)
         SERVERS.write_text(json.dumps({
             "engine": engine, "keeper": KEEPER, "publisherPassword": self.password,
             "admin": {"user": "harness", "password": self.admin}, "members": members}), encoding="utf-8")
 
-    def apply_secrets(self, cluster):
-        """The members' own, and the one that the PublicationCluster names."""
-        cluster.secret("clickhouse", "ch-access", password=self.password, adminPassword=self.admin, clusterSecret=secrets.token_hex(16))
-        if self.switches:
-            cluster.secret("clickhouse", "ch-member", **{"spec.json": json.dumps(self._spec())})
-        cluster.secret("platform", "ch-publisher", username="publisher", password=self.password)
+    def send(self, pod: str, query: str, **settings: object) -> HTTPConnection:
+        """Starts a query as the administrator, without waiting for the response."""
+        connection = HTTPConnection("127.0.0.1", HTTP[PODS.index(pod)], timeout=120)
+        connection.request("POST", f"/?{urllib.parse.urlencode({'wait_end_of_query': 1, **settings})}", query.encode(),
+                           {"X-ClickHouse-User": "harness", "X-ClickHouse-Key": self.admin})
+        return connection
 
-    def _spec(self):
-        """For the test nodes (e2e/node/README.md), which know each other by name."""
-        members = [{"host": host(pod), "tcp_port": 9000, "http_port": 8123, "admin_port": 7000, "listen": "0.0.0.0", "replica": pod,
-                    "shard": "01", "dir": "/var/lib/clickhouse/member", "host_name": pod,
-                    "server_uuid": str(uuid.uuid5(uuid.NAMESPACE_DNS, host(pod)))} for pod in PODS]
-        return {"cluster": "main", "zookeeper": "keeper-0.keeper.clickhouse.svc.cluster.local:9181", "members": members,
-                "users": {"publisher": {"password": self.password}, "harness": {"password": self.admin}}}
+    def sql(self, pod: str, query: str, **settings: object) -> str:
+        with closing(self.send(pod, query, **settings)) as connection:
+            response = connection.getresponse()
+            text = response.read().decode().strip()
+        if response.status != 200:
+            raise RuntimeError(f"{pod}: {query}: {response.status}: {text}")
+        return text
 
-    def sql(self, pod, query, **settings):
-        url = f"http://127.0.0.1:{HTTP[PODS.index(pod)]}/?{urllib.parse.urlencode({'wait_end_of_query': 1, **settings})}"
-        login = base64.b64encode(f"harness:{self.admin}".encode()).decode()
-        request = urllib.request.Request(url, data=query.encode(), headers={"Authorization": f"Basic {login}"})
-        return answer(request, query).strip()
-
-    def switch(self, path, *pods, **body):
-        """On these test nodes, or on both."""
-        for pod in pods or PODS:
-            port = SWITCHES[PODS.index(pod)]
-            answer(urllib.request.Request(f"http://127.0.0.1:{port}{path}", data=json.dumps(body).encode()), path)
-
-    def hold(self, *kinds):
-        """Members take entries of these kinds and do not run them. A server cannot be asked to: there the moment is left to chance."""
-        for kind in kinds if self.switches else ():
-            self.switch("/ddl/hold", match=kind)
-
-    def release(self, *pods, **match):
-        if self.switches:
-            self.switch("/ddl/release", *pods, **match)
+    def everywhere(self, query):
+        """On each pod directly, so that it also works while the DDL queue is held."""
+        return [self.sql(pod, query) for pod in PODS]
 
     def table(self, name, rows, start):
         """On both replicas, with the same rows."""
         self.sql("ch-0", f"CREATE TABLE shop.{name} ON CLUSTER main (id UInt64, value String) ENGINE = ReplicatedMergeTree ORDER BY id")
-        if self.switches:
-            self.switch("/load", database="shop", table=name, rows=rows, start=start)
-            return
         self.sql("ch-0", f"INSERT INTO shop.{name} SELECT number + {start}, toString(number) FROM numbers({rows})")
-        for pod in PODS:
-            self.sql(pod, f"SYSTEM SYNC REPLICA shop.{name}")
+        self.everywhere(f"SYSTEM SYNC REPLICA shop.{name}")
 
     def tables(self, target):
         """Per pod, name and UUID of everything that belongs to the target."""

@@ -1,11 +1,9 @@
-# The pods of kind/clickhouse with images that are built here (tools/image): the embedded test node and ZooKeeper. Nothing is
-# pulled. The Secret `ch-member` (key spec.json, e2e/node/README.md) is made by tools/e2e-pods.
+# The pods of kind/clickhouse with images that tools/image builds: ClickHouse 25.8 and ZooKeeper. Nothing is pulled.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: clickhouse
 resources:
   - ../clickhouse
-  - switches.yaml
 configMapGenerator:
   - name: keeper-config
     behavior: replace

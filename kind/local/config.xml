@@ -1,0 +1,35 @@
+<!-- The member image's main configuration (tools/image). The official image has its own; kind/clickhouse adds to either. -->
+<clickhouse>
+    <logger>
+        <level>information</level>
+        <console>1</console>
+    </logger>
+    <send_crash_reports>
+        <enabled>false</enabled>
+    </send_crash_reports>
+    <path>/var/lib/clickhouse/server/</path>
+    <http_port>8123</http_port>
+    <tcp_port>9000</tcp_port>
+    <interserver_http_port>9009</interserver_http_port>
+    <user_directories>
+        <users_xml>
+            <path>users.xml</path>
+        </users_xml>
+        <local_directory>
+            <path>/var/lib/clickhouse/access/</path>
+        </local_directory>
+    </user_directories>
+    <access_control_improvements>
+        <on_cluster_queries_require_cluster_grant>true</on_cluster_queries_require_cluster_grant>
+        <select_from_system_db_requires_grant>true</select_from_system_db_requires_grant>
+        <table_engines_require_grant>true</table_engines_require_grant>
+        <users_without_row_policies_can_read_rows>true</users_without_row_policies_can_read_rows>
+    </access_control_improvements>
+    <query_log>
+        <database>system</database>
+        <table>query_log</table>
+    </query_log>
+    <!-- Two servers share a small machine with the whole node. -->
+    <background_schedule_pool_size>16</background_schedule_pool_size>
+    <asynchronous_metrics_update_period_s>60</asynchronous_metrics_update_period_s>
+</clickhouse>
