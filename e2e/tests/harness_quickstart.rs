@@ -3,17 +3,19 @@
 
 #![allow(clippy::unwrap_used)] // helpers of tests are tests as well
 
-use publication_e2e::cluster::{ClickHouseCluster, Lane};
+use publication_e2e::cluster::{ClickHouseCluster, ClusterSpec, Lane, query};
 use publication_e2e::ddl::count_kind;
 use publication_e2e::kubernetes::{ControlPlane, Installed};
 use publication_e2e::operator::{Operator, OperatorLaunch};
-use publication_e2e::paths;
 use publication_e2e::proxy::{FaultProxy, Tls};
 use publication_e2e::workdir::WorkDir;
 use publication_e2e::zookeeper::ZooKeeper;
+use publication_e2e::{Error, paths};
 use tokio::process::Command;
 
 const NOT_RUN: &str = "<!-- not run: ";
+/// As the page's CREATE USER has it.
+const PASSWORD: &str = "PASSWORD";
 
 /// Language and text of each block that a reader runs here, in order.
 fn blocks(page: &str) -> Vec<(String, String)> {
@@ -44,10 +46,13 @@ struct Reader {
 
 impl Reader {
     /// What the page takes for granted: both clusters, `ca.crt` and the chart at hand.
-    async fn new() -> Self {
+    async fn new(lane: Lane) -> Self {
         let work = WorkDir::new("quickstart").unwrap();
         let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
-        let members = ClickHouseCluster::start(2, Lane::V26_9, zookeeper.address(), work.path());
+        let mut spec = ClusterSpec::new(2, zookeeper.address(), work.path()).unwrap();
+        // The page creates the operator's user.
+        spec.publisher = false;
+        let members = ClickHouseCluster::start_spec(spec, lane);
         let kubernetes = work.subdir("kubernetes").unwrap();
         let (cluster, control_plane) = tokio::try_join!(members, ControlPlane::start(&kubernetes)).unwrap();
         let tls = Tls::new(false).unwrap();
@@ -76,7 +81,7 @@ impl Reader {
             .current_dir(self.work.path())
             .env("PATH", path);
         command.env("KUBECONFIG", self.control_plane.kubeconfig()).env("HOME", self.work.path());
-        command.env("PASSWORD", self.cluster.publisher_password());
+        command.env("PASSWORD", PASSWORD);
         println!("{}", paths::output(&mut command, None).await.unwrap());
         if text.starts_with("helm install") {
             self.start_operator().await;
@@ -92,24 +97,30 @@ impl Reader {
         self.operator = Some(launch.start(self.work.path()).await.unwrap());
     }
 
-    /// The embedded engine refuses INSERT into a replicated table: rows go in past SQL.
+    /// Users and grants on every server and the rest on one, as the page says.
     async fn sql(&self, text: &str) {
+        let servers = if text.starts_with("CREATE USER") { self.cluster.members.len() } else { 1 };
         for statement in text.split(';').map(str::trim).filter(|statement| !statement.is_empty()) {
-            let Some(insert) = statement.strip_prefix("INSERT INTO shop.") else {
-                self.cluster.sql(0, statement).await.unwrap();
-                continue;
-            };
-            let (table, _) = insert.split_once(' ').unwrap();
-            let (_, rows) = insert.trim_end_matches(')').rsplit_once("numbers(").unwrap();
-            self.cluster.load_rows("shop", table, rows.parse().unwrap(), 0).await.unwrap();
+            for server in 0..servers {
+                self.cluster.sql(server, statement).await.unwrap();
+            }
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_platform_team_gets_from_helm_install_to_a_publication() {
+    follow_the_page(Lane::V25_8).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_same_steps_work_on_24_8() {
+    follow_the_page(Lane::V24_8).await;
+}
+
+async fn follow_the_page(lane: Lane) {
     let page = std::fs::read_to_string(paths::root().join("docs/quickstart.md")).unwrap();
-    let mut reader = Reader::new().await;
+    let mut reader = Reader::new(lane).await;
     for (language, text) in blocks(&page) {
         println!("{text}\n");
         match language.as_str() {
@@ -122,4 +133,11 @@ async fn a_new_platform_team_gets_from_helm_install_to_a_publication() {
     assert_eq!(tables.trim(), "orders", "the old table is gone");
     let entries = reader.zookeeper.keeper().ddl_entries().await.unwrap();
     assert_eq!(count_kind(&entries, "EXCHANGE", None), 1);
+
+    let server = reader.cluster.member(1).unwrap().http();
+    let refused = query(1, server, ("publisher", PASSWORD), "TRUNCATE TABLE shop.orders", &[]).await;
+    assert!(
+        matches!(refused, Err(Error::Sql { code: Some(497), .. })),
+        "the grants are enforced: {refused:?}"
+    );
 }
