@@ -84,7 +84,7 @@ async fn assert_same_as_table(bed: &Bed, model: &str) -> Result<String> {
     let definition = |table: &str| format!("SHOW CREATE TABLE shop.{table} FORMAT TSVRaw");
     let rows = |table: &str| format!("SELECT * FROM shop.{table} ORDER BY id");
     let twin = format!("{model}_table");
-    // The adapter can lose the twin's comments to an ALTER that it does not wait for.
+    // The adapter sets the twin's comments on only one replica, which may be either.
     let uncommented = |text: &str| text.replace(COLUMN_COMMENT, "").replace(TABLE_COMMENT, "");
     let ours = cluster.sql(0, &definition(model)).await?;
     assert_eq!(

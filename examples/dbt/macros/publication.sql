@@ -30,7 +30,7 @@
   {% endcall %}
 
   {#- The adapter's add_index_and_projections() does not wait for its ALTER. A replica that applies it late would write parts
-      without the index, and lose the comments. -#}
+      without the index, and lose the column comments. -#}
   {%- set additions = [] -%}
   {%- for projection in config.get('projections') or [] -%}
     {% do additions.append('add ' ~ clickhouse_projection_ddl(projection)) %}
@@ -43,7 +43,9 @@
       alter table {{ candidate }} {{ additions | join(', ') }} settings alter_sync = 2
     {% endcall %}
   {% endif %}
-  {% do persist_docs(candidate, model) %}
+  {#- Two statements: an ALTER with both table and column comments reaches only one replica, even ON CLUSTER. -#}
+  {% do persist_docs(candidate, model, for_columns=false) %}
+  {% do persist_docs(candidate, model, for_relation=false) %}
 {% endmacro %}
 
 {#- A replicated table drops an inserted block that equals an earlier one, even within one INSERT. The setting goes before the
