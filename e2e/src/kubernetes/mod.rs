@@ -48,7 +48,12 @@ pub struct ControlPlane {
 struct Own {
     rights: Rights,
     // Ended in this order: clients of a server end before it.
-    _processes: [Leashed; 3],
+    _manager: Leashed,
+    apiserver: Leashed,
+    etcd: Leashed,
+    port: u16,
+    token: String,
+    etcd_url: String,
     pki: Pki,
     audit_log: PathBuf,
 }
@@ -85,17 +90,7 @@ impl ControlPlane {
         let text = access::kubeconfig_text(&server, &pki.ca_pem, ADMIN, &token);
         let kubeconfig = access::write_private(&dir.join("admin.kubeconfig"), &text)?;
         let client = Client::try_from(config_of(&text).await?).context("Kubernetes client")?;
-        eventually(READY_WITHIN, "the API server is ready", || {
-            let running = etcd.check_running().and_then(|()| apiserver.check_running());
-            let client = client.clone();
-            async move {
-                running?;
-                let request = http::Request::get("/readyz").body(Vec::new()).context("readyz")?;
-                let text = client.request_text(request).await.context("readyz")?;
-                Ok(Seen::when(text == "ok", text))
-            }
-        })
-        .await?;
+        ready(&client, &mut etcd, &mut apiserver).await?;
 
         let manager = Launch::new("kube-controller-manager", manager, dir.join("controller-manager.log"))
             .arg(format!("--kubeconfig={}", kubeconfig.display()))
@@ -106,7 +101,12 @@ impl ControlPlane {
             .await?;
         let own = Some(Own {
             rights: Rights::new(audit_log.clone()),
-            _processes: [manager, apiserver, etcd],
+            _manager: manager,
+            apiserver,
+            etcd,
+            port,
+            token,
+            etcd_url,
             pki,
             audit_log,
         });
@@ -124,6 +124,19 @@ impl ControlPlane {
 
     fn own(&self) -> Result<&Own> {
         self.own.as_ref().ok_or_else(|| Error::other("the API server", "it is not ours"))
+    }
+
+    pub async fn kill_api_server(&mut self) -> Result<()> {
+        self.own.as_mut().context("an API server of our own")?.apiserver.kill9().await
+    }
+
+    /// Starts a killed API server again, on the same port and with the same data.
+    pub async fn restart_api_server(&mut self) -> Result<()> {
+        let own = self.own.as_mut().context("an API server of our own")?;
+        let program = paths::tool("kube-apiserver")?;
+        own.apiserver =
+            start_apiserver(program, &self.dir, &own.pki, own.port, &own.token, &own.etcd_url).await?;
+        ready(&self.client.0, &mut own.etcd, &mut own.apiserver).await
     }
 
     pub fn is_ours(&self) -> bool {
@@ -148,6 +161,19 @@ impl ControlPlane {
     pub fn api_calls(&self) -> Result<Vec<ApiCall>> {
         audit::read(&self.own()?.audit_log)
     }
+}
+
+async fn ready(client: &Client, etcd: &mut Leashed, apiserver: &mut Leashed) -> Result<()> {
+    eventually(READY_WITHIN, "the API server is ready", || {
+        let running = etcd.check_running().and_then(|()| apiserver.check_running());
+        async move {
+            running?;
+            let request = http::Request::get("/readyz").body(Vec::new()).context("readyz")?;
+            let text = client.request_text(request).await.context("readyz")?;
+            Ok(Seen::when(text == "ok", text))
+        }
+    })
+    .await
 }
 
 async fn config_of(kubeconfig: &str) -> Result<kube::Config> {

@@ -29,9 +29,11 @@ mod namespaces;
 mod new_disk;
 mod obstacles;
 mod operators;
+mod outages;
 mod own_clusters;
 mod page;
 mod receipts;
+mod refusals;
 mod retention;
 mod scenarios;
 mod selection;
@@ -70,6 +72,8 @@ fn main() {
         stuck::CASES,
         drift::CASES,
         late::CASES,
+        refusals::CASES,
+        outages::CASES,
         operators::CASES,
         killed::CASES,
         leader::CASES,

@@ -17,7 +17,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("receipts_are_bounded", 2, |s| Box::pin(bounded(s))),
 ];
 
-async fn receipt(s: &Stage, name: &str, more: &[&str]) -> Result<Value> {
+pub async fn receipt(s: &Stage, name: &str, more: &[&str]) -> Result<Value> {
     let mut args = vec!["receipt", name, "-n", SPACE, "-o", "json"];
     args.extend(more);
     let output = run(s.env.control_plane.kubeconfig(), &args, "").await?;
@@ -26,7 +26,7 @@ async fn receipt(s: &Stage, name: &str, more: &[&str]) -> Result<Value> {
 }
 
 /// The verdict and the names of the findings.
-async fn verified(s: &Stage, receipt: &Value, live: bool, code: i32) -> Result<Vec<String>> {
+pub async fn verified(s: &Stage, receipt: &Value, live: bool, code: i32) -> Result<Vec<String>> {
     let mut args = vec!["verify-receipt", "-", "-o", "json"];
     args.extend(live.then_some("--live"));
     let output = run(s.env.control_plane.kubeconfig(), &args, &receipt.to_string()).await?;

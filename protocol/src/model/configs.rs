@@ -33,7 +33,15 @@ pub(super) fn light() -> Vec<Config> {
             again: true,
             ..base("n2_w1_deletion")
         },
-        Config { busy: true, removal: true, snapshot: true, coarse: true, ..base("n2_w1_refusals") },
+        Config { faults: 1, busy: true, snapshot: true, coarse: true, ..base("n2_w1_refusals") },
+        Config {
+            absent_target: true,
+            busy: true,
+            removal: true,
+            loss: true,
+            coarse: true,
+            ..base("n2_w1_refusals_absent_target")
+        },
     ]
 }
 
