@@ -19,8 +19,18 @@ fn ids() -> BTreeSet<&'static str> {
 /// Sections of the protocol and how many numbered rules each has; E, F and H have a table beside them.
 #[test]
 fn every_rule_of_the_protocol_has_one_line() {
-    let sections =
-        [("A", 8), ("B", 10), ("C", 14), ("D", 6), ("E", 2), ("F", 3), ("G", 5), ("H", 3), ("J", 5)];
+    let sections = [
+        ("A", 8),
+        ("B", 10),
+        ("C", 14),
+        ("D", 6),
+        ("E", 2),
+        ("F", 3),
+        ("G", 5),
+        ("H", 3),
+        ("J", 5),
+        ("N", 7),
+    ];
     let mut wanted: BTreeSet<String> = ["E", "F", "H", "api"].map(str::to_owned).into();
     wanted.extend(sections.iter().flat_map(|(s, count)| (1..=*count).map(move |n| format!("{s}-{n}"))));
     assert_eq!(ids().into_iter().map(str::to_owned).collect::<BTreeSet<_>>(), wanted);

@@ -19,11 +19,13 @@ macro_rules! planted {
     };
 }
 
+pub mod activity;
 pub mod adjudicate;
 pub mod admission;
 pub mod authority;
 pub mod canonical;
 pub mod classify;
+mod cleanup_health;
 pub mod code;
 pub mod diagnose;
 pub mod driver;

@@ -1,5 +1,6 @@
 //! The small ports behind which every effect lives. Nothing here retries; what is not surely known is `Unknown`.
 
+use crate::activity::ActivityAnswer;
 use crate::authority::{DispatchPermit, Mutation, MutationAnswer, Now};
 use crate::facade::FacadeSeen;
 use crate::generation::TableFact;
@@ -130,7 +131,7 @@ pub struct Health {
     pub readonly: bool,
     /// `is_session_expired`.
     pub session_expired: bool,
-    /// `queue_size`.
+    /// `queue_size` without `merges_in_queue`: a replica that has only merges left has all its data (N-1).
     pub queue_size: u64,
     /// `lost_part_count`.
     pub lost_parts: u64,
@@ -219,6 +220,10 @@ pub trait Catalog {
     fn members(&self, ask: &MembersAsk) -> impl Future<Output = MembersAnswer> + Send;
     /// What an admitted operation would run into later (B-4, B-7, B-9), each member at its own endpoint.
     fn preflight(&self, ask: &PreflightAsk) -> impl Future<Output = PreflightAnswer> + Send;
+    /// N-2, N-3: the writes in flight, each member at its own endpoint. A catalog that does not implement this reports none.
+    fn activity(&self) -> impl Future<Output = ActivityAnswer> + Send {
+        std::future::ready(ActivityAnswer::default())
+    }
 }
 
 /// D: the distributed DDL.

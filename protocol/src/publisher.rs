@@ -66,7 +66,12 @@ where
         driver.passed().iter().skip(known).copied().for_each(&written);
         input = match call {
             Call::ReadSlot(key) => Input::Slot(ports.control.read_all(&key).await),
-            Call::Members(ask) => Input::Members(ports.catalog.members(&ask).await),
+            Call::Members(ask) => {
+                if driver.needs_activity() {
+                    driver.activity_read(ports.catalog.activity().await);
+                }
+                Input::Members(ports.catalog.members(&ask).await)
+            }
             Call::Preflight(ask) => Input::Preflight(ports.catalog.preflight(&ask).await),
             Call::Scan(cluster, tokens) => Input::Scan(match driver.scan_server() {
                 Some(server) => ports.ddl.scan_on(server, &cluster, &tokens).await,

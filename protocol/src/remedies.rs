@@ -49,8 +49,20 @@ pub const LOST_PARTS: &str =
 /// K08: of target or candidate.
 pub const EXTRA_REPLICA: &str = "Find out whose replica that is: a member to come belongs into remote_servers everywhere; of a server that is gone for good, SYSTEM DROP REPLICA clears Keeper. The table itself stays.";
 
-/// G-1: of the published table.
-pub const KEPT_UNTIL_HEALTHY: &str = "Readers have the new table; let that member catch up. Where it never will, rename the old table to a private name, ON CLUSTER: the publication then ends, and that table is yours.";
+/// N-4: of the published table.
+pub const KEPT_UNTIL_HEALTHY: &str = "Readers have the new table. Restore that replica's Keeper session, or run SYSTEM RESTORE REPLICA. After a lost part, rename the old table to a private name, ON CLUSTER: the publication then ends, and that table is yours.";
+
+/// N-2.
+pub(crate) const CANDIDATE_WRITER: &str = "Wait for the load to end. To deliver waiting rows now, run SYSTEM FLUSH ASYNC INSERT QUEUE, SYSTEM FLUSH DISTRIBUTED, or OPTIMIZE TABLE for a Buffer table, on that replica.";
+
+/// N-3.
+pub(crate) const TARGET_WRITER: &str = "If those rows matter, pause the writers until the publication has succeeded, and make sure that the candidate has their rows.";
+
+/// N-5.
+pub(crate) const VIEW_KEPT: &str = "Nothing: the view reads the new table after the publication.";
+
+/// B-4.
+pub(crate) const DDL_PROFILE: &str = "Set allow_ddl = 1, allow_distributed_ddl = 1 and readonly = 0 in the settings profile of the operator's user, on every replica.";
 
 /// K21.
 pub const DROP_LIMIT: &str = "Raise `max_table_size_to_drop` on that member, in its configuration or in the profile of the operator's user.";

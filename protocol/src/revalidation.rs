@@ -18,6 +18,18 @@ pub enum Revalidation {
     Unreadable(Finding),
 }
 
+impl Revalidation {
+    /// Adds the worst finding of [`crate::activity::judge`]. A writer or a forbidding profile may last for hours, so the slot
+    /// is released; a replica that did not answer is waited for.
+    pub(crate) fn and(self, activity: Option<Finding>) -> Self {
+        match (self, activity) {
+            (Self::Holds, Some(finding)) if finding.rule == "B-2" => Self::Unreadable(finding),
+            (Self::Holds, Some(finding)) => Self::Changed(finding),
+            (judged, _) => judged,
+        }
+    }
+}
+
 /// D-1.
 pub fn revalidate(
     record: &Record,

@@ -73,7 +73,7 @@ fn run(rest: &mut Chars<'_>, accept: impl Fn(char) -> bool) -> String {
 }
 
 /// The inside of a quoted token: backslash escapes, and the quote doubled.
-fn quoted(rest: &mut Chars<'_>, quote: char) -> Option<String> {
+pub(crate) fn quoted(rest: &mut Chars<'_>, quote: char) -> Option<String> {
     let mut inside = String::new();
     loop {
         match rest.next()? {
@@ -289,6 +289,28 @@ pub fn parenthesised(tokens: &[Token]) -> Option<&[Token]> {
         }
     }
     None
+}
+
+/// Splits at the commas outside of brackets. The list ends at a closing bracket that it did not open, or with the tokens.
+pub(crate) fn split_list(tokens: &[Token]) -> Vec<&[Token]> {
+    let (mut items, mut start, mut end, mut depth) = (Vec::new(), 0, tokens.len(), 0_usize);
+    for (at, token) in tokens.iter().enumerate() {
+        match token {
+            Token::Symbol('(' | '[') => depth += 1,
+            Token::Symbol(')' | ']') if depth == 0 => {
+                end = at;
+                break;
+            }
+            Token::Symbol(')' | ']') => depth -= 1,
+            Token::Symbol(',') if depth == 0 => {
+                items.push(&tokens[start..at]);
+                start = at + 1;
+            }
+            _ => {}
+        }
+    }
+    items.push(&tokens[start..end]);
+    items
 }
 
 /// An unambiguous text for tokens, to be hashed: kind, length, value.

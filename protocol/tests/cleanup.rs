@@ -11,7 +11,8 @@ use publication_protocol::driver::{Call, End, Input, Memory, Report, Requeue};
 use publication_protocol::finding::Finding;
 use publication_protocol::limits::CLEANUP_EPOCHS_MAX;
 use publication_protocol::phase::Phase;
-use publication_protocol::remedies::{EXTRA_REPLICA, KEPT_UNTIL_HEALTHY};
+use publication_protocol::ports::Health;
+use publication_protocol::remedies::KEPT_UNTIL_HEALTHY;
 use publication_protocol::sqltext::Ddl;
 
 fn pass(world: &World) -> Report {
@@ -34,7 +35,7 @@ fn published_and_unhealthy() -> World {
     let world = World::new(2, true);
     world.lock().execution = Execution::Manual;
     pass(&world);
-    world.lock().members[1].unhealthy = true;
+    world.lock().members[1].readonly = true;
     world.lock().execute_all();
     world
 }
@@ -72,19 +73,53 @@ fn cleanup_begins_only_when_the_published_table_is_healthy_and_completion_does_n
     let report = pass(&world);
     assert_eq!(world.phase(), Some(Phase::Committed), "what is proved is stored");
     assert_eq!((world.entries("retire"), report.end), (0, End::Waiting));
-    world.lock().members[1].unhealthy = false;
+    world.lock().members[1].readonly = false;
     pass(&world);
     assert_eq!(world.entries("retire"), 1);
-    world.lock().members[1].unhealthy = true;
+    world.lock().members[1].readonly = true;
     world.lock().execution = Execution::AtOnce;
     world.lock().execute_all();
     assert_eq!(until_quiet(&world, &intent()).end, End::Succeeded);
 }
 
-/// The record is held meanwhile, so status has to say for what.
-// proves: G-1, F
+/// One pass over a committed publication whose second replica shows this health. Gives the retire entries and the messages.
+fn cleanup_with(change: fn(&mut Health)) -> (usize, Vec<String>) {
+    let world = published_and_unhealthy();
+    pass(&world);
+    world.lock().members[1].readonly = false;
+    let mut stepper = Stepper::new(&world, &intent());
+    let call = stepper.until(Input::Begin, |call| matches!(call, Call::Members(_)));
+    let Input::Members(mut answer) = stepper.perform(call) else { panic!("members") };
+    change(answer.members[1].health.as_mut().expect("health"));
+    let findings = stepper.finish(Input::Members(answer)).findings;
+    (world.entries("retire"), findings.into_iter().map(|finding| finding.message).collect())
+}
+
+// proves: N-4
 #[test]
-fn a_cleanup_that_waits_for_a_healthy_table_says_so_once_it_lasts() {
+fn a_published_table_that_takes_inserts_and_mutations_is_cleaned_up() {
+    let busy = |health: &mut Health| {
+        (health.queue_size, health.unfinished_mutations, health.parts_to_check) = (40, 1, 1);
+        health.log_max_index = health.log_pointer + 7;
+    };
+    assert_eq!(cleanup_with(busy), (1, vec![]));
+}
+
+// proves: N-4
+#[test]
+fn the_old_table_is_kept_when_the_new_one_lost_a_part_or_its_keeper_session() {
+    let kept = |field: &str| {
+        (0, vec![format!("the old table is kept until the new one is healthy: h2:9000 (replica 2): {field}")])
+    };
+    assert_eq!(cleanup_with(|health| health.lost_parts = 1), kept("lost_part_count = 1"));
+    assert_eq!(cleanup_with(|health| health.session_expired = true), kept("is_session_expired = 1"));
+    assert_eq!(cleanup_with(|health| health.keeper_exception = true), kept("zookeeper_exception is set"));
+}
+
+/// The record is held meanwhile, so status has to say for what.
+// proves: G-1, F, N-4
+#[test]
+fn a_cleanup_that_waits_for_a_healthy_table_says_so_from_the_start() {
     let world = published_and_unhealthy();
     pass(&world);
     assert_eq!(world.phase(), Some(Phase::Committed));
@@ -95,16 +130,9 @@ fn a_cleanup_that_waits_for_a_healthy_table_says_so_once_it_lasts() {
         told.push(report.findings.first().map(|f| (f.code, f.message.clone(), f.remedy)));
         memory = report.memory;
     }
-    assert_eq!(told[..16], vec![None; 16], "a passing thing is nobody's trouble");
-    let message = "the old table is kept until the new one is healthy: h2:9000 (replica 2): queue_size = 3";
+    let message = "the old table is kept until the new one is healthy: h2:9000 (replica 2): is_readonly = 1";
     let wanted = (ErrorCode::CleanupBlocked, message.to_owned(), Some(KEPT_UNTIL_HEALTHY));
-    assert_eq!(told.pop(), Some(Some(wanted)));
-    // A replica that is no member never becomes healthy by itself.
-    let mut stepper = Stepper::with(&world, &intent(), memory);
-    let call = stepper.until(Input::Begin, |call| matches!(call, Call::Members(_)));
-    let Input::Members(mut answer) = stepper.perform(call) else { panic!("members") };
-    answer.members[1].health.as_mut().expect("health").total_replicas = 3;
-    assert_eq!(stepper.finish(Input::Members(answer)).findings[0].remedy, Some(EXTRA_REPLICA));
+    assert_eq!(told, vec![Some(wanted); 20]);
     // The way out that its remedy names.
     let old = world.lock().members.iter_mut().map(|m| m.tables.remove(CANDIDATE)).collect::<Vec<_>>();
     assert_eq!(old, [Some(OLD), Some(OLD)]);
@@ -112,7 +140,7 @@ fn a_cleanup_that_waits_for_a_healthy_table_says_so_once_it_lasts() {
     assert_eq!((report.end, world.entries("retire"), world.entries("drop")), (End::Succeeded, 0, 0));
     // Once begun, the cleanup waits for its own statement and for nobody's health.
     let world = retiring();
-    world.lock().members[1].unhealthy = true;
+    world.lock().members[1].readonly = true;
     let mut memory = Memory::default();
     for _ in 0..20 {
         let report = one(&world, &intent(), memory).expect("no crash");

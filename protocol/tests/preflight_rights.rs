@@ -256,3 +256,40 @@ fn a_first_publication_takes_less_of_each_name() {
     assert_eq!(judged(false, &[], |a| a.members[1].grants = exact().collect()), vec![]);
     assert_eq!(judged(true, &[], |a| a.members[1].grants = exact().collect()).len(), 1);
 }
+
+// proves: B-4, K19
+#[test]
+fn the_narrowest_grant_or_revocation_decides() {
+    // Each scope includes the control table, and is narrower than the one before it.
+    let scopes = [
+        ("pub", None, true),
+        ("publication", None, true),
+        ("publication", None, false),
+        ("publication", Some("pub"), true),
+        ("publication", Some("publication_authority"), false),
+    ];
+    let insert = |at: usize, revoked| {
+        let (database, table, wildcard) = scopes[at];
+        Grant {
+            database: Some(database.into()),
+            table: table.map(Into::into),
+            wildcard,
+            revoked,
+            ..granted("INSERT")
+        }
+    };
+    for given in 0..scopes.len() {
+        for revoked in 0..scopes.len() {
+            let found = judged(true, &[], |answer| {
+                answer.members[1].grants.extend([insert(given, false), insert(revoked, true)])
+            });
+            assert_eq!(
+                found.is_empty(),
+                given > revoked,
+                "{:?} against {:?}",
+                scopes[given],
+                scopes[revoked]
+            );
+        }
+    }
+}

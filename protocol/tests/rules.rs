@@ -47,4 +47,6 @@ mod verdict_judge;
 mod verdict_late;
 mod verdict_races;
 mod verdict_rebound;
+mod views;
 mod ways_out;
+mod writers;

@@ -8,6 +8,7 @@ use super::sql;
 use super::transport::Endpoint;
 use futures::future::{join_all, try_join_all};
 use futures::try_join;
+use publication_protocol::activity::ActivityAnswer;
 use publication_protocol::generation::TableFact;
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::ports::{Catalog, MemberAnswer, MembersAnswer, MembersAsk, ReadFailure, Scope};
@@ -209,6 +210,10 @@ impl Catalog for MemberCatalog {
 
     async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
         self.read_preflight(ask).await
+    }
+
+    async fn activity(&self) -> ActivityAnswer {
+        super::activity::read(&self.connection).await
     }
 }
 

@@ -1,8 +1,10 @@
 //! ClickHouse over HTTP(S): the protocol's ports `ControlTable`, `Catalog` and `Ddl`.
 //!
 //! A [`Connection`] is built for each pass. Reads are bounded; mutations and distributed statements go over the
-//! one-shot transport (C-4). Nothing here retries, decides, or keeps a server's text.
+//! one-shot transport (C-4). Nothing here decides or keeps a server's text. The only thing that is ever sent again is a read
+//! that a server refused because too many queries were running.
 
+mod activity;
 mod ask;
 mod authority;
 mod backlog;
@@ -16,6 +18,7 @@ mod error_fuzz;
 mod header;
 mod members;
 mod meter;
+mod pace;
 mod permit;
 mod preflight;
 pub mod probe;

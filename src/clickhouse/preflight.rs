@@ -6,8 +6,8 @@ use super::ask::From;
 use super::backlog;
 use super::catalog::MemberCatalog;
 use super::rows::{
-    Attributed, ColumnRow, ConfiguredRow, DefinitionRow, GrantRow, LimitRow, PathRow, PolicyRow, Read,
-    ReplicaSetRow, UseRow,
+    Attributed, CatalogsRow, ColumnRow, ConfiguredRow, DefinitionRow, GrantRow, LimitRow, PathRow, PolicyRow,
+    Read, ReplicaSetRow, UseRow,
 };
 use super::sql::{self, Inner};
 use super::transport::Endpoint;
@@ -100,32 +100,28 @@ async fn one(
         connection.identify(endpoint).await.map_err(|f| vec![failed(endpoint, f, SELECT_SYSTEM)])?;
     let look = Look { connection, endpoint, server };
     let (database, names) = (ask.database.as_str(), [ask.target.as_str(), ask.candidate.as_str()]);
-    let (definitions, configured, uses, policies, grants, paths, sets, limits) = join!(
-        look.rows::<DefinitionRow>(SELECT_SYSTEM, sql::definitions(&ask.target)),
+    let (definitions, configured, policies, grants, catalogs) = join!(
+        look.rows::<DefinitionRow>(SELECT_SYSTEM, sql::definitions_with_tables(ask)),
         look.rows::<ConfiguredRow>(SHOW_DICTIONARIES, sql::configured_dictionaries()),
-        look.rows::<UseRow>(SELECT_SYSTEM, sql::table_uses(database, &names)),
         look.rows::<PolicyRow>(SHOW_POLICIES, sql::row_policies(database, &names)),
         look.grants(ask),
-        look.rows::<PathRow>(SELECT_SYSTEM, sql::paths(&ask.zookeeper_path, ask.replaced_path.as_deref())),
-        look.rows::<ReplicaSetRow>(SELECT_SYSTEM, sql::replica_sets(database, &names)),
-        look.rows::<LimitRow>(SELECT_SYSTEM, sql::limits()),
+        look.rows::<CatalogsRow>(SELECT_SYSTEM, sql::catalogs(ask)),
     );
     let mut failures = Vec::new();
-    let (definitions, configured, uses, policies) = (
+    let (definitions, configured, policies, grants, catalogs) = (
         kept(definitions, &mut failures),
         kept(configured, &mut failures),
-        kept(uses, &mut failures),
         kept(policies, &mut failures),
-    );
-    let (grants, paths, sets, limits) = (
         kept(grants, &mut failures),
-        kept(paths, &mut failures),
-        kept(sets, &mut failures),
-        kept(limits, &mut failures),
+        kept(catalogs, &mut failures),
     );
     if !failures.is_empty() {
         return Err(failures);
     }
+    let [catalogs] = <[_; 1]>::try_from(catalogs)
+        .map_err(|_| vec![failed(endpoint, ReadFailure::Malformed, SELECT_SYSTEM)])?;
+    let paths: Vec<PathRow> = catalogs.paths.into_iter().map(PathRow::from).collect();
+    let limits: Vec<LimitRow> = catalogs.limits.into_iter().map(LimitRow::from).collect();
     Ok(MemberFacts {
         server_uuid: look.server,
         server_version,
@@ -134,7 +130,7 @@ async fn one(
             .into_iter()
             .map(|row| ConfiguredDictionary { name: row.name, source: row.source })
             .collect(),
-        tables: uses.into_iter().map(table_use).collect(),
+        tables: catalogs.uses.into_iter().map(UseRow::from).map(table_use).collect(),
         policies: policies
             .into_iter()
             .map(|row| Policy { name: row.short_name, table: row.table, effect: row.effect })
@@ -142,8 +138,10 @@ async fn one(
         grants: grants.into_iter().map(grant).collect(),
         same_path: paths.iter().filter(|row| row.same == 1).map(path_owner).collect(),
         below_target: paths.iter().filter(|row| row.below == 1).map(path_owner).collect(),
-        replicas: sets
+        replicas: catalogs
+            .replica_sets
             .into_iter()
+            .map(ReplicaSetRow::from)
             .map(|row| ReplicaSet {
                 table: row.table,
                 own: row.replica_name,

@@ -12,9 +12,13 @@ use publication_protocol::sqltext::{Ddl, Statement, TableName};
 use std::collections::BTreeSet;
 use std::fmt;
 
+mod activity;
 mod entries;
 mod preflight;
 mod scratch;
+
+pub(super) use activity::activity;
+pub(super) use preflight::{catalogs, definitions_with_tables};
 
 pub use entries::{all_ours, bootstraps, queue};
 pub use scratch::{Scratch, ScratchStep};
@@ -225,17 +229,21 @@ pub fn replication(database: &str, names: &[&str]) -> Inner {
     ))
 }
 
-/// All that is read of a server's tables, in one statement: each part is an array of the rows that its own read gives.
-/// Parts are joined, not scalar subqueries: a distributed query would compute those where it begins.
+/// All that is read of a server's tables, in one statement.
 pub fn look(cluster: &str, database: &str, names: &[&str], health_of: &str) -> Inner {
-    let parts = [
+    joined([
         ("views", cluster_rows(cluster)),
         ("databases", database_engine(database)),
         ("tables", tables(database, names)),
         ("replication", replication(database, names)),
         ("health", health(database, health_of)),
         ("mutations", unfinished_mutations(database, health_of)),
-    ];
+    ])
+}
+
+/// Several reads in one statement: each part is an array of the rows that its own read gives.
+/// Parts are joined, not scalar subqueries: a distributed query would compute those where it begins.
+fn joined<const N: usize>(parts: [(&str, Inner); N]) -> Inner {
     let names = parts.each_ref().map(|(name, _)| *name).join(", ");
     let parts = parts
         .map(|(name, Inner(read))| {
@@ -253,9 +261,11 @@ pub fn exists(database: &str, name: &str) -> Sql {
 
 /// B-8. Exception texts are reduced on the server to whether there is one. `last_queue_update_exception` is not asked for: a
 /// server keeps it after it has recovered, and a queue that cannot be read leaves `log_pointer` behind.
+///
+/// N-1: merges are subtracted, so every other type of queue entry counts, including types that later servers add.
 pub fn health(database: &str, name: &str) -> Inner {
     Inner(format!(
-        "SELECT {SERVER}, is_readonly, is_session_expired, toUInt64(queue_size) AS queue_size, \
+        "SELECT {SERVER}, is_readonly, is_session_expired, toUInt64(queue_size - merges_in_queue) AS queue_size, \
          toUInt64(lost_part_count) AS lost_part_count, toUInt64(parts_to_check) AS parts_to_check, \
          toUInt64(active_replicas) AS active_replicas, toUInt64(total_replicas) AS total_replicas, \
          toUInt64(log_max_index) AS log_max_index, toUInt64(log_pointer) AS log_pointer, \

@@ -159,6 +159,22 @@ fn preflight_reads() {
     insta::assert_snapshot!(text.join("\n"));
 }
 
+// proves: N-2, N-5, K01
+#[test]
+fn joined_reads() {
+    let ask = publication_protocol::preflight::PreflightAsk {
+        cluster: "main".into(),
+        database: "my-db".into(),
+        target: "it's".into(),
+        candidate: "it's__pub_1".into(),
+        zookeeper_path: "/p/new".into(),
+        replaced_path: Some("/p/old".into()),
+        backlog: false,
+    };
+    let reads = [activity(), catalogs(&ask), definitions_with_tables(&ask)];
+    insta::assert_snapshot!(reads.map(|read| read.here().text().to_owned()).join("\n"));
+}
+
 /// A self-test has statements for its own tables only, and the queue shows them as they were meant.
 // proves: C-2, C-3, D-3, K01
 #[test]

@@ -5,6 +5,7 @@
 //! on the wire, and an exception inside of a successful answer is looked for here.
 
 use super::error::{ServerError, error_response, read_failure};
+use super::pace::Pace;
 use super::rows::Read;
 use super::silence::{silence, without_exception};
 use super::sql::Sql;
@@ -122,11 +123,11 @@ pub enum Answer {
 }
 
 /// Calls servers.
-#[derive(Clone)]
 pub(super) struct Transport {
     connector: HttpsConnector<HttpConnector>,
     headers: Headers,
     timeouts: Timeouts,
+    pace: Pace,
 }
 
 impl Transport {
@@ -139,7 +140,7 @@ impl Transport {
             .https_or_http()
             .enable_http1()
             .wrap_connector(http);
-        Self { connector, headers, timeouts }
+        Self { connector, headers, timeouts, pace: Pace::default() }
     }
 
     pub(super) fn timeouts(&self) -> &Timeouts {
@@ -163,17 +164,22 @@ impl Transport {
     where
         T: RowOwned + RowRead + Read,
     {
+        self.pace.read(endpoint.label(), self.timeouts.read, || self.read_once(endpoint, sql)).await
+    }
+
+    async fn read_once<T>(&self, endpoint: &Endpoint, sql: &Sql) -> Result<Vec<T>, ReadFailure>
+    where
+        T: RowOwned + RowRead + Read,
+    {
         let wire = Wire::of_rows(READ_BYTES_MAX);
         let client = super::settings::read(self.timeouts.read, self.timeouts.ddl_wait)
             .into_iter()
             .fold(self.client(endpoint, &wire), |client, (name, value)| client.with_setting(name, value));
-        let rows = quietly(all_rows::<T>(&client, sql));
-        let rows = tokio::time::timeout(self.timeouts.read, rows).await;
+        let rows = quietly(all_rows::<T>(&client, sql)).await;
         let traffic = wire.seal();
         if traffic.refused {
             return Err(ReadFailure::NoAnswer(without_exception(traffic.opening)));
         }
-        let rows = rows.map_err(|_| ReadFailure::NoAnswer(Silence::TimedOut))?;
         rows.map_err(|error| failure(&error, T::OF, traffic.opening))
     }
 

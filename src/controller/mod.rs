@@ -36,6 +36,7 @@ mod owners;
 mod pass;
 mod phase_time;
 mod places;
+mod progress;
 mod publication;
 mod receipts;
 mod refused;

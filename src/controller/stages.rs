@@ -5,7 +5,7 @@ use super::conditions::{Conditions, cut, is_true};
 use super::findings::{joined, told};
 use super::room::Room;
 use super::status::Facts;
-use super::stuck;
+use super::{progress, stuck};
 use crate::api::{ClusterPublicationStatus, ConditionType, Outcome, Reason, Word};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use publication_protocol::code::ErrorCode;
@@ -123,7 +123,7 @@ fn said(facts: &Facts<'_>, room: Room) -> Said {
             "the operator is stopping, or a failed check has halted it; nothing new is dispatched".to_owned(),
         ),
         Some(Held::Behind(older)) => (Word::Waiting, format!("{older} was there first and goes first")),
-        None => (Word::Progressing, String::new()),
+        None => (Word::Progressing, progress::cleanup(report).to_owned()),
     };
     Said { gate: report.held.as_ref().map(|_| Gate::Slot), reason: reason.into(), text }
 }

@@ -319,3 +319,17 @@ fn a_deadline_leaves_the_stage_that_was_waited_at() {
     );
     assert_eq!(status.outcome, Some(Outcome::Failed));
 }
+
+// proves: N-4
+#[test]
+fn a_cleanup_that_waits_says_which_step_it_is_at() {
+    for (phase, step) in [
+        (Phase::Committed, "is not renamed or dropped yet"),
+        (Phase::RetirePending, "is being renamed"),
+        (Phase::DropPending, "is being dropped"),
+    ] {
+        let report = of(record_in(phase, 2), End::Waiting, [MemberState::Committed, MemberState::Committed]);
+        let ready = message(&first(&report), "Ready");
+        assert!(ready.contains(step), "{phase}: {ready}");
+    }
+}

@@ -4,6 +4,7 @@
 //! `Clone + Hash` (the permit leaves by value inside [`Call::Send`] and is never part of the state), so that a
 //! model checker can run exactly this code.
 
+mod activity;
 mod again;
 mod authority_read;
 mod call;
@@ -27,6 +28,7 @@ pub use report::{End, Held, Memory, Report, Requeue};
 pub use retries::Retries;
 pub use review::{Review, Standing, admission_ask, review};
 
+use crate::activity::ActivityAnswer;
 use crate::admission::Bound;
 use crate::authority::PendingCas;
 use crate::canonical::Digest;
@@ -121,6 +123,8 @@ pub struct Driver {
     stuck: Option<Stuck>,
     held: Option<Held>,
     warnings: Vec<Finding>,
+    /// N-2: read just before the members, and judged with them.
+    activity: Option<Box<ActivityAnswer>>,
     converged: bool,
     passed: Vec<crate::phase::Phase>,
     /// For the receipt alone.
@@ -156,6 +160,7 @@ impl Driver {
             stuck: None,
             held: None,
             warnings: Vec::new(),
+            activity: None,
             converged: false,
             passed: Vec::new(),
             history: Vec::new(),

@@ -7,9 +7,8 @@ use super::{
     After, BACKOFF_DOUBLINGS_MAX, Call, DISPATCHES_PER_PASS_MAX, Driver, End, OBSERVATIONS_PER_PASS_MAX,
     POLL_DOUBLINGS_MAX, POLLS_OFTEN_MAX, Requeue, State, Tick,
 };
-use crate::admission::unhealthy;
 use crate::classify::{Cause, Classification, CleanupBlock};
-use crate::code::ErrorCode;
+use crate::cleanup_health::{healthy, unfit};
 use crate::evidence;
 use crate::finding::{Finding, Severity};
 use crate::identity::Action;
@@ -18,7 +17,6 @@ use crate::phase::Phase;
 use crate::ports::{AuthorityRead, MembersAnswer, ReadFailure, Scope};
 use crate::queue::{HostResult, QueueDoubt, QueueRow, QueueView};
 use crate::record::{Record, Slot};
-use crate::remedies::{EXTRA_REPLICA, KEPT_UNTIL_HEALTHY};
 use crate::replica::{MemberState, observe};
 use crate::step::{Allowance, Decision, Evidence, step};
 use std::collections::BTreeMap;
@@ -129,9 +127,7 @@ impl Driver {
         self.class = Some(decided.class);
         self.looked_at_version = Some(slot.version);
         let mut findings = explain(&slot.record, decided.class, &evidence);
-        if self.memory.attempt >= POLLS_OFTEN_MAX {
-            findings.extend(unfit(&slot.record, decided.class, answer));
-        }
+        findings.extend(unfit(&slot.record, decided.class, answer));
         let taken_back = self.without_refused(&slot, decided.class, &evidence, allowance, tick);
         self.states = evidence.states;
         self.queues = evidence.queues;
@@ -200,37 +196,6 @@ fn may_be_torn(class: Classification) -> bool {
                 CleanupBlock::UnsafeIdentity | CleanupBlock::Evidence(Cause::MemberUnknown)
             )
     )
-}
-
-/// G-1: none when some member's health could not be read.
-fn healthy(record: &Record, answer: &MembersAnswer) -> Option<bool> {
-    let expected = record.payload.inventory.members.len();
-    if answer.members.len() != expected || !answer.failures.is_empty() {
-        return None;
-    }
-    let all: Option<Vec<bool>> = answer
-        .members
-        .iter()
-        .map(|m| m.health.as_ref().map(|h| unhealthy(h, expected as u64).is_none()))
-        .collect();
-    all.map(|healthy| healthy.into_iter().all(|h| h))
-}
-
-/// G-1: what keeps the cleanup from its first statement. Told once it lasts: a table in use is seldom at rest everywhere.
-fn unfit(record: &Record, class: Classification, answer: &MembersAnswer) -> Option<Finding> {
-    let begun = record.payload.dispatches.iter().any(|dispatch| dispatch.action != Action::Publish);
-    if begun || class != Classification::Cleanup {
-        return None;
-    }
-    let inventory = &record.payload.inventory;
-    let replicas = inventory.members.len() as u64;
-    let (member, health, field) = answer.members.iter().find_map(|m| {
-        let health = m.health.as_ref()?;
-        Some((inventory.by_uuid(&m.server_uuid)?, health, unhealthy(health, replicas)?))
-    })?;
-    let message = format!("the old table is kept until the new one is healthy: {}: {field}", member.name());
-    let remedy = if health.total_replicas > replicas { EXTRA_REPLICA } else { KEPT_UNTIL_HEALTHY };
-    Some(Finding::wait(ErrorCode::CleanupBlocked, "G-1", message).remedied(remedy))
 }
 
 /// For people: the code, which members are how, and what the queue says of each.

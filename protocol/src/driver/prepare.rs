@@ -155,12 +155,19 @@ impl Driver {
 
     pub(super) fn admission_read(&mut self, slot: Option<Slot>, answer: &MembersAnswer, tick: &Tick) -> Call {
         self.note_names(answer);
+        let mut against = self.judge_activity(answer);
         let intent = &self.intent;
         let bound = match admit(&intent.names, intent.rows, intent.declared_internal_replication, answer) {
-            Ok(bound) => bound,
+            Ok(bound) if against.is_empty() || planted!(AdmitWhileWritten) => bound,
+            Ok(_) => return self.give_up_all(against, tick),
             // They could not be asked through one of them; each can be asked what the names are.
             Err(findings) if answer.members.is_empty() => return self.wait_outside(findings, tick),
-            Err(findings) => return self.give_up_all(findings, tick),
+            Err(findings) => {
+                // A writer explains a queue or a short count, so it is named before them.
+                against.extend(findings);
+                against.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
+                return self.give_up_all(against, tick);
+            }
         };
         self.converged = true;
         // B-5: a Ready PublicationCluster was probed some time ago; this is the probe before each admission.
@@ -192,7 +199,7 @@ impl Driver {
         if findings.first().is_some_and(|worst| worst.severity > Severity::Warn) {
             return self.give_up_all(findings, tick);
         }
-        self.warnings = findings;
+        self.warnings.extend(findings);
         if tick.stopping {
             return self.held_back(tick);
         }
@@ -275,7 +282,9 @@ impl Driver {
     }
 
     pub(super) fn revalidated(&mut self, slot: Slot, answer: &MembersAnswer, tick: &Tick) -> Call {
-        match revalidate(&slot.record, self.intent.declared_internal_replication, answer) {
+        let against =
+            self.judge_activity(answer).into_iter().next().filter(|_| !planted!(DispatchWhileWritten));
+        match revalidate(&slot.record, self.intent.declared_internal_replication, answer).and(against) {
             Revalidation::Holds => self.read_slot(State::RevalidatingSlot(slot)),
             #[cfg(planted)]
             _ if planted!(SkipRevalidation) => self.read_slot(State::RevalidatingSlot(slot)),

@@ -7,10 +7,11 @@
 //! dictionary refers to it and `check_referential_table_dependencies` is on. The only name that is renamed is the
 //! candidate's (to retire the predecessor, or to publish where there is no target).
 
-use super::{Definition, DependentKind, MemberFacts};
+use super::{Definition, DependentKind, MemberFacts, columns};
 use crate::code::ErrorCode;
 use crate::finding::Finding;
 use crate::identity::Names;
+use crate::remedies;
 use crate::sqltext::{TableName, Token, parenthesised, tokenize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -78,6 +79,9 @@ fn finding(names: &Names, accepted: &BTreeSet<DependentKind>, one: &Use, members
             let message = format!("{said}; {way}, or the platform accepts {kind} in accept.dependents");
             Finding::block(code, "B-9", message)
         }
+        Some(DependentKind::View) if one.bar == Bar::Told => {
+            Finding::warn(code, "N-5", said).remedied(remedies::VIEW_KEPT)
+        }
         Some(_) | None => Finding::warn(code, "B-9", said),
     }
 }
@@ -116,15 +120,27 @@ fn of_definitions<'a>(
     let refused = table.table == names.candidate && facts.limits.checks_references;
     // A view under the name itself is no dependent: its kind is refused.
     let others = facts.definitions.iter().filter(|definition| definition.name != *table);
+    // Target and candidate are listed for their columns only.
+    let others = others.filter(|definition| !definition.engine.ends_with("MergeTree"));
+    let lost = if table.table == names.target { columns::lost(names, facts) } else { None };
     let defined = others.flat_map(move |definition| {
         let loads = loading(&table.table, facts).any(|dependent| dependent == definition.name);
         let refused = refused || (table.table == names.candidate && loads && facts.limits.checks_loading);
         let relations = relations(definition, table, loads);
+        let (columns, bar) = match lost.as_deref().filter(|_| definition.engine == "View") {
+            Some([]) => (" (the candidate keeps every column)".to_owned(), Bar::Told),
+            Some([column]) => (format!(" (the candidate drops or changes column {column})"), Bar::Accepted),
+            Some([column, more @ ..]) => (
+                format!(" (the candidate drops or changes column {column} and {} more)", more.len()),
+                Bar::Accepted,
+            ),
+            None => (String::new(), Bar::refused(refused)),
+        };
         relations.into_iter().map(move |relation| Use {
             kind: Some(kind_of(&definition.engine)),
             object: shown(&definition.name),
-            how: format!("{relation} {}", table.table),
-            bar: Bar::refused(refused),
+            how: format!("{relation} {}{columns}", table.table),
+            bar,
         })
     });
     let configured = facts.configured.iter().filter_map(move |dictionary| {

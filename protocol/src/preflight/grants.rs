@@ -9,7 +9,6 @@ use crate::code::ErrorCode;
 use crate::finding::Finding;
 use crate::identity::Names;
 use crate::sqltext::TableName;
-use std::collections::BTreeSet;
 
 /// Whether a grant of `access` holds a right: the right itself, or a group around it. Revocations are told alike.
 fn is_in(right: Right, access: &str) -> bool {
@@ -165,20 +164,20 @@ fn held(grants: &[Grant], right: Right, on: Option<&TableName>) -> bool {
     given_by(right).into_iter().any(|giving| held_whole(grants, giving, on))
 }
 
-/// Granted, and no part of it taken away again: what is left of a part covers no more than that.
+/// Granted, and no part of it revoked. A grant overrides a revocation of a wider scope, as it does on the server.
 fn held_whole(grants: &[Grant], right: Right, on: Option<&TableName>) -> bool {
-    let about = |grant: &&Grant| grant.own && is_in(right, &grant.access);
-    let given: BTreeSet<&str> = grants
-        .iter()
-        .filter(about)
-        .filter(|g| !g.revoked && g.column.is_none() && covers(g, on))
-        .map(|g| g.grantee.as_str())
-        .collect();
-    given.into_iter().any(|grantee| {
+    let about = || grants.iter().filter(|grant| grant.own && is_in(right, &grant.access));
+    about().filter(|g| !g.revoked && g.column.is_none() && covers(g, on)).any(|given| {
         // Without a table: any revocation takes a part of everything.
-        let takes = |g: &&Grant| g.revoked && g.grantee == grantee && on.is_none_or(|_| covers(g, on));
-        !grants.iter().filter(about).any(|g| takes(&g))
+        let mut revoked =
+            about().filter(|g| g.revoked && g.grantee == given.grantee && (on.is_none() || covers(g, on)));
+        revoked.all(|revoked| narrowness(revoked) < narrowness(given))
     })
+}
+
+/// Orders scopes that include the same table: everything, database prefixes, the database, table prefixes, the table.
+fn narrowness(grant: &Grant) -> (Option<usize>, Option<usize>, bool) {
+    (grant.database.as_ref().map(String::len), grant.table.as_ref().map(String::len), !grant.wildcard)
 }
 
 /// Whether a grant's scope includes a table, or everything.

@@ -1,6 +1,7 @@
 //! B-4, B-7, B-9, K04, K08, K17, K19, K21: what an admitted operation would run into later, judged before the slot is
 //! taken. A pure judgement over facts of every member.
 
+mod columns;
 mod dependents;
 mod facts;
 mod grants;

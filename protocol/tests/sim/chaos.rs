@@ -134,7 +134,7 @@ impl Simulation {
             }
             if self.rng.random_bool(0.1) {
                 member.refuses.clear();
-                member.unhealthy = false;
+                member.calm();
             }
         }
     }
@@ -150,6 +150,7 @@ impl Simulation {
         let code = pick(&mut self.rng, &[60, 159, 341]);
         let action = pick(&mut self.rng, &["publish", "retire", "drop"]);
         let lag = self.rng.random_range(0..3);
+        let now = self.world.lock().now.boot_ms;
         let member = &mut self.world.lock().members[member];
         match roll {
             // Up more often than down.
@@ -157,9 +158,14 @@ impl Simulation {
             6 => {
                 member.up = true;
                 member.refuses.clear();
-                member.unhealthy = false;
+                member.calm();
             }
             7 => member.lag = lag,
+            // A load holds back the publishing statement, a read-only table the retire step too; a queue holds back no cleanup.
+            _ if lag == 0 && action == "publish" => {
+                member.writing = member.tables.keys().map(|table| (table.clone(), now)).collect();
+            }
+            _ if lag == 0 && action == "retire" => member.readonly ^= true,
             _ if lag == 0 => member.unhealthy ^= true,
             _ => {
                 member.refuses.insert(action, code);

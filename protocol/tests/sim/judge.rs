@@ -44,6 +44,8 @@ struct Dispatched {
 }
 
 pub struct Ghost {
+    /// By target: when Keeper took its last PREPARED row.
+    prepared_at: BTreeMap<String, u64>,
     pub rng: ChaCha8Rng,
     pub mix: Mix,
     pub faults: bool,
@@ -73,6 +75,7 @@ impl Judge {
             operations: BTreeMap::new(),
             gone: BTreeSet::new(),
             residue: BTreeSet::new(),
+            prepared_at: BTreeMap::new(),
             sent_since_look: BTreeSet::new(),
             last: BTreeMap::new(),
             dispatched: BTreeMap::new(),
@@ -180,6 +183,9 @@ impl Ghost {
         let target = next.payload.names.target.clone();
         *self.phases.entry(next.phase).or_default() += 1;
         let last = self.last.insert(row.row.target_key.clone(), next.clone());
+        if next.phase == Phase::Prepared {
+            self.prepared_at.insert(target.clone(), inner.now.boot_ms);
+        }
         let holds = |last: &Record| last.operation == next.operation && last.fence == next.fence;
         match &last {
             Some(last) if holds(last) => self.advanced(inner, last, &next)?,
@@ -239,6 +245,10 @@ impl Ghost {
             let shown = inner.witnesses.get(&next.payload.owner.uid);
             if shown.is_none() {
                 return Err("C-14: dispatched before root and version were shown".into());
+            }
+            let mut loads = inner.members.iter().filter_map(|m| m.writing.get(&next.payload.names.candidate));
+            if loads.any(|began| Some(began) < self.prepared_at.get(target)) {
+                return Err("N-2: dispatched during a load that began before PREPARED".into());
             }
             operation.predecessor = inner.members[0].tables.get(target).copied();
         } else if !(operation.receipted || receipted(next)) {

@@ -16,7 +16,7 @@ impl Simulation {
         for member in &mut self.world.lock().members {
             member.up = true;
             member.lag = 0;
-            member.unhealthy = false;
+            member.calm();
             member.refuses.clear();
         }
         self.people.iter_mut().for_each(super::people::Person::leave);

@@ -3,6 +3,7 @@
 use super::build::TARGET;
 use super::world::{Fault, Inner, World};
 use super::{build, facts};
+use publication_protocol::activity::{ActivityAnswer, MemberActivity, RunningQuery};
 use publication_protocol::authority::{DispatchPermit, Mutation, MutationAnswer, MutationOutcome, Now};
 use publication_protocol::facade::BINDING_KEY;
 use publication_protocol::generation::TableFact;
@@ -194,6 +195,27 @@ impl Catalog for Worker {
         }
         if ask.scope == Scope::Cluster && !answer.failures.is_empty() {
             answer.members.clear();
+        }
+        answer
+    }
+
+    /// Always followed by `members`, whose faults stand for those of both reads.
+    async fn activity(&self) -> ActivityAnswer {
+        let insert = |table: &String| RunningQuery {
+            id: "load-1".into(),
+            user: "etl".into(),
+            head: format!("INSERT INTO db.`{table}` SELECT ?"),
+            ..RunningQuery::default()
+        };
+        let mut answer = ActivityAnswer::default();
+        for member in &self.world.lock().members {
+            if member.up {
+                let mut its = MemberActivity::idle(build::server(member.number));
+                its.queries = member.writing.keys().map(insert).collect();
+                answer.members.push(its);
+            } else {
+                answer.failures.push((label(member.number), ReadFailure::Unavailable));
+            }
         }
         answer
     }

@@ -39,7 +39,12 @@ impl Stepper {
         let worker = &self.worker;
         match call {
             Call::ReadSlot(key) => Input::Slot(block_on(worker.read_all(&key))),
-            Call::Members(ask) => Input::Members(block_on(worker.members(&ask))),
+            Call::Members(ask) => {
+                if self.driver.needs_activity() {
+                    self.driver.activity_read(block_on(worker.activity()));
+                }
+                Input::Members(block_on(worker.members(&ask)))
+            }
             Call::Preflight(ask) => Input::Preflight(block_on(worker.preflight(&ask))),
             Call::Scan(cluster, tokens) => Input::Scan(block_on(worker.scan(&cluster, &tokens))),
             Call::Backlog(cluster) => Input::Backlog(block_on(worker.backlog(&cluster))),

@@ -96,6 +96,8 @@ pub struct MemberSim {
     pub refuses: BTreeMap<&'static str, u32>,
     pub unhealthy: bool,
     pub readonly: bool,
+    /// Tables that an INSERT is running into, with the time at which it began.
+    pub writing: BTreeMap<String, u64>,
     /// Its own row is local in its own `system.clusters`.
     pub local: bool,
     /// It can read what lies in Keeper.
@@ -115,6 +117,7 @@ impl MemberSim {
             refuses: BTreeMap::new(),
             unhealthy: false,
             readonly: false,
+            writing: BTreeMap::new(),
             local: true,
             keeper: true,
             begun: false,
@@ -123,6 +126,12 @@ impl MemberSim {
 }
 
 impl MemberSim {
+    /// Its loads end, and its tables are healthy again.
+    pub fn calm(&mut self) {
+        (self.unhealthy, self.readonly) = (false, false);
+        self.writing.clear();
+    }
+
     pub fn refusal(&self, token: &str) -> Option<u32> {
         self.refuses.iter().find(|(action, _)| token.contains(&format!(":{action}:"))).map(|(_, code)| *code)
     }

@@ -5,16 +5,18 @@ use super::selftest;
 use crate::api::PublicationCluster;
 use crate::cli::access::stated;
 use crate::cli::inspect::At;
-use crate::cli::note::Level;
+use crate::cli::note::{Level, Note};
 use crate::cli::output::causes;
 use crate::clickhouse::checkup::checkup;
 use crate::clickhouse::probe::probe;
 use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog};
 use crate::cluster_access::credentials::connect_as_caller;
-use crate::cluster_access::examination::{capabilities, inventory_of, reach};
+use crate::cluster_access::examination::{capabilities, inventory_of, member_of, reach};
 use crate::cluster_access::no_cluster;
 use crate::controller::environment::now;
 use kube::{Api, Client};
+use publication_protocol::activity::{ActivityAnswer, ddl_forbidden};
+use publication_protocol::admission::read_failure;
 use publication_protocol::facade::BINDING_KEY;
 use publication_protocol::ports::{Catalog, ControlTable};
 use std::sync::Arc;
@@ -76,4 +78,19 @@ async fn members(connection: &Arc<Connection>, object: &PublicationCluster, seen
     seen.entries =
         DistributedDdl::new(Arc::clone(connection), Arc::new(now)).bootstraps().await.unwrap_or_default();
     seen.checkup = Some(checkup(connection).await);
+    let activity = MemberCatalog::new(Arc::clone(connection)).activity().await;
+    seen.notes.extend(profile(seen, &activity));
+}
+
+/// B-4: what every admission would refuse of the user's session. An endpoint that does not answer has its own check.
+fn profile(seen: &Seen, activity: &ActivityAnswer) -> Vec<Note> {
+    let notes = seen.probes.iter().filter_map(|probe| {
+        let server = probe.answer.as_ref().ok()?;
+        if let Some((label, failure)) = activity.failures.iter().find(|(label, _)| *label == probe.label) {
+            return Some(named("profile", &read_failure(label, *failure), true));
+        }
+        let its = activity.members.iter().find(|its| its.server_uuid == server.server_uuid)?;
+        Some(named("profile", &ddl_forbidden(&member_of(server), &its.settings)?, false))
+    });
+    notes.collect()
 }

@@ -13,7 +13,8 @@ use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::{Api, Client, ResourceExt};
-use publication_protocol::admission::admit;
+use publication_protocol::activity::{self, ActivityAnswer};
+use publication_protocol::admission::{admit, read_failure};
 use publication_protocol::canonical::Digest;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{Review, Standing, admission_ask, review};
@@ -198,6 +199,15 @@ async fn preflight(
     seen.subject = Subject::seen(names, declared, answer);
     if let Some(subject) = &seen.subject {
         seen.facts = Some(catalog.preflight(&PreflightAsk { backlog: true, ..subject.ask(names) }).await);
+        let ActivityAnswer { members, failures } = catalog.activity().await;
+        // One note for each endpoint, as for every other read.
+        for (endpoint, failure) in failures {
+            let finding = read_failure(&endpoint, failure);
+            seen.notes.push(Note::of(&finding, finding.severity == Severity::Wait));
+        }
+        let findings =
+            activity::judge(names, &subject.inventory, &ActivityAnswer { members, failures: Vec::new() });
+        seen.notes.extend(findings.iter().map(|finding| Note::of(finding, false)));
     }
 }
 

@@ -1,7 +1,30 @@
 //! SQL of preflight (see [`crate::clickhouse::preflight`]): catalogs of one server, asked at its own endpoint.
 
-use super::{Inner, OWN_DATABASES, SERVER, Sql, literal, literals};
+use super::{Inner, OWN_DATABASES, SERVER, Sql, joined, literal, literals};
 use publication_protocol::facade::FACADE_TABLE;
+use publication_protocol::preflight::PreflightAsk;
+
+/// The small reads that need no right beyond SELECT on `system`, in one statement.
+pub(in crate::clickhouse) fn catalogs(ask: &PreflightAsk) -> Inner {
+    let names = [ask.target.as_str(), ask.candidate.as_str()];
+    joined([
+        ("uses", table_uses(&ask.database, &names)),
+        ("paths", paths(&ask.zookeeper_path, ask.replaced_path.as_deref())),
+        ("replica_sets", replica_sets(&ask.database, &names)),
+        ("limits", limits()),
+    ])
+}
+
+/// [`definitions`], and those of target and candidate, whose columns N-5 compares.
+pub(in crate::clickhouse) fn definitions_with_tables(ask: &PreflightAsk) -> Inner {
+    Inner(format!(
+        "{} UNION ALL SELECT {SERVER}, database, name, engine, create_table_query FROM system.tables \
+         WHERE database = {} AND name IN ({}) AND engine LIKE '%MergeTree'",
+        definitions(&ask.target).0,
+        literal(&ask.database),
+        literals([ask.target.as_str(), ask.candidate.as_str()])
+    ))
+}
 
 /// Views and dictionaries, of any database, whose text may name the target or a name that begins like it, or is not shown. The
 /// condition only spares the answer texts that cannot; whether a text refers to a name is told by its tokens. And every
@@ -86,6 +109,7 @@ pub fn own_grants(wildcards: bool) -> Inner {
     grants_where(wildcards, "")
 }
 
+/// `REVOKE GRANT OPTION FOR` shows as a partial revoke too, but leaves the right itself.
 fn grants_where(wildcards: bool, others: &str) -> Inner {
     let wildcard = if wildcards { "toUInt8(is_wildcard)" } else { "toUInt8(0)" };
     let own = "toUInt8(ifNull(user_name = currentUser(), 0) \
@@ -93,7 +117,8 @@ fn grants_where(wildcards: bool, others: &str) -> Inner {
     Inner(format!(
         "SELECT {SERVER}, ifNull(user_name, ifNull(role_name, '')) AS grantee, {own} AS own, \
          toString(access_type) AS access, database AS on_database, table AS on_table, column AS on_column, \
-         is_partial_revoke, {wildcard} AS wildcard FROM system.grants WHERE own{others}"
+         is_partial_revoke, {wildcard} AS wildcard FROM system.grants \
+         WHERE (own{others}) AND NOT (is_partial_revoke AND grant_option)"
     ))
 }
 

@@ -1,0 +1,72 @@
+//! SQL of N-2 and N-3: the writes in flight on one server, and the tables that pass rows on.
+//!
+//! These reads cover every user's work, so each text is made valid UTF-8: a stranger's query id must not fail an admission.
+
+use super::{Inner, OWN_DATABASES, joined, literal, settings};
+use publication_protocol::activity::DDL_SETTINGS;
+
+/// A call of `remote`, `cluster` or one of their variants, up to its closing bracket.
+const REMOTE_CALL: &str = r"((?:remote|cluster)\w*\s*\((?:[^()]|\([^()]*\))*)";
+/// A CREATE up to the first bracket that is not part of a name.
+const BEFORE_COLUMNS: &str = r"^(?:`(?:[^`\\]|\\.)*`|[^`(])*";
+
+/// One statement, without a Keeper request.
+pub(in crate::clickhouse) fn activity() -> Inner {
+    joined([
+        ("queries", queries()),
+        ("queued", queued()),
+        ("holding", holding()),
+        ("forwarders", forwarders()),
+        ("triggers", triggers()),
+        ("permissions", settings(&DDL_SETTINGS.map(|(name, _)| name))),
+    ])
+}
+
+/// The server's own lexer removes comments and literals, so row values stay on the server. A leading WITH may be of any
+/// length, and is skipped.
+fn queries() -> Inner {
+    Inner(format!(
+        "SELECT toValidUTF8(query_id), toValidUTF8(user), toValidUTF8(current_database), \
+         toValidUTF8(substring(replaceRegexpOne(toValidUTF8(normalizeQueryKeepNames(query)), {}, 'INSERT INTO'), 1, 2048)) AS head, \
+         extract(toValidUTF8(query), {}) AS called \
+         FROM system.processes WHERE query_kind IN ('Insert', 'AsyncInsertFlush', 'Create', 'Alter')",
+        literal(r"(?is)^\s*WITH\b.*?\bINSERT\s+INTO"),
+        literal(&format!(r"(?i)\bFUNCTION\s+{REMOTE_CALL}")),
+    ))
+}
+
+fn queued() -> Inner {
+    Inner(
+        "SELECT toValidUTF8(database), toValidUTF8(table), toValidUTF8(`entries.query_id`[1]) AS id \
+         FROM system.asynchronous_inserts"
+            .to_owned(),
+    )
+}
+
+/// For both engines `total_bytes` is what waits to be passed on. A Buffer's `total_rows` includes its destination's.
+fn holding() -> Inner {
+    Inner(format!(
+        "SELECT toValidUTF8(database), toValidUTF8(name) FROM system.tables \
+         WHERE {OWN_DATABASES} AND engine IN ('Buffer', 'Distributed') AND total_bytes > 0"
+    ))
+}
+
+fn forwarders() -> Inner {
+    Inner(format!(
+        "SELECT toValidUTF8(database), toValidUTF8(name), \
+         multiIf(engine = 'MaterializedView', extract(toValidUTF8(create_table_query), {}), \
+         engine_full = '', extract(toValidUTF8(create_table_query), {}), toValidUTF8(engine_full)) AS clause \
+         FROM system.tables WHERE {OWN_DATABASES} \
+         AND engine IN ('Alias', 'Buffer', 'Distributed', 'MaterializedView', 'Proxy', 'StorageProxy')",
+        literal(BEFORE_COLUMNS),
+        literal(&format!(r"\) AS {REMOTE_CALL}")),
+    ))
+}
+
+fn triggers() -> Inner {
+    Inner(format!(
+        "SELECT toValidUTF8(database), toValidUTF8(name), \
+         arrayMap((d, t) -> (toValidUTF8(d), toValidUTF8(t)), dependencies_database, dependencies_table) AS views \
+         FROM system.tables WHERE {OWN_DATABASES} AND notEmpty(dependencies_table)"
+    ))
+}
