@@ -28,7 +28,7 @@ fn view(engine: &str, from: &str, columns: &str) -> Finding {
 #[test]
 fn a_plain_view_does_not_block_when_the_candidate_keeps_every_column() {
     for columns in
-        [COLUMNS, "`new` String, `day` Date, `price` Decimal(9, 2) COMMENT 'net', `id` UInt64 CODEC(ZSTD(1))"]
+        [COLUMNS, "`new` String, day Date, `price` Decimal(9, 2) COMMENT 'net', `id` UInt64 CODEC(ZSTD(1))"]
     {
         let finding = view("View", TARGET, columns);
         assert_eq!((finding.severity, finding.rule), (Severity::Warn, "N-5"), "{columns}");

@@ -10,6 +10,46 @@ fn seconds(duration: Duration) -> String {
     duration.as_secs().max(1).to_string()
 }
 
+/// Profile settings that would change the rows, the types or the meaning of a query, each with the server's default. Limits
+/// that throw (memory, rows read, concurrent queries) are the platform's to set, and are not in here.
+const PLAIN_QUERY: &[(&str, &str)] = &[
+    // Which rows come back.
+    ("limit", "0"),
+    ("offset", "0"),
+    ("additional_table_filters", "{}"),
+    ("additional_result_filter", ""),
+    ("extremes", "0"),
+    // What `count()` counts.
+    ("final", "0"),
+    ("apply_deleted_mask", "1"),
+    ("select_sequential_consistency", "0"),
+    // Types, and how they are sent.
+    ("aggregate_functions_null_for_empty", "0"),
+    ("output_format_binary_encode_types_in_binary_format", "0"),
+    ("output_format_native_encode_types_in_binary_format", "0"),
+    ("input_format_native_decode_types_in_binary_format", "0"),
+    // What an expression means.
+    ("prefer_column_name_to_alias", "0"),
+    ("transform_null_in", "0"),
+    // Demands for an index, which a count of the whole table cannot meet.
+    ("force_primary_key", "0"),
+    ("force_index_by_date", "0"),
+    ("force_optimize_projection", "0"),
+    ("force_optimize_projection_name", ""),
+];
+
+/// The same for every kind of statement, DDL included.
+const PLAIN_STATEMENT: &[(&str, &str)] = &[
+    ("dialect", "clickhouse"),
+    ("implicit_transaction", "0"),
+    ("data_type_default_nullable", "0"),
+    ("ignore_drop_queries_probability", "0"),
+];
+
+fn pinned(settings: &'static [(&'static str, &'static str)]) -> impl Iterator<Item = (&'static str, String)> {
+    settings.iter().map(|(name, value)| (*name, (*value).to_owned()))
+}
+
 /// B-2: all members or none, and none of them holds a read up. It carries what writes are sent with as well, where it has
 /// no effect: a profile that refuses one of those refuses the first read, and nothing is half done (B-4).
 pub(super) fn read(limit: Duration, ddl_wait: Duration) -> Settings {
@@ -45,13 +85,18 @@ pub(super) fn read(limit: Duration, ddl_wait: Duration) -> Settings {
         ("show_table_uuid_in_table_create_query_if_not_nil", "0".into()),
         ("format_display_secrets_in_show_and_select", "0".into()),
     ];
-    own.into_iter().chain(strict()).chain(awaited(ddl_wait)).collect()
+    own.into_iter()
+        .chain(strict())
+        .chain(pinned(PLAIN_QUERY))
+        .chain(pinned(PLAIN_STATEMENT))
+        .chain(awaited(ddl_wait))
+        .collect()
 }
 
 /// C-4: strict, and no retry on the server's side either (one's own committed write would come back as a conflict).
 pub(super) fn mutation(query_id: String) -> Settings {
     let own = [("query_id", query_id), ("keeper_max_retries", "0".into())];
-    own.into_iter().chain(strict()).collect()
+    own.into_iter().chain(strict()).chain(pinned(PLAIN_QUERY)).chain(pinned(PLAIN_STATEMENT)).collect()
 }
 
 fn strict() -> Settings {
@@ -71,7 +116,7 @@ pub(super) fn distributed(token: &CorrelationToken, wait: Duration) -> Settings 
         ("log_comment", token.as_str().to_owned()),
         ("skip_unavailable_shards", "0".into()),
     ];
-    own.into_iter().chain(awaited(wait)).collect()
+    own.into_iter().chain(awaited(wait)).chain(pinned(PLAIN_STATEMENT)).collect()
 }
 
 fn awaited(wait: Duration) -> Settings {

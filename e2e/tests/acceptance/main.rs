@@ -10,6 +10,7 @@ mod authority;
 mod authors;
 mod bad_clusters;
 mod basics;
+mod busy;
 mod cli;
 mod cluster_edits;
 mod commands;
@@ -32,6 +33,7 @@ mod operators;
 mod outages;
 mod own_clusters;
 mod page;
+mod profiles;
 mod receipts;
 mod refusals;
 mod retention;
@@ -71,6 +73,8 @@ fn main() {
         faults::CASES,
         stuck::CASES,
         drift::CASES,
+        busy::CASES,
+        profiles::CASES,
         late::CASES,
         refusals::CASES,
         outages::CASES,

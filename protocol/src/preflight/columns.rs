@@ -39,9 +39,15 @@ pub(super) fn lost(names: &Names, facts: &MemberFacts) -> Option<Vec<String>> {
     Some(target.into_iter().filter(|old| !kept(old)).map(|old| old.name).collect())
 }
 
-/// Servers print column names in backticks; indexes, projections and constraints start with a keyword.
+/// Whether a column's name is quoted depends on the user's profile, but one that is a keyword always is.
 fn column(element: &[Token]) -> Option<Column> {
-    let [Token::Quoted(name), rest @ ..] = element else { return None };
+    let (name, rest) = match element {
+        [Token::Word(word), ..] if ["INDEX", "PROJECTION", "CONSTRAINT"].contains(&word.as_str()) => {
+            return None;
+        }
+        [Token::Word(name) | Token::Quoted(name), rest @ ..] => (name, rest),
+        _ => return None,
+    };
     let arguments = parenthesised(rest.get(1..)?).map_or(0, |inside| inside.len() + 2);
     let (data_type, clauses) = rest.split_at_checked(1 + arguments)?;
     let readable = match clauses.first() {

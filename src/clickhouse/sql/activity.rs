@@ -8,7 +8,7 @@ use publication_protocol::activity::DDL_SETTINGS;
 /// A call of `remote`, `cluster` or one of their variants, up to its closing bracket.
 const REMOTE_CALL: &str = r"((?:remote|cluster)\w*\s*\((?:[^()]|\([^()]*\))*)";
 /// A CREATE up to the first bracket that is not part of a name.
-const BEFORE_COLUMNS: &str = r"^(?:`(?:[^`\\]|\\.)*`|[^`(])*";
+const BEFORE_COLUMNS: &str = r#"^(?:`(?:[^`\\]|\\.)*`|"(?:[^"\\]|\\.)*"|[^`"(])*"#;
 
 /// One statement, without a Keeper request.
 pub(in crate::clickhouse) fn activity() -> Inner {
@@ -37,7 +37,7 @@ fn queries() -> Inner {
 
 fn queued() -> Inner {
     Inner(
-        "SELECT toValidUTF8(database), toValidUTF8(table), toValidUTF8(`entries.query_id`[1]) AS id \
+        "SELECT toValidUTF8(database), toValidUTF8(table), toValidUTF8(entries.query_id[1]) AS id \
          FROM system.asynchronous_inserts"
             .to_owned(),
     )
