@@ -3,6 +3,8 @@
 
 pub(crate) mod credentials;
 pub(crate) mod examination;
+#[cfg(test)]
+mod released_tests;
 pub(crate) mod told;
 
 use crate::api::{

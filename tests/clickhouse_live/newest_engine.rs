@@ -44,6 +44,7 @@ async fn reads_and_keeper_map_writes_on_26_9() {
     tables(&live).await;
     preflight(&live).await;
     queue(&live).await;
+    writers(&live).await;
 }
 
 fn shop(table: &str) -> TableName {
@@ -125,4 +126,22 @@ async fn queue(live: &Live) {
     let backlog = ddl.backlog(CLUSTER).await.unwrap();
     let waiting: Vec<_> = backlog.iter().map(|row| (row.entry.as_str(), row.state)).collect();
     assert_eq!(waiting, [("query-2", EntryState::Inactive)]);
+}
+
+async fn writers(live: &Live) {
+    for statement in [
+        "CREATE TABLE shop.buffered (id UInt64) ENGINE = Buffer(shop, orders, 1, 3600, 3600, 100, 100, 1000000, 1000000)",
+        "INSERT INTO shop.buffered SELECT 1",
+        "CREATE TABLE shop.events (id UInt64) ENGINE = Null",
+        "CREATE MATERIALIZED VIEW shop.feed TO shop.orders AS SELECT id FROM shop.events",
+    ] {
+        live.cluster.sql(0, statement).await.unwrap();
+    }
+    let answer = MemberCatalog::new(live.connection()).activity().await;
+    let [member] = &answer.members[..] else { panic!("{answer:?}") };
+    assert_eq!(member.holding, [shop("buffered")]);
+    assert_eq!(member.triggers, [(shop("events"), shop("feed"))]);
+    let to_orders = member.forwarders.iter().filter(|forwarder| forwarder.clause.contains("orders"));
+    assert_eq!(to_orders.count(), 2, "{member:?}");
+    assert!(member.settings.contains(&("allow_ddl".into(), "1".into())), "{member:?}");
 }

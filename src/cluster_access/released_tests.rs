@@ -1,0 +1,26 @@
+//! An object that release 0.1.0 worked on must find its own Keeper record after an upgrade.
+
+use super::intent;
+use crate::api::{ClusterPublication, PublicationCluster};
+use publication_protocol::record::Payload;
+use serde_json::Value;
+
+const CLUSTERS: &str = include_str!("../../tests/fixtures/0.1.0/publicationclusters.jsonl");
+const PUBLICATIONS: &str = include_str!("../../tests/fixtures/0.1.0/clusterpublications.jsonl");
+const RECORDS: &str = include_str!("../../tests/fixtures/0.1.0/records.jsonl");
+
+// proves: A-2
+#[test]
+fn released_objects_keep_their_operation_ids() {
+    let cluster: PublicationCluster = serde_json::from_str(CLUSTERS.lines().last().unwrap()).unwrap();
+    let objects: Vec<ClusterPublication> =
+        PUBLICATIONS.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    for line in RECORDS.lines() {
+        let row: Value = serde_json::from_str(line).unwrap();
+        let stored: Payload = serde_json::from_str(row["payload"].as_str().unwrap()).unwrap();
+        let object = objects.iter().find(|object| object.metadata.uid.as_ref() == Some(&stored.owner.uid));
+        let today = intent(&stored.owner.kube_uid, object.unwrap(), &cluster, stored.root, 0).unwrap();
+        assert_eq!(row["operation_id"], today.operation.to_string(), "{}", stored.owner.name);
+        assert_eq!((today.plan, today.names, today.owner), (stored.plan_digest, stored.names, stored.owner));
+    }
+}
