@@ -106,5 +106,5 @@ fn who_finds_another_operation_in_its_slot_does_not_judge_it() {
     taken(&world);
     let report = stepper.finish(seen);
     assert_eq!((report.end, report.requeue, report.class), (End::Waiting, Requeue::Now, None));
-    assert_eq!(world.counts().scans, 1);
+    assert_eq!(world.counts().scans, 2);
 }
