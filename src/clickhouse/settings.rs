@@ -40,7 +40,6 @@ const PLAIN_QUERY: &[(&str, &str)] = &[
 
 /// The same for every kind of statement, DDL included.
 const PLAIN_STATEMENT: &[(&str, &str)] = &[
-    ("dialect", "clickhouse"),
     ("implicit_transaction", "0"),
     ("data_type_default_nullable", "0"),
     ("ignore_drop_queries_probability", "0"),

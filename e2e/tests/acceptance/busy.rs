@@ -143,7 +143,7 @@ async fn other_work(s: &mut Stage) -> Result<()> {
         s.env
             .cluster
             .member(0)?
-            .sql_with(statement, &[("database", &s.database), ("alter_sync", "0")])
+            .sql_with(statement, &[("database", &s.database), ("alter_sync", "0"), ("mutations_sync", "0")])
             .await?;
         queued(s, CANDIDATE, entry).await?;
         plan_says(s, WAITING, &["CANDIDATE_NOT_CONVERGED", "candidate: queue_size = 1"]).await?;

@@ -56,7 +56,7 @@ async fn changes_results(s: &mut Stage) -> Result<()> {
         additional_result_filter = '0', additional_table_filters = '{\\'system.tables\\':\\'0\\'}', \
         aggregate_functions_null_for_empty = 1, output_format_binary_encode_types_in_binary_format = 1, \
         prefer_column_name_to_alias = 1, transform_null_in = 1, join_use_nulls = 1, cast_keep_nullable = 1, \
-        force_primary_key = 1, force_index_by_date = 1, force_optimize_projection = 1, dialect = 'kusto', \
+        force_primary_key = 1, force_index_by_date = 1, force_optimize_projection = 1, \
         implicit_transaction = 1, ignore_drop_queries_probability = 1";
     const AFTER_24_8: &str = "show_create_query_identifier_quoting_rule = 'always', \
         show_create_query_identifier_quoting_style = 'DoubleQuotes', enforce_strict_identifier_format = 1";
