@@ -2,6 +2,8 @@
 <clickhouse>
     <profiles>
         <default>
+            <!-- The documented default. chDB builds have 1. -->
+            <mutations_sync>0</mutations_sync>
             <!-- Each of these costs more than the small queries of the tests. -->
             <calculate_text_stack_trace>0</calculate_text_stack_trace>
             <log_profile_events>0</log_profile_events>
