@@ -30,7 +30,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 const GRANT: &str = "Grant the user what `publication-operator grants --cluster NAME` prints, on every member; it is tried again within 10 minutes, or at once when the spec is edited.";
 
-const PROFILE: &str = "Give the user a profile that lets it write on every member (readonly = 0, allow_ddl = 1); it is tried again within 10 minutes, or at once when the spec is edited.";
+const PROFILE: &str = "Give the user a profile that lets it write on every member (readonly = 0, allow_ddl = 1, allow_distributed_ddl = 1); it is tried again within 10 minutes, or at once when the spec is edited.";
 
 const QUEUE: &str = "system.distributed_ddl_queue";
 
