@@ -6,12 +6,11 @@
 use crate::classify::Classification;
 use crate::code::ErrorCode;
 use crate::finding::Finding;
-use crate::identity::Action;
 use crate::ports::{Health, MembersAnswer};
 use crate::record::Record;
 use crate::remedies::KEPT_UNTIL_HEALTHY;
 
-/// Whether cleanup may begin; `None` when the health of some replica could not be read.
+/// Whether a cleanup statement may be sent; `None` when the health of some replica could not be read.
 pub(crate) fn healthy(record: &Record, answer: &MembersAnswer) -> Option<bool> {
     if answer.members.len() != record.payload.inventory.members.len() || !answer.failures.is_empty() {
         return None;
@@ -19,10 +18,9 @@ pub(crate) fn healthy(record: &Record, answer: &MembersAnswer) -> Option<bool> {
     answer.members.iter().try_fold(true, |all, member| Some(fault(member.health.as_ref()?).is_none() && all))
 }
 
-/// One finding for each replica that holds back the first cleanup statement.
+/// One finding for each replica that holds back the next cleanup statement.
 pub(crate) fn unfit(record: &Record, class: Classification, answer: &MembersAnswer) -> Vec<Finding> {
-    let begun = record.payload.dispatches.iter().any(|dispatch| dispatch.action != Action::Publish);
-    if begun || class != Classification::Cleanup {
+    if class != Classification::Cleanup {
         return Vec::new();
     }
     let findings = record.payload.inventory.members.iter().filter_map(|member| {

@@ -206,8 +206,8 @@ impl Planner<'_> {
         if cleanups as u64 >= CLEANUP_EPOCHS_MAX && !planted!(NoEpochLimit) {
             return Err(Classification::CleanupBlocked(CleanupBlock::EpochLimit));
         }
-        // G-1: asked for once, before the first cleanup statement.
-        if cleanups == 0 && self.evidence.healthy != Some(true) && !planted!(CleanupOfUnhealthy) {
+        // N-4: asked before each statement, because a retry may come hours after the first.
+        if self.evidence.healthy != Some(true) && !planted!(CleanupOfUnhealthy) {
             return Err(Classification::Cleanup);
         }
         let (action, from) = self.next_target();

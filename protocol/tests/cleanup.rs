@@ -68,7 +68,7 @@ fn drops_name_retired_names_only_and_every_retire_has_its_own() {
 
 // proves: G-1
 #[test]
-fn cleanup_begins_only_when_the_published_table_is_healthy_and_completion_does_not_ask() {
+fn each_cleanup_statement_needs_a_healthy_table_and_completion_does_not() {
     let world = published_and_unhealthy();
     let report = pass(&world);
     assert_eq!(world.phase(), Some(Phase::Committed), "what is proved is stored");
@@ -77,7 +77,12 @@ fn cleanup_begins_only_when_the_published_table_is_healthy_and_completion_does_n
     pass(&world);
     assert_eq!(world.entries("retire"), 1);
     world.lock().members[1].readonly = true;
-    world.lock().execution = Execution::AtOnce;
+    world.lock().execute_all();
+    assert_eq!((code(&pass(&world)), world.entries("drop")), (Some(ErrorCode::CleanupBlocked), 0));
+    world.lock().members[1].readonly = false;
+    pass(&world);
+    assert_eq!(world.entries("drop"), 1);
+    world.lock().members[1].readonly = true;
     world.lock().execute_all();
     assert_eq!(until_quiet(&world, &intent()).end, End::Succeeded);
 }
@@ -138,15 +143,6 @@ fn a_cleanup_that_waits_for_a_healthy_table_says_so_from_the_start() {
     assert_eq!(old, [Some(OLD), Some(OLD)]);
     let report = until_quiet(&world, &intent());
     assert_eq!((report.end, world.entries("retire"), world.entries("drop")), (End::Succeeded, 0, 0));
-    // Once begun, the cleanup waits for its own statement and for nobody's health.
-    let world = retiring();
-    world.lock().members[1].readonly = true;
-    let mut memory = Memory::default();
-    for _ in 0..20 {
-        let report = one(&world, &intent(), memory).expect("no crash");
-        assert_eq!((report.class, report.findings), (Some(Classification::Cleanup), vec![]));
-        memory = report.memory;
-    }
 }
 
 // proves: G-2, F-2

@@ -136,6 +136,24 @@ fn a_remembered_refusal_does_not_take_back_another_workers_statement() {
     assert_eq!(first.pass(&world, &intent()).passed, []);
 }
 
+// proves: N-4, N-6
+#[test]
+fn a_refused_cleanup_statement_is_not_retried_while_the_new_table_is_unhealthy() {
+    for action in ["retire", "drop"] {
+        let (world, mut process) = answering(action, Own(202), false);
+        process.pass(&world, &intent());
+        world.lock().send_errors.clear();
+        world.lock().members[1].readonly = true;
+        for _ in 0..3 {
+            world.advance(intent().deadlines.visibility_wait_ms() + 1);
+            process.pass(&world, &intent());
+        }
+        assert_eq!(world.entries(action), 0);
+        world.lock().members[1].readonly = false;
+        assert_recovers(&world, &mut process);
+    }
+}
+
 // proves: N-6, G-2
 #[test]
 fn a_refused_drop_is_not_retried_while_suspended_or_while_a_replica_is_down() {

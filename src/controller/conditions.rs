@@ -80,20 +80,32 @@ impl<'a> Conditions<'a> {
         if is_true(self.old, kind) { self.keep(kind) } else { self.not_reached(kind) }
     }
 
-    /// Sets `Admitted`. Only the pass that took the slot knows of warnings; later ones keep what it said.
+    /// Sets `Admitted`. Without warnings it keeps those that it has.
     pub(super) fn admitted(&mut self, warnings: &[Finding]) {
         let kind = ConditionType::Admitted;
-        let was = |c: &Condition| {
-            c.type_ == kind.as_str() && c.status == "True" && c.reason == Word::AdmittedWithWarnings.as_str()
-        };
         if !warnings.is_empty() {
             let messages: Vec<&str> = warnings.iter().map(|f| f.message.as_str()).collect();
             self.set(kind, true, Word::AdmittedWithWarnings, &joined(&messages, "; ", self.bytes_max));
-        } else if self.old.iter().any(was) {
+        } else if self.admission_warnings().is_some() {
             self.keep(kind);
         } else {
             self.set(kind, true, Word::Admitted, "every rule of admission holds");
         }
+    }
+
+    /// Sets `Admitted` in a pass that did not take the slot. Such a pass sees only writers (N-3), so its warnings are added to
+    /// those of the admission.
+    pub(super) fn still_admitted(&mut self, warnings: &[Finding]) {
+        let Some(old) = self.admission_warnings() else { return self.admitted(warnings) };
+        let news = warnings.iter().map(|f| f.message.as_str()).filter(|message| !old.contains(message));
+        let message = news.fold(old.to_owned(), |all, message| format!("{all}; {message}"));
+        self.set(ConditionType::Admitted, true, Word::AdmittedWithWarnings, &message);
+    }
+
+    fn admission_warnings(&self) -> Option<&str> {
+        let old =
+            self.old.iter().find(|c| c.type_ == ConditionType::Admitted.as_str() && c.status == "True")?;
+        (old.reason == Word::AdmittedWithWarnings.as_str()).then_some(old.message.as_str())
     }
 
     pub(super) fn finish(mut self) -> Vec<Condition> {
@@ -128,6 +140,20 @@ mod tests {
         let short = cut(&long, 256);
         assert!(short.len() <= 256 && short.ends_with('…'));
         assert_eq!(cut("", 256), "");
+    }
+
+    // proves: N-3
+    #[test]
+    fn a_later_warning_is_added_once_to_those_of_the_admission() {
+        let warning =
+            |text| [Finding::warn(publication_protocol::code::ErrorCode::DependentsPresent, "N-3", text)];
+        let mut old = Vec::new();
+        for text in ["a view", "a writer", "a writer"] {
+            let mut next = Conditions::new(&old, Some(1), Time(k8s_openapi::jiff::Timestamp::UNIX_EPOCH));
+            next.still_admitted(&warning(text));
+            old = next.finish();
+        }
+        assert_eq!(old[0].message, "a view; a writer");
     }
 
     #[test]

@@ -226,7 +226,11 @@ fn before(c: &mut Conditions<'_>, facts: &Facts<'_>, said: &Said) {
 /// The slot is this operation's, or was until its end.
 fn holding(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>, room: Room) {
     let report = facts.report;
-    c.admitted(&report.warnings);
+    if report.passed.contains(&Phase::Prepared) {
+        c.admitted(&report.warnings);
+    } else {
+        c.still_admitted(&report.warnings);
+    }
     converged(c);
     acquired(c, record.phase);
     if record.epoch == 0 {

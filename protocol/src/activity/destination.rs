@@ -37,6 +37,17 @@ pub(super) fn of_forwarder(forwarder: &Forwarder) -> Option<TableName> {
 fn of_call(tokens: &[Token]) -> Option<TableName> {
     let [called, Token::Symbol('('), rest @ ..] = tokens else { return None };
     let arguments = split_list(rest);
+    // A named collection with overrides: `remote(collection, database = 'db', table = 't')`.
+    let keyed = |key: &str| {
+        arguments.iter().find_map(|argument| match argument {
+            [word, Token::Symbol('='), value] if word.is_word(key) => name(value),
+            _ => None,
+        })
+    };
+    if let Some(table) = keyed("table") {
+        let database = keyed("database").or_else(|| keyed("db")).unwrap_or_default();
+        return Some(TableName { database: database.to_owned(), table: table.to_owned() });
+    }
     let local = called.is_word("Buffer") || called.is_word("Alias");
     let (first, others) = arguments.get(usize::from(!local)..)?.split_first()?;
     let second = others.first().and_then(|argument| name(argument.first()?));
@@ -79,7 +90,7 @@ fn after<'a>(tokens: &'a [Token], words: &[&str]) -> Option<&'a [Token]> {
 }
 
 /// Unlike `tokenize`, which reads what a server formatted, this reads what a user typed: a bare name may start with a digit or
-/// contain `$`, and the text may be cut off inside a quote.
+/// contain `$`, and the text may have comments or be cut off inside a quote.
 fn lex(text: &str) -> Vec<Token> {
     let in_word = |c: &char| c.is_alphanumeric() || matches!(c, '_' | '$');
     let mut tokens = Vec::new();
@@ -88,6 +99,12 @@ fn lex(text: &str) -> Vec<Token> {
         tokens.extend(match c {
             '`' | '"' => quoted(&mut rest, c).map(Token::Quoted),
             '\'' => quoted(&mut rest, c).map(Token::Text),
+            '-' if rest.next_if_eq(&'-').is_some() => rest.find(|c| *c == '\n').and(None),
+            '#' => rest.find(|c| *c == '\n').and(None),
+            '/' if rest.next_if_eq(&'*').is_some() => {
+                while rest.any(|c| c == '*') && rest.next_if_eq(&'/').is_none() {}
+                None
+            }
             _ if in_word(&c) => {
                 Some(Token::Word(std::iter::successors(Some(c), |_| rest.next_if(in_word)).collect()))
             }
