@@ -58,7 +58,7 @@ impl Stage {
             Configured(xml) => self.env.cluster.member(1)?.configure(xml).await?,
             Reshaped(change) => self.reshape(change).await?,
             Shown(how) => self.env.overlay_on(1, how(Overlay::system("clusters"))).await?,
-            Revoked(rights) => self.run(1, &[&format!("REVOKE {rights} ON *.* FROM {PUBLISHER}")]).await?,
+            Revoked(rights) => self.run(1, &[&format!("REVOKE {rights} FROM {PUBLISHER}")]).await?,
             Joins(table) => {
                 let path = format!(
                     "SELECT zookeeper_path FROM system.replicas WHERE database = '{}' AND table = '{table}'",

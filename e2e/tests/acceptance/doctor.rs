@@ -129,8 +129,20 @@ async fn blocked(s: &mut Stage) -> Result<()> {
     expect(&text(&usage), &usage.status.code(), &Some(64))
 }
 
+/// Runs the grants that the chart's README prints for the self-test.
+async fn grant_self_test(s: &Stage) -> Result<()> {
+    let page = include_str!("../../../charts/publication-operator/README.md");
+    let block =
+        page.split_once("`--self-test`").and_then(|(_, rest)| rest.split("```").nth(1)).unwrap_or_default();
+    for grant in block.lines().skip(1) {
+        s.env.cluster.sql_everywhere(grant).await?;
+    }
+    Ok(())
+}
+
 // proves: C-2, C-3, C-4, D-3
 async fn self_test(s: &mut Stage) -> Result<()> {
+    grant_self_test(s).await?;
     let before = s.env.ddl_entries().await?;
     let (slots, _) = keeper(s).await?;
     let report = told(s, &["--self-test"], 0).await?;
@@ -157,6 +169,7 @@ async fn self_test(s: &mut Stage) -> Result<()> {
 /// tables are removed.
 // proves: C-4, C-5
 async fn self_test_fails(s: &mut Stage) -> Result<()> {
+    grant_self_test(s).await?;
     s.env.fail_next(StatementKind::Exchange, &[1])?;
     let before = s.env.ddl_entries().await?;
     let report = told(s, &["--self-test"], 1).await?;

@@ -114,7 +114,9 @@ fn main() {
     let mut trials: Vec<_> = cases
         .iter()
         .flat_map(|case| {
-            selection::lines(case.0, external.is_some()).into_iter().map(move |lane| (lane, case))
+            selection::lines(case.0, external.is_some(), arguments.filter.is_some())
+                .into_iter()
+                .map(move |lane| (lane, case))
         })
         .enumerate()
         .map(|(at, (lane, &(name, members, case)))| {

@@ -6,6 +6,7 @@ use crate::stage::{SOON, SPACE, Stage, expect};
 use crate::verdicts::applied;
 use publication_e2e::Result;
 use publication_e2e::cluster::PUBLISHER;
+use publication_e2e::poll::{Seen, eventually};
 use serde_json::json;
 use uuid::Uuid;
 
@@ -61,7 +62,8 @@ async fn disk_replaced(s: &mut Stage) -> Result<()> {
     let generations = s.generations().await?;
     s.env.cluster.replace_disk(1).await?;
 
-    s.run_sql("drop-replica", 0).await?;
+    let dropped = || async { s.run_sql("drop-replica", 0).await.map(Seen::Done) };
+    eventually(SOON, "the old server's Keeper session has expired", dropped).await?;
     let (listed, own) = ("('shop'", format!("('{}'", s.database));
     let databases = s.ask_sql("print-databases", 0, &[(listed, &own)]).await?;
     let tables = s.ask_sql("print-tables", 0, &[(listed, &own)]).await?;

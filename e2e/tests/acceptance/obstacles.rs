@@ -84,19 +84,24 @@ pub const IN_THE_WAY: &[Refusal] = &[
         &["target: orders has", "max_table_size_to_drop is 1", SECOND],
     ),
     refusal(
-        Revoked("CLUSTER, DROP TABLE"),
+        Revoked("CLUSTER, DROP TABLE ON *.*"),
         "ACCESS_DENIED",
         &["CLUSTER ON *.*", "DROP TABLE ON {db}.orders", "{db}.orders__retired_*", SECOND],
     ),
     // Dictionaries would be hidden, without an error.
     refusal(
-        Revoked("SHOW DICTIONARIES"),
+        Revoked("SHOW DICTIONARIES ON *.*"),
         "ACCESS_DENIED",
         &["SHOW DICTIONARIES ON *.*; run there: GRANT SHOW DICTIONARIES ON *.* TO <user>", SECOND],
     ),
-    refusal(Revoked("SHOW ROW POLICIES"), "ACCESS_DENIED", &["SHOW ROW POLICIES ON *.*", "{second}"]),
+    // With select_from_system_db_requires_grant, either right lets a user read these tables.
     refusal(
-        Revoked("SHOW USERS, SHOW ROLES"),
+        Revoked("SHOW ROW POLICIES ON *.*, SELECT ON system.row_policies"),
+        "ACCESS_DENIED",
+        &["SHOW ROW POLICIES ON *.*", "{second}"],
+    ),
+    refusal(
+        Revoked("SHOW USERS, SHOW ROLES ON *.*, SELECT ON system.grants"),
         "ACCESS_DENIED",
         &["SHOW USERS, SHOW ROLES ON *.*", "{second}"],
     ),

@@ -4,9 +4,9 @@ use publication_e2e::cluster::Lane;
 
 /// The lines on which this run plays the case.
 ///
-/// By default that is 25.8, and 24.8 too for the scenarios. `E2E_FULL=1` plays every case on both lines, and
-/// `E2E_LINE` on the one that it names.
-pub fn lines(case: &str, external: bool) -> Vec<Lane> {
+/// By default that is 25.8, and 24.8 too for the scenarios; slow variants are left out unless a filter has `named` them.
+/// `E2E_FULL=1` plays every case on both lines, and `E2E_LINE` on the one that it names.
+pub fn lines(case: &str, external: bool, named: bool) -> Vec<Lane> {
     let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty() && value != "0");
     let both = [Lane::V25_8, Lane::V24_8];
     if external && !ON_FOREIGN_SERVERS.contains(&case) {
@@ -17,6 +17,8 @@ pub fn lines(case: &str, external: bool) -> Vec<Lane> {
         vec![both.into_iter().find(|lane| lane.name() == line).expect("E2E_LINE is 25.8 or 24.8")]
     } else if variable("E2E_FULL").is_some() || ON_BOTH_LINES.contains(&case) {
         both.to_vec()
+    } else if FULL_ONLY.contains(&case) && !named {
+        Vec::new()
     } else {
         vec![Lane::V25_8]
     }
@@ -24,7 +26,11 @@ pub fn lines(case: &str, external: bool) -> Vec<Lane> {
 
 /// Names in the lists below that no case has.
 pub fn unknown(cases: &[&str]) -> Vec<&'static str> {
-    [ON_BOTH_LINES, ON_FOREIGN_SERVERS].concat().into_iter().filter(|name| !cases.contains(name)).collect()
+    [ON_BOTH_LINES, FULL_ONLY, ON_FOREIGN_SERVERS]
+        .concat()
+        .into_iter()
+        .filter(|name| !cases.contains(name))
+        .collect()
 }
 
 /// S01 to S13 (S06 and S08 are in `tests/clickhouse_live`), and what only 24.8 shows.
@@ -42,9 +48,59 @@ const ON_BOTH_LINES: &[&str] = &[
     "refusal_relayed_from_a_host_never_releases",
     "refusal_to_swap_while_the_queue_is_unreadable",
     "cleanup_answers_lost",
-    "every_drift_blocks_before_mutation",
+    "candidate_replaced_after_prepared",
     "authority_foreign_facade_on_one_member",
     "no_doubtful_evidence_reaches_cleanup",
+];
+
+/// Slow variants of features that keep another case in the default run.
+const FULL_ONLY: &[&str] = &[
+    "a_lagging_operator_takes_nothing_back",
+    "admission_kinds",
+    "all_workers_paused",
+    "cluster_and_publication_applied_together",
+    "deadline_when_prepared_and_unreachable",
+    "dispatching_redirected",
+    "exchange_answer_truncated",
+    "exchange_answered_241_without_effect",
+    "exchange_answered_341",
+    "exchange_answered_500",
+    "exchange_redirected",
+    "facade_refused_by_the_servers",
+    "given_up_cluster_goes_before_its_publication",
+    "keeper_restored_from_an_old_backup",
+    "killed_at_every_boundary",
+    "namespace_goes_at_every_standstill",
+    "namespace_goes_at_every_statement",
+    "namespace_goes_with_its_cluster_in_use",
+    "new_cluster_object_over_a_facade",
+    "no_doubtful_evidence_reaches_the_drop",
+    "one_of_three_fails",
+    "one_of_three_killed",
+    "receipt_of_a_verdict",
+    "retire_arrives_late",
+    "stuck_dead_member_is_named",
+    "stuck_host_that_is_not_local_is_named",
+    "stuck_keeper_is_named",
+    "stuck_running_statement_is_named",
+    "stuck_worker_is_named",
+    "ten_publications_in_a_row",
+    "two_clusters_on_one_keeper",
+    "two_operators_bootstrap",
+    "verdict_absent_target",
+    "verdict_member_replaced",
+    "verdict_partial_reverted",
+    "verdict_retire_sent_twice",
+    "verdict_unsafe_identity",
+    "verdict_without_object",
+    "watched_namespace_deleted_too_early",
+    "way_out_of_a_member_that_is_ahead",
+    "way_out_of_a_queue_that_proves_nothing",
+    "way_out_of_a_success_that_moved_nothing",
+    "way_out_of_a_table_that_fits_no_state",
+    "way_out_of_an_entry_that_changed",
+    "way_out_of_the_epoch_limit",
+    "way_out_of_the_fence_limit",
 ];
 
 /// For servers that are not ours (`E2E_CLUSTER`): none of these stops or reconfigures a server or Keeper.

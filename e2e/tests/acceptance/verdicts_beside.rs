@@ -9,7 +9,6 @@ use crate::verdicts::{
     applied, committed_beside_the_old_table, ends, inspected, partial, settled, slot_is, spec, target_is,
     verdicts,
 };
-use base64::Engine as _;
 use publication_e2e::Result;
 use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
@@ -136,9 +135,7 @@ async fn record_restored(s: &mut Stage) -> Result<()> {
         )
     };
     let key = s.env.cluster.sql(0, &row("target_key")).await?;
-    let payload = s.env.cluster.sql(0, &row("base64Encode(payload)")).await?;
-    let payload = base64::engine::general_purpose::STANDARD.decode(payload.trim()).context("the payload")?;
-    let payload = String::from_utf8(payload).context("the payload")?;
+    let payload = s.env.cluster.rows(0, &row("payload")).await?.concat().concat();
     let spoil = format!(
         "ALTER TABLE publication.publication_authority UPDATE payload = 'spoilt' WHERE target_key = '{}'",
         key.trim()

@@ -7,7 +7,6 @@ use crate::stage::{SOON, SPACE, Stage, expect};
 use crate::verdicts::{
     PRIVATE, applied, committed_beside_the_old_table, ends, inspected, partial, settled, target_is, verdicts,
 };
-use base64::Engine as _;
 use publication_e2e::Result;
 use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
@@ -254,9 +253,7 @@ async fn more_fences(s: &Stage, count: u32) -> Result<()> {
         let facade = "publication.publication_authority";
         format!("SELECT {what} FROM {facade} WHERE operation_id = '{}'", slot.operation_id)
     };
-    let payload = s.env.cluster.sql(0, &row("base64Encode(payload)")).await?;
-    let payload = base64::engine::general_purpose::STANDARD.decode(payload.trim()).context("the payload")?;
-    let payload = String::from_utf8(payload).context("the payload")?;
+    let payload = s.env.cluster.rows(0, &row("payload")).await?.concat().concat();
     let fence = |n: u32| {
         let (operation, name) = (format!("{n:064x}"), format!("orders__pub_old{n}"));
         let token = format!("chpub1:{operation}:publish:1:{n:032x}");
