@@ -156,6 +156,7 @@ fn permit() -> (DispatchPermit, Order) {
                 Input::Mutated(MutationAnswer { outcome: MutationOutcome::Acknowledged, transport_calls: 1 })
             }
             Call::ReadExact(server, _) => Input::Exact(Some((server, stored.clone()))),
+            Call::Scan(..) => Input::Scan(Ok(vec![])),
             Call::Witness(..) => Input::Witnessed(true),
             Call::Send(permit, order) => return (permit, order),
             other => panic!("not on the way to a dispatch: {other:?}"),

@@ -96,7 +96,9 @@ fn check(facts: &MemberFacts, second: bool) {
         assert!(defined.contains(&"seen") && defined.contains(&"lookup"), "{defined:?}");
         assert_eq!(uses.loading_dependents, [named("my_db", "lookup")]);
     } else {
-        assert!(defined.is_empty() && uses.loading_dependents.is_empty(), "{facts:?}");
+        // N-5 compares the columns of these two.
+        assert_eq!(defined, ["orders", "orders__pub_1"]);
+        assert!(uses.loading_dependents.is_empty(), "{facts:?}");
     }
     assert_eq!(facts.same_path, [named("my_db", "orders__pub_1")]);
     let mut below = facts.below_target.clone();

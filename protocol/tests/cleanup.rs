@@ -78,6 +78,7 @@ fn each_cleanup_statement_needs_a_healthy_table_and_completion_does_not() {
     assert_eq!(world.entries("retire"), 1);
     world.lock().members[1].readonly = true;
     world.lock().execute_all();
+    pass(&world);
     assert_eq!((code(&pass(&world)), world.entries("drop")), (Some(ErrorCode::CleanupBlocked), 0));
     world.lock().members[1].readonly = false;
     pass(&world);

@@ -281,7 +281,7 @@ fn the_narrowest_grant_or_revocation_decides() {
     for given in 0..scopes.len() {
         for revoked in 0..scopes.len() {
             let found = judged(true, &[], |answer| {
-                answer.members[1].grants.extend([insert(given, false), insert(revoked, true)])
+                answer.members[1].grants.extend([insert(given, false), insert(revoked, true)]);
             });
             assert_eq!(
                 found.is_empty(),

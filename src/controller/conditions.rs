@@ -97,7 +97,8 @@ impl<'a> Conditions<'a> {
     /// those of the admission.
     pub(super) fn still_admitted(&mut self, warnings: &[Finding]) {
         let Some(old) = self.admission_warnings() else { return self.admitted(warnings) };
-        let news = warnings.iter().map(|f| f.message.as_str()).filter(|message| !old.contains(message));
+        let writers = warnings.iter().filter(|f| f.rule == "N-3");
+        let news = writers.map(|f| f.message.as_str()).filter(|message| !old.contains(message));
         let message = news.fold(old.to_owned(), |all, message| format!("{all}; {message}"));
         self.set(ConditionType::Admitted, true, Word::AdmittedWithWarnings, &message);
     }
