@@ -79,7 +79,10 @@ fn each_cleanup_statement_needs_a_healthy_table_and_completion_does_not() {
     world.lock().members[1].readonly = true;
     world.lock().execute_all();
     pass(&world);
-    assert_eq!((code(&pass(&world)), world.entries("drop")), (Some(ErrorCode::CleanupBlocked), 0));
+    let report = pass(&world);
+    let reasons: Vec<_> = report.findings.iter().map(|finding| (finding.code, finding.rule)).collect();
+    assert_eq!(reasons, [(ErrorCode::CleanupBlocked, "N-4")]);
+    assert_eq!((report.end, world.entries("drop")), (End::Waiting, 0));
     world.lock().members[1].readonly = false;
     pass(&world);
     assert_eq!(world.entries("drop"), 1);
