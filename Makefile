@@ -17,11 +17,11 @@ help:
 	  'make chaos       publications while everything is killed and cut, on seeds 1 to 3 (CHAOS_SEEDS=1..40 runs more)' \
 	  'make soak        hours of it: large model configurations, 200,000 simulated runs, chaos on seeds 1 to 40' \
 	  'make mutants     which changes of the protocol crate no test notices (ONLY="authority.rs" tries one file); half an hour' \
-	  'make image       the static binary in an image of its own, IMAGE=name:tag (docs/image.md)' \
-	  'make bench       what a publication costs, against the same SQL by hand, and what 10,000 finished ones cost (docs/benchmarks.md)' \
+	  'make image       the static binary in an image of its own, IMAGE=name:tag (docs/operations/deployment.md)' \
+	  'make bench       what a publication costs, against the same SQL by hand, and what 10,000 finished ones cost (docs/internals/benchmarks.md)' \
 	  'make lint        rustfmt, clippy, cargo-deny, ruff, mypy, shellcheck, generated files' \
 	  'make rules       which test proves which rule of the protocol and which case from the field' \
-	  'make crds        regenerate crds/, the copies in the chart, and docs/api.md' \
+	  'make crds        regenerate crds/, the copies in the chart, and docs/reference/api.md' \
 	  'make chart       regenerate config/ and what the chart renders in its tests' \
 	  'make tools       build the tools only'
 
@@ -82,7 +82,7 @@ e2e-pods: build
 chaos: tools build
 	@cargo test --locked -p publication-e2e --test chaos
 
-# The first that fails ends it; each can be run alone (docs/proof.md).
+# The first that fails ends it; each can be run alone (docs/internals/verification.md).
 soak: tools build
 	MODEL=soak cargo test --locked --profile model -p publication-protocol --lib model::tests -- --nocapture
 	SEEDS=$(or $(SEEDS),200000) cargo test --locked --profile model -p publication-protocol --test simulation -- --nocapture

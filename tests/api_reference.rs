@@ -1,4 +1,4 @@
-//! docs/api.md is what the types of `src/api` promise, for people. `make crds` writes it anew.
+//! docs/reference/api.md is what the types of `src/api` promise, for people. `make crds` writes it anew.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 use publication_operator::api;
@@ -13,8 +13,8 @@ Generated from `src/api` by `make crds`. Do not edit.
 
 Group `clickhouse.dpone.dev`, version `v1alpha1`; all kinds are namespaced. `kubectl explain cpub.spec` says the same of the
 version that is installed. The API server refuses a manifest that breaks a rule, with the rule's message. Sizes of texts are in
-characters; names of tables and databases are also checked in bytes ([NAME_TOO_LONG](errors/NAME_TOO_LONG.md)).
-[concepts.md](concepts.md) has the words.
+characters; names of tables and databases are also checked in bytes ([NAME_TOO_LONG](../errors/NAME_TOO_LONG.md)).
+[Concepts](../getting-started/concepts.md) explains the terms.
 ";
 
 /// `1 to 200 characters`.
@@ -126,11 +126,11 @@ fn page() -> String {
 
 #[test]
 fn the_reference_is_generated_from_the_types() {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/api.md");
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/api.md");
     let page = page();
     if env::var_os("UPDATE_CRDS").is_some() {
         fs::write(&file, &page).unwrap();
     }
     let found = fs::read_to_string(&file).unwrap_or_default();
-    assert!(found == page, "docs/api.md differs from the types in src/api: run `make crds`");
+    assert!(found == page, "docs/reference/api.md differs from the types in src/api: run `make crds`");
 }

@@ -54,7 +54,7 @@ fn file(path: &str) -> String {
 fn the_pages_grant_what_is_printed() {
     let printed: Vec<String> =
         of(&json!([{"name": "shop"}]), "publisher").statements.into_iter().map(|s| s.sql).collect();
-    for page in ["charts/publication-operator/README.md", "docs/quickstart.md"] {
+    for page in ["charts/publication-operator/README.md", "docs/getting-started/quickstart.md"] {
         let text = file(page);
         let block = text.split("```").find(|block| block.contains("\nGRANT ")).unwrap();
         let grants = block.lines().filter(|line| line.starts_with("GRANT "));

@@ -1,4 +1,4 @@
-//! docs/cli.md has every command with its options and exit codes, and its commands are ones that are read.
+//! docs/reference/cli.md has every command with its options and exit codes, and its commands are ones that are read.
 #![allow(clippy::panic, clippy::unwrap_used)]
 
 use clap::Command;
@@ -6,7 +6,7 @@ use publication_operator::cli::called::Called;
 use publication_operator::cli::explain::explain;
 use std::collections::BTreeSet;
 
-const PAGE: &str = include_str!("../docs/cli.md");
+const PAGE: &str = include_str!("../docs/reference/cli.md");
 
 fn section(name: &str) -> &'static str {
     let (_, rest) = PAGE.split_once(&format!("\n## {name}\n")).unwrap_or_else(|| panic!("no section {name}"));
@@ -25,11 +25,11 @@ fn every_command_has_its_section_with_options_and_exit_codes() {
         for option in command.get_arguments().filter_map(|arg| arg.get_long()) {
             let named = |text: &str| text.contains(&format!("--{option}"));
             let known = named(text) || named(for_all) || option == "output";
-            assert!(known, "{}: --{option} is not in docs/cli.md", command.get_name());
+            assert!(known, "{}: --{option} is not in docs/reference/cli.md", command.get_name());
         }
         let help = command.get_after_help().unwrap().to_string();
         let codes = help.split(" See docs/").next().unwrap();
-        assert!(text.contains(codes), "{}: {codes:?} is not in docs/cli.md", command.get_name());
+        assert!(text.contains(codes), "{}: {codes:?} is not in docs/reference/cli.md", command.get_name());
     }
 }
 

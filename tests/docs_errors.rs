@@ -111,27 +111,10 @@ fn pages_for_users_name_no_internal_case() {
         let number = word.strip_prefix('K').unwrap_or_default();
         number.len() == 2 && number.chars().all(|c| c.is_ascii_digit())
     };
-    let mut pages: Vec<PathBuf> =
-        files("errors").into_iter().map(|name| docs().join("errors").join(name)).collect();
-    pages.extend(
-        [
-            "README.md",
-            "../README.md",
-            "quickstart.md",
-            "concepts.md",
-            "authors.md",
-            "platform.md",
-            "security.md",
-            "compatibility.md",
-            "faq.md",
-            "api.md",
-            "recovery.md",
-            "stuck.md",
-            "causes.md",
-            "rules.md",
-        ]
-        .map(|name| docs().join(name)),
-    );
+    let mut pages = vec![docs().join("README.md"), docs().join("../README.md")];
+    for folder in ["errors", "getting-started", "guides", "operations", "reference"] {
+        pages.extend(files(folder).into_iter().map(|name| docs().join(folder).join(name)));
+    }
     for path in pages {
         let text = std::fs::read_to_string(&path).unwrap();
         let case = text.split(|c: char| !c.is_ascii_alphanumeric()).find(|word| is_case(word));

@@ -1,4 +1,4 @@
-//! docs/recovery.md names a way out of every code and every cause, each of its links leads to a section that is there, and
+//! docs/operations/recovery.md names a way out of every code and every cause, each of its links leads to a section that is there, and
 //! each row has a test that leaves the stop by it: named by a comment `way out: CODE Cause` above the test.
 #![allow(clippy::panic, clippy::unwrap_used)]
 
@@ -7,7 +7,7 @@ use publication_protocol::code::ErrorCode;
 use publication_protocol::queue::QueueDoubt;
 use std::collections::{BTreeMap, BTreeSet};
 
-const PAGE: &str = include_str!("../docs/recovery.md");
+const PAGE: &str = include_str!("../docs/operations/recovery.md");
 
 const DOUBTS: [QueueDoubt; 8] = [
     QueueDoubt::NotFound,
@@ -192,9 +192,9 @@ fn named(text: &str) -> Vec<(String, String)> {
 fn every_row_has_a_test_that_leaves_by_it() {
     let (stops, tests) = (stops(&rows()), tests_of_stops());
     let without: Vec<&String> = stops.iter().filter(|stop| !tests.contains_key(*stop)).collect();
-    assert!(without.is_empty(), "rows of docs/recovery.md without a test: {without:?}");
+    assert!(without.is_empty(), "rows of docs/operations/recovery.md without a test: {without:?}");
     let strangers: Vec<_> = tests.iter().filter(|(stop, _)| !stops.contains(*stop)).collect();
-    assert!(strangers.is_empty(), "no such row in docs/recovery.md: {strangers:?}");
+    assert!(strangers.is_empty(), "no such row in docs/operations/recovery.md: {strangers:?}");
     assert!(stops.len() >= 32, "{stops:?}");
 }
 

@@ -1,4 +1,4 @@
-//! docs/rules.md: every rule that exists, that a finding cites, or that a page of an error code names has its line;
+//! docs/reference/rules.md: every rule that exists, that a finding cites, or that a page of an error code names has its line;
 //! what a line names is there.
 #![allow(clippy::panic, clippy::unwrap_used)]
 
@@ -68,7 +68,7 @@ fn every_rule_that_a_finding_cites_has_a_line() {
     for path in files {
         let text = std::fs::read_to_string(&path).unwrap();
         for id in cited(&text) {
-            assert!(ids.contains(id), "{}: {id} has no line in docs/rules.md", path.display());
+            assert!(ids.contains(id), "{}: {id} has no line in docs/reference/rules.md", path.display());
             seen.insert(id.to_owned());
         }
     }

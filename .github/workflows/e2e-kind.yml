@@ -1,4 +1,4 @@
-# Real ClickHouse servers and Keeper on pods. Untested (docs/testing.md): the project has no registry to pull from, so
+# Real ClickHouse servers and Keeper on pods. Untested (docs/internals/testing.md): the project has no registry to pull from, so
 # it only runs when somebody starts it.
 name: e2e-kind
 on:

@@ -1,4 +1,4 @@
-# The image of a tag, pushed with its SBOM and its provenance, and signed by its digest (docs/image.md). Untested: the project has no
+# The image of a tag, pushed with its SBOM and its provenance, and signed by its digest (docs/operations/deployment.md). Untested: the project has no
 # registry to push to. The repository's settings say where: variables REGISTRY (a host) and IMAGE (host and path, no tag), secrets
 # REGISTRY_USER and REGISTRY_PASSWORD.
 name: release

@@ -16,10 +16,10 @@ fullnameOverride: ""
 namespaceOverride: ""
 
 # Namespaces that are watched, at most 64; they must exist. Empty: all. Otherwise the operator has Roles in these instead of a ClusterRole, and
-# publications, PublicationClusters and verdicts elsewhere are left alone (docs/namespaces.md).
+# publications, PublicationClusters and verdicts elsewhere are left alone (docs/operations/deployment.md).
 watchNamespaces: []
 
-# Pods. One works, the others stand by and take over (docs/ha.md).
+# Pods. One works, the others stand by and take over (docs/operations/deployment.md).
 replicas: 2
 
 # By a Lease in the operator's namespace, named like the Deployment. Safety does not depend on it. Needed for more than one replica.

@@ -1,5 +1,5 @@
 # An adjudicator's side, for a publication that is Blocked after its statement was sent (condition Dispatched is True).
-# Follow docs/recovery.md first: some cases need a RENAME before the verdict. Then copy `operationId` and `evidenceDigest` from the
+# Follow docs/operations/recovery.md first: some cases need a RENAME before the verdict. Then copy `operationId` and `evidenceDigest` from the
 # publication's status, or from `inspect`. The verdict is refused when the evidence has changed since.
 apiVersion: clickhouse.dpone.dev/v1alpha1
 kind: PublicationVerdict

@@ -1,4 +1,4 @@
-//! docs/quickstart.md, followed from top to bottom: the chart by helm, the operator as a process with the chart's
+//! docs/getting-started/quickstart.md, followed from top to bottom: the chart by helm, the operator as a process with the chart's
 //! ServiceAccount, and every block of the page that is not marked `not run`.
 
 #![allow(clippy::unwrap_used)] // helpers of tests are tests as well
@@ -119,7 +119,7 @@ async fn the_same_steps_work_on_24_8() {
 }
 
 async fn follow_the_page(lane: Lane) {
-    let page = std::fs::read_to_string(paths::root().join("docs/quickstart.md")).unwrap();
+    let page = std::fs::read_to_string(paths::root().join("docs/getting-started/quickstart.md")).unwrap();
     let mut reader = Reader::new(lane).await;
     for (language, text) in blocks(&page) {
         println!("{text}\n");

@@ -52,7 +52,7 @@ pub fn accepted(field: &str, lost: &BTreeSet<RootId>) -> Result<RootId, Finding>
     }
     let message = if field.is_empty() {
         format!(
-            "{gone}: bring Keeper back, list the members that had it, or accept the loss in acceptAuthorityLoss, see docs/recovery.md"
+            "{gone}: bring Keeper back, list the members that had it, or accept the loss in acceptAuthorityLoss, see docs/operations/recovery.md"
         )
     } else {
         format!("{gone}: acceptAuthorityLoss names another root")

@@ -11,10 +11,10 @@ pub const DATABASE: &str =
 pub const TARGET_KIND: &str = "Name a target that is a Replicated*MergeTree table, or one that does not exist yet, in a new object: specs are immutable.";
 
 /// K27.
-pub const TARGET_MISSING: &str = "Bring the target back on that member, with the UUID and the path that the others have; what stopped halfway is finished or reverted first (docs/recovery.md). Remove it nowhere: readers use it.";
+pub const TARGET_MISSING: &str = "Bring the target back on that member, with the UUID and the path that the others have; what stopped halfway is finished or reverted first (docs/operations/recovery.md). Remove it nowhere: readers use it.";
 
 /// K27.
-pub const TARGET_DIFFERS: &str = "Make the members one again: finish or revert by hand what stopped halfway (docs/recovery.md, PARTIAL_TERMINAL), or undo what was altered on one member. Remove the table nowhere: readers use it.";
+pub const TARGET_DIFFERS: &str = "Make the members one again: finish or revert by hand what stopped halfway (docs/operations/recovery.md, PARTIAL_TERMINAL), or undo what was altered on one member. Remove the table nowhere: readers use it.";
 
 /// K27: replicas that were created one by one are no mixed state, and an exchange on one of them would make one.
 pub const TARGET_UUIDS: &str = "Publish to another target, whose table is created `ON CLUSTER`, and let readers follow: the replicas of this one were created one by one, each with a UUID of its own. Nothing stopped halfway.";
@@ -23,7 +23,7 @@ pub const TARGET_UUIDS: &str = "Publish to another target, whose table is create
 pub const TARGET_PATH: &str = "The server refuses every rename of this table, so no publication can replace it: publish to another target whose path is by `{uuid}`, and let readers follow.";
 
 /// K27: under the candidate's name may be what was published before.
-pub const CANDIDATE_DIFFERS: &str = "Build a candidate under a fresh name with one CREATE TABLE … ON CLUSTER. If an earlier publication of these names stopped halfway, finish or revert that first (docs/recovery.md).";
+pub const CANDIDATE_DIFFERS: &str = "Build a candidate under a fresh name with one CREATE TABLE … ON CLUSTER. If an earlier publication of these names stopped halfway, finish or revert that first (docs/operations/recovery.md).";
 
 /// B-7.
 pub const CANDIDATE_IS_TARGET: &str =
@@ -87,7 +87,7 @@ pub const UNDER_WAY: &str =
     "Nothing: it goes on by itself. Its own status, and `publication-operator inspect`, say how far it is.";
 
 /// J-4.
-pub const REBOUND: &str = "If a member was replaced, added or removed for good, record the verdict `Rebound` (docs/recovery.md); otherwise put `spec.members` and remote_servers back.";
+pub const REBOUND: &str = "If a member was replaced, added or removed for good, record the verdict `Rebound` (docs/operations/recovery.md); otherwise put `spec.members` and remote_servers back.";
 
 /// B-1.
 pub const SAME_VIEW: &str =
@@ -110,7 +110,7 @@ pub const KEEPER_OUTAGE: &str = "Check that Keeper has a quorum and that the ser
 pub const FACADE_KEPT: &str = "Keep the table until it is known that no PublicationCluster uses it: its rows are the records of publications. `publication-operator doctor` shows what each member has.";
 
 /// B-5: another member has this cluster's records. Whether that table has those of somebody else, only people know.
-pub const FACADE_FOREIGN: &str = "See whether another PublicationCluster, or a publication, shows that table's root as its facadeRoot: then it holds that one's records. If none does, remove the table on the member that the message names, and on no other: with its last table the records go (docs/recovery.md, AUTHORITY_LOST).";
+pub const FACADE_FOREIGN: &str = "See whether another PublicationCluster, or a publication, shows that table's root as its facadeRoot: then it holds that one's records. If none does, remove the table on the member that the message names, and on no other: with its last table the records go (docs/operations/recovery.md, AUTHORITY_LOST).";
 
 /// B-5.
 pub const FACADE_SCHEMA: &str =

@@ -102,7 +102,7 @@ pub fn read_failure(endpoint: &str, failure: ReadFailure) -> Finding {
             Wait,
             AuthorityUnavailable,
             "B-5",
-            "cannot activate the facade (code 668): Keeper was away at its start, or came back without it (then see docs/recovery.md, AUTHORITY_LOST)".to_owned(),
+            "cannot activate the facade (code 668): Keeper was away at its start, or came back without it (then see docs/operations/recovery.md, AUTHORITY_LOST)".to_owned(),
         ),
         ReadFailure::WrongServer => (
             Block,

@@ -142,7 +142,7 @@ fn a_binding_row_that_cannot_be_read_is_malformed_and_nobody_elses() {
     for (row, why) in inputs {
         let finding = binding.matches(&row).expect_err(why);
         let message = format!(
-            "the facade's binding row (target_key facade): {why}; it is never overwritten, see docs/recovery.md"
+            "the facade's binding row (target_key facade): {why}; it is never overwritten, see docs/operations/recovery.md"
         );
         assert_eq!((finding.code, finding.message), (ErrorCode::AuthorityMalformed, message));
     }

@@ -191,7 +191,7 @@ fn what_the_schema_refuses_is_refused() {
 /// Whoever gets a finding looks it up.
 #[test]
 fn every_finding_is_on_the_page() {
-    let page = include_str!("../../docs/receipts.md");
+    let page = include_str!("../../docs/operations/receipts.md");
     let sources = [
         include_str!("../src/receipt/mod.rs"),
         include_str!("../src/receipt/live.rs"),
@@ -212,7 +212,7 @@ fn every_finding_is_on_the_page() {
     }
     assert!(names.len() > 30, "{names:?}");
     let missing: Vec<&&str> = names.iter().filter(|name| !page.contains(&format!("`{name}`"))).collect();
-    assert!(missing.is_empty(), "not in docs/receipts.md: {missing:?}");
+    assert!(missing.is_empty(), "not in docs/operations/receipts.md: {missing:?}");
 }
 
 const WORDS: [&str; 14] = [

@@ -1,4 +1,4 @@
-//! What may stand as a condition's reason: the only way to one, so that `explain` (docs/causes.md) knows them all.
+//! What may stand as a condition's reason: the only way to one, so that `explain` (docs/reference/status.md) knows them all.
 
 use super::vocabulary::words;
 use publication_protocol::classify::{Cause, Classification, CleanupBlock};

@@ -28,7 +28,7 @@ pub struct Args {
     /// The target's name.
     #[arg(long, requires = "database")]
     target: Option<String>,
-    /// The decision; docs/recovery.md says what each needs.
+    /// The decision; docs/operations/recovery.md says what each needs.
     #[arg(long, value_enum)]
     decision: Word,
     /// The fenced name (NameCleared).

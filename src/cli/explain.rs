@@ -68,7 +68,7 @@ pub fn explain(name: &str) -> Result<Topic, String> {
     let known = ErrorCode::ALL.iter().map(|code| code.as_str()).chain(known);
     let near: Vec<&str> = rules::near(name).into_iter().chain(closest(name, known)).collect();
     let hint = if near.is_empty() {
-        "`publication-operator explain` lists codes and words, docs/rules.md the rules".to_owned()
+        "`publication-operator explain` lists codes and words, docs/reference/rules.md the rules".to_owned()
     } else {
         format!("did you mean {}?", near.join(", "))
     };

@@ -77,20 +77,20 @@ enum Command {
     Grants(grants::Args),
     /// Decide on a slot that cannot go on by itself: shows the evidence, asks, and creates a PublicationVerdict.
     #[command(
-        after_help = "Exit code: 0 created, 1 not confirmed or other evidence, 3 could not tell. See docs/recovery.md."
+        after_help = "Exit code: 0 created, 1 not confirmed or other evidence, 3 could not tell. See docs/operations/recovery.md."
     )]
     Adjudicate(adjudicate::Args),
     /// Print the receipt of a publication that held its target's record and ended or is blocked, also when its object is gone.
-    #[command(after_help = "Exit code: 0 printed, 3 could not tell. See docs/receipts.md.")]
+    #[command(after_help = "Exit code: 0 printed, 3 could not tell. See docs/operations/receipts.md.")]
     Receipt(receipt::Args),
     /// Say whether a receipt holds: offline, from itself alone; with --live also against Keeper and every member.
     #[command(
-        after_help = "Exit code: 0 holds, 1 refused, 2 holds but the cluster has gone on (--live), 3 could not tell. See docs/receipts.md."
+        after_help = "Exit code: 0 holds, 1 refused, 2 holds but the cluster has gone on (--live), 3 could not tell. See docs/operations/receipts.md."
     )]
     VerifyReceipt(receipt::VerifyArgs),
     /// Print a completion script for a shell.
     #[command(
-        after_help = "Exit code: 0 printed, 1 it could not be. See docs/cli.md, also for `kubectl publication`."
+        after_help = "Exit code: 0 printed, 1 it could not be. See docs/reference/cli.md, also for `kubectl publication`."
     )]
     Completion(completion::Args),
 }

@@ -1,6 +1,6 @@
-//! `docs/rules.md`, inside the binary: findings cite rules by id.
+//! `docs/reference/rules.md`, inside the binary: findings cite rules by id.
 
-const PAGE: &str = include_str!("../../docs/rules.md");
+const PAGE: &str = include_str!("../../docs/reference/rules.md");
 
 /// One line of the page.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! What is exported, what docs/metrics.md lists, and what the alerts and the dashboard of the chart ask for.
+//! What is exported, what docs/reference/metrics.md lists, and what the alerts and the dashboard of the chart ask for.
 
 use super::super::census::tests::{census, object, sample};
 use super::*;
@@ -267,9 +267,9 @@ fn a_pass_a_phase_and_a_change_of_leader_are_told() {
     assert_eq!(found, wanted);
 }
 
-/// Rows of the tables in docs/metrics.md: name, type, labels with the values that are listed.
+/// Rows of the tables in docs/reference/metrics.md: name, type, labels with the values that are listed.
 fn listed() -> BTreeMap<String, (String, BTreeMap<String, BTreeSet<String>>)> {
-    let page = read("docs/metrics.md");
+    let page = read("docs/reference/metrics.md");
     let rows = page.lines().filter(|line| line.starts_with("| `publication_"));
     rows.map(|row| {
         let cells: Vec<&str> = row.trim_matches(['|', ' ']).split('|').map(str::trim).collect();

@@ -42,7 +42,7 @@ def environment():
 def prerequisites():
     problems = []
     if os.geteuid() != 0:
-        problems.append("not root: namespaces, mounts and cgroups need it; run it as root, or use kind (docs/testing-pods.md)")
+        problems.append("not root: namespaces, mounts and cgroups need it; run it as root, or use kind (docs/internals/testing.md)")
     for name in BINARIES:
         if not (TOOLS / "bin" / name).exists():
             problems.append(f".tools/bin/{name} is missing: run 'tools/setup node'")

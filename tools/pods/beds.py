@@ -45,7 +45,7 @@ class LocalNode:
 
 
 class Kind:
-    """Never run by the project so far (docs/testing-pods.md): it needs docker, kind and a registry that has the images."""
+    """Never run by the project so far (docs/internals/testing.md): it needs docker, kind and a registry that has the images."""
     name, members = "kind", "kind/clickhouse"
     ours = False
     kubeconfig = ROOT / "target/kind/kubeconfig"

@@ -231,7 +231,7 @@ def upgraded(bed):
     publication = Publication(bed, "upgraded")
     hold = publication.held()
     before, stored = operators(bed), specs(bed)
-    # As docs/upgrade.md says.
+    # As docs/operations/upgrade.md says.
     bed.kubectl("apply", "--server-side", "--force-conflicts", "-f", "-", text=bed.helm("show", "crds", "charts/publication-operator"))
     bed.install("env[0].name=E2E", f"env[0].value={publication.name}")
     seen = [check("pods of before", sorted(set(before) & set(operators(bed))), []),

@@ -28,7 +28,7 @@ class Members:
         return cls(known["publisherPassword"], known["admin"]["password"])
 
     def remember(self, engine):
-        """The file of E2E_CLUSTER (docs/testing.md)."""
+        """The file of E2E_CLUSTER (docs/internals/testing.md)."""
         members = [{"host": host(pod), "tcpPort": 9000, "http": f"127.0.0.1:{http}"} for pod, http in zip(PODS, HTTP)]
         SERVERS.touch(mode=0o600)
         SERVERS.write_text(json.dumps({

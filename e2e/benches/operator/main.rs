@@ -1,5 +1,5 @@
 //! `make bench`: what a publication costs, and what the operator costs that has nothing to do. The operator is the binary that
-//! ships; the servers are real. No gate. docs/benchmarks.md says how to read it; `BENCH=idle` runs one part.
+//! ships; the servers are real. No gate. docs/internals/benchmarks.md says how to read it; `BENCH=idle` runs one part.
 
 #![allow(clippy::print_stdout)]
 

@@ -81,7 +81,7 @@ impl ControlPlane {
         Ok(installed)
     }
 
-    /// As docs/upgrade.md says: the CRDs, then the release, with these values over those that it has.
+    /// As docs/operations/upgrade.md says: the CRDs, then the release, with these values over those that it has.
     pub async fn upgrade_chart(&self, installed: &Installed, chart: &Path, values: &Value) -> Result<()> {
         let chart = chart.display().to_string();
         let crds = self.helm(["show", "crds", &chart]).await?;

@@ -1,5 +1,5 @@
-//! docs/errors/ and docs/stuck.md, executed: each command as it stands there, with the names of a case. Those of
-//! docs/recovery.md are run by the cases that need them (`page.rs`).
+//! docs/errors/ and docs/operations/stuck.md, executed: each command as it stands there, with the names of a case. Those of
+//! docs/operations/recovery.md are run by the cases that need them (`page.rs`).
 
 use crate::Case;
 use crate::stage::{SOON, SPACE, Stage, expect};
@@ -64,7 +64,7 @@ fn commands_of(page: &str, text: &str) -> Vec<Command> {
 
 fn commands() -> Result<Vec<Command>> {
     let docs = paths::root().join("docs");
-    let mut pages = vec![docs.join("stuck.md")];
+    let mut pages = vec![docs.join("operations/stuck.md")];
     for entry in std::fs::read_dir(docs.join("errors")).context("docs/errors")? {
         pages.push(entry.context("docs/errors")?.path());
     }
@@ -80,7 +80,7 @@ fn commands() -> Result<Vec<Command>> {
 }
 
 impl Stage {
-    /// The pages' names are examples, as in docs/recovery.md.
+    /// The pages' names are examples, as in docs/operations/recovery.md.
     fn with_own_names(&self, text: &str, verdict: &str) -> String {
         let digest = DIGEST.repeat(64);
         let known = [

@@ -1,5 +1,5 @@
 //! Keeper itself comes back older than it was, or empty (B-6, F-2): its data directory is replaced while it is stopped.
-//! Nothing is sent, the status says what is lost, and docs/recovery.md leads out. What the servers do about their own
+//! Nothing is sent, the status says what is lost, and docs/operations/recovery.md leads out. What the servers do about their own
 //! replicas then is theirs; the members here are restarted, because their sessions would not meet a younger Keeper.
 
 use crate::Case;
@@ -136,7 +136,7 @@ async fn old_backup(s: &mut Stage) -> Result<()> {
         &message.contains("every member is below the version that this object has shown"),
         &true,
     )?;
-    expect("names the page", &message.contains("docs/recovery.md"), &true)?;
+    expect("names the page", &message.contains("docs/operations/recovery.md"), &true)?;
     s.nothing_since(&lost).await?;
     // What had ended before says so still, and asks nobody.
     let done = s.env.publication(SPACE, &first.name).await?;
@@ -167,7 +167,7 @@ async fn emptied(s: &mut Stage) -> Result<()> {
     };
     let object = s.status("AUTHORITY_UNAVAILABLE, 668", said).await?;
     let message = text(&object["status"]["error"]["message"]);
-    expect(message, &message.contains("docs/recovery.md, AUTHORITY_LOST"), &true)?;
+    expect(message, &message.contains("docs/operations/recovery.md, AUTHORITY_LOST"), &true)?;
     s.run_sh("look-at-cluster", &[]).await?;
     let said = s.cluster_says("FacadeReady", "False", "AuthorityUnavailable").await?;
     expect(&said, &said.contains("668"), &true)?;

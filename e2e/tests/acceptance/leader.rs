@@ -1,4 +1,4 @@
-//! Several operators of which one works (docs/ha.md). That two at once do no harm is shown in `operators.rs`.
+//! Several operators of which one works (docs/operations/deployment.md). That two at once do no harm is shown in `operators.rs`.
 
 use crate::Case;
 use crate::killed::{BOUNDARIES, at};

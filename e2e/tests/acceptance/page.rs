@@ -1,4 +1,4 @@
-//! docs/recovery.md, executed: its fenced blocks by the name in the comment above them, with the names of a case.
+//! docs/operations/recovery.md, executed: its fenced blocks by the name in the comment above them, with the names of a case.
 
 use crate::looks::CANDIDATE;
 use crate::stage::Stage;
@@ -8,7 +8,7 @@ use std::path::Path;
 use tokio::process::Command;
 
 fn page() -> Result<String> {
-    let path = paths::root().join("docs/recovery.md");
+    let path = paths::root().join("docs/operations/recovery.md");
     std::fs::read_to_string(&path).context(format!("read {}", path.display()))
 }
 
@@ -22,7 +22,7 @@ fn names() -> Result<Vec<String>> {
 /// A block as it stands in the page.
 fn block(name: &str, language: &str) -> Result<String> {
     let page = page()?;
-    let what = format!("docs/recovery.md: {name}");
+    let what = format!("docs/operations/recovery.md: {name}");
     let (_, rest) = page.split_once(&format!("<!-- command: {name} -->\n")).context(what.clone())?;
     let body = rest.strip_prefix(&format!("```{language}\n")).context(format!("{what} is {language}"))?;
     body.split_once("\n```").map(|(body, _)| body.to_owned()).context(what)
@@ -89,5 +89,5 @@ pub fn nothing_is_left_out() -> Result<()> {
     if forgotten.is_empty() {
         return Ok(());
     }
-    Err(Error::other("commands of docs/recovery.md that no case runs", format!("{forgotten:?}")))
+    Err(Error::other("commands of docs/operations/recovery.md that no case runs", format!("{forgotten:?}")))
 }

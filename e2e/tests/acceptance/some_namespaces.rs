@@ -1,4 +1,4 @@
-//! The operator in some namespaces only (docs/namespaces.md): the chart's Roles are enough for it, and nothing elsewhere is
+//! The operator in some namespaces only (docs/operations/deployment.md): the chart's Roles are enough for it, and nothing elsewhere is
 //! touched.
 
 use crate::Case;

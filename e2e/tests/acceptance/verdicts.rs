@@ -1,4 +1,4 @@
-//! Verdicts: every way out of docs/recovery.md, by its own commands, judged from outside. Member 1 is replica 2.
+//! Verdicts: every way out of docs/operations/recovery.md, by its own commands, judged from outside. Member 1 is replica 2.
 
 use crate::Case;
 use crate::looks::{CANDIDATE, Generations, TARGET, text};

@@ -1,4 +1,4 @@
-//! States that are left by docs/recovery.md although nothing of it is usual: a queue that proves nothing, a cleanup that
+//! States that are left by docs/operations/recovery.md although nothing of it is usual: a queue that proves nothing, a cleanup that
 //! has used its statements up, a slot full of fences, members of another number. Member 1 is replica 2.
 
 use crate::Case;

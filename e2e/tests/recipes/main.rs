@@ -1,4 +1,4 @@
-//! What examples/, docs/gitops.md and docs/builders.md give to people, run as it stands there.
+//! What examples/, docs/guides/gitops.md and docs/guides/builders.md give to people, run as it stands there.
 
 #![allow(clippy::unwrap_used, clippy::panic)] // the whole target is tests
 
@@ -246,8 +246,8 @@ async fn builders_publish_and_git_may_come_again(bed: &Bed) -> Result<()> {
     bed.sh("python examples/dlt/orders.py > \"$HOME/orders.json\"; kubectl apply -f \"$HOME/orders.json\"")
         .await?;
     let second = bed.newest(&[&first]).await?;
-    bed.page("gitops.md", "wait", second["metadata"]["name"].as_str().unwrap()).await?;
-    bed.page("gitops.md", "wait-cluster", name).await?;
+    bed.page("guides/gitops.md", "wait", second["metadata"]["name"].as_str().unwrap()).await?;
+    bed.page("guides/gitops.md", "wait-cluster", name).await?;
     assert_eq!(rows().await?, [5, 5]);
 
     // After a prune or a restore both objects come anew, in any order: nothing is sent.
@@ -273,7 +273,7 @@ async fn builders_publish_and_git_may_come_again(bed: &Bed) -> Result<()> {
     assert!(refused.contains("generate name"), "{refused}");
 
     bed.sh("kubectl create namespace argocd; kubectl -n argocd create configmap argocd-cm").await?;
-    bed.page("gitops.md", "argocd", name).await?;
+    bed.page("guides/gitops.md", "argocd", name).await?;
     let kept = bed.sh("kubectl -n argocd get configmap argocd-cm -o jsonpath='{.data}'").await?;
     assert_eq!(
         kept.matches("return hs").count(),

@@ -84,7 +84,7 @@ fn decode(row: &VersionedRow) -> Result<Slot, Finding> {
         // A row is restored by its key, under its version.
         let (key, version) = (&row.row.target_key, row.version);
         let message = format!(
-            "target_key {key}, _version {version}: {error}; the record is never overwritten, see docs/recovery.md"
+            "target_key {key}, _version {version}: {error}; the record is never overwritten, see docs/operations/recovery.md"
         );
         Finding::block(ErrorCode::AuthorityMalformed, "C-9", message)
     })?;
@@ -115,7 +115,11 @@ fn stale_or(stale_ms: u64, then: impl FnOnce() -> Finding) -> Finding {
 }
 
 fn lost(what: &str) -> Finding {
-    Finding::block(ErrorCode::AuthorityLost, "F-2", format!("{what}; nothing is done, see docs/recovery.md"))
+    Finding::block(
+        ErrorCode::AuthorityLost,
+        "F-2",
+        format!("{what}; nothing is done, see docs/operations/recovery.md"),
+    )
 }
 
 fn unavailable(what: &str) -> Finding {

@@ -227,12 +227,12 @@ impl FacadeBinding {
             ),
             Ok(_) => block(
                 ErrorCode::IncompleteInventory,
-                "members: the facade is bound to other servers; a member was replaced or added: see docs/recovery.md (Rebound)".into(),
+                "members: the facade is bound to other servers; a member was replaced or added: see docs/operations/recovery.md (Rebound)".into(),
                 Some(remedies::REBOUND),
             ),
             Err(error) => block(
                 ErrorCode::AuthorityMalformed,
-                format!("the facade's binding row (target_key {BINDING_KEY}): {error}; it is never overwritten, see docs/recovery.md"),
+                format!("the facade's binding row (target_key {BINDING_KEY}): {error}; it is never overwritten, see docs/operations/recovery.md"),
                 None,
             ),
         }

@@ -45,8 +45,9 @@ pub(crate) fn still_there(root: RootId, read: &AuthorityRead) -> Result<(), Find
     if !nowhere {
         return Ok(());
     }
-    let message =
-        format!("the facade of root {root} is gone from every member; nothing is done, see docs/recovery.md");
+    let message = format!(
+        "the facade of root {root} is gone from every member; nothing is done, see docs/operations/recovery.md"
+    );
     Err(Finding::block(ErrorCode::AuthorityLost, "B-6", message))
 }
 
@@ -61,7 +62,7 @@ pub(crate) fn under_root(root: RootId, read: &AuthorityRead) -> Result<(), Findi
         };
         if table.root != Some(root) {
             let message = format!(
-                "the facade on {} is not the one of root {root} any more; nothing is done, see docs/recovery.md",
+                "the facade on {} is not the one of root {root} any more; nothing is done, see docs/operations/recovery.md",
                 known(server, read)
             );
             return Err(Finding::block(ErrorCode::AuthorityLost, "F-2", message));
@@ -105,6 +106,6 @@ pub(crate) fn bound_to(inventory: &Inventory, facades: &[(ServerUuid, FacadeSeen
 
 /// B-6: the row is written before the facade is used, and never deleted.
 pub fn unbound() -> Finding {
-    let message = "the facade's binding row is gone; nothing is done, see docs/recovery.md";
+    let message = "the facade's binding row is gone; nothing is done, see docs/operations/recovery.md";
     Finding::block(ErrorCode::AuthorityLost, "B-6", message)
 }

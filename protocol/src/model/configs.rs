@@ -7,7 +7,7 @@ fn base(name: &'static str) -> Config {
     Config { name, members: 2, workers: vec![0], faults: 2, ..Config::default() }
 }
 
-/// The same with a person who follows `docs/recovery.md`, in a world of snapshots.
+/// The same with a person who follows `docs/operations/recovery.md`, in a world of snapshots.
 fn verdict(name: &'static str) -> Config {
     Config { snapshot: true, verdicts: true, ..base(name) }
 }

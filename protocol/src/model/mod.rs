@@ -1,5 +1,5 @@
 //! Explicit-state model checking of the real protocol: every reachable state of small worlds, with the real driver,
-//! step, authority, queue and record code in each worker. See `docs/proof.md`.
+//! step, authority, queue and record code in each worker. See `docs/internals/verification.md`.
 
 mod configs;
 mod effects;

@@ -27,7 +27,7 @@ impl fmt::Display for Label {
 pub(crate) enum By {
     /// It needs no fault and no person, so it happens in the end.
     World,
-    /// A person who follows `docs/recovery.md`.
+    /// A person who follows `docs/operations/recovery.md`.
     Person,
     /// Nobody can count on it.
     Chance,

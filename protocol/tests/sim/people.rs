@@ -1,4 +1,4 @@
-//! A person with verdicts (J), as docs/recovery.md says: names made private ON CLUSTER, members finished or reverted
+//! A person with verdicts (J), as docs/operations/recovery.md says: names made private ON CLUSTER, members finished or reverted
 //! under private names, then the verdict; through the same ports, with the same faults.
 
 use crate::sim::chaos::DEADLINES;

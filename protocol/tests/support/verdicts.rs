@@ -149,7 +149,7 @@ pub fn rename_on(world: &World, member: usize, from: &str, to: &str) {
     tables.insert(to.into(), moved);
 }
 
-/// As docs/recovery.md says: the candidate's name becomes private everywhere, and the member gets what was there.
+/// As docs/operations/recovery.md says: the candidate's name becomes private everywhere, and the member gets what was there.
 pub fn swap_with_private(world: &World, member: usize) {
     rename_on(world, member, TARGET, "mine_was_target");
     rename_on(world, member, PRIVATE, TARGET);

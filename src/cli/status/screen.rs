@@ -51,7 +51,7 @@ pub(super) fn error_part(view: &View) -> String {
 /// Why a statement does not progress.
 pub(super) fn stuck_part(view: &View) -> String {
     let Some((cause, message)) = stuck(view) else { return String::new() };
-    format!("Does not progress: {cause}\n{}  More: docs/stuck.md\n", wrapped("  ", message, WIDTH))
+    format!("Does not progress: {cause}\n{}  More: docs/operations/stuck.md\n", wrapped("  ", message, WIDTH))
 }
 
 fn heading(view: &View) -> Vec<[String; 2]> {

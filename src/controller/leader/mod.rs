@@ -1,4 +1,4 @@
-//! One of several operators works, the others stand by: docs/ha.md. Safety does not depend on it (K28).
+//! One of several operators works, the others stand by: docs/operations/deployment.md. Safety does not depend on it (K28).
 
 pub(crate) mod election;
 mod lease;
