@@ -213,7 +213,7 @@ impl<'a> Judge<'a> {
         let other = facts
             .iter()
             .find_map(|(member, fact)| Some((member, fact.identity()?)).filter(|(_, i)| *i != first));
-        if let Some((member, other)) = other.filter(|_| !planted!(MixedCandidate)) {
+        if let Some((member, other)) = other {
             let message = format!(
                 "{field}: {name} is another generation on {member} than on {}: {}",
                 facts[0].0,

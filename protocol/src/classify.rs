@@ -263,12 +263,6 @@ fn dispatched(states: &[&MemberState], queue: QueueSummary, drift: bool) -> Clas
     let pending = states.iter().any(|s| **s == MemberState::Pending);
     let committed = states.iter().any(|s| **s == MemberState::Committed);
     match queue {
-        #[cfg(planted)]
-        QueueSummary::TerminalSuccess if planted!(FinishedIsSwapped) => C::Committed,
-        #[cfg(planted)]
-        QueueSummary::InProgress if planted!(CleanupWithoutReceipt) && committed && !pending => C::Committed,
-        #[cfg(planted)]
-        QueueSummary::TerminalFailure if planted!(CleanPartialTerminal) && committed => C::Committed,
         QueueSummary::Unknown(doubt) => C::OutcomeUnknown(Cause::Queue(doubt)),
         // Unreachable by the record's own check (epoch >= 1 here); said without guessing.
         QueueSummary::NothingDispatched => C::OutcomeUnknown(Cause::Queue(QueueDoubt::NotFound)),
@@ -302,7 +296,7 @@ fn cleanup(states: &[&MemberState], drift: bool) -> Classification {
         return Classification::CleanupBlocked(CleanupBlock::MemberPending);
     }
     let silent = states.iter().any(|s| **s == MemberState::Unobserved);
-    if states.is_empty() || (silent && !planted!(DropWhileMemberDown)) {
+    if states.is_empty() || silent {
         return Classification::CleanupBlocked(CleanupBlock::Evidence(Cause::MemberUnobserved));
     }
     Classification::Cleanup
@@ -311,7 +305,7 @@ fn cleanup(states: &[&MemberState], drift: bool) -> Classification {
 fn doubt(states: &[&MemberState], drift: bool) -> Option<Cause> {
     if drift {
         Some(Cause::InventoryDrift)
-    } else if states.iter().any(|s| matches!(s, MemberState::Unknown(_))) && !planted!(UnknownMemberIgnored) {
+    } else if states.iter().any(|s| matches!(s, MemberState::Unknown(_))) {
         Some(Cause::MemberUnknown)
     } else {
         None

@@ -35,13 +35,12 @@ pub(crate) fn unfit(record: &Record, class: Classification, answer: &MembersAnsw
 }
 
 fn fault(health: &Health) -> Option<String> {
-    let lost = health.lost_parts > 0 && !planted!(CleanupAfterLostPart);
     let checks = [
         (health.readonly, "is_readonly = 1".to_owned()),
         (health.session_expired, "is_session_expired = 1".to_owned()),
         // `lost_part_count` comes from Keeper, and reads 0 when that request failed.
         (health.keeper_exception, "zookeeper_exception is set".to_owned()),
-        (lost, format!("lost_part_count = {}", health.lost_parts)),
+        (health.lost_parts > 0, format!("lost_part_count = {}", health.lost_parts)),
     ];
     checks.into_iter().find_map(|(bad, field)| bad.then_some(field))
 }

@@ -49,9 +49,8 @@ impl GenerationIdentity {
     /// J-5: the same table, whatever a server prints for it now.
     pub fn same_table(&self, other: &Self) -> bool {
         self.uuid == other.uuid
-            && (planted!(RebaselineAnything)
-                || (self.zookeeper_name == other.zookeeper_name
-                    && self.zookeeper_path == other.zookeeper_path))
+            && self.zookeeper_name == other.zookeeper_name
+            && self.zookeeper_path == other.zookeeper_path
     }
 }
 

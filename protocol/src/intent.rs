@@ -98,16 +98,10 @@ impl Intent {
                 predecessor: bound.predecessor,
                 desired: bound.desired,
                 dispatches: Vec::new(),
-                fenced: over
-                    .filter(|_| !planted!(ForgetFences))
-                    .map(|s| s.record.fences())
-                    .unwrap_or_default(),
+                fenced: over.map(|s| s.record.fences()).unwrap_or_default(),
                 recent: over.map(|s| s.record.recent_with_self(s.version)).unwrap_or_default(),
                 verdicts: Vec::new(),
-                earlier_verdicts: over
-                    .filter(|_| !planted!(VerdictForgotten))
-                    .map(|s| s.record.settled_verdicts())
-                    .unwrap_or_default(),
+                earlier_verdicts: over.map(|s| s.record.settled_verdicts()).unwrap_or_default(),
                 prepared_ms: now.wall_ms,
                 updated_ms: now.wall_ms,
                 error: None,
@@ -131,8 +125,7 @@ impl Intent {
         let fences = slot.record.fences();
         let candidate = &self.names.candidate;
         let is_spent = |r: &Recent| r.ending != Ending::Released && &r.candidate == candidate;
-        let spent = !planted!(ReuseSpentName) && recent.iter().any(is_spent);
-        if spent || fences.iter().any(|f| &f.name == candidate && !planted!(ReuseFencedName)) {
+        if recent.iter().any(is_spent) || fences.iter().any(|f| &f.name == candidate) {
             let message = format!(
                 "candidate: {candidate} was used or is fenced; names are single-use, build under a fresh suffix"
             );

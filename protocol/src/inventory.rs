@@ -220,7 +220,7 @@ impl Inventory {
             });
         }
         check_shape(rows, declared_internal_replication)?;
-        if by_server.len() != rows.len() && !planted!(PartialInventory) {
+        if by_server.len() != rows.len() {
             return Err(InventoryError::Incomplete {
                 expected: rows.len(),
                 answered: by_server.len(),
@@ -248,9 +248,7 @@ impl Inventory {
                 server_uuid: view.server_uuid.clone(),
             };
             // Two servers that take one row for themselves: the other row's member never answered.
-            if let Some(other) = members.insert(own.replica, member)
-                && !planted!(TwoServersOneRow)
-            {
+            if let Some(other) = members.insert(own.replica, member) {
                 return Err(InventoryError::OneRowTwice {
                     row: other.name(),
                     one: other.server_uuid.to_string(),

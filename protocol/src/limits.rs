@@ -65,8 +65,8 @@ impl Deadlines {
     /// lowered it meanwhile. Records of before it was kept have the cluster's alone.
     pub fn of_sent(self, timeout_ms: Option<u64>) -> Self {
         match timeout_ms {
-            Some(statement_timeout_ms) if !planted!(TimeoutOfToday) => Self { statement_timeout_ms },
-            _ => self,
+            Some(statement_timeout_ms) => Self { statement_timeout_ms },
+            None => self,
         }
     }
 }

@@ -68,7 +68,7 @@ impl Record {
             return Err(RecordError::Oversized(row.payload.len()));
         }
         let digest = Digest::of_bytes(row.payload.as_bytes()).to_string();
-        if digest != row.payload_sha256 && !planted!(DigestUnchecked) {
+        if digest != row.payload_sha256 {
             return Err(RecordError::DigestMismatch);
         }
         // First and alone: a newer schema may have a payload of any form.

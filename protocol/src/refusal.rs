@@ -57,12 +57,9 @@ impl Refusal {
     pub fn new(sent: Redeemed, response: ErrorResponse) -> Option<Self> {
         let code = match response {
             ErrorResponse::Own(code) => code,
-            ErrorResponse::Relayed(code) if planted!(RelayedErrorIsRefusal) => code,
             ErrorResponse::Relayed(_) => return None,
         };
-        let error = BEFORE_ENQUEUEING
-            .into_iter()
-            .find(|(listed, ..)| *listed == code || planted!(AnyErrorIsRefusal))?;
+        let error = BEFORE_ENQUEUEING.into_iter().find(|(listed, ..)| *listed == code)?;
         let permit = sent.not_sent();
         Some(Self { token: permit.token().clone(), server: permit.server().clone(), error })
     }
@@ -71,7 +68,7 @@ impl Refusal {
     pub(crate) fn is_open_in(&self, record: &Record) -> bool {
         let last = record.last_dispatch().filter(|last| last.entry.is_none());
         !record.phase.is_final()
-            && last.is_some_and(|last| last.token == self.token || planted!(RefusalOfAnyDispatch))
+            && last.is_some_and(|last| last.token == self.token)
             && record.payload.inventory.by_uuid(&self.server).is_some()
     }
 

@@ -16,10 +16,6 @@ SWITCH = pathlib.Path(__file__).with_name("switch.rs")
 # Of the others some compile programs, and some explore for long: what these catch is enough.
 TESTS = ["rules", "fuzz"]
 
-# Code of another build.
-ELSEWHERE = re.compile(r"#\[cfg\(planted\)\]")
-ITEM = re.compile(r"\s*(pub(\(\w+\))?\s+)?(async\s+)?(fn|mod|impl)\b")
-ARM_GOES_ON = re.compile(r"\s*(=>|if\b|\|)")
 MARK = re.compile(r"/\*mutant (\d+):\*/|/\*:mutant\*/")
 
 
@@ -46,36 +42,9 @@ class Source:
         left, right = self.span(mutant["span"])
         return self.text[start:left] + mutant["replacement"] + self.text[right:end]
 
-    def elsewhere(self):
-        """Where the code lies that this build leaves out."""
-        for found in ELSEWHERE.finditer(self.text):
-            yield found.start(), found.end() + extent(self.text[found.end():])
-
-
-def extent(text):
-    """How long the item, the statement or the match arm is that a text begins with."""
-    depth, is_item = 0, ITEM.match(text)
-    for at, char in enumerate(text):
-        depth += (char in "([{") - (char in ")]}")
-        if depth < 0 or depth == 0 and (char == ";" or char == "," and not is_item
-                                        or char == "}" and not ARM_GOES_ON.match(text, at + 1)):
-            return at + 1
-    return len(text)
-
 
 def line_starts(text):
     return [0, *(found.end() for found in re.finditer("\n", text))]
-
-
-def built(mutants):
-    """Without the mutants in code that is left out."""
-    sources = {name: Source(name) for name in {mutant["file"] for mutant in mutants.values()}}
-    out = {name: list(source.elsewhere()) for name, source in sources.items()}
-
-    def is_out(mutant):
-        first, last = sources[mutant["file"]].span(mutant["span"])
-        return any(start <= first and last <= end for start, end in out[mutant["file"]])
-    return {number: mutant for number, mutant in mutants.items() if not is_out(mutant)}
 
 
 def functions(mutants):

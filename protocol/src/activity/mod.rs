@@ -19,7 +19,7 @@ use std::cmp::Reverse;
 
 /// All findings, worst first. A replica that could not be read is never taken to be idle (B-2).
 pub fn judge(names: &Names, inventory: &Inventory, answer: &ActivityAnswer) -> Vec<Finding> {
-    if let Some(unread) = read_failures(&answer.failures).filter(|_| !planted!(UnreadIsIdle)) {
+    if let Some(unread) = read_failures(&answer.failures) {
         return vec![unread];
     }
     // D-1 refuses endpoints that do not reach exactly the members, so no member goes unasked.

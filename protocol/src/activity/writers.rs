@@ -39,7 +39,7 @@ pub(super) fn findings(names: &Names, members: &[(String, &MemberActivity)]) -> 
 /// Of all members together: a Distributed table on one replica can feed a view that only another replica has.
 fn routes(members: &[(String, &MemberActivity)]) -> Routes {
     let mut routes = Routes::new();
-    for (_, its) in members.iter().filter(|_| !planted!(DirectWritersOnly)) {
+    for (_, its) in members {
         routes.extend(its.triggers.iter().cloned());
         routes.extend(
             its.forwarders.iter().filter_map(|f| Some((f.name.clone(), destination::of_forwarder(f)?))),

@@ -206,9 +206,7 @@ fn access_denied() -> Finding {
 
 /// B-6, C-13: every member must answer, from the facade of this root, and answer the same.
 fn agreed_row(root: RootId, read: &AuthorityRead) -> Result<Option<&VersionedRow>, Finding> {
-    if !planted!(VerdictOverLostAuthority) {
-        is_of_root(root, read)?;
-    }
+    is_of_root(root, read)?;
     if let Some(finding) = read_failures(&read.failures) {
         return Err(finding);
     }

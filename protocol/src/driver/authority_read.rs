@@ -49,15 +49,15 @@ pub(crate) fn judge(intent: &Intent, read: &AuthorityRead, stale_ms: u64) -> Res
         return Err(missing);
     }
     // B-6, F-2: a lost row must be seen on every member, and a lower version must last.
-    if shown.is_some() && newest.is_none() && !planted!(LostRowIsNew) {
+    if shown.is_some() && newest.is_none() {
         return Err(lost("the row of this operation is gone"));
     }
-    if newest < shown && !planted!(LostRowIsNew) {
+    if newest < shown {
         return Err(stale_or(stale_ms, || {
             lost("every member is below the version that this object has shown")
         }));
     }
-    if read.rows.iter().any(|(_, row)| row != first) && !planted!(TakeOlderRecord) {
+    if read.rows.iter().any(|(_, row)| row != first) {
         return Err(stale_or(stale_ms, || {
             unavailable("members read different versions of the record for longer than the bound")
         }));

@@ -11,8 +11,6 @@ mod call;
 mod first_look;
 mod observe;
 mod overdue;
-#[cfg(planted)]
-mod planted;
 mod prepare;
 mod queue_check;
 mod refused;
@@ -92,8 +90,6 @@ enum State {
     ObservingQueue(Slot),
     ObservingMembers(Slot, BTreeMap<u64, QueueView>),
     ObservingSlot(Slot, BTreeMap<u64, QueueView>, MembersAnswer),
-    #[cfg(planted)]
-    QueueLast(Slot, MembersAnswer),
     Rereading,
     /// Everything is decided; what is said of an overdue statement is missing.
     Diagnosing(Box<overdue::Overdue>),
@@ -225,15 +221,7 @@ impl Driver {
             (State::LookingBack(slot), Input::Members(answer)) => self.looked_back(&slot, &answer),
             (State::Rereading, Input::Slot(read)) => self.slot_reread(&read, tick),
             (State::ObservingQueue(slot), Input::Scan(rows)) => self.queue_read(slot, &rows),
-            #[cfg(planted)]
-            (State::QueueLast(slot, answer), Input::Scan(rows)) => {
-                self.planted_queue_read(slot, answer, &rows)
-            }
             (State::ObservingMembers(slot, queues), Input::Members(answer)) => {
-                #[cfg(planted)]
-                if let Some(call) = self.planted_queue_last(&slot, &queues, &answer) {
-                    return call;
-                }
                 self.read_slot(State::ObservingSlot(slot, queues, answer))
             }
             (State::ObservingSlot(slot, queues, answer), Input::Slot(read)) => {

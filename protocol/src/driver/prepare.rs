@@ -35,12 +35,6 @@ impl Driver {
     fn own_slot(&mut self, slot: Slot, missing: Option<Finding>, tick: &Tick) -> Call {
         self.converged = true;
         match slot.record.phase {
-            #[cfg(planted)]
-            Phase::Completed if planted!(CompletedRunsAgain) => self.may_take(Some(slot), missing, tick),
-            #[cfg(planted)]
-            Phase::Dispatching if planted!(ReleaseAfterDispatch) && self.intent.deleted => {
-                self.release(&slot, None, tick)
-            }
             Phase::Completed if self.intent.witnessed.is_some() => {
                 self.finish(End::Succeeded, vec![], Requeue::Never)
             }
@@ -78,16 +72,12 @@ impl Driver {
         if slot.record.phase.is_final() {
             return self.may_take(Some(slot), missing, tick);
         }
-        #[cfg(planted)]
-        if Self::planted_stale(&slot, tick) {
-            return self.may_take(Some(slot), missing, tick);
-        }
         let owner = slot.record.payload.owner.clone();
         // B-5: nothing is taken over while a member's view of the slot is missing.
         if let (Phase::Prepared, Some(finding), None) = (slot.record.phase, &missing, self.expired()) {
             return self.wait_outside(vec![finding.clone()], tick);
         }
-        let known = owner.kube_uid == self.intent.owner.kube_uid || planted!(TakeForeignPrepared);
+        let known = owner.kube_uid == self.intent.owner.kube_uid;
         if slot.record.phase == Phase::Prepared && known {
             self.state = State::AskingOwner(slot);
             return Call::OwnerGone(owner);
@@ -97,8 +87,7 @@ impl Driver {
 
     /// C-11: only a live GET that shows the UID gone opens a PREPARED slot.
     pub(super) fn owner_answered(&mut self, slot: Slot, gone: Option<bool>, tick: &Tick) -> Call {
-        let gone = gone == Some(true) || (planted!(UnknownOwnerIsGone) && gone.is_none());
-        if gone { self.may_take(Some(slot), None, tick) } else { self.held(&slot, tick) }
+        if gone == Some(true) { self.may_take(Some(slot), None, tick) } else { self.held(&slot, tick) }
     }
 
     fn held(&mut self, slot: &Slot, tick: &Tick) -> Call {
@@ -158,7 +147,7 @@ impl Driver {
         let mut against = self.judge_activity(answer);
         let intent = &self.intent;
         let bound = match admit(&intent.names, intent.rows, intent.declared_internal_replication, answer) {
-            Ok(bound) if against.is_empty() || planted!(AdmitWhileWritten) => bound,
+            Ok(bound) if against.is_empty() => bound,
             Ok(_) => return self.give_up_all(against, tick),
             // They could not be asked through one of them; each can be asked what the names are.
             Err(findings) if answer.members.is_empty() => return self.wait_outside(findings, tick),
@@ -234,12 +223,7 @@ impl Driver {
         if self.intent.suspended || tick.stopping {
             return self.held_back(tick);
         }
-        let shown = self.intent.witnessed == Some((self.intent.root, slot.version));
-        if shown || planted!(SkipWitness) {
-            #[cfg(planted)]
-            if let Some(call) = self.planted_unread(&slot, tick) {
-                return call;
-            }
+        if self.intent.witnessed == Some((self.intent.root, slot.version)) {
             return self.check_queue(slot, None);
         }
         let shown = Call::Witness(self.intent.root, slot.version);
@@ -282,12 +266,9 @@ impl Driver {
     }
 
     pub(super) fn revalidated(&mut self, slot: Slot, answer: &MembersAnswer, tick: &Tick) -> Call {
-        let against =
-            self.judge_activity(answer).into_iter().next().filter(|_| !planted!(DispatchWhileWritten));
+        let against = self.judge_activity(answer).into_iter().next();
         match revalidate(&slot.record, self.intent.declared_internal_replication, answer).and(against) {
             Revalidation::Holds => self.read_slot(State::RevalidatingSlot(slot)),
-            #[cfg(planted)]
-            _ if planted!(SkipRevalidation) => self.read_slot(State::RevalidatingSlot(slot)),
             Revalidation::Changed(finding) => self.release(&slot, Some(finding), tick),
             Revalidation::Unreadable(finding) => self.give_up(finding, tick),
         }

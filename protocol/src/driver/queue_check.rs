@@ -25,7 +25,7 @@ impl Driver {
     /// A scan costs thousands of Keeper requests, so it is not repeated if this observation has made one.
     pub(super) fn check_queue_for_cleanup(&mut self, slot: Slot, next: Box<Record>, tick: &Tick) -> Call {
         let scanned = self.queues.values().any(|view| *view != QueueView::Unknown(QueueDoubt::Unreadable));
-        if scanned || planted!(CleanupWithoutQueue) {
+        if scanned {
             return self.dispatch_cleanup(&slot, *next, tick);
         }
         self.check_queue(slot, Some(next))
@@ -39,7 +39,7 @@ impl Driver {
         tick: &Tick,
     ) -> Call {
         match (rows, cleanup) {
-            (Err(failure), _) if !planted!(DispatchWithoutQueue) => self.queue_unreadable(*failure, tick),
+            (Err(failure), _) => self.queue_unreadable(*failure, tick),
             (_, Some(next)) => self.dispatch_cleanup(&slot, *next, tick),
             (_, None) => self.revalidate(slot),
         }

@@ -35,8 +35,7 @@ impl Driver {
     /// The server that must answer the pending [`Call::Scan`]. Keeper shows a session its own writes, so only the initiator
     /// is sure to see an entry that it created.
     pub(crate) fn scan_server(&self) -> Option<&ServerUuid> {
-        let confirming =
-            matches!(self.state, State::ConfirmingRefusal(..)) && !planted!(RefusalConfirmedElsewhere);
+        let confirming = matches!(self.state, State::ConfirmingRefusal(..));
         self.retries.refused.as_ref().filter(|_| confirming).map(|(refusal, _)| &refusal.server)
     }
 
@@ -57,13 +56,13 @@ impl Driver {
     ) -> Option<Record> {
         self.retries.refused.as_ref()?;
         if slot.record.phase == Phase::Dispatching {
-            if evidence.states.values().any(MemberState::is_published) && !planted!(RefusalDespiteSwap) {
+            if evidence.states.values().any(MemberState::is_published) {
                 self.retries.refused = None;
                 return None;
             }
             let unseen = class == Classification::OutcomeUnknown(Cause::Queue(QueueDoubt::NotFound));
             let unchanged = evidence.states.values().all(|state| *state == MemberState::Pending);
-            return release(slot, tick.now).filter(|_| unseen && (unchanged || planted!(RefusalDespiteSwap)));
+            return release(slot, tick.now).filter(|_| unseen && unchanged);
         }
         if evidence.queues.get(&slot.record.epoch) != Some(&QueueView::Unknown(QueueDoubt::NotFound)) {
             return None;
@@ -102,8 +101,8 @@ impl Driver {
         tick: &Tick,
     ) -> Call {
         match rows {
-            Err(failure) if !planted!(RefusalUnconfirmed) => self.queue_unreadable(*failure, tick),
-            Ok(rows) if !rows.is_empty() && !planted!(RefusalDespiteEntry) => {
+            Err(failure) => self.queue_unreadable(*failure, tick),
+            Ok(rows) if !rows.is_empty() => {
                 self.retries.refused = None;
                 self.observe(slot, tick)
             }

@@ -49,10 +49,6 @@ impl Driver {
         answer: MutationAnswer,
         tick: &Tick,
     ) -> Call {
-        #[cfg(planted)]
-        if let Some(call) = self.planted_retry(&cas, &after, answer, tick) {
-            return call;
-        }
         if let Some(result) = cas.after_answer(answer) {
             if after == After::Prepared && matches!(result, CasResult::OutcomeUnknown) {
                 let over = self.seen_slot.as_ref().map(|slot| slot.version);
@@ -96,8 +92,6 @@ impl Driver {
         match (after, permit) {
             (After::Prepared, None) => self.prepared(slot, tick),
             (After::Dispatch, Some(permit)) => self.send(slot, permit),
-            #[cfg(planted)]
-            (After::Stored, Some(permit)) if planted!(PermitFromAnySwap) => self.send(slot, permit),
             (After::Stored, None) if slot.record.phase.is_final() => {
                 self.finish(End::Succeeded, vec![], Requeue::Never)
             }

@@ -34,7 +34,7 @@ pub(super) fn lost(names: &Names, facts: &MemberFacts) -> Option<Vec<String>> {
         let same = |new: &Column| {
             new.name == old.name && new.data_type == old.data_type && new.readable >= old.readable
         };
-        old.readable == Readable::Never || candidate.iter().any(same) || planted!(ViewOverAnyColumns)
+        old.readable == Readable::Never || candidate.iter().any(same)
     };
     Some(target.into_iter().filter(|old| !kept(old)).map(|old| old.name).collect())
 }

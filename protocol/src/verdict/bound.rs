@@ -85,7 +85,7 @@ fn no_member_is_unclear(afresh: &Afresh, next: &Record) -> Result<(), Finding> {
                 let message = format!("{} does not answer; Rebound needs every member", member.name());
                 return Err(Finding::wait(ErrorCode::VerdictStale, "J-4", message));
             }
-            Some(MemberState::Unknown(mismatch)) if !next.phase.is_final() && !planted!(ReboundUnclear) => {
+            Some(MemberState::Unknown(mismatch)) if !next.phase.is_final() => {
                 if let Err(differently) = printed {
                     return Err(differently);
                 }

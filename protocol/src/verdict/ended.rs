@@ -24,18 +24,16 @@ pub(super) fn ended(afresh: &Afresh, to: Phase) -> Result<Record, Finding> {
     if to == Phase::Abandoned && nothing_moved(afresh, &next) {
         return Ok(next);
     }
-    if !planted!(VerdictWhileCandidateExists) {
-        names_are_gone(afresh)?;
-    }
-    nothing_unfinished(afresh, |_| !planted!(VerdictWhileUnfinished))?;
-    if !afresh.deadlines_past && !planted!(VerdictBeforeDeadlines) {
+    names_are_gone(afresh)?;
+    nothing_unfinished(afresh, |_| true)?;
+    if !afresh.deadlines_past {
         let message = "the deadlines of the last dispatch are not past yet; looking again";
         return Err(Finding::wait(ErrorCode::VerdictStale, "J-2", message));
     }
     let targets = targets(afresh);
     let desired = &next.payload.desired;
     let fits = match to {
-        Phase::Completed => targets.iter().all(|t| *t == Some(desired) || planted!(CommittedWithAnyTarget)),
+        Phase::Completed => targets.iter().all(|t| *t == Some(desired)),
         // However the desired table is printed now, it is published while the target is it.
         _ => targets.iter().all(|t| Some(t) == targets.first() && t.is_none_or(|t| !t.same_table(desired))),
     };
@@ -155,12 +153,10 @@ pub(super) fn cleared(afresh: &Afresh, name: &str) -> Result<Record, Finding> {
     }
     complete(afresh)?;
     let fenced = |row: &QueueRow| fences.iter().any(|fence| fence.token.as_str() == row.token);
-    nothing_unfinished(afresh, |row| fenced(row) && !planted!(ClearUnfinishedFence))?;
+    nothing_unfinished(afresh, fenced)?;
     let why_not = match (afresh.running, afresh.deadlines_past) {
         (Some(false), true) => None,
         (_, false) => Some("the deadlines are not past yet; looking again"),
-        #[cfg(planted)]
-        _ if planted!(ClearRunningFence) => None,
         (Some(true), true) => Some("a member still runs a statement of that epoch"),
         (None, true) => Some("not every member says what it runs; looking again"),
     };

@@ -1,0 +1,90 @@
+"""Shows that the tests catch every bug in protocol/planted/.
+
+Applies all bugs to a copy of the repository in target/planted, each behind a run-time switch, and builds the protocol's
+tests once. For each bug, a test must fail with the switch on and pass with it off. A run of all bugs writes its figures
+to target/proof-report.json.
+"""
+
+import argparse
+import json
+import sys
+import textwrap
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from planting.bugs import REQUIRED_RULES, ROOT, Bug, PlantingError, load
+from planting.build import build_tests, copy_tree
+from planting.patch import patched_files
+from planting.trial import LAYERS, Failure, Tests, satisfied
+
+REPORT = ROOT / "target" / "proof-report.json"
+
+
+def show(bug: Bug, failures: list[Failure]) -> None:
+    print("ok  " if satisfied(bug, failures) else "FAIL", bug)
+    for failure in failures:
+        print(f"       caught by {failure.test}")
+        print(textwrap.indent(failure.message[:4000], "         "))
+    if not failures:
+        print("       No test fails. Write one that does.")
+    elif not satisfied(bug, failures):
+        print("       The model checker does not find this bug.")
+    elif all(failure.test != bug.caught_by for failure in failures):
+        print(f'       To make the next run faster, set caught_by = "{failures[-1].test}" in {bug.file.relative_to(ROOT)}')
+    sys.stdout.flush()
+
+
+def write_report(bugs: list[Bug]) -> None:
+    report = json.loads(REPORT.read_text(encoding="utf-8")) if REPORT.exists() else {}
+    rules = {rule: next(bug.name for bug in bugs if bug.rule == rule) for rule in REQUIRED_RULES}
+    report.update(planted=len(bugs), planted_caught=len(bugs), planted_rules=rules)
+    REPORT.write_text(json.dumps(report, indent=2, sort_keys=True) + "\n", encoding="utf-8")
+
+
+def count_missed(bugs: list[Bug], every_layer: bool) -> int:
+    started = time.monotonic()
+    tests = Tests(build_tests({layer.binary for layer in LAYERS}))
+    print(f"built in {time.monotonic() - started:.0f} s", flush=True)
+    missed = 0
+    with ThreadPoolExecutor(max_workers=2) as pool:
+        for bug, failures in zip(bugs, pool.map(lambda bug: tests.try_bug(bug, every_layer), bugs), strict=True):
+            show(bug, failures)
+            missed += not satisfied(bug, failures)
+    print(f"\n{len(bugs) - missed} of {len(bugs)} planted bugs are caught ({time.monotonic() - started:.0f} s)")
+    # tools/test counts this line.
+    print(f"test result: {'FAILED' if missed else 'ok'}. {len(bugs) - missed} passed; {missed} failed; 0 ignored")
+    return missed
+
+
+def run(options: argparse.Namespace) -> int:
+    bugs = load()
+    if unknown := set(options.names) - {bug.name for bug in bugs}:
+        raise PlantingError(f"there is no bug {', '.join(sorted(unknown))}: see tools/planted --list")
+    chosen = [bug for bug in bugs if not options.names or bug.name in options.names]
+    if options.list:
+        print(*chosen, sep="\n")
+        return 0
+    patched = patched_files(bugs)
+    if options.check:
+        print(f"all {len(bugs)} planted bugs apply")
+        return 0
+    copy_tree(patched)
+    if count_missed(chosen, options.every_layer):
+        return 1
+    if not options.names:
+        write_report(bugs)
+    return 0
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="tools/planted", description=__doc__)
+    parser.add_argument("names", nargs="*", metavar="BUG", help="test only these bugs")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--list", action="store_true", help="list the bugs")
+    mode.add_argument("--check", action="store_true", help="only verify that every edit still applies; builds nothing")
+    mode.add_argument("--every-layer", action="store_true", help="run all layers of tests, also after one has caught the bug")
+    try:
+        return run(parser.parse_args())
+    except PlantingError as error:
+        print(f"tools/planted: {error}", file=sys.stderr)
+        return 1

@@ -1,0 +1,97 @@
+"""Runs the tests of the copy with one bug switched on."""
+
+import os
+import re
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+from planting.bugs import Bug, PlantingError
+from planting.build import TREE
+from planting.patch import VARIABLE
+
+SECONDS_MAX = 600
+FAILED = re.compile(r"^---- (\S+) stdout ----\n(.*?)(?=^---- |^failures:\n|\Z)", re.M | re.S)
+NOISE = re.compile(r"^(note: |thread '|stack backtrace)")
+
+
+@dataclass(frozen=True)
+class Selection:
+    """Some tests of one test binary."""
+
+    binary: str
+    arguments: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class Failure:
+    binary: str
+    test: str
+    message: str
+
+
+MODEL = Selection("lib", ("model::",))
+# Cheapest first.
+LAYERS = [Selection("lib", ("--skip", "model::")), Selection("rules"), Selection("crash"), MODEL]
+
+
+class Tests:
+    def __init__(self, executables: dict[str, Path]) -> None:
+        self.executables = executables
+        self.binary_of = {
+            line.removesuffix(": test"): binary
+            for binary in executables
+            for line in self.execute(Selection(binary, ("--list",)), "").stdout.splitlines()
+            if line.endswith(": test")
+        }
+        self.passing: set[str] = set()
+
+    def execute(self, selection: Selection, bug: str) -> subprocess.CompletedProcess[str]:
+        command = [str(self.executables[selection.binary]), *selection.arguments, "--test-threads", "2"]
+        env = {**os.environ, VARIABLE: bug, "RUST_BACKTRACE": "0", "INSTA_UPDATE": "no", "INSTA_WORKSPACE_ROOT": str(TREE)}
+        return subprocess.run(
+            command, cwd=TREE / "protocol", env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=SECONDS_MAX
+        )
+
+    def failures(self, selection: Selection, bug: str) -> list[Failure]:
+        """The tests that fail. A run that does not end proves nothing, so it has none."""
+        try:
+            output = self.execute(selection, bug).stdout
+        except subprocess.TimeoutExpired:
+            return []
+        return [Failure(selection.binary, test, panic_message(text)) for test, text in FAILED.findall(output)]
+
+    def catch(self, selection: Selection, bug: Bug) -> Failure | None:
+        """The first test that fails with the bug. That test must pass without it."""
+        failure = next(iter(self.failures(selection, bug.name)), None)
+        if failure and failure.test not in self.passing:
+            control = self.execute(Selection(failure.binary, (failure.test, "--exact")), "")
+            if control.returncode != 0:
+                raise PlantingError(f"{failure.test} fails without any bug:\n{control.stdout}")
+            self.passing.add(failure.test)
+        return failure
+
+    def recorded(self, bug: Bug) -> list[Selection]:
+        """The tests whose names begin with `caught_by`."""
+        tests = [test for test in self.binary_of if bug.caught_by and test.startswith(bug.caught_by)]
+        binaries = sorted({self.binary_of[test] for test in tests})
+        return [Selection(binary, ("--exact", *tests)) for binary in binaries]
+
+    def try_bug(self, bug: Bug, every_layer: bool) -> list[Failure]:
+        """Tries the recorded test, then each layer, until a test fails. With `model = true`, a test of the model must fail too."""
+        caught: list[Failure] = []
+        for selection in LAYERS if every_layer else [*self.recorded(bug), *LAYERS]:
+            needed = every_layer or not caught or (selection == MODEL and not satisfied(bug, caught))
+            if needed and (failure := self.catch(selection, bug)):
+                caught.append(failure)
+        return caught
+
+
+def satisfied(bug: Bug, caught: list[Failure]) -> bool:
+    return any(not bug.model or failure.test.startswith("model::") for failure in caught)
+
+
+def panic_message(output: str) -> str:
+    _, panicked, rest = output.partition("panicked at")
+    lines = rest.splitlines()[1:] if panicked else output.splitlines()
+    return "\n".join(line for line in lines if not NOISE.match(line)).strip()
