@@ -4,41 +4,45 @@
 //! Rule ids (`A-1` … `M`) are those of the protocol's contract; a test names the rule it proves.
 #![warn(missing_docs)]
 
-pub mod activity;
-pub mod adjudicate;
-pub mod admission;
+/// `planted!(Bug)` marks where a wrong protocol departs from this one. It is the literal `false`, except in the build
+/// of `tools/planted` (`--cfg planted`), which shows that each departure is caught.
+#[cfg(not(planted))]
+macro_rules! planted {
+    ($bug:ident) => {
+        false
+    };
+}
+#[cfg(planted)]
+macro_rules! planted {
+    ($bug:ident) => {
+        crate::planted::is(crate::planted::Bug::$bug)
+    };
+}
+
+// Each folder imports only from those above it; tests/layers.rs of the operator checks that.
+mod types;
+
+mod sql;
+
+mod observation;
+
+pub mod record;
+
 pub mod authority;
-pub mod canonical;
-pub mod classify;
-mod cleanup_health;
-pub mod code;
-pub mod diagnose;
+
+pub mod admission;
+
+mod strategy;
+
+pub mod verdict;
+
+pub mod receipt;
+
 pub mod driver;
-pub mod evidence;
-pub mod facade;
-pub mod finding;
-pub mod generation;
-pub mod identity;
-pub mod intent;
-pub mod inventory;
-pub mod limits;
-pub mod loss;
+
 #[cfg(test)]
 mod model;
-pub mod phase;
-pub mod ports;
-pub mod preflight;
-pub mod publisher;
-pub mod queue;
-pub mod quoting;
-pub mod receipt;
-pub mod record;
-mod record_codec;
-pub mod refusal;
-pub mod remedies;
-pub mod replica;
-pub mod revalidation;
-pub mod sqltext;
-pub mod step;
-mod unread;
-pub mod verdict;
+mod released;
+
+pub use released::*;
+pub use types::rule;

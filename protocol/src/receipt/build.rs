@@ -2,15 +2,14 @@
 
 use super::history::{Look, merged, words};
 use super::seen::{Observed, SeenMember, proved, seen_member, state_of};
-use super::{Account, Document, SCHEMA_VERSION, Sent};
-use crate::canonical::Digest;
-use crate::classify::Classification;
-use crate::driver::Report;
-use crate::identity::ServerUuid;
-use crate::inventory::Member;
-use crate::phase::Phase;
-use crate::record::{Dispatch, Record, Slot};
-use crate::replica::MemberState;
+use super::{Account, Document, SCHEMA_VERSION, account};
+use crate::observation::inventory::Member;
+use crate::record::Slot;
+use crate::strategy::exchange::classify::Classification;
+use crate::strategy::exchange::replica::MemberState;
+use crate::types::canonical::Digest;
+use crate::types::identity::ServerUuid;
+use crate::types::phase::Phase;
 use std::collections::BTreeMap;
 
 /// What there is to say of an operation at one moment.
@@ -59,79 +58,6 @@ impl<'a> Scene<'a> {
             server_versions: BTreeMap::new(),
             now_ms,
         }
-    }
-
-    /// Of a pass; none = it does not hold the slot.
-    pub fn of_report(
-        report: &'a Report,
-        publication_cluster: String,
-        operator_version: &'a str,
-        now_ms: u64,
-    ) -> Option<Self> {
-        Some(Self {
-            publication_cluster,
-            slot: report.slot.as_ref()?,
-            looked_at: report.looked_at,
-            states: &report.states,
-            class: report.class,
-            evidence: report.evidence,
-            history: report.history.clone(),
-            operator_version,
-            server_versions: report.server_versions.clone(),
-            now_ms,
-        })
-    }
-}
-
-/// What a pass wrote and, at its end, saw: to be kept until there is a receipt.
-pub fn history(report: &Report, now_ms: u64) -> Vec<Look> {
-    let mut looks = report.history.clone();
-    if let Some(slot) = report.slot.as_ref().filter(|slot| report.looked_at == Some(slot.version)) {
-        looks.push(last_look(slot, report.looked_at, words(report.class), report.evidence, now_ms));
-    }
-    looks
-}
-
-/// What the record says, tokens by digest and without its fence.
-pub fn account(record: &Record) -> Account {
-    let p = &record.payload;
-    Account {
-        operation: record.operation,
-        phase: record.phase,
-        epoch: record.epoch,
-        root: p.root,
-        names: p.names.clone(),
-        owner: p.owner.clone(),
-        rows: p.rows,
-        row_count: p.row_count,
-        plan_digest: p.plan_digest,
-        inventory_digest: p.inventory_digest,
-        members: p.inventory.members.clone(),
-        predecessor: p.predecessor.clone(),
-        desired: p.desired.clone(),
-        dispatches: p.dispatches.iter().map(sent).collect(),
-        verdicts: p.verdicts.clone(),
-        prepared_ms: p.prepared_ms,
-        updated_ms: p.updated_ms,
-        error: p.error.as_ref().map(|note| note.code.clone()),
-    }
-}
-
-fn sent(dispatch: &Dispatch) -> Sent {
-    let Dispatch { epoch, action, token, from, to, at_ms, timeout_ms, entry, receipt, cleared, hosts } =
-        dispatch;
-    Sent {
-        epoch: *epoch,
-        action: *action,
-        token_digest: token.digest(),
-        from: from.clone(),
-        to: to.clone(),
-        at_ms: *at_ms,
-        timeout_ms: *timeout_ms,
-        entry: entry.clone(),
-        result: receipt.clone(),
-        cleared: *cleared,
-        hosts: hosts.clone(),
     }
 }
 
@@ -231,7 +157,7 @@ fn completed(
 }
 
 /// The version that the document is about. What was found at an older one is that one's, and led to this one.
-fn last_look(
+pub(crate) fn last_look(
     slot: &Slot,
     looked_at: Option<u64>,
     (classification, cause): (Option<String>, Option<String>),

@@ -1,8 +1,8 @@
 //! Which versions of the record the operator wrote or judged, and how it classified them.
 
-use crate::canonical::Digest;
-use crate::classify::Classification;
-use crate::phase::Phase;
+use crate::strategy::exchange::classify::Classification;
+use crate::types::canonical::Digest;
+use crate::types::phase::Phase;
 use serde::{Deserialize, Serialize};
 
 /// Looks that a receipt keeps; the oldest go first.
@@ -42,7 +42,7 @@ impl Look {
     }
 }
 
-pub(super) fn words(class: Option<Classification>) -> (Option<String>, Option<String>) {
+pub(crate) fn words(class: Option<Classification>) -> (Option<String>, Option<String>) {
     let cause = class.and_then(Classification::cause).map(str::to_owned);
     (class.map(|class| class.as_str().to_owned()), cause)
 }

@@ -1,11 +1,11 @@
 //! A receipt against the cluster as it is: what Keeper says of the operation, and what the members serve.
 
 use super::{Document, Flaw, account};
-use crate::generation::TableFact;
-use crate::limits::RECENT_OPERATIONS_MAX;
-use crate::phase::Phase;
-use crate::ports::MembersAnswer;
+use crate::observation::generation::TableFact;
+use crate::observation::members::MembersAnswer;
 use crate::record::{Ending, Recent, Slot};
+use crate::types::limits::RECENT_OPERATIONS_MAX;
+use crate::types::phase::Phase;
 
 /// What was found.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -10,20 +10,20 @@ mod live;
 mod seen;
 mod verify;
 
-pub use build::{Scene, account, history, of};
+pub use crate::record::account::{Account, Sent, account};
+pub use crate::released::receipt_items::history;
+pub(crate) use build::last_look;
+pub use build::{Scene, of};
+pub(crate) use history::words;
 pub use history::{HISTORY_MAX, Look, merged};
 pub use live::{Live, compare};
 pub use seen::{Identity, Observed, SeenMember};
 pub use verify::{Flaw, verify};
 
-use crate::canonical::{Canonical, Digest};
-use crate::generation::GenerationIdentity;
-use crate::identity::{Action, Names, RootId, RowExpectation, ServerUuid};
-use crate::inventory::Member;
-use crate::limits::VERDICTS_MAX;
-use crate::phase::Phase;
-use crate::queue::{Binding, Receipt};
-use crate::record::{Owner, VerdictNote};
+use crate::record::account::digest_of;
+use crate::types::canonical::{Canonical, Digest};
+use crate::types::identity::ServerUuid;
+use crate::types::limits::VERDICTS_MAX;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -56,83 +56,7 @@ pub struct Document {
     pub server_versions: BTreeMap<ServerUuid, String>,
 }
 
-/// What the authority record says of the operation.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct Account {
-    ///
-    pub operation: Digest,
-    /// H.
-    pub phase: Phase,
-    /// Dispatches so far.
-    pub epoch: u64,
-    /// Root of the facade.
-    pub root: RootId,
-    /// Cluster, database, target, candidate.
-    pub names: Names,
-    /// Who asked.
-    pub owner: Owner,
-    /// Expected rows.
-    pub rows: RowExpectation,
-    /// Counted rows.
-    pub row_count: u64,
-    ///
-    pub plan_digest: Digest,
-    ///
-    pub inventory_digest: Digest,
-    /// The bound members.
-    pub members: Vec<Member>,
-    /// What the target was on every member; none = absent.
-    pub predecessor: Option<GenerationIdentity>,
-    /// What the target was to be.
-    pub desired: GenerationIdentity,
-    /// Every dispatch, oldest first.
-    pub dispatches: Vec<Sent>,
-    /// Verdicts that took effect.
-    pub verdicts: Vec<VerdictNote>,
-    /// When PREPARED was written.
-    pub prepared_ms: u64,
-    /// When this version was written.
-    pub updated_ms: u64,
-    /// Code of the last stored error.
-    pub error: Option<String>,
-}
-
-/// One dispatch.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct Sent {
-    /// Epoch of its CAS.
-    pub epoch: u64,
-    /// What it does.
-    pub action: Action,
-    /// the token itself stays between record and queue.
-    pub token_digest: Digest,
-    /// The table it moves or drops.
-    pub from: String,
-    /// The name it gives; none for a drop.
-    pub to: Option<String>,
-    /// Wall clock of its CAS.
-    pub at_ms: u64,
-    /// D-5: the statement timeout that it was sent under; none = an older operator did not keep it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub timeout_ms: Option<u64>,
-    /// D-4.
-    pub entry: Option<Binding>,
-    /// D-6: code by member, or their digest.
-    pub result: Option<Receipt>,
-    /// J-3: its fence was ended by verdict.
-    pub cleared: bool,
-    /// J-4: the hosts of its entry, where they are no longer those of the bound inventory.
-    pub hosts: Option<Vec<String>>,
-}
-
 impl Account {
-    /// What the authority record holds of this account.
-    pub fn digest(&self) -> Digest {
-        digest_of("receipt-account/v1", self)
-    }
-
     /// Whether a verdict of this kind is among those that the record still has.
     fn decided(&self, decision: &str) -> bool {
         self.verdicts.iter().any(|verdict| verdict.decision == decision)
@@ -209,9 +133,4 @@ impl Document {
         }
         Ok(document)
     }
-}
-
-/// Struct fields in order, maps sorted: one text for one value.
-fn digest_of<T: Serialize>(domain: &str, value: &T) -> Digest {
-    Canonical::new(domain).text(&serde_json::to_string(value).unwrap_or_default()).digest()
 }

@@ -1,10 +1,10 @@
 //! What a receipt says of the members: their identities before and after.
 
 use super::Account;
-use crate::canonical::Digest;
-use crate::generation::GenerationIdentity;
-use crate::identity::{ServerUuid, TableUuid};
-use crate::replica::{Found, MemberState, Mismatch};
+use crate::observation::generation::GenerationIdentity;
+use crate::strategy::exchange::replica::{Found, MemberState, Mismatch};
+use crate::types::canonical::Digest;
+use crate::types::identity::{ServerUuid, TableUuid};
 use serde::{Deserialize, Serialize};
 
 /// The last look at the members.

@@ -6,8 +6,8 @@ mod order;
 mod steps;
 
 use super::Document;
-use crate::identity::Names;
-use crate::inventory::Inventory;
+use crate::observation::inventory::Inventory;
+use crate::types::identity::Names;
 use std::fmt;
 
 /// What is wrong with a receipt.

@@ -1,15 +1,16 @@
 //! J-4, J-5: what a verdict changes of what an operation is bound to. Its phase stays.
 
 use super::{Afresh, complete, refuse};
-use crate::canonical::Digest;
-use crate::code::ErrorCode;
-use crate::finding::Finding;
-use crate::generation::{GenerationIdentity, TableFact};
-use crate::inventory::{Inventory, Member};
-use crate::limits::RECORD_BYTES_MAX;
-use crate::ports::MembersAnswer;
+use crate::observation::generation::{GenerationIdentity, TableFact};
+use crate::observation::inventory::{Inventory, Member};
+use crate::observation::members::MembersAnswer;
 use crate::record::Record;
-use crate::replica::{MemberState, observe};
+use crate::strategy::exchange::replica::{MemberState, observe};
+use crate::types::canonical::Digest;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::limits::RECORD_BYTES_MAX;
+use crate::types::rule::Rule;
 
 /// J-4: whether the members as they are now are exactly the inventory that the verdict names.
 ///
@@ -20,11 +21,11 @@ pub fn named_inventory(wanted: &Digest, now: &Result<Inventory, Finding>) -> Res
         // Not the verdict's fault, and a refusal is final: it waits until the members can be read and agree.
         Err(finding) => {
             let message = format!("the members form no inventory: {}", finding.message);
-            Err(Finding::wait(finding.code, "J-4", message))
+            Err(Rule::J4.waits(finding.code, message))
         }
         Ok(inventory) if inventory.digest() != *wanted => {
             let found = inventory.digest();
-            Err(refuse("J-4", format!("the inventory is {found} now, not the one that the verdict names")))
+            Err(refuse(Rule::J4, format!("the inventory is {found} now, not the one that the verdict names")))
         }
         Ok(inventory) => Ok(inventory.clone()),
     }
@@ -35,7 +36,7 @@ pub(super) fn rebound(afresh: &Afresh, wanted: &Digest) -> Result<Record, Findin
     let record = &afresh.slot.record;
     let inventory = named_inventory(wanted, &afresh.inventory)?;
     if inventory == record.payload.inventory {
-        return Err(refuse("J-4", "the slot is bound to this inventory already"));
+        return Err(refuse(Rule::J4, "the slot is bound to this inventory already"));
     }
     let mut next = record.clone();
     keep_host_sets(&mut next, &inventory);
@@ -50,7 +51,7 @@ pub(super) fn rebound(afresh: &Afresh, wanted: &Digest) -> Result<Record, Findin
         .map(|host| host.len() + 3)
         .sum();
     if next.worst_case_bytes() + host_bytes > RECORD_BYTES_MAX {
-        return Err(refuse("C-9", "the record could outgrow its limit with this inventory"));
+        return Err(refuse(Rule::C9, "the record could outgrow its limit with this inventory"));
     }
     Ok(next)
 }
@@ -77,13 +78,13 @@ fn no_member_is_unclear(afresh: &Afresh, next: &Record) -> Result<(), Finding> {
     let printed = as_printed(next, &afresh.members);
     let (states, drift) = observe(printed.as_ref().unwrap_or(next), &afresh.members);
     if let Some(drift) = drift {
-        return Err(refuse("J-4", drift.0));
+        return Err(refuse(Rule::J4, drift.0));
     }
     for member in &next.payload.inventory.members {
         match states.get(&member.server_uuid) {
             None | Some(MemberState::Unobserved) => {
                 let message = format!("{} does not answer; Rebound needs every member", member.name());
-                return Err(Finding::wait(ErrorCode::VerdictStale, "J-4", message));
+                return Err(Rule::J4.waits(ErrorCode::VerdictStale, message));
             }
             Some(MemberState::Unknown(mismatch)) if !next.phase.is_final() => {
                 if let Err(differently) = printed {
@@ -95,7 +96,7 @@ fn no_member_is_unclear(afresh: &Afresh, next: &Record) -> Result<(), Finding> {
                     mismatch.name,
                     mismatch.found
                 );
-                return Err(refuse("J-4", message));
+                return Err(refuse(Rule::J4, message));
             }
             Some(_) => {}
         }
@@ -111,7 +112,7 @@ pub(super) fn rebaselined(afresh: &Afresh) -> Result<Record, Finding> {
     let states = observe(&next, &afresh.members).0;
     if next == *record || states.values().any(|s| matches!(s, MemberState::Unknown(_))) {
         return Err(refuse(
-            "J-5",
+            Rule::J5,
             "the members differ from the record in more than how a definition is printed",
         ));
     }
@@ -134,7 +135,7 @@ fn as_printed(record: &Record, members: &MembersAnswer) -> Result<Record, Findin
             [one] => *recorded = (*one).clone(),
             _ => {
                 return Err(refuse(
-                    "J-5",
+                    Rule::J5,
                     "members print the same table differently; bring them to one version first",
                 ));
             }

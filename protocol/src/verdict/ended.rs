@@ -1,21 +1,22 @@
 //! J-2, J-3: how a verdict ends an operation, or a fence.
 
 use super::{Afresh, complete, refuse};
-use crate::code::ErrorCode;
-use crate::finding::Finding;
-use crate::generation::{GenerationIdentity, TableFact};
-use crate::inventory::Member;
-use crate::phase::Phase;
-use crate::queue::{HostResult, QueueRow, QueueView, host_result};
+use crate::observation::generation::{GenerationIdentity, TableFact};
+use crate::observation::inventory::Member;
+use crate::observation::queue::{HostResult, QueueRow, QueueView, host_result};
 use crate::record::{Dispatch, Fence, Record};
-use crate::replica::{MemberState, observe};
-use crate::step::fold_older;
+use crate::strategy::exchange::replica::{MemberState, observe};
+use crate::strategy::exchange::step::fold_older;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::phase::Phase;
+use crate::types::rule::Rule;
 
 /// J-2 (m).
 pub(super) fn ended(afresh: &Afresh, to: Phase) -> Result<Record, Finding> {
     // The table lets a verdict keep a final phase (J-3..J-5); this decision is not about those.
     if afresh.slot.record.phase.is_final() {
-        return Err(refuse("J-2", "the operation has ended already; there is nothing to decide"));
+        return Err(refuse(Rule::J2, "the operation has ended already; there is nothing to decide"));
     }
     let mut next = afresh.slot.record.clone();
     absorb_receipts(&mut next, afresh);
@@ -28,7 +29,7 @@ pub(super) fn ended(afresh: &Afresh, to: Phase) -> Result<Record, Finding> {
     nothing_unfinished(afresh, |_| true)?;
     if !afresh.deadlines_past {
         let message = "the deadlines of the last dispatch are not past yet; looking again";
-        return Err(Finding::wait(ErrorCode::VerdictStale, "J-2", message));
+        return Err(Rule::J2.waits(ErrorCode::VerdictStale, message));
     }
     let targets = targets(afresh);
     let desired = &next.payload.desired;
@@ -39,7 +40,7 @@ pub(super) fn ended(afresh: &Afresh, to: Phase) -> Result<Record, Finding> {
     };
     if !fits || has_other_tables(afresh) {
         return Err(refuse(
-            "J-2",
+            Rule::J2,
             match to {
                 Phase::Completed => {
                     "Committed needs the desired generation as target on every member; finish the pending members first"
@@ -94,7 +95,7 @@ fn names_are_gone(afresh: &Afresh) -> Result<(), Finding> {
                 let message = format!(
                     "{name} still exists on {member}; a late statement could move it: rename it ON CLUSTER to a private name first"
                 );
-                return Err(refuse("J-2", message));
+                return Err(refuse(Rule::J2, message));
             }
         }
     }
@@ -105,7 +106,7 @@ fn names_are_gone(afresh: &Afresh) -> Result<(), Finding> {
 /// (J-4) has no say; a row without a host may be about anybody.
 fn nothing_unfinished(afresh: &Afresh, of_interest: impl Fn(&QueueRow) -> bool) -> Result<(), Finding> {
     let Some(rows) = &afresh.rows else {
-        return Err(Finding::wait(ErrorCode::VerdictStale, "J-2", "the queue cannot be read"));
+        return Err(Rule::J2.waits(ErrorCode::VerdictStale, "the queue cannot be read"));
     };
     let inventory = &afresh.slot.record.payload.inventory;
     let concerns = |row: &QueueRow| match (&row.host, row.port) {
@@ -124,7 +125,7 @@ fn nothing_unfinished(afresh: &Afresh, of_interest: impl Fn(&QueueRow) -> bool) 
                 "entry {} is unfinished on {host}; look again and decide anew when it has ended",
                 row.entry
             );
-            Err(refuse("J-2", message))
+            Err(refuse(Rule::J2, message))
         }
         None => Ok(()),
     }
@@ -145,11 +146,11 @@ fn has_other_tables(afresh: &Afresh) -> bool {
 pub(super) fn cleared(afresh: &Afresh, name: &str) -> Result<Record, Finding> {
     let record = &afresh.slot.record;
     if !record.phase.is_final() {
-        return Err(refuse("J-3", "the slot is not final; end the operation first"));
+        return Err(refuse(Rule::J3, "the slot is not final; end the operation first"));
     }
     let fences: Vec<Fence> = record.fences().into_iter().filter(|fence| fence.name == name).collect();
     if fences.is_empty() {
-        return Err(refuse("J-3", format!("{name} is not fenced in this slot")));
+        return Err(refuse(Rule::J3, format!("{name} is not fenced in this slot")));
     }
     complete(afresh)?;
     let fenced = |row: &QueueRow| fences.iter().any(|fence| fence.token.as_str() == row.token);
@@ -161,7 +162,7 @@ pub(super) fn cleared(afresh: &Afresh, name: &str) -> Result<Record, Finding> {
         (None, true) => Some("not every member says what it runs; looking again"),
     };
     if let Some(why_not) = why_not {
-        return Err(Finding::wait(ErrorCode::VerdictStale, "J-3", why_not));
+        return Err(Rule::J3.waits(ErrorCode::VerdictStale, why_not));
     }
     let mut next = record.clone();
     next.payload.fenced.retain(|fence| fence.name != name);

@@ -2,21 +2,22 @@
 
 mod bound;
 mod ended;
+pub mod evidence;
 
 pub use bound::named_inventory;
 
 use crate::authority::Now;
-use crate::canonical::Digest;
-use crate::code::ErrorCode;
-use crate::evidence;
-use crate::finding::Finding;
-use crate::inventory::Inventory;
-use crate::limits::VERDICTS_MAX;
-use crate::phase::{Actor, Edge, Phase, edge};
-use crate::ports::MembersAnswer;
-use crate::queue::QueueRow;
+use crate::observation::inventory::Inventory;
+use crate::observation::members::MembersAnswer;
+use crate::observation::queue::QueueRow;
 use crate::record::{Ending, Record, Slot, VerdictNote};
-use crate::replica::{MemberState, observe};
+use crate::strategy::exchange::replica::{MemberState, observe};
+use crate::types::canonical::Digest;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::limits::VERDICTS_MAX;
+use crate::types::phase::{Actor, Edge, Phase, edge};
+use crate::types::rule::Rule;
 use bound::{rebaselined, rebound};
 use ended::{cleared, ended};
 
@@ -98,10 +99,10 @@ pub fn judge(verdict: &Verdict, afresh: &Afresh, now: Now) -> Result<Record, Fin
         // A verdict is immutable and its refusal final: trouble that passes must not cost it.
         if afresh.rows.is_none() || !afresh.members.failures.is_empty() {
             let message = "not everything could be read; looking again";
-            return Err(Finding::wait(ErrorCode::VerdictStale, "J-1", message));
+            return Err(Rule::J1.waits(ErrorCode::VerdictStale, message));
         }
         let message = "the evidence is no longer what the verdict names; look again and decide anew";
-        return Err(Finding::block(ErrorCode::VerdictStale, "J-1", message));
+        return Err(Rule::J1.blocks(ErrorCode::VerdictStale, message));
     }
     let mut next = match &verdict.decision {
         Decision::Committed | Decision::NotApplied if record.phase == Phase::Prepared => {
@@ -114,7 +115,7 @@ pub fn judge(verdict: &Verdict, afresh: &Afresh, now: Now) -> Result<Record, Fin
         Decision::Rebaselined => rebaselined(afresh)?,
     };
     if edge(Actor::Verdict, record.phase, next.phase) != Some(Edge::Verdict) {
-        return Err(refuse("H-1", "this decision does not fit the phase of the operation"));
+        return Err(refuse(Rule::H1, "this decision does not fit the phase of the operation"));
     }
     next.payload.updated_ms = now.wall_ms;
     next.payload.error = None;
@@ -129,15 +130,15 @@ pub fn judge(verdict: &Verdict, afresh: &Afresh, now: Now) -> Result<Record, Fin
     Ok(next)
 }
 
-fn refuse(rule: &'static str, message: impl Into<String>) -> Finding {
-    Finding::block(ErrorCode::VerdictStale, rule, message)
+fn refuse(rule: Rule, message: impl Into<String>) -> Finding {
+    rule.blocks(ErrorCode::VerdictStale, message)
 }
 
 /// The operation does not hold the slot: says what is known of it.
 fn over(record: &Record, operation: Digest) -> Finding {
     let listed = record.payload.recent.iter().rev().find(|recent| recent.operation == operation);
     refuse(
-        "J-1",
+        Rule::J1,
         match listed.map(|recent| recent.ending) {
             Some(Ending::Completed) => "the operation is over: COMPLETED; another one holds the slot",
             Some(Ending::Released) => "the operation is over: RELEASED; another one holds the slot",
@@ -149,7 +150,7 @@ fn over(record: &Record, operation: Digest) -> Finding {
 
 fn prepared(record: &Record, decision: &Decision) -> Result<Record, Finding> {
     if *decision != Decision::NotApplied {
-        return Err(refuse("J-2", "nothing was dispatched; NotApplied releases the slot"));
+        return Err(refuse(Rule::J2, "nothing was dispatched; NotApplied releases the slot"));
     }
     Ok(Record { phase: Phase::Released, ..record.clone() })
 }
@@ -159,7 +160,7 @@ fn complete(afresh: &Afresh) -> Result<(), Finding> {
     let record = &afresh.slot.record;
     let (states, drift) = observe(record, &afresh.members);
     if let Some(drift) = drift {
-        return Err(refuse("J-4", format!("{}; bind the new inventory first (Rebound)", drift.0)));
+        return Err(refuse(Rule::J4, format!("{}; bind the new inventory first (Rebound)", drift.0)));
     }
     let silent = record
         .payload
@@ -170,7 +171,7 @@ fn complete(afresh: &Afresh) -> Result<(), Finding> {
     match silent {
         Some(member) => {
             let message = format!("{} does not answer; a verdict needs every member", member.name());
-            Err(Finding::wait(ErrorCode::VerdictStale, "J-2", message))
+            Err(Rule::J2.waits(ErrorCode::VerdictStale, message))
         }
         None => Ok(()),
     }

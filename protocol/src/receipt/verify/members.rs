@@ -1,12 +1,12 @@
 //! What was seen of the members, against what the record says.
 
 use super::Flaws;
-use crate::classify::{Classification, QueueSummary, classify};
-use crate::identity::ServerUuid;
-use crate::phase::Phase;
 use crate::receipt::seen::{SeenMember, proved, seen_member, state_of};
 use crate::receipt::{Account, Document, Observed};
-use crate::replica::MemberState;
+use crate::strategy::exchange::classify::{Classification, QueueSummary, classify};
+use crate::strategy::exchange::replica::MemberState;
+use crate::types::identity::ServerUuid;
+use crate::types::phase::Phase;
 use std::collections::BTreeSet;
 
 pub(super) fn check(document: &Document, flaws: &mut Flaws) {

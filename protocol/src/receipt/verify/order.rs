@@ -1,9 +1,9 @@
 //! Orders that the transition table does not have, and times that cannot follow each other.
 
 use super::Flaws;
-use crate::identity::Action;
-use crate::phase::{Actor, Phase, edge};
 use crate::receipt::{Document, Look};
+use crate::types::identity::Action;
+use crate::types::phase::{Actor, Phase, edge};
 use std::collections::BTreeSet;
 
 /// Clocks of two operators may differ; more than this is no clock.

@@ -1,10 +1,10 @@
 //! Missing, repeated and impossible steps among the dispatches.
 
 use super::Flaws;
-use crate::identity::{Action, ServerUuid};
-use crate::limits::CLEANUP_EPOCHS_MAX;
-use crate::phase::Phase;
 use crate::receipt::{Account, Sent};
+use crate::types::identity::{Action, ServerUuid};
+use crate::types::limits::CLEANUP_EPOCHS_MAX;
+use crate::types::phase::Phase;
 use std::collections::BTreeSet;
 
 pub(super) fn check(account: &Account, flaws: &mut Flaws) {
@@ -76,7 +76,7 @@ fn retires(account: &Account) -> impl Iterator<Item = &Sent> {
 /// D-3, G-3: what each statement moves, and where to.
 fn names(account: &Account, flaws: &mut Flaws) {
     let names = &account.names;
-    let retired_prefix = format!("{}{}", names.target, crate::identity::RETIRED_INFIX);
+    let retired_prefix = format!("{}{}", names.target, crate::types::identity::RETIRED_INFIX);
     for (at, sent) in account.dispatches.iter().enumerate() {
         let given = |name: &String| {
             account.dispatches[..at].iter().any(|d| d.action == Action::Retire && d.to.as_ref() == Some(name))

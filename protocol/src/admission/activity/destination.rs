@@ -1,0 +1,116 @@
+//! Which table a statement or a forwarding table writes to. No system table has that as a column.
+
+use super::{Forwarder, RunningQuery};
+use crate::sql::parse::{TableName, Token, quoted, split_list};
+
+/// The tables that a running statement adds rows to.
+pub(super) fn of_query(query: &RunningQuery) -> Vec<TableName> {
+    let tokens = lex(&query.head);
+    let table = |rest: &[Token]| table(rest, &query.database);
+    let is = |verb: &str| tokens.first().is_some_and(|token| token.is_word(verb));
+    let found = if is("CREATE") || is("REPLACE") {
+        // The table is visible, and grows, while CREATE … AS SELECT runs.
+        let rest = after(&tokens, &["TABLE"]);
+        vec![rest.and_then(|rest| table(strip(rest, &["IF", "NOT", "EXISTS"]).unwrap_or(rest)))]
+    } else if is("ALTER") {
+        let commands = [["ATTACH", "PART"], ["ATTACH", "PARTITION"], ["REPLACE", "PARTITION"]];
+        let attaches = commands.iter().any(|command| after(&tokens, command).is_some());
+        let altered = after(&tokens, &["TABLE"]).filter(|_| attaches);
+        vec![altered.and_then(table), after(&tokens, &["TO", "TABLE"]).and_then(table)]
+    } else {
+        let Some(rest) = after(&tokens, &["INSERT", "INTO"]) else { return Vec::new() };
+        let rest = strip(rest, &["TABLE"]).unwrap_or(rest);
+        vec![if strip(rest, &["FUNCTION"]).is_some() { of_call(&lex(&query.function)) } else { table(rest) }]
+    };
+    found.into_iter().flatten().collect()
+}
+
+/// The table that a forwarder passes rows to. An empty database stands for any: it depends on the connection.
+pub(super) fn of_forwarder(forwarder: &Forwarder) -> Option<TableName> {
+    let tokens = lex(&forwarder.clause);
+    let Some(view) = strip(&tokens, &["CREATE", "MATERIALIZED", "VIEW"]) else { return of_call(&tokens) };
+    // The view's own database or name may be `to`.
+    table(after(view.get(3..)?, &["TO"])?, &forwarder.name.database)
+}
+
+/// `Buffer(db, t, …)` and `Alias(db, t)`; `Distributed`, `remote` and `cluster` take one argument before those.
+fn of_call(tokens: &[Token]) -> Option<TableName> {
+    let [called, Token::Symbol('('), rest @ ..] = tokens else { return None };
+    let arguments = split_list(rest);
+    // A named collection with overrides: `remote(collection, database = 'db', table = 't')`.
+    let keyed = |key: &str| {
+        arguments.iter().find_map(|argument| match argument {
+            [word, Token::Symbol('='), value] if word.is_word(key) => name(value),
+            _ => None,
+        })
+    };
+    if let Some(table) = keyed("table") {
+        let database = keyed("database").or_else(|| keyed("db")).unwrap_or_default();
+        return Some(TableName { database: database.to_owned(), table: table.to_owned() });
+    }
+    let local = called.is_word("Buffer") || called.is_word("Alias");
+    let (first, others) = arguments.get(usize::from(!local)..)?.split_first()?;
+    let second = others.first().and_then(|argument| name(argument.first()?));
+    let takes_dotted = second.is_none() || !(local || called.is_word("Distributed"));
+    let (database, table) = match (*first, second) {
+        ([database, Token::Symbol('.'), table], _) => (name(database)?, name(table)?),
+        ([Token::Text(both)], _) if takes_dotted && both.contains('.') => both.split_once('.')?,
+        ([database], Some(table)) => (name(database)?, table),
+        ([table], None) => ("", name(table)?),
+        // An expression such as currentDatabase().
+        (_, table) => ("", table?),
+    };
+    Some(TableName { database: database.to_owned(), table: table.to_owned() })
+}
+
+fn table(tokens: &[Token], current_database: &str) -> Option<TableName> {
+    let (database, table) = match tokens {
+        [database, Token::Symbol('.'), table, ..] => (name(database)?, table),
+        _ => (current_database, tokens.first()?),
+    };
+    Some(TableName { database: database.to_owned(), table: name(table)?.to_owned() })
+}
+
+fn name(token: &Token) -> Option<&str> {
+    match token {
+        Token::Word(name) | Token::Quoted(name) | Token::Text(name) => Some(name),
+        Token::Number(_) | Token::Symbol(_) => None,
+    }
+}
+
+/// What follows these leading keywords.
+fn strip<'a>(tokens: &'a [Token], words: &[&str]) -> Option<&'a [Token]> {
+    let (start, rest) = tokens.split_at_checked(words.len())?;
+    start.iter().zip(words).all(|(token, word)| token.is_word(word)).then_some(rest)
+}
+
+/// What follows the first occurrence of these keywords.
+fn after<'a>(tokens: &'a [Token], words: &[&str]) -> Option<&'a [Token]> {
+    (0..tokens.len()).find_map(|at| strip(&tokens[at..], words))
+}
+
+/// Unlike `tokenize`, which reads what a server formatted, this reads what a user typed: a bare name may start with a digit or
+/// contain `$`, and the text may have comments or be cut off inside a quote.
+fn lex(text: &str) -> Vec<Token> {
+    let in_word = |c: &char| c.is_alphanumeric() || matches!(c, '_' | '$');
+    let mut tokens = Vec::new();
+    let mut rest = text.chars().peekable();
+    while let Some(c) = rest.next() {
+        tokens.extend(match c {
+            '`' | '"' => quoted(&mut rest, c).map(Token::Quoted),
+            '\'' => quoted(&mut rest, c).map(Token::Text),
+            '-' if rest.next_if_eq(&'-').is_some() => rest.find(|c| *c == '\n').and(None),
+            '#' => rest.find(|c| *c == '\n').and(None),
+            '/' if rest.next_if_eq(&'*').is_some() => {
+                while rest.any(|c| c == '*') && rest.next_if_eq(&'/').is_none() {}
+                None
+            }
+            _ if in_word(&c) => {
+                Some(Token::Word(std::iter::successors(Some(c), |_| rest.next_if(in_word)).collect()))
+            }
+            _ if c.is_whitespace() => None,
+            _ => Some(Token::Symbol(c)),
+        });
+    }
+    tokens
+}

@@ -1,0 +1,95 @@
+//! What a server reports about writes in flight. The SQL fragments in here are parsed and never shown, not even by `Debug`.
+
+use crate::observation::failure::ReadFailure;
+use crate::sql::parse::TableName;
+use crate::types::identity::ServerUuid;
+use std::fmt;
+
+/// What all members answered, each at its own endpoint.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
+pub struct ActivityAnswer {
+    /// Every answer.
+    pub members: Vec<MemberActivity>,
+    /// Endpoints that gave nothing, with why.
+    pub failures: Vec<(String, ReadFailure)>,
+}
+
+/// What one member answered, about all its tables and all users.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct MemberActivity {
+    /// Who answered.
+    pub server_uuid: ServerUuid,
+    /// Running statements of the kinds that can add rows.
+    pub queries: Vec<RunningQuery>,
+    /// Asynchronous inserts that are not flushed yet.
+    pub queued: Vec<QueuedInsert>,
+    /// Distributed and Buffer tables that hold rows which they have not passed on.
+    pub holding: Vec<TableName>,
+    /// Tables that pass inserted rows on.
+    pub forwarders: Vec<Forwarder>,
+    /// Pairs of a table and a materialized view that an insert into it triggers.
+    pub triggers: Vec<(TableName, TableName)>,
+    /// Name and value of the [`super::DDL_SETTINGS`] in the operator's session.
+    pub settings: Vec<(String, String)>,
+}
+
+impl MemberActivity {
+    /// A server on which nothing is being written.
+    pub fn idle(server_uuid: ServerUuid) -> Self {
+        Self {
+            server_uuid,
+            queries: Vec::new(),
+            queued: Vec::new(),
+            holding: Vec::new(),
+            forwarders: Vec::new(),
+            triggers: Vec::new(),
+            settings: Vec::new(),
+        }
+    }
+}
+
+/// A row of `system.processes`.
+#[derive(Clone, PartialEq, Eq, Hash, Default)]
+pub struct RunningQuery {
+    /// `query_id`.
+    pub id: String,
+    /// Empty for the server's own work, such as a distributed DDL entry or the refresh of a view.
+    pub user: String,
+    /// The database of unqualified names.
+    pub database: String,
+    /// The start of the statement, without comments and literals.
+    pub head: String,
+    /// The `remote(…)` or `cluster(…)` call of an `INSERT INTO FUNCTION`, else empty.
+    pub function: String,
+}
+
+impl fmt::Debug for RunningQuery {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RunningQuery").field("id", &self.id).finish_non_exhaustive()
+    }
+}
+
+/// A row of `system.asynchronous_inserts`.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct QueuedInsert {
+    /// Where the rows go.
+    pub table: TableName,
+    /// The first `query_id` of the batch.
+    pub id: String,
+}
+
+/// A Distributed, Buffer or Alias table, a table made `AS remote(…)`, or a materialized view.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct Forwarder {
+    /// Its name.
+    pub name: TableName,
+    /// Its engine clause or table function; for a view, its CREATE up to the column list.
+    pub clause: String,
+}
+
+impl fmt::Debug for Forwarder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Forwarder").field("name", &self.name).finish_non_exhaustive()
+    }
+}

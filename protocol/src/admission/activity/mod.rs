@@ -1,0 +1,33 @@
+//! N-2, N-3: who is writing to the candidate or the target right now. Also whether the operator's own session may run DDL (B-4).
+//!
+//! Both can change at any moment, so they are read at admission and again at the last check before dispatch. They are read
+//! *before* health and row count: an INSERT that ended in between would otherwise be missing from both.
+
+mod destination;
+mod facts;
+mod profile;
+mod writers;
+
+pub use facts::{ActivityAnswer, Forwarder, MemberActivity, QueuedInsert, RunningQuery};
+pub use profile::{DDL_SETTINGS, ddl_forbidden};
+
+use crate::admission::read_failures;
+use crate::observation::inventory::{Inventory, Member};
+use crate::types::finding::Finding;
+use crate::types::identity::Names;
+use std::cmp::Reverse;
+
+/// All findings, worst first. A replica that could not be read is never taken to be idle (B-2).
+pub fn judge(names: &Names, inventory: &Inventory, answer: &ActivityAnswer) -> Vec<Finding> {
+    if let Some(unread) = read_failures(&answer.failures) {
+        return vec![unread];
+    }
+    // D-1 refuses endpoints that do not reach exactly the members, so no member goes unasked.
+    let its = |member: &Member| answer.members.iter().find(|its| its.server_uuid == member.server_uuid);
+    let members: Vec<(String, &MemberActivity)> =
+        inventory.members.iter().filter_map(|member| Some((member.name(), its(member)?))).collect();
+    let mut findings = writers::findings(names, &members);
+    findings.extend(members.iter().filter_map(|(member, its)| ddl_forbidden(member, &its.settings)));
+    findings.sort_by_key(|finding| Reverse(finding.severity));
+    findings
+}

@@ -1,0 +1,195 @@
+//! K19: what the operator's user must hold on every member, against `system.grants`.
+//!
+//! `CHECK GRANT` would ask the server itself, but the 24.8 line has no such statement; and the column grants of B-9
+//! take `system.grants` anyway. Both lines have the same rows, so there is one way for both.
+
+use super::rights::{DatabaseScope, Grantee, Object, Right, Told, statements};
+use super::{Grant, MemberFacts};
+use crate::sql::parse::TableName;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::Names;
+use crate::types::rule::Rule;
+
+/// Whether a grant of `access` holds a right: the right itself, or a group around it. Revocations are told alike.
+fn is_in(right: Right, access: &str) -> bool {
+    let groups: &[&str] = match right {
+        Right::CreateTable | Right::FacadeCreate => &["CREATE"],
+        Right::DropTable => &["DROP"],
+        Right::FacadeUpdate => &["ALTER", "ALTER TABLE"],
+        Right::ShowTables | Right::ShowDictionaries => &["SHOW"],
+        Right::Remote => &["SOURCES"],
+        _ => &[],
+    };
+    access == "ALL" || access == right.access() || groups.contains(&access)
+}
+
+/// Any of these gives it: whoever may do something with a table sees it. The same is true of dictionaries, and not
+/// relied on: nothing here needs any other right on them.
+fn given_by(right: Right) -> Vec<Right> {
+    match right {
+        Right::ShowTables => {
+            vec![Right::ShowTables, Right::Select, Right::Insert, Right::CreateTable, Right::DropTable]
+        }
+        other => vec![other],
+    }
+}
+
+/// A right on one table; without a table, on everything.
+struct Need {
+    right: Right,
+    on: Option<TableName>,
+    shown: String,
+}
+
+/// Stands for every name that a retire step may draw.
+const RETIRED_EXAMPLE: &str = "__retired_0123456789abcdef";
+
+/// Stands for every name that nobody grants by itself.
+const ANY_EXAMPLE: &str = "any__pub_0123456789abcdef";
+
+/// What every publication takes; then what it takes of its names, as `published` says.
+fn needs(facade: &TableName, published: impl Fn(Right) -> Vec<(TableName, String)>) -> Vec<Need> {
+    let mut needs = Vec::new();
+    for right in Right::ALL.into_iter().filter(|right| right.told() == Told::InGrants) {
+        match right.on() {
+            Object::Published => {
+                let each = published(right).into_iter();
+                needs.extend(each.map(|(on, shown)| Need { right, on: Some(on), shown }));
+            }
+            Object::Facade => {
+                let shown = format!("{}.{}", facade.database, facade.table);
+                needs.push(Need { right, on: Some(facade.clone()), shown });
+            }
+            Object::Everything | Object::System | Object::Engine => {
+                needs.push(Need { right, on: None, shown: "*.*".to_owned() });
+            }
+        }
+    }
+    needs
+}
+
+/// The names of one publication.
+fn on_names(names: &Names, replaces: bool, right: Right) -> Vec<(TableName, String)> {
+    let on = |table: &str, shown: &str| {
+        let name = TableName { database: names.database.clone(), table: table.to_owned() };
+        (name, format!("{}.{shown}", names.database))
+    };
+    let (target, candidate) = (on(&names.target, &names.target), on(&names.candidate, &names.candidate));
+    if replaces {
+        // EXCHANGE takes both directions; then retire and drop.
+        let retired =
+            on(&format!("{}{RETIRED_EXAMPLE}", names.target), &format!("{}__retired_*", names.target));
+        return vec![target, candidate, retired];
+    }
+    match right {
+        Right::Insert | Right::CreateTable => vec![target],
+        _ => vec![candidate],
+    }
+}
+
+impl DatabaseScope {
+    /// Every table in it.
+    fn any(&self) -> (TableName, String) {
+        let (database, shown) = match self {
+            Self::Name(name) => (name.clone(), name.clone()),
+            Self::Prefix(prefix) => (format!("{prefix}{ANY_EXAMPLE}"), format!("{prefix}*")),
+        };
+        (TableName { database, table: ANY_EXAMPLE.to_owned() }, format!("{shown}.*"))
+    }
+}
+
+/// What the user lacks on a member before anything certain is published: what every publication takes blocks; a
+/// database that is not granted as a whole is a warning, since single tables of it may be.
+pub fn cluster_rights(to: &Grantee<'_>, grants: &[Grant], member: &str) -> Vec<Finding> {
+    let whole = needs(to.facade, |_| to.databases.iter().map(DatabaseScope::any).collect());
+    let (always, whole): (Vec<Need>, Vec<Need>) =
+        whole.into_iter().partition(|need| need.right.on() != Object::Published);
+    let blocking = lacking(&always, grants, to)
+        .map(|missing| refused(format!("grants: the user lacks on {member}: {missing}")));
+    let warning = lacking(&whole, grants, to).map(|missing| {
+        let message = format!(
+            "grants: spec.access lets more be published than the user may touch; it lacks on {member}: {missing}"
+        );
+        Rule::B4.warns(ErrorCode::AccessDenied, message)
+    });
+    blocking.into_iter().chain(warning).collect()
+}
+
+fn refused(message: String) -> Finding {
+    Rule::B4.blocks(ErrorCode::AccessDenied, message)
+}
+
+/// All that is missing, and the statements that give it, in one text.
+fn lacking(needs: &[Need], grants: &[Grant], to: &Grantee<'_>) -> Option<String> {
+    let mut missing: Vec<(&str, Vec<&str>)> = Vec::new();
+    let mut rights = Vec::new();
+    for need in needs.iter().filter(|need| !held(grants, need.right, need.on.as_ref())) {
+        rights.push(need.right);
+        let access = need.right.access();
+        match missing.iter_mut().find(|(on, _)| *on == need.shown) {
+            Some((_, found)) => found.push(access),
+            None => missing.push((&need.shown, vec![access])),
+        }
+    }
+    let each = missing.iter().map(|(on, access)| format!("{} ON {on}", access.join(", ")));
+    let each = each.collect::<Vec<_>>().join("; ");
+    (!rights.is_empty()).then(|| format!("{each}; run there: {}", remedy(&rights, to)))
+}
+
+/// What the platform runs on a member.
+pub(super) fn remedy(rights: &[Right], to: &Grantee<'_>) -> String {
+    statements(rights, to).into_iter().map(|statement| statement.sql).collect::<Vec<_>>().join("; ")
+}
+
+/// One finding with everything that is missing on a member.
+pub(super) fn missing(
+    names: &Names,
+    replaces: bool,
+    to: &Grantee<'_>,
+    facts: &MemberFacts,
+    member: &str,
+) -> Option<Finding> {
+    let needs = needs(to.facade, |right| on_names(names, replaces, right));
+    lacking(&needs, &facts.grants, to)
+        .map(|missing| refused(format!("grants: the user lacks on {member}: {missing}")))
+}
+
+/// Whether the user, or one of its roles, holds a right, or one that gives it.
+fn held(grants: &[Grant], right: Right, on: Option<&TableName>) -> bool {
+    // Newer servers show a source as READ, on an object that older ones have no column for. Which one, is not judged:
+    // nothing is hidden without it, and a refusal tells.
+    if right == Right::Remote && grants.iter().any(|g| g.own && !g.revoked && g.access == "READ") {
+        return true;
+    }
+    given_by(right).into_iter().any(|giving| held_whole(grants, giving, on))
+}
+
+/// Granted, and no part of it revoked. A grant overrides a revocation of a wider scope, as it does on the server.
+fn held_whole(grants: &[Grant], right: Right, on: Option<&TableName>) -> bool {
+    let about = || grants.iter().filter(|grant| grant.own && is_in(right, &grant.access));
+    about().filter(|g| !g.revoked && g.column.is_none() && covers(g, on)).any(|given| {
+        // Without a table: any revocation takes a part of everything.
+        let mut revoked =
+            about().filter(|g| g.revoked && g.grantee == given.grantee && (on.is_none() || covers(g, on)));
+        revoked.all(|revoked| narrowness(revoked) < narrowness(given))
+    })
+}
+
+/// Orders scopes that include the same table: everything, database prefixes, the database, table prefixes, the table.
+fn narrowness(grant: &Grant) -> (Option<usize>, Option<usize>, bool) {
+    (grant.database.as_ref().map(String::len), grant.table.as_ref().map(String::len), !grant.wildcard)
+}
+
+/// Whether a grant's scope includes a table, or everything.
+fn covers(grant: &Grant, on: Option<&TableName>) -> bool {
+    let fits = |granted: &Option<String>, wanted: Option<&str>, prefix: bool| match (granted, wanted) {
+        (None, _) => true,
+        (Some(granted), Some(wanted)) if prefix => wanted.starts_with(granted.as_str()),
+        (Some(granted), Some(wanted)) => granted == wanted,
+        (Some(granted), None) => prefix && granted.is_empty(),
+    };
+    let database_is_prefix = grant.wildcard && grant.table.is_none();
+    fits(&grant.database, on.map(|t| t.database.as_str()), database_is_prefix)
+        && fits(&grant.table, on.map(|t| t.table.as_str()), grant.wildcard)
+}

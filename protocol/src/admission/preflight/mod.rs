@@ -1,0 +1,249 @@
+//! B-4, B-7, B-9, K04, K08, K17, K19, K21: what an admitted operation would run into later, judged before the slot is
+//! taken. A pure judgement over facts of every member.
+
+mod columns;
+mod dependents;
+mod facts;
+mod grants;
+pub mod rights;
+mod subject;
+pub mod versions;
+
+pub use crate::observation::backlog::{Backlog, EntryState};
+pub use subject::Subject;
+
+pub use grants::cluster_rights;
+
+pub use facts::{
+    Accepted, ConfiguredDictionary, Definition, DependentKind, FailedRead, Grant, Limits, MemberFacts,
+    Policy, PreflightAnswer, PreflightAsk, ReplicaSet, TableUse,
+};
+
+use crate::admission::{Bound, read_failure};
+use crate::observation::failure::ReadFailure;
+use crate::observation::inventory::{Inventory, Member};
+use crate::sql::parse::TableName;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::Names;
+use crate::types::remedies;
+use crate::types::rule::Rule;
+use rights::{Grantee, Right};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+/// What an admission asks for (see [`PreflightAsk::backlog`]).
+pub fn ask(names: &Names, bound: &Bound) -> PreflightAsk {
+    Subject::of(bound).ask(names)
+}
+
+/// All findings, worst first; those of [`Severity::Warn`] hold nothing back.
+pub fn judge(names: &Names, accepted: &Accepted, bound: &Bound, answer: &PreflightAnswer) -> Vec<Finding> {
+    Subject::of(bound).judge(names, accepted, answer)
+}
+
+/// Reads that failed, with every right that is missing at an endpoint in one finding (K19); and members that said
+/// nothing at all.
+fn unread(inventory: &Inventory, answer: &PreflightAnswer, to: &Grantee<'_>) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let mut denied: BTreeMap<&str, Vec<Right>> = BTreeMap::new();
+    let mut failed = BTreeSet::new();
+    for read in &answer.failures {
+        match read.failure {
+            ReadFailure::AccessDenied => {
+                denied.entry(&read.endpoint).or_default().extend(read.needs);
+            }
+            failure => {
+                failed.insert((&read.endpoint, failure));
+            }
+        }
+    }
+    for (endpoint, needs) in denied {
+        findings.push(refusal(endpoint, &needs, to));
+    }
+    findings.extend(failed.into_iter().map(|(endpoint, failure)| read_failure(endpoint, failure)));
+    if findings.is_empty() {
+        for member in &inventory.members {
+            let answers = answer.members.iter().filter(|m| m.server_uuid == member.server_uuid).count();
+            if answers != 1 {
+                let message = format!("{} gave {answers} answers to preflight, one expected", member.name());
+                findings.push(Rule::B2.waits(ErrorCode::EndpointUnavailable, message));
+            }
+        }
+    }
+    findings.sort_by_key(|finding| Reverse(finding.severity));
+    findings
+}
+
+/// A read that was refused at an endpoint, and what to run there.
+pub fn refusal(endpoint: &str, needs: &[Right], to: &Grantee<'_>) -> Finding {
+    let remedy = grants::remedy(needs, to);
+    let message = format!("grants: {endpoint} refuses to show what admission must know; run there: {remedy}");
+    Rule::B4.blocks(ErrorCode::AccessDenied, message)
+}
+
+/// K04: a table of another name, anywhere on a member, replicates under the candidate's path.
+fn path_taken(names: &Names, facts: &MemberFacts, member: &str) -> Vec<Finding> {
+    let own = TableName { database: names.database.clone(), table: names.candidate.clone() };
+    let others: BTreeSet<&TableName> = facts.same_path.iter().filter(|found| **found != own).collect();
+    others
+        .into_iter()
+        .map(|other| {
+            let message = format!(
+                "candidate: its replication path belongs to {}.{} on {member} as well; build it with a path of its own, best by {{uuid}}",
+                other.database, other.table
+            );
+            Rule::B7.blocks(ErrorCode::CandidateInvalid, message)
+        })
+        .collect()
+}
+
+/// G-3: with the last replica of a table, a server removes everything below its path in Keeper.
+fn below_target(names: &Names, facts: &MemberFacts, member: &str) -> Vec<Finding> {
+    let below = |found: &TableName| {
+        let TableName { database, table } = found;
+        let own = *database == names.database && *table == names.candidate;
+        let (code, whose) = if own {
+            (ErrorCode::CandidateInvalid, "candidate: its replication path".to_owned())
+        } else {
+            (ErrorCode::TargetInvalid, format!("target: the replication path of {database}.{table}"))
+        };
+        let message = format!(
+            "{whose} on {member} lies below that of {}, whose drop after the publication would remove it from Keeper",
+            names.target
+        );
+        Rule::G3.blocks(code, message).remedied(remedies::PATH_BELOW)
+    };
+    facts.below_target.iter().collect::<BTreeSet<_>>().into_iter().map(below).collect()
+}
+
+/// B-5: one that the probe of the cluster could not see, for want of a right that is there by now.
+fn other_facade(facts: &MemberFacts, own: &TableName, member: &str) -> Option<Finding> {
+    let is_other = |found: &&Definition| {
+        found.engine == "KeeperMap" && found.name.table == own.table && found.name.database != own.database
+    };
+    facts.definitions.iter().find(is_other).map(|found| {
+        let message = format!(
+            "{member}: {} exists in database {} too, not only in controlDatabase {}; a PublicationCluster with that controlDatabase owns it",
+            own.table, found.name.database, own.database
+        );
+        Rule::B5.blocks(ErrorCode::CapabilityMissing, message).remedied(remedies::FACADE_KEPT)
+    })
+}
+
+/// B-4, D-3: entries of an older format keep no settings, and the token is one: what was sent would never be found again.
+pub const ENTRY_FORMAT_MIN: u64 = 2;
+
+/// A member whose user writes such entries.
+pub fn old_entries(member: &str) -> Finding {
+    let message =
+        format!("distributed_ddl_entry_format_version is below {ENTRY_FORMAT_MIN} on {member}; raise it");
+    Rule::B4.blocks(ErrorCode::CapabilityMissing, message)
+}
+
+/// K21. Blocks although the publication itself would succeed: the drop would be refused for certain, and the slot
+/// would be held (CLEANUP_BLOCKED) until a person acts; nothing is written before that is out of the way. The code is
+/// that of a server that cannot do what a step (G-3) needs; CLEANUP_BLOCKED speaks of what is published.
+fn too_large(names: &Names, facts: &MemberFacts, member: &str) -> Option<Finding> {
+    let limit = facts.limits.drop_bytes_max;
+    let bytes = facts.tables.iter().find(|t| t.name == names.target)?.bytes;
+    (limit > 0 && bytes > limit).then(|| {
+        let message = format!(
+            "target: {} has {bytes} bytes on {member}, where max_table_size_to_drop is {limit}: its drop after the publication would be refused (359)",
+            names.target
+        );
+        Rule::G3.blocks(ErrorCode::CapabilityMissing, message).remedied(remedies::DROP_LIMIT)
+    })
+}
+
+/// B-7, K08: the replicas in Keeper are exactly the members' own.
+fn replica_sets(names: &Names, subject: &Subject, members: &[(String, &MemberFacts)]) -> Vec<Finding> {
+    let target = ("target", &names.target, ErrorCode::TargetInvalid);
+    let candidate = ("candidate", &names.candidate, ErrorCode::CandidateInvalid);
+    let target = subject.target_path.is_some().then_some(target);
+    let candidate = subject.path.is_some().then_some(candidate);
+    let mut findings = Vec::new();
+    for (field, name, code) in target.into_iter().chain(candidate) {
+        let of = |facts: &MemberFacts| facts.replicas.iter().find(|set| set.table == *name).cloned();
+        let unread: Vec<&str> =
+            members.iter().filter(|(_, f)| of(f).is_none()).map(|(m, _)| m.as_str()).collect();
+        if !unread.is_empty() {
+            // Without one member's word, another's replica would look like a stranger's.
+            let message = format!("{field}: the replicas of {name} cannot be read on {}", unread.join(", "));
+            findings.push(Rule::B2.waits(ErrorCode::EndpointUnavailable, message));
+            continue;
+        }
+        let own: BTreeSet<String> = members.iter().filter_map(|(_, f)| of(f).map(|set| set.own)).collect();
+        for (member, facts) in members {
+            let Some(set) = of(facts) else { continue };
+            let mut strangers: Vec<&str> =
+                set.names.iter().filter(|n| !own.contains(*n)).map(String::as_str).collect();
+            strangers.sort_unstable();
+            if set.total == members.len() as u64 && strangers.is_empty() {
+                continue;
+            }
+            let who = if strangers.is_empty() {
+                String::new()
+            } else {
+                format!("; no member: {}", strangers.join(", "))
+            };
+            let message = format!(
+                "{field}: {name} has {} replicas in Keeper, the cluster has {}, by {member}{who}",
+                set.total,
+                members.len(),
+            );
+            let missing = strangers.is_empty() && set.total < members.len() as u64;
+            let remedy = if missing { remedies::NOT_STARTED } else { remedies::EXTRA_REPLICA };
+            findings.push(Rule::B7.blocks(code, message).remedied(remedy));
+        }
+    }
+    findings
+}
+
+/// An older entry that a statement of ours would wait behind. It is waited for like our own, hence said and not held
+/// against the operation: no finding.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Older {
+    /// Its name.
+    pub entry: String,
+    /// Since its creation, by the clock of the server that was asked.
+    pub age_s: u64,
+    /// Members on which it is the oldest that is unfinished, by replica.
+    pub members: Vec<String>,
+}
+
+impl Older {
+    /// The rule that speaks of it.
+    pub const RULE: &'static str = "D-2";
+}
+
+impl fmt::Display for Older {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { entry, age_s, members } = self;
+        let on = members.join(", ");
+        write!(
+            f,
+            "DDL queue: {entry} is unfinished on {on} since {age_s} s; a statement of ours would wait behind it"
+        )
+    }
+}
+
+/// K13: each host runs its entries in order. In the order of the members.
+pub fn backlog(inventory: &Inventory, entries: &[Backlog]) -> Vec<Older> {
+    let mut members: Vec<&Member> = inventory.members.iter().collect();
+    members.sort_by_key(|member| member.replica);
+    let mut found: Vec<Older> = Vec::new();
+    for member in members {
+        let own = entries.iter().filter(|entry| (&entry.host, entry.port) == (&member.host, member.port));
+        let Some(oldest) = own.max_by_key(|entry| (entry.age_s, Reverse(&entry.entry))) else { continue };
+        if let Some(known) = found.iter_mut().find(|older| older.entry == oldest.entry) {
+            known.members.push(member.name());
+            known.age_s = known.age_s.max(oldest.age_s);
+        } else {
+            let (entry, age_s) = (oldest.entry.clone(), oldest.age_s);
+            found.push(Older { entry, age_s, members: vec![member.name()] });
+        }
+    }
+    found
+}

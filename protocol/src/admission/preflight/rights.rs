@@ -1,0 +1,267 @@
+//! The rights of the operator's user: the one list. Admission checks it on every member, a refused read names what it
+//! takes from it, and `publication-operator grants` prints it.
+
+use crate::sql::parse::TableName;
+use crate::sql::quoting::identifier;
+use crate::types::rule::Rule;
+
+/// One right on one kind of object, in the order of the statements that give them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Right {
+    /// `CLUSTER`.
+    Cluster,
+    /// `SHOW TABLES`.
+    ShowTables,
+    /// `SHOW DICTIONARIES`.
+    ShowDictionaries,
+    /// `SHOW ROW POLICIES`.
+    ShowRowPolicies,
+    /// `SHOW USERS`.
+    ShowUsers,
+    /// `SHOW ROLES`.
+    ShowRoles,
+    /// `REMOTE`.
+    Remote,
+    /// `SELECT` on the catalogs.
+    ReadSystem,
+    /// `TABLE ENGINE` of the facade.
+    KeeperMap,
+    /// `SELECT` on what is published.
+    Select,
+    /// `INSERT` on what is published.
+    Insert,
+    /// `CREATE TABLE` on what is published.
+    CreateTable,
+    /// `DROP TABLE` on what is published.
+    DropTable,
+    /// `SELECT` on the facade.
+    FacadeSelect,
+    /// `INSERT` on the facade.
+    FacadeInsert,
+    /// `ALTER UPDATE` on the facade.
+    FacadeUpdate,
+    /// `CREATE TABLE` on the facade.
+    FacadeCreate,
+}
+
+/// What a right is held on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Object {
+    /// `*.*`: a part of it is not enough.
+    Everything,
+    /// `system.*`.
+    System,
+    /// The table engine of the facade.
+    Engine,
+    /// Target, candidate and retired names. Single-use names end in what nobody knows beforehand, and 24.8 has no
+    /// grants on prefixes of names: hence the whole database.
+    Published,
+    /// The facade's table.
+    Facade,
+}
+
+/// How it is known that a right is missing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Told {
+    /// By `system.grants`, before anything is written.
+    InGrants,
+    /// By the refusal of a read, which every member is asked at each admission, or of the facade's CREATE. Whether it
+    /// is needed at all is a setting of the server that no catalog shows; nothing is hidden without it.
+    ByRefusal,
+}
+
+impl Right {
+    /// Every one.
+    pub const ALL: [Self; 17] = [
+        Self::Cluster,
+        Self::ShowTables,
+        Self::ShowDictionaries,
+        Self::ShowRowPolicies,
+        Self::ShowUsers,
+        Self::ShowRoles,
+        Self::Remote,
+        Self::ReadSystem,
+        Self::KeeperMap,
+        Self::Select,
+        Self::Insert,
+        Self::CreateTable,
+        Self::DropTable,
+        Self::FacadeSelect,
+        Self::FacadeInsert,
+        Self::FacadeUpdate,
+        Self::FacadeCreate,
+    ];
+
+    /// As ClickHouse spells it.
+    pub fn access(self) -> &'static str {
+        match self {
+            Self::Cluster => "CLUSTER",
+            Self::ShowTables => "SHOW TABLES",
+            Self::ShowDictionaries => "SHOW DICTIONARIES",
+            Self::ShowRowPolicies => "SHOW ROW POLICIES",
+            Self::ShowUsers => "SHOW USERS",
+            Self::ShowRoles => "SHOW ROLES",
+            Self::Remote => "REMOTE",
+            Self::KeeperMap => "TABLE ENGINE",
+            Self::ReadSystem | Self::Select | Self::FacadeSelect => "SELECT",
+            Self::Insert | Self::FacadeInsert => "INSERT",
+            Self::CreateTable | Self::FacadeCreate => "CREATE TABLE",
+            Self::DropTable => "DROP TABLE",
+            Self::FacadeUpdate => "ALTER UPDATE",
+        }
+    }
+
+    /// Where.
+    pub fn on(self) -> Object {
+        match self {
+            Self::Cluster
+            | Self::ShowTables
+            | Self::ShowDictionaries
+            | Self::ShowRowPolicies
+            | Self::ShowUsers
+            | Self::ShowRoles
+            | Self::Remote => Object::Everything,
+            Self::ReadSystem => Object::System,
+            Self::KeeperMap => Object::Engine,
+            Self::Select | Self::Insert | Self::CreateTable | Self::DropTable => Object::Published,
+            Self::FacadeSelect | Self::FacadeInsert | Self::FacadeUpdate | Self::FacadeCreate => {
+                Object::Facade
+            }
+        }
+    }
+
+    /// See [`Told`].
+    pub fn told(self) -> Told {
+        match self {
+            Self::ShowRowPolicies
+            | Self::ShowUsers
+            | Self::ShowRoles
+            | Self::ReadSystem
+            | Self::KeeperMap => Told::ByRefusal,
+            _ => Told::InGrants,
+        }
+    }
+
+    /// The rule that needs it.
+    pub fn rule(self) -> &'static str {
+        match self {
+            Self::Cluster => Rule::D2.id(),
+            Self::ShowTables | Self::ShowDictionaries | Self::ShowRowPolicies => Rule::B9.id(),
+            Self::ShowUsers | Self::ShowRoles => Rule::B4.id(),
+            Self::Remote | Self::ReadSystem => Rule::B2.id(),
+            Self::KeeperMap | Self::FacadeCreate => Rule::B6.id(),
+            Self::Select => Rule::B8.id(),
+            Self::Insert | Self::CreateTable => Rule::D2.id(),
+            Self::DropTable => Rule::G3.id(),
+            Self::FacadeSelect => Rule::C1.id(),
+            Self::FacadeInsert => Rule::C2.id(),
+            Self::FacadeUpdate => Rule::C3.id(),
+        }
+    }
+
+    /// What it is for.
+    pub fn why(self) -> &'static str {
+        match self {
+            Self::Cluster => "statements run ON CLUSTER",
+            Self::ShowTables => {
+                "the catalogs hide tables without it, and say nothing: views that read the target would be missed"
+            }
+            Self::ShowDictionaries => {
+                "system.dictionaries is empty without it, and says nothing: dictionaries on the target would be missed"
+            }
+            Self::ShowRowPolicies => "row policies on the names are listed",
+            Self::ShowUsers => "system.grants is read: these rights, and grants on columns of the names",
+            Self::ShowRoles => "system.grants shows what the user's roles hold",
+            Self::Remote => "members are asked through one another",
+            Self::ReadSystem => "catalogs are read; needed where select_from_system_db_requires_grant is on",
+            Self::KeeperMap => {
+                "the operator creates the facade; needed where table_engines_require_grant is on"
+            }
+            Self::Select => "rows are counted; EXCHANGE and RENAME read from a name",
+            Self::Insert => "EXCHANGE and RENAME write to a name",
+            Self::CreateTable => "EXCHANGE and RENAME make a name",
+            Self::DropTable => "EXCHANGE and RENAME take a name away; a retired generation is dropped",
+            Self::FacadeSelect => "authority records are read",
+            Self::FacadeInsert => "a record is written for the first time",
+            Self::FacadeUpdate => "a record moves by compare-and-swap",
+            Self::FacadeCreate => {
+                "the operator creates the facade, and repeats that statement to show that it can"
+            }
+        }
+    }
+}
+
+/// Databases that a platform lets be published.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum DatabaseScope {
+    /// This one.
+    Name(String),
+    /// All whose names begin so.
+    Prefix(String),
+}
+
+/// Whom rights are granted to, and where.
+#[derive(Debug, Clone, Copy)]
+pub struct Grantee<'a> {
+    /// The operator's user; none where it is not to be told, as to whoever may read a status and not the Secret.
+    pub user: Option<&'a str>,
+    /// What may be published.
+    pub databases: &'a [DatabaseScope],
+    /// Where the authority records are.
+    pub facade: &'a TableName,
+}
+
+/// A statement for the platform to run.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GrantStatement {
+    /// What it gives, in the order of the list.
+    pub rights: Vec<Right>,
+    /// Its object ends in an asterisk behind a prefix, which 24.8 does not know.
+    pub prefix: bool,
+    /// Its text, without a semicolon.
+    pub sql: String,
+}
+
+/// One statement for each object, in the order of the list, whatever the order of `rights`.
+pub fn statements(rights: &[Right], to: &Grantee<'_>) -> Vec<GrantStatement> {
+    let mut found: Vec<(Object, Vec<Right>)> = Vec::new();
+    for right in Right::ALL.into_iter().filter(|right| rights.contains(right)) {
+        match found.last_mut() {
+            Some((on, given)) if *on == right.on() => given.push(right),
+            _ => found.push((right.on(), vec![right])),
+        }
+    }
+    let user = to.user.map_or_else(|| "<user>".to_owned(), identifier);
+    let mut statements = Vec::new();
+    for (on, rights) in found {
+        let access = rights.iter().map(|right| right.access()).collect::<Vec<_>>().join(", ");
+        statements.extend(shown(on, to).into_iter().map(|(object, prefix)| GrantStatement {
+            sql: format!("GRANT {access} ON {object} TO {user}"),
+            rights: rights.clone(),
+            prefix,
+        }));
+    }
+    statements
+}
+
+/// Objects as a GRANT names them.
+fn shown(on: Object, to: &Grantee<'_>) -> Vec<(String, bool)> {
+    let one = |object: String| vec![(object, false)];
+    match on {
+        Object::Everything => one("*.*".to_owned()),
+        Object::System => one("system.*".to_owned()),
+        Object::Engine => one("KeeperMap".to_owned()),
+        Object::Facade => {
+            one(format!("{}.{}", identifier(&to.facade.database), identifier(&to.facade.table)))
+        }
+        Object::Published => {
+            let scope = |scope: &DatabaseScope| match scope {
+                DatabaseScope::Name(name) => (format!("{}.*", identifier(name)), false),
+                // A prefix that is empty is everything.
+                DatabaseScope::Prefix(prefix) if prefix.is_empty() => ("*.*".to_owned(), false),
+                DatabaseScope::Prefix(prefix) => (format!("{}*.*", identifier(prefix)), true),
+            };
+            to.databases.iter().map(scope).collect()
+        }
+    }
+}

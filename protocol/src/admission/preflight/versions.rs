@@ -1,0 +1,59 @@
+//! B-4: server versions. Judged by the probe of a cluster, and again at each admission: a member may have been
+//! upgraded, or replaced, since.
+
+use super::MemberFacts;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+use std::collections::BTreeSet;
+
+/// First and last release line between the two engines that the project's tests run on, as year and month.
+const TESTED: [(u32, u32); 2] = [(24, 8), (26, 9)];
+
+/// Whether the version is of a tested line.
+fn is_tested(version: &str) -> bool {
+    let mut parts = version.split('.').map(str::parse::<u32>);
+    match (parts.next(), parts.next()) {
+        (Some(Ok(year)), Some(Ok(month))) => (TESTED[0]..=TESTED[1]).contains(&(year, month)),
+        _ => false,
+    }
+}
+
+/// Whether the platform named the version, or a line that it is of.
+fn is_accepted(version: &str, accepted: &BTreeSet<String>) -> bool {
+    accepted.iter().any(|named| {
+        version.strip_prefix(named.as_str()).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+    })
+}
+
+/// What stands against a server's version.
+pub fn untested(version: &str, member: &str, accepted: &BTreeSet<String>) -> Option<Finding> {
+    if is_tested(version) || is_accepted(version, accepted) {
+        return None;
+    }
+    let message = format!(
+        "server version {version} on {member} was not tested; the platform may take it in accept.untestedVersions"
+    );
+    Some(Rule::B4.blocks(ErrorCode::CapabilityMissing, message))
+}
+
+/// Servers that are being upgraded may print one table in two ways (J-5), so it is said; it holds nothing back.
+pub fn mixed<'a>(servers: impl IntoIterator<Item = (&'a str, &'a str)>) -> Option<Finding> {
+    let servers: Vec<(&str, &str)> = servers.into_iter().collect();
+    let versions: BTreeSet<&str> = servers.iter().map(|(_, version)| *version).collect();
+    (versions.len() > 1).then(|| {
+        let each: Vec<String> =
+            servers.iter().map(|(member, version)| format!("{version} on {member}")).collect();
+        let message = format!("server versions differ: {}", each.join(", "));
+        Rule::B4.warns(ErrorCode::CapabilityMissing, message).remedied(crate::types::remedies::VERSIONS)
+    })
+}
+
+/// Of the members of an admission.
+pub(super) fn findings(members: &[(String, &MemberFacts)], accepted: &BTreeSet<String>) -> Vec<Finding> {
+    let each = members.iter().map(|(member, facts)| (member.as_str(), facts.server_version.as_str()));
+    each.clone()
+        .filter_map(|(member, version)| untested(version, member, accepted))
+        .chain(mixed(each))
+        .collect()
+}

@@ -1,0 +1,113 @@
+//! B-5, B-6, F-2: the facade as members show it together with a row: whether it is the one that was told of.
+
+use super::{FACADE_TABLE, FacadeBinding, FacadeTable};
+use crate::authority::read::AuthorityRead;
+use crate::observation::failure::ReadFailure;
+use crate::observation::inventory::{Inventory, Member};
+use crate::record::{Record, VersionedRow};
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::{RootId, ServerUuid};
+use crate::types::remedies;
+use crate::types::rule::Rule;
+
+/// The facade as a member shows it together with a slot: a pass uses none whose identity it did not see.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct FacadeSeen {
+    /// None = the catalog does not show it.
+    pub table: Option<FacadeTable>,
+    /// The reserved row; none = there is none.
+    pub binding: Option<VersionedRow>,
+}
+
+impl FacadeSeen {
+    /// As it is where nothing is wrong.
+    pub fn of(database: &str, root: RootId, inventory: &Inventory) -> Self {
+        let table = FacadeTable { database: database.to_owned(), root: Some(root), schema_matches: true };
+        let binding = VersionedRow { row: FacadeBinding::of(inventory).encode(), version: 0 };
+        Self { table: Some(table), binding: Some(binding) }
+    }
+}
+
+/// B-6, F-2: whether a row may be used: some member has the facade, and every member that answered has the one of this
+/// root. A binding row says nothing of that: whoever makes a facade anew writes the same one.
+///
+/// # Errors
+/// The finding that stands against it.
+pub fn is_of_root(root: RootId, read: &AuthorityRead) -> Result<(), Finding> {
+    still_there(root, read)?;
+    under_root(root, read)
+}
+
+/// B-6: absent everywhere, although a root is known. One member that has it says who it was.
+pub(crate) fn still_there(root: RootId, read: &AuthorityRead) -> Result<(), Finding> {
+    let nowhere = read.rows.is_empty()
+        && !read.failures.is_empty()
+        && read.failures.iter().all(|(_, failure)| *failure == ReadFailure::NoTable);
+    if !nowhere {
+        return Ok(());
+    }
+    let message = format!(
+        "the facade of root {root} is gone from every member; nothing is done, see docs/operations/recovery.md"
+    );
+    Err(Rule::B6.blocks(ErrorCode::AuthorityLost, message))
+}
+
+/// F-2: one that was made anew elsewhere shows an empty slot, and would let a second authority over the same tables
+/// begin.
+pub(crate) fn under_root(root: RootId, read: &AuthorityRead) -> Result<(), Finding> {
+    for (server, seen) in &read.facades {
+        let Some(table) = &seen.table else {
+            let member = known(server, read);
+            let message = format!("{member} does not show the facade's definition; looking again");
+            return Err(Rule::B5.waits(ErrorCode::AuthorityUnavailable, message));
+        };
+        if table.root != Some(root) {
+            let message = format!(
+                "the facade on {} is not the one of root {root} any more; nothing is done, see docs/operations/recovery.md",
+                known(server, read)
+            );
+            return Err(Rule::F2.blocks(ErrorCode::AuthorityLost, message));
+        }
+    }
+    if read.rows.iter().any(|(server, _)| read.facades.iter().all(|(seen, _)| seen != server)) {
+        let message = "a member's row came without the facade that it is from";
+        return Err(Rule::C13.blocks(ErrorCode::AuthorityUnavailable, message));
+    }
+    Ok(())
+}
+
+/// A server for people, by a record that was read with it; by its UUID where there is none.
+fn known(server: &ServerUuid, read: &AuthorityRead) -> String {
+    let rows = read.rows.iter().filter_map(|(_, row)| row.as_ref());
+    let mut records = rows.filter_map(|row| Record::decode(&row.row).ok());
+    let name = records.find_map(|record| record.payload.inventory.by_uuid(server).map(Member::name));
+    name.unwrap_or_else(|| format!("server {server}"))
+}
+
+/// B-5 (m): whether the facade, as every member shows it, is one and bound to exactly these members.
+pub(crate) fn bound_to(inventory: &Inventory, facades: &[(ServerUuid, FacadeSeen)]) -> Result<(), Finding> {
+    let differs =
+        |(_, seen): &&(ServerUuid, FacadeSeen)| seen.table.as_ref().is_none_or(|table| !table.schema_matches);
+    if let Some((server, _)) = facades.iter().find(differs) {
+        let member = inventory.by_uuid(server).map_or_else(|| format!("server {server}"), Member::name);
+        let message = format!("{member}: {FACADE_TABLE} has another schema than this operator's");
+        let finding = Rule::B5.blocks(ErrorCode::CapabilityMissing, message);
+        return Err(finding.remedied(remedies::FACADE_SCHEMA));
+    }
+    let first = facades.first().and_then(|(_, seen)| seen.binding.as_ref());
+    if facades.iter().any(|(_, seen)| seen.binding.as_ref() != first) {
+        let message = "members read different versions of the facade's binding row; reading again";
+        return Err(Rule::C13.waits(ErrorCode::AuthorityUnavailable, message));
+    }
+    match first {
+        Some(binding) => FacadeBinding::of(inventory).matches(&binding.row),
+        None => Err(unbound()),
+    }
+}
+
+/// B-6: the row is written before the facade is used, and never deleted.
+pub fn unbound() -> Finding {
+    let message = "the facade's binding row is gone; nothing is done, see docs/operations/recovery.md";
+    Rule::B6.blocks(ErrorCode::AuthorityLost, message)
+}

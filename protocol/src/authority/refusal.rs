@@ -1,0 +1,91 @@
+//! N-6: the error responses which show that the initiator never put a statement into the DDL queue.
+
+use crate::authority::Redeemed;
+use crate::observation::inventory::Member;
+use crate::record::Record;
+use crate::sql::parse::Ddl;
+use crate::types::code::ErrorCode::{self, AccessDenied, CapabilityMissing, EndpointUnavailable};
+use crate::types::finding::Finding;
+use crate::types::identity::{CorrelationToken, ServerUuid};
+use crate::types::rule::Rule;
+
+const GRANTS: &str = "Run the statements that `publication-operator grants` prints on that replica.";
+const PROFILE: &str = "Fix the settings profile of the operator's user on that replica: it needs readonly = 0, \
+    allow_ddl = 1, allow_distributed_ddl = 1 and no constraint on the settings that the operator sends.";
+const PASSWORD: &str = "Make the user and password on that replica match the Secret of auth.secretRef.";
+const LOAD: &str =
+    "If this lasts, raise max_concurrent_queries or max_concurrent_queries_for_user on that replica.";
+const SERVER: &str = "Check that replica's version and the max_query_size of the operator's user. \
+    The server's log has the full error.";
+
+/// ClickHouse's code and name, the code that status shows, and the remedy.
+type Listed = (u32, &'static str, ErrorCode, &'static str);
+
+/// Errors that an initiator raises only before it enqueues. The acceptance suite provokes each one on every server line.
+///
+/// 201 must stay out: a quota on result size is checked after the statement has run. The same goes for 159, 241, 341 and 999.
+const BEFORE_ENQUEUEING: [Listed; 8] = [
+    (62, "SYNTAX_ERROR", CapabilityMissing, SERVER),
+    (115, "UNKNOWN_SETTING", CapabilityMissing, SERVER),
+    (164, "READONLY", AccessDenied, PROFILE),
+    (202, "TOO_MANY_SIMULTANEOUS_QUERIES", EndpointUnavailable, LOAD),
+    (392, "QUERY_IS_PROHIBITED", AccessDenied, PROFILE),
+    (452, "SETTING_CONSTRAINT_VIOLATION", AccessDenied, PROFILE),
+    (497, "ACCESS_DENIED", AccessDenied, GRANTS),
+    (516, "AUTHENTICATION_FAILED", AccessDenied, PASSWORD),
+];
+
+/// A complete error response to an `ON CLUSTER` statement, with ClickHouse's code.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum ErrorResponse {
+    /// The server that received the statement raised the error.
+    Own(u32),
+    /// A host raised it while it ran the queue entry.
+    Relayed(u32),
+}
+
+/// The initiator refused the statement that had this token. Only the holder of the statement's permit can build one.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Refusal {
+    pub(crate) token: CorrelationToken,
+    pub(crate) server: ServerUuid,
+    error: Listed,
+}
+
+impl Refusal {
+    /// Returns `None` when a statement that got this response may be in the queue.
+    pub fn new(sent: Redeemed, response: ErrorResponse) -> Option<Self> {
+        let code = match response {
+            ErrorResponse::Own(code) => code,
+            ErrorResponse::Relayed(_) => return None,
+        };
+        let error = BEFORE_ENQUEUEING.into_iter().find(|(listed, ..)| *listed == code)?;
+        let permit = sent.not_sent();
+        Some(Self { token: permit.token().clone(), server: permit.server().clone(), error })
+    }
+
+    /// Whether the record still waits for the refused statement, and the initiator is still a member.
+    pub(crate) fn is_open_in(&self, record: &Record) -> bool {
+        let last = record.last_dispatch().filter(|last| last.entry.is_none());
+        !record.phase.is_final()
+            && last.is_some_and(|last| last.token == self.token)
+            && record.payload.inventory.by_uuid(&self.server).is_some()
+    }
+
+    /// What status shows.
+    pub(crate) fn finding(&self, record: &Record) -> Finding {
+        let (number, name, code, remedy) = self.error;
+        let replica = record.payload.inventory.by_uuid(&self.server).map(Member::name).unwrap_or_default();
+        let verb = match record.last_dispatch().map(|last| record.statement(last).ddl) {
+            Some(Ddl::Exchange { .. }) => "EXCHANGE",
+            Some(Ddl::Rename { .. }) => "RENAME",
+            _ => "DROP",
+        };
+        let target = &record.payload.names.target;
+        let message = format!(
+            "ClickHouse error {number} ({name}): {replica} refused the {verb} for {target}. The operator will retry"
+        );
+        Rule::N6.waits(code, message).remedied(remedy)
+    }
+}

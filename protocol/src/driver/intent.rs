@@ -1,0 +1,220 @@
+//! What is asked for, and the records that follow from it.
+
+use crate::admission::Bound;
+use crate::admission::preflight::Accepted;
+use crate::authority::Now;
+use crate::observation::generation::GenerationIdentity;
+use crate::record::{Ending, Owner, Payload, Recent, Record, SCHEMA_VERSION, Slot};
+use crate::strategy::exchange::step::with_dispatch;
+use crate::types::canonical::Digest;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::{
+    Action, FenceToken, Names, Random, RootId, RowExpectation, TableUuid, target_key,
+};
+use crate::types::limits::{Deadlines, FENCED_NAMES_MAX, RECORD_BYTES_MAX};
+use crate::types::phase::{Actor, Edge, Phase, edge};
+use crate::types::remedies;
+use crate::types::rule::Rule;
+
+/// One operation as its object asks for it, with what surrounds it in this pass.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Intent {
+    ///
+    pub operation: Digest,
+    /// Root of the facade, from the PublicationCluster's status.
+    pub root: RootId,
+    ///
+    pub names: Names,
+    /// Expected rows.
+    pub rows: RowExpectation,
+    ///
+    pub plan: Digest,
+    /// The object.
+    pub owner: Owner,
+    /// B-1: counts only where the catalog lacks the column.
+    pub declared_internal_replication: bool,
+    /// B-4, B-9: what the platform accepts.
+    pub accepted: Accepted,
+    /// M.
+    pub deadlines: Deadlines,
+    /// The object is being deleted.
+    pub deleted: bool,
+    /// `admissionDeadlineSeconds` is over.
+    pub deadline_passed: bool,
+    /// The platform suspended dispatching.
+    pub suspended: bool,
+    /// An older, converged object of the same target that goes first.
+    pub behind: Option<String>,
+    /// C-14: root and version that the object's status shows.
+    pub witnessed: Option<(RootId, u64)>,
+    /// G-4: object, cluster or a verdict changed since the last pass.
+    pub changed: bool,
+    /// What the target was when it was last looked at, by the object's status. It only forbids.
+    pub replaces: Option<TableUuid>,
+    /// What the candidate was when it was last looked at, by the status. It only forbids.
+    pub publishes: Option<TableUuid>,
+    /// The platform no longer lets the object publish: nothing begins, and a slot that was only prepared is released.
+    pub denied: Option<Finding>,
+}
+
+impl Intent {
+    ///
+    pub fn key(&self) -> Digest {
+        target_key(self.root, &self.names.cluster, &self.names.database, &self.names.target)
+    }
+
+    /// PREPARED, for a free slot or over a final one (C-2, C-8, H-3).
+    ///
+    /// # Errors
+    /// A finding of B-7 or C-9, or `INTERNAL_INVARIANT`.
+    pub(crate) fn prepare(
+        &self,
+        over: Option<&Slot>,
+        bound: Bound,
+        now: Now,
+        random: &Random,
+    ) -> Result<Record, Finding> {
+        if let Some(slot) = over
+            && edge(Actor::Taker, slot.record.phase, Phase::Prepared) != Some(Edge::TakeOver)
+        {
+            return Err(invariant());
+        }
+        self.check_slot(over)?;
+        self.check_direction(over, &bound)?;
+        check_path(over, &bound)?;
+        let record = Record {
+            operation: self.operation,
+            fence: FenceToken::draw(random),
+            phase: Phase::Prepared,
+            epoch: 0,
+            payload: Payload {
+                schema: SCHEMA_VERSION,
+                owner: self.owner.clone(),
+                root: self.root,
+                names: self.names.clone(),
+                rows: self.rows,
+                row_count: bound.row_count,
+                plan_digest: self.plan,
+                inventory_digest: bound.inventory.digest(),
+                inventory: bound.inventory,
+                predecessor: bound.predecessor,
+                desired: bound.desired,
+                dispatches: Vec::new(),
+                fenced: over.map(|s| s.record.fences()).unwrap_or_default(),
+                recent: over.map(|s| s.record.recent_with_self(s.version)).unwrap_or_default(),
+                verdicts: Vec::new(),
+                earlier_verdicts: over.map(|s| s.record.settled_verdicts()).unwrap_or_default(),
+                prepared_ms: now.wall_ms,
+                updated_ms: now.wall_ms,
+                error: None,
+                receipt: None,
+            },
+        };
+        let bytes = record.worst_case_bytes();
+        if bytes > RECORD_BYTES_MAX {
+            let message = format!(
+                "the record could grow to {bytes} bytes, {RECORD_BYTES_MAX} allowed; use shorter host names or fewer members"
+            );
+            return Err(Rule::C9.blocks(ErrorCode::UnsupportedTopology, message));
+        }
+        Ok(record)
+    }
+
+    /// B-7 (m), C-9, api: what the slot's history refuses.
+    pub(crate) fn check_slot(&self, over: Option<&Slot>) -> Result<(), Finding> {
+        let Some(slot) = over else { return Ok(()) };
+        let recent = slot.record.recent_with_self(slot.version);
+        let fences = slot.record.fences();
+        let candidate = &self.names.candidate;
+        let is_spent = |r: &Recent| r.ending != Ending::Released && &r.candidate == candidate;
+        if recent.iter().any(is_spent) || fences.iter().any(|f| &f.name == candidate) {
+            let message = format!(
+                "candidate: {candidate} was used or is fenced; names are single-use, build under a fresh suffix"
+            );
+            return Err(Rule::B7.blocks(ErrorCode::CandidateNameSpent, message));
+        }
+        // One place is kept for a publication that a verdict ends without an account of its entry.
+        if fences.len() >= FENCED_NAMES_MAX {
+            let message =
+                format!("{} fenced names in the slot; clear them by verdict (NameCleared)", fences.len());
+            return Err(Rule::C9.blocks(ErrorCode::FenceLimit, message));
+        }
+        if let Some(newer) = recent.iter().find(|r| self.is_older_than(r)) {
+            let message = format!(
+                "a newer object published there (operation {}); to publish this candidate all the same, create a new object",
+                newer.operation.short()
+            );
+            return Err(Rule::Api.blocks(ErrorCode::Superseded, message));
+        }
+        Ok(())
+    }
+
+    /// D-1: an object never brings back the table that it was to replace. Somebody who exchanged the names by hand while it
+    /// waited would lose the new generation.
+    fn check_direction(&self, over: Option<&Slot>, bound: &Bound) -> Result<(), Finding> {
+        let own = over.map(|slot| &slot.record).filter(|record| record.operation == self.operation);
+        let prepared = own.and_then(|record| record.payload.predecessor.as_ref()).map(|old| &old.uuid);
+        let (target, candidate) = (&self.names.target, &self.names.candidate);
+        let published = bound.predecessor.as_ref().map(|now| &now.uuid);
+        let message = if [prepared, self.replaces.as_ref()].contains(&Some(&bound.desired.uuid)) {
+            format!(
+                "candidate: {candidate} is the table that was the target before; somebody exchanged them, and to publish it would bring it back"
+            )
+        } else if published.is_some() && published == self.publishes.as_ref() {
+            format!(
+                "target: {target} is the table that was this object's candidate before; somebody exchanged them, and to publish {candidate} would undo that"
+            )
+        } else {
+            return Ok(());
+        };
+        Err(Rule::D1.blocks(ErrorCode::IdentityDrift, message).remedied(remedies::EXCHANGED_BY_HAND))
+    }
+
+    fn is_older_than(&self, published: &Recent) -> bool {
+        published.ending == Ending::Completed
+            && published.operation != self.operation
+            && published.kube_uid == self.owner.kube_uid
+            && published.created_ms > self.owner.created_ms
+    }
+}
+
+/// G-3: what the last publication replaced is dropped, but a server removes it from Keeper minutes later, with all that lies
+/// below its path.
+fn check_path(over: Option<&Slot>, bound: &Bound) -> Result<(), Finding> {
+    let last = over.and_then(|slot| slot.record.payload.predecessor.as_ref());
+    let below = |old: &GenerationIdentity| {
+        bound
+            .desired
+            .zookeeper_path
+            .strip_prefix(&old.zookeeper_path)
+            .is_some_and(|rest| rest.starts_with('/'))
+    };
+    if !last.is_some_and(below) {
+        return Ok(());
+    }
+    let message = "candidate: its replication path lies below that of a table which was replaced before, and can still go with it";
+    Err(Rule::G3.blocks(ErrorCode::CandidateInvalid, message).remedied(remedies::PATH_BELOW))
+}
+
+/// PREPARED -> DISPATCHING, with the publication's dispatch.
+pub(crate) fn publish(slot: &Slot, deadlines: Deadlines, now: Now, random: &Random) -> Record {
+    let mut next = slot.record.clone();
+    next.phase = Phase::Dispatching;
+    let names = next.payload.names.clone();
+    with_dispatch(next, (Action::Publish, names.candidate, Some(names.target)), deadlines, now, random)
+}
+
+/// PREPARED -> RELEASED (C-10) or DISPATCHING -> RELEASED (C-12).
+pub(crate) fn release(slot: &Slot, now: Now) -> Option<Record> {
+    edge(Actor::Own, slot.record.phase, Phase::Released)?;
+    let mut next = slot.record.clone();
+    next.phase = Phase::Released;
+    next.payload.updated_ms = now.wall_ms;
+    Some(next)
+}
+
+pub(crate) fn invariant() -> Finding {
+    Rule::H1
+        .blocks(ErrorCode::InternalInvariant, "a step outside the transition table was refused; report it")
+}

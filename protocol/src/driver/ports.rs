@@ -1,0 +1,115 @@
+//! The small ports behind which every effect lives. Nothing here retries; what is not surely known is `Unknown`.
+
+use crate::admission::activity::ActivityAnswer;
+use crate::admission::preflight::{PreflightAnswer, PreflightAsk};
+use crate::authority::read::AuthorityRead;
+use crate::authority::refusal::Refusal;
+use crate::authority::{DispatchPermit, Mutation, MutationAnswer, Now};
+use crate::observation::backlog::Backlog;
+use crate::observation::failure::ReadFailure;
+use crate::observation::members::{MembersAnswer, MembersAsk};
+use crate::observation::queue::QueueRow;
+use crate::record::{Owner, VersionedRow};
+use crate::sql::parse::Statement;
+use crate::types::identity::{CorrelationToken, Random, RootId, ServerUuid};
+
+/// One statement to send, once.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Order {
+    /// What.
+    pub statement: Statement,
+}
+
+/// What became of a dispatch. Never proof of anything but "not sent".
+#[derive(Debug)]
+pub enum SendOutcome {
+    /// An answer arrived, good or bad: the queue tells (D-3).
+    Answered,
+    /// No answer: the queue tells (D-3).
+    Unknown,
+    /// No byte was written, or the permit was too old: it comes back (C-12).
+    NotSent(DispatchPermit),
+    /// C-4 was broken by the transport.
+    OneShotViolation,
+}
+
+/// C: the KeeperMap table.
+pub trait ControlTable {
+    /// The row at every member, each at its own endpoint.
+    fn read_all(&self, key: &str) -> impl Future<Output = AuthorityRead> + Send;
+    /// The row at exactly this server, whose UUID is in the answer.
+    fn read_exact(
+        &self,
+        server: &ServerUuid,
+        key: &str,
+    ) -> impl Future<Output = Option<(ServerUuid, Option<VersionedRow>)>> + Send;
+    /// C-4: one shot.
+    fn mutate(&self, server: &ServerUuid, mutation: &Mutation)
+    -> impl Future<Output = MutationAnswer> + Send;
+}
+
+/// B, F: facts about members.
+pub trait Catalog {
+    /// Reads; several queries, no snapshot.
+    fn members(&self, ask: &MembersAsk) -> impl Future<Output = MembersAnswer> + Send;
+    /// What an admitted operation would run into later (B-4, B-7, B-9), each member at its own endpoint.
+    fn preflight(&self, ask: &PreflightAsk) -> impl Future<Output = PreflightAnswer> + Send;
+    /// N-2, N-3: the writes in flight, each member at its own endpoint. A catalog that does not implement this reports none.
+    fn activity(&self) -> impl Future<Output = ActivityAnswer> + Send {
+        std::future::ready(ActivityAnswer::default())
+    }
+}
+
+/// D: the distributed DDL.
+pub trait Ddl {
+    /// D-2: one shot, by value.
+    fn send(&self, permit: DispatchPermit, order: &Order) -> impl Future<Output = SendOutcome> + Send;
+    /// D-3: rows of the entries with these tokens, from one scan.
+    fn scan(
+        &self,
+        cluster: &str,
+        tokens: &[CorrelationToken],
+    ) -> impl Future<Output = Result<Vec<QueueRow>, ReadFailure>> + Send;
+    /// K13: what the cluster's hosts have not finished, of any token: one more scan, made only for a diagnosis.
+    fn backlog(&self, cluster: &str) -> impl Future<Output = Result<Vec<Backlog>, ReadFailure>> + Send;
+    /// N-6: like [`Self::send`], and also reports whether the initiator refused the statement. The default never does.
+    fn dispatch(
+        &self,
+        permit: DispatchPermit,
+        order: &Order,
+    ) -> impl Future<Output = (SendOutcome, Option<Refusal>)> + Send {
+        let sent = self.send(permit, order);
+        async { (sent.await, None) }
+    }
+    /// N-6: like [`Self::scan`], on exactly this server. Only needed when [`Self::dispatch`] reports refusals.
+    fn scan_on(
+        &self,
+        _server: &ServerUuid,
+        _cluster: &str,
+        _tokens: &[CorrelationToken],
+    ) -> impl Future<Output = Result<Vec<QueueRow>, ReadFailure>> + Send {
+        async { Err(ReadFailure::Unavailable) }
+    }
+}
+
+/// What the protocol asks of Kubernetes.
+pub trait Owners {
+    /// C-14: shows root and version in the object's status; true = the write was acknowledged.
+    fn witness(&self, root: RootId, version: u64) -> impl Future<Output = bool> + Send;
+    /// C-11: whether a live GET shows that the owner's UID is gone; none = could not tell.
+    fn owner_gone(&self, owner: &Owner) -> impl Future<Output = Option<bool>> + Send;
+}
+
+/// J-3: what members run right now.
+pub trait Processes {
+    /// Whether any member runs a query with one of these ids; none = not every member could say.
+    fn running(&self, query_ids: &[String]) -> impl Future<Output = Option<bool>> + Send;
+}
+
+/// Time and randomness.
+pub trait Environment {
+    /// Both clocks.
+    fn now(&self) -> Now;
+    /// From the operating system's generator.
+    fn random(&self) -> Random;
+}

@@ -1,0 +1,49 @@
+//! D-1: what the two names are before the slot is taken. The object's status keeps it, so that an exchange that somebody makes
+//! by hand while the object waits is never undone.
+
+use super::{Call, Driver, State, Tick};
+use crate::observation::members::{MemberAnswer, MembersAnswer, Scope};
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+
+impl Driver {
+    /// Also of members that cannot be admitted yet: by then the tables may be exchanged.
+    pub(super) fn note_names(&mut self, answer: &MembersAnswer) {
+        let names = &self.intent.names;
+        let seen = |name: &String| {
+            let identity = |member: &MemberAnswer| member.tables.get(name)?.identity().cloned();
+            answer.members.iter().find_map(identity)
+        };
+        (self.target, self.candidate) = (seen(&names.target), seen(&names.candidate));
+    }
+
+    /// The slot could not be read. Where the servers answer all the same, somebody can still exchange the tables.
+    pub(super) fn unread(&mut self, finding: Finding, tick: &Tick) -> Call {
+        let reached = matches!(finding.code, ErrorCode::AuthorityUnavailable | ErrorCode::AuthorityMalformed);
+        if reached && self.intent.witnessed.is_none() && !self.intent.deleted {
+            return self.wait_outside(vec![finding], tick);
+        }
+        self.give_up(finding, tick)
+    }
+
+    /// Ends a pass that no admission was reached in; an object that does not remember both tables yet looks at its names before.
+    pub(super) fn wait_outside(&mut self, findings: Vec<Finding>, tick: &Tick) -> Call {
+        if self.intent.replaces.is_some() && self.intent.publishes.is_some() {
+            return self.give_up_all(findings, tick);
+        }
+        let names = &self.intent.names;
+        let ask = self.ask(Scope::Each, vec![names.target.clone(), names.candidate.clone()]);
+        self.state = State::LookingFirst(findings);
+        Call::Members(ask)
+    }
+
+    pub(super) fn looked_first(
+        &mut self,
+        findings: Vec<Finding>,
+        answer: &MembersAnswer,
+        tick: &Tick,
+    ) -> Call {
+        self.note_names(answer);
+        self.give_up_all(findings, tick)
+    }
+}

@@ -1,0 +1,351 @@
+//! The driver: a sans-IO state machine that says which port call comes next and takes its result.
+//!
+//! One pass serves one operation: read the slot, admit or observe, decide, perform at most a few steps, report.
+//! `Clone + Hash` (the permit leaves by value inside [`Call::Send`] and is never part of the state), so that a
+//! model checker can run exactly this code.
+
+mod activity;
+mod again;
+mod authority_read;
+mod call;
+mod first_look;
+mod observe;
+mod overdue;
+mod prepare;
+mod queue_check;
+mod refused;
+mod report;
+mod retries;
+mod review;
+mod swap;
+
+pub use again::troubled;
+pub(crate) use authority_read::lost_authority;
+pub use call::{Call, Input, Tick};
+pub use report::{End, Held, Memory, Report, Requeue};
+pub use retries::Retries;
+pub use review::{Review, Standing, admission_ask, review};
+
+use crate::admission::Bound;
+use crate::admission::activity::ActivityAnswer;
+use crate::authority::PendingCas;
+use crate::authority::control_table::FacadeSeen;
+use crate::authority::read::AuthorityRead;
+use crate::driver::diagnose::Stuck;
+use crate::driver::intent::{Intent, invariant};
+use crate::observation::generation::GenerationIdentity;
+use crate::observation::members::{MemberAnswer, MembersAnswer};
+use crate::observation::queue::QueueView;
+use crate::receipt::Look;
+use crate::record::{Record, Slot};
+use crate::strategy::exchange::classify::Classification;
+use crate::strategy::exchange::replica::MemberState;
+use crate::types::canonical::Digest;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::ServerUuid;
+use crate::types::phase::Phase;
+use crate::types::rule::Rule;
+use std::collections::BTreeMap;
+use swap::After;
+
+/// Dispatches that one pass may make: publish, retire, drop, and one more.
+const DISPATCHES_PER_PASS_MAX: u32 = 4;
+/// Observations that a moving record may cost one pass.
+const OBSERVATIONS_PER_PASS_MAX: u32 = 8;
+
+/// First wait, doubled each time.
+const BACKOFF_FIRST_MS: u64 = 250;
+/// Up to 32 s while something is wrong.
+const BACKOFF_DOUBLINGS_MAX: u32 = 7;
+/// Up to 4 s in the first minute of a statement; a scan reads the whole queue, so a long wait is polled rarely.
+const POLL_DOUBLINGS_MAX: u32 = 4;
+const POLLS_OFTEN_MAX: u32 = 16;
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+enum State {
+    Start,
+    ReadingSlot,
+    /// Admission before the slot is taken.
+    Admitting(Option<Slot>),
+    /// Admitted so far: what would stand in the way later (B-9).
+    Preflighting(Option<Slot>, Bound),
+    /// Nothing is admitted in this pass, and the object does not remember both tables yet.
+    LookingFirst(Vec<Finding>),
+    /// C-11.
+    AskingOwner(Slot),
+    Swapping(PendingCas, After),
+    SwapReading(PendingCas, After),
+    /// C-14.
+    Witnessing(Slot),
+    /// N-7, with the next record if a cleanup statement waits for the check.
+    CheckingQueue(Slot, Option<Box<Record>>),
+    /// N-6, with the record that takes the dispatch back.
+    ConfirmingRefusal(Slot, Box<Record>),
+    /// D-1: catalogs, then the authority again.
+    Revalidating(Slot),
+    RevalidatingSlot(Slot),
+    Sending(Slot),
+    /// H-2: a last look at what the finished operation published.
+    LookingBack(Slot),
+    // One observation: record, queue, members, record again.
+    ObservingQueue(Slot),
+    ObservingMembers(Slot, BTreeMap<u64, QueueView>),
+    ObservingSlot(Slot, BTreeMap<u64, QueueView>, MembersAnswer),
+    Rereading,
+    /// Everything is decided; what is said of an overdue statement is missing.
+    Diagnosing(Box<overdue::Overdue>),
+    Done,
+}
+
+/// One pass over one operation.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Driver {
+    intent: Intent,
+    memory: Memory,
+    retries: Retries,
+    state: State,
+    /// The server to write to and to read exactly: one that answered in this pass.
+    server: Option<ServerUuid>,
+    /// B-5: the facade as the last read of the slot showed it.
+    facades: Vec<(ServerUuid, FacadeSeen)>,
+    dispatched: u32,
+    /// D-5: when this observation began, before its scan (monotonic).
+    looked_at: u64,
+    observed: u32,
+    /// An identity that fits nothing was seen once in this pass.
+    doubted: bool,
+    /// J-1: what the last scan said.
+    queue_evidence: Option<Digest>,
+    evidence: Option<Digest>,
+    stuck: Option<Stuck>,
+    held: Option<Held>,
+    warnings: Vec<Finding>,
+    /// N-2: read just before the members, and judged with them.
+    activity: Option<Box<ActivityAnswer>>,
+    converged: bool,
+    passed: Vec<crate::types::phase::Phase>,
+    /// For the receipt alone.
+    history: Vec<Look>,
+    looked_at_version: Option<u64>,
+    /// What the target is before the slot is taken.
+    target: Option<GenerationIdentity>,
+    candidate: Option<GenerationIdentity>,
+    server_versions: BTreeMap<ServerUuid, String>,
+    /// Last evidence, for the report.
+    seen_slot: Option<Slot>,
+    class: Option<Classification>,
+    states: BTreeMap<ServerUuid, MemberState>,
+    queues: BTreeMap<u64, QueueView>,
+}
+
+impl Driver {
+    /// Begins a pass.
+    pub fn new(intent: Intent, memory: Memory) -> Self {
+        Self {
+            intent,
+            memory,
+            retries: Retries::default(),
+            state: State::Start,
+            server: None,
+            facades: Vec::new(),
+            dispatched: 0,
+            looked_at: 0,
+            observed: 0,
+            doubted: false,
+            queue_evidence: None,
+            evidence: None,
+            stuck: None,
+            held: None,
+            warnings: Vec::new(),
+            activity: None,
+            converged: false,
+            passed: Vec::new(),
+            history: Vec::new(),
+            looked_at_version: None,
+            target: None,
+            candidate: None,
+            server_versions: BTreeMap::new(),
+            seen_slot: None,
+            class: None,
+            states: BTreeMap::new(),
+            queues: BTreeMap::new(),
+        }
+    }
+
+    pub(crate) fn with_retries(self, retries: Retries) -> Self {
+        Self { retries, ..self }
+    }
+
+    pub(crate) fn retries(&self) -> &Retries {
+        &self.retries
+    }
+
+    /// The phases written so far.
+    pub(crate) fn passed(&self) -> &[Phase] {
+        &self.passed
+    }
+
+    /// Takes the result of the last call and gives the next one. Total: an input that does not fit the state ends
+    /// the pass without an effect.
+    pub fn next(&mut self, input: Input, tick: &Tick) -> Call {
+        let state = std::mem::replace(&mut self.state, State::Done);
+        if let Input::Members(answer) = &input {
+            self.note_versions(answer);
+        }
+        match (state, input) {
+            (State::Start, Input::Begin) => self.read_slot(State::ReadingSlot),
+            (State::ReadingSlot, Input::Slot(read)) => self.slot_read(&read, tick),
+            (State::Admitting(slot), Input::Members(answer)) => self.admission_read(slot, &answer, tick),
+            (State::Preflighting(slot, bound), Input::Preflight(answer)) => {
+                self.preflight_read(slot, bound, &answer, tick)
+            }
+            (State::LookingFirst(findings), Input::Members(answer)) => {
+                self.looked_first(findings, &answer, tick)
+            }
+            (State::AskingOwner(slot), Input::OwnerGone(gone)) => self.owner_answered(slot, gone, tick),
+            (State::Swapping(cas, after), Input::Mutated(answer)) => {
+                self.swap_answered(cas, after, answer, tick)
+            }
+            (State::SwapReading(cas, after), Input::Exact(read)) => {
+                self.swap_judged(cas.after_read(read), after, tick)
+            }
+            (State::Witnessing(slot), Input::Witnessed(shown)) => self.witnessed(slot, shown, tick),
+            (State::CheckingQueue(slot, cleanup), Input::Scan(rows)) => {
+                self.queue_checked(slot, cleanup, &rows, tick)
+            }
+            (State::ConfirmingRefusal(slot, next), Input::Scan(rows)) => {
+                self.refusal_scanned(slot, *next, &rows, tick)
+            }
+            (State::Revalidating(slot), Input::Members(answer)) => self.revalidated(slot, &answer, tick),
+            (State::RevalidatingSlot(slot), Input::Slot(read)) => self.revalidated_slot(&slot, &read, tick),
+            (State::Sending(slot), Input::Sent(outcome)) => self.sent(&slot, outcome, tick),
+            (State::LookingBack(slot), Input::Members(answer)) => self.looked_back(&slot, &answer),
+            (State::Rereading, Input::Slot(read)) => self.slot_reread(&read, tick),
+            (State::ObservingQueue(slot), Input::Scan(rows)) => self.queue_read(slot, &rows),
+            (State::ObservingMembers(slot, queues), Input::Members(answer)) => {
+                self.read_slot(State::ObservingSlot(slot, queues, answer))
+            }
+            (State::ObservingSlot(slot, queues, answer), Input::Slot(read)) => {
+                self.observed(slot, queues, &answer, &read, tick)
+            }
+            (State::Diagnosing(overdue), Input::Backlog(rows)) => {
+                self.diagnosed(*overdue, rows.as_deref().ok())
+            }
+            _ => self.halt(),
+        }
+    }
+
+    /// For the model checker: states that differ only in what a later report would say are one state.
+    #[cfg(test)]
+    pub(crate) fn forget_what_only_reports_show(&mut self) -> Option<Classification> {
+        self.queue_evidence = None;
+        self.evidence = None;
+        self.stuck = None;
+        self.warnings.clear();
+        self.converged = false;
+        self.passed.clear();
+        self.history.clear();
+        self.looked_at_version = None;
+        self.server_versions.clear();
+        self.states.clear();
+        self.queues.clear();
+        self.retries.keep_only_the_refusal();
+        self.class.take()
+    }
+
+    fn note_versions(&mut self, answer: &MembersAnswer) {
+        let version = |m: &MemberAnswer| (m.server_uuid.clone(), m.server_version.clone());
+        self.server_versions.extend(answer.members.iter().map(version));
+    }
+
+    fn read_slot(&mut self, then: State) -> Call {
+        self.state = then;
+        Call::ReadSlot(self.intent.key().to_string())
+    }
+
+    fn judge(&mut self, read: &AuthorityRead, tick: &Tick) -> Result<authority_read::SlotRead, Finding> {
+        let since = *self.memory.stale_since.get_or_insert(tick.now.boot_ms);
+        match authority_read::judge(&self.intent, read, tick.now.boot_ms.saturating_sub(since)) {
+            Ok(found) => {
+                self.memory.stale_since = None;
+                self.server = Some(found.server.clone());
+                self.facades.clone_from(&found.facades);
+                self.forget_settled_refusal(found.slot.as_ref());
+                Ok(found)
+            }
+            Err(finding) => {
+                if !finding.is_about(Rule::C13) && finding.code != ErrorCode::AuthorityLost {
+                    self.memory.stale_since = None;
+                }
+                Err(finding)
+            }
+        }
+    }
+
+    /// The record of an own, dispatched operation, read once more after a statement or a discarded observation.
+    fn slot_reread(&mut self, read: &AuthorityRead, tick: &Tick) -> Call {
+        match self.judge(read, tick) {
+            Err(finding) => self.give_up(finding, tick),
+            Ok(found) => match found.slot {
+                Some(slot) if slot.record.operation == self.intent.operation => self.observe(slot, tick),
+                _ => self.finish(End::Waiting, vec![], Requeue::Now),
+            },
+        }
+    }
+
+    /// Ends the pass with a finding. What may pass by itself is waited for within a grace (F-3).
+    fn give_up(&mut self, finding: Finding, tick: &Tick) -> Call {
+        self.give_up_all(vec![finding], tick)
+    }
+
+    fn give_up_all(&mut self, findings: Vec<Finding>, tick: &Tick) -> Call {
+        // C-14: what never showed a version was never dispatched; C-11 frees a slot that it may hold.
+        // What was just seen in flight is not forgotten because the object's status was read before its witness.
+        let in_flight = self.seen_slot.as_ref().is_some_and(|s| {
+            s.record.operation == self.intent.operation
+                && s.record.phase != Phase::Prepared
+                && !s.record.phase.is_final()
+        });
+        if self.intent.deleted && self.intent.witnessed.is_none() && !in_flight {
+            return self.finish(End::Gone, vec![], Requeue::Never);
+        }
+        let (end, requeue) = troubled(&mut self.memory, &findings, tick.now, &tick.random);
+        self.finish(end, findings, requeue)
+    }
+
+    /// F-3: bounded exponential backoff with jitter.
+    pub(super) fn backoff(&mut self, doublings_max: u32, tick: &Tick) -> Requeue {
+        Requeue::AfterMs(self.memory.backoff(doublings_max, &tick.random))
+    }
+
+    fn halt(&mut self) -> Call {
+        self.finish(End::Halted, vec![invariant()], Requeue::Never)
+    }
+
+    fn finish(&mut self, end: End, findings: Vec<Finding>, requeue: Requeue) -> Call {
+        self.state = State::Done;
+        let own = self.seen_slot.take().filter(|s| s.record.operation == self.intent.operation);
+        Call::Finish(Box::new(Report {
+            end,
+            slot: own,
+            class: self.class,
+            findings: self.with_refusal(end, findings),
+            warnings: std::mem::take(&mut self.warnings),
+            states: std::mem::take(&mut self.states),
+            queues: std::mem::take(&mut self.queues),
+            stuck: self.stuck.take(),
+            evidence: self.evidence.take(),
+            held: self.held.take(),
+            converged: self.converged,
+            passed: self.passed.clone(),
+            history: std::mem::take(&mut self.history),
+            looked_at: self.looked_at_version,
+            target: self.target.take(),
+            candidate: self.candidate.take(),
+            server_versions: std::mem::take(&mut self.server_versions),
+            requeue,
+            memory: std::mem::take(&mut self.memory),
+        }))
+    }
+}

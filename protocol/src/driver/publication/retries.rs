@@ -1,0 +1,35 @@
+//! What one pass tells the next about calls that failed.
+
+use crate::authority::refusal::Refusal;
+use crate::record::Record;
+use crate::types::finding::Finding;
+
+/// Status writes that may fail in a row before the object gives up its slot. One or two conflicts are normal.
+const WITNESS_FAILURES_MAX: u32 = 3;
+
+/// Kept in memory between the passes of one operation. Losing it is safe: the record alone then decides.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
+pub struct Retries {
+    /// N-6: a refused statement that the record still waits for. Whatever refused it (a query limit, a changed password)
+    /// often refuses the next reads and writes too, so this has to outlive the pass.
+    pub(super) refused: Option<(Refusal, Finding)>,
+    /// N-6: statements refused in a row.
+    pub(super) refusals: u32,
+    /// C-10: a PREPARED write that got no response, and the version that it would replace (none for an INSERT).
+    pub(super) unanswered_prepare: Option<(Option<u64>, Box<Record>)>,
+    /// C-14: status writes that failed in a row.
+    pub(super) witness_failures: u32,
+}
+
+impl Retries {
+    /// The object's status cannot be written, so it cannot publish and other objects should not wait for it.
+    pub fn status_is_unwritable(&self) -> bool {
+        self.witness_failures >= WITNESS_FAILURES_MAX
+    }
+
+    /// For the model checker, which has no admission deadlines and no pauses.
+    #[cfg(test)]
+    pub(super) fn keep_only_the_refusal(&mut self) {
+        *self = Self { refused: self.refused.take(), ..Self::default() };
+    }
+}

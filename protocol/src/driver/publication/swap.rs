@@ -1,0 +1,135 @@
+//! One compare-and-swap of the record, what its result leads to, and the statement that only a verified one may send.
+
+use super::{Call, Driver, End, Requeue, State, Tick, again};
+use crate::authority::{CasResult, DispatchPermit, MutationAnswer, PendingCas};
+use crate::driver::ports::{Order, SendOutcome};
+use crate::receipt::Look;
+use crate::record::{Record, Slot};
+use crate::strategy::exchange::classify::Classification;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::phase::{Actor, Edge, edge};
+use crate::types::rule::Rule;
+
+/// What a verified CAS leads to.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) enum After {
+    /// PREPARED was written.
+    Prepared,
+    /// A dispatching CAS: send.
+    Dispatch,
+    /// Evidence was stored.
+    Stored,
+    /// PREPARED was released; report why.
+    Released(Option<Finding>),
+    /// N-6: a dispatch that the initiator refused was released.
+    Refused,
+}
+
+impl Driver {
+    /// C-3 over the transition table's word: only a dispatching edge can yield a permit.
+    pub(super) fn swap(&mut self, from: &Slot, record: Record, after: After, tick: &Tick) -> Call {
+        let dispatches = after == After::Dispatch;
+        let actor = if after == After::Prepared { Actor::Taker } else { Actor::Own };
+        // In RETIRE_DISPATCHING and DROP_DISPATCHING the same phase is a new epoch, or evidence that came late.
+        let kept = !dispatches && from.record.phase == record.phase && record.phase.keeps_evidence();
+        let allowed = if kept { Some(Edge::Advance) } else { edge(actor, from.record.phase, record.phase) };
+        if allowed.is_none() || dispatches != (allowed == Some(Edge::Dispatch)) {
+            return self.halt();
+        }
+        let Some(server) = self.server.clone() else { return self.halt() };
+        let (cas, mutation) = PendingCas::swap(from, record, dispatches, server.clone(), tick.now);
+        self.state = State::Swapping(cas, after);
+        Call::Mutate(server, mutation)
+    }
+
+    pub(super) fn swap_answered(
+        &mut self,
+        cas: PendingCas,
+        after: After,
+        answer: MutationAnswer,
+        tick: &Tick,
+    ) -> Call {
+        if let Some(result) = cas.after_answer(answer) {
+            if after == After::Prepared && matches!(result, CasResult::OutcomeUnknown) {
+                let over = self.seen_slot.as_ref().map(|slot| slot.version);
+                self.retries.unanswered_prepare = Some((over, Box::new(cas.record())));
+            }
+            return self.swap_judged(result, after, tick);
+        }
+        let (server, key) = cas.exact_read();
+        self.state = State::SwapReading(cas, after);
+        Call::ReadExact(server, key)
+    }
+
+    pub(super) fn swap_judged(&mut self, result: CasResult, after: After, tick: &Tick) -> Call {
+        let (slot, permit) = match result {
+            CasResult::Verified(slot, permit) => (*slot, permit),
+            CasResult::Conflict => {
+                let finding = Rule::C5
+                    .waits(ErrorCode::CasConflict, "another worker changed the record first; looking again");
+                return self.give_up(finding, tick);
+            }
+            CasResult::Refused => {
+                let message =
+                    "the server refused the authority statement; check grants and settings of the user";
+                return self.give_up(Rule::C4.blocks(ErrorCode::AccessDenied, message), tick);
+            }
+            CasResult::OutcomeUnknown => {
+                let message =
+                    "the answer of an authority statement was lost; it is never sent again, the record tells";
+                return self.give_up(Rule::C7.waits(ErrorCode::CasOutcomeUnknown, message), tick);
+            }
+            CasResult::OneShotViolation => return self.halt(),
+        };
+        self.passed.push(slot.record.phase);
+        self.history.push(Look::written(tick.now.wall_ms, slot.version, slot.record.phase, self.class));
+        self.seen_slot = Some(slot.clone());
+        // From here on the record tells what they were.
+        (self.target, self.candidate) = (None, None);
+        match (after, permit) {
+            (After::Prepared, None) => self.prepared(slot, tick),
+            (After::Dispatch, Some(permit)) => self.send(slot, permit),
+            (After::Stored, None) if slot.record.phase.is_final() => {
+                self.finish(End::Succeeded, vec![], Requeue::Never)
+            }
+            (After::Stored, None) => {
+                let goes_on = self.class == Some(Classification::Cleanup);
+                match again::cleanup_pause(&slot.record, &self.states, 0).filter(|_| goes_on) {
+                    Some((finding, pause)) => {
+                        self.remember(&slot, tick);
+                        self.finish(End::Waiting, vec![finding], pause)
+                    }
+                    None => self.finish(End::Waiting, vec![], Requeue::Now),
+                }
+            }
+            (After::Refused, None) => self.refusal_released(),
+            (After::Released(why), None) => self.released(why, tick),
+            _ => self.halt(),
+        }
+    }
+
+    fn send(&mut self, slot: Slot, permit: DispatchPermit) -> Call {
+        let Some(dispatch) = slot.record.last_dispatch() else { return self.halt() };
+        let order = Order { statement: slot.record.statement(dispatch) };
+        self.dispatched += 1;
+        self.state = State::Sending(slot);
+        Call::Send(permit, order)
+    }
+
+    /// D-3: whatever the answer, the queue is looked up.
+    pub(super) fn sent(&mut self, slot: &Slot, outcome: SendOutcome, tick: &Tick) -> Call {
+        match outcome {
+            SendOutcome::Answered | SendOutcome::Unknown => self.read_slot(State::Rereading),
+            SendOutcome::OneShotViolation => self.halt(),
+            // C-12: the permit goes into this one CAS. A cleanup step is simply dispatched again later (G-4).
+            SendOutcome::NotSent(permit) => match crate::driver::intent::release(slot, tick.now) {
+                Some(record) if permit.epoch() == slot.record.epoch => {
+                    drop(permit);
+                    self.swap(slot, record, After::Released(None), tick)
+                }
+                _ => self.read_slot(State::Rereading),
+            },
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! The thin async shell: performs what the driver asks, over the ports. No decision is made here.
+
+use crate::driver::intent::Intent;
+use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
+use crate::driver::{Call, Driver, Input, Memory, Report, Retries, Tick};
+use crate::types::phase::Phase;
+
+/// The ports of one pass.
+#[derive(Debug)]
+pub struct Ports<'a, C, K, D, O, E> {
+    /// KeeperMap.
+    pub control: &'a C,
+    /// Facts about members.
+    pub catalog: &'a K,
+    /// Distributed DDL.
+    pub ddl: &'a D,
+    /// Kubernetes.
+    pub owners: &'a O,
+    /// Time and randomness.
+    pub environment: &'a E,
+}
+
+/// Runs one pass to its report. `stopping` is asked at each step: once true, nothing new is dispatched.
+///
+/// Dropping the future is as safe as a crash: a permit that was not used dies with it, and the record tells.
+pub async fn pass<C, K, D, O, E>(
+    intent: Intent,
+    memory: Memory,
+    ports: &Ports<'_, C, K, D, O, E>,
+    stopping: impl Fn() -> bool,
+) -> Report
+where
+    C: ControlTable,
+    K: Catalog,
+    D: Ddl,
+    O: Owners,
+    E: Environment,
+{
+    resume(intent, memory, &mut Retries::default(), ports, stopping, |_| {}).await
+}
+
+/// Like [`pass`], for a caller that keeps [`Retries`] between passes. `written` is called with each phase as soon as its
+/// write is verified, before the statement that follows it is sent.
+pub async fn resume<C, K, D, O, E>(
+    intent: Intent,
+    memory: Memory,
+    retries: &mut Retries,
+    ports: &Ports<'_, C, K, D, O, E>,
+    stopping: impl Fn() -> bool,
+    written: impl Fn(Phase),
+) -> Report
+where
+    C: ControlTable,
+    K: Catalog,
+    D: Ddl,
+    O: Owners,
+    E: Environment,
+{
+    let mut driver = Driver::new(intent, memory).with_retries(std::mem::take(retries));
+    let mut input = Input::Begin;
+    loop {
+        let env = ports.environment;
+        let tick = Tick { now: env.now(), random: env.random(), stopping: stopping() };
+        let known = driver.passed().len();
+        let call = driver.next(input, &tick);
+        driver.passed().iter().skip(known).copied().for_each(&written);
+        input = match call {
+            Call::ReadSlot(key) => Input::Slot(ports.control.read_all(&key).await),
+            Call::Members(ask) => {
+                if driver.needs_activity() {
+                    driver.activity_read(ports.catalog.activity().await);
+                }
+                Input::Members(ports.catalog.members(&ask).await)
+            }
+            Call::Preflight(ask) => Input::Preflight(ports.catalog.preflight(&ask).await),
+            Call::Scan(cluster, tokens) => Input::Scan(match driver.scan_server() {
+                Some(server) => ports.ddl.scan_on(server, &cluster, &tokens).await,
+                None => ports.ddl.scan(&cluster, &tokens).await,
+            }),
+            Call::Backlog(cluster) => Input::Backlog(ports.ddl.backlog(&cluster).await),
+            Call::Mutate(server, mutation) => Input::Mutated(ports.control.mutate(&server, &mutation).await),
+            Call::ReadExact(server, key) => Input::Exact(ports.control.read_exact(&server, &key).await),
+            Call::Witness(root, version) => Input::Witnessed(ports.owners.witness(root, version).await),
+            Call::OwnerGone(owner) => Input::OwnerGone(ports.owners.owner_gone(&owner).await),
+            Call::Send(permit, order) => {
+                let (outcome, refusal) = ports.ddl.dispatch(permit, &order).await;
+                driver.note_refusal(refusal);
+                Input::Sent(outcome)
+            }
+            Call::Finish(report) => {
+                retries.clone_from(driver.retries());
+                return *report;
+            }
+        };
+    }
+}

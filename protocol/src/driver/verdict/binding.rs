@@ -1,0 +1,164 @@
+//! J-4: the facade's binding row, changed by its own CAS.
+
+use super::{Outcome, Ports, access_denied, agreed_row, wait};
+use crate::admission::inventory;
+use crate::authority::control_table::{BINDING_KEY, FacadeBinding};
+use crate::authority::read::AuthorityRead;
+use crate::authority::{Mutation, MutationOutcome, Predicate};
+use crate::driver::Memory;
+use crate::driver::ports::{Catalog, ControlTable};
+use crate::observation::inventory::Inventory;
+use crate::observation::members::{MembersAnswer, MembersAsk, Scope};
+use crate::record::VersionedRow;
+use crate::types::canonical::Digest;
+use crate::types::code::ErrorCode;
+use crate::types::finding::{Finding, Severity};
+use crate::types::identity::{RootId, ServerUuid};
+use crate::types::rule::Rule;
+use crate::verdict::evidence;
+use crate::verdict::named_inventory;
+
+/// A cluster, as a Rebound without target and operation names it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ClusterName<'a> {
+    /// Root of the facade.
+    pub root: RootId,
+    /// Cluster name.
+    pub cluster: &'a str,
+    /// B-1: counts only where the catalog lacks the column.
+    pub declared_internal_replication: bool,
+}
+
+/// What a Rebound without target and operation rests on.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClusterAfresh {
+    /// The binding row.
+    pub binding: VersionedRow,
+    /// Every member, each at its own endpoint.
+    pub members: MembersAnswer,
+    /// The inventory that they agree on, or why there is none.
+    pub inventory: Result<Inventory, Finding>,
+}
+
+impl ClusterAfresh {
+    /// J-1.
+    pub fn digest(&self) -> Digest {
+        evidence::cluster_digest(&self.binding, &self.members)
+    }
+}
+
+/// The binding row and the members as they are now.
+///
+/// # Errors
+/// A finding when members disagree or do not answer, when there is no such row, or when the facade is another one.
+pub async fn look_at_cluster<C, K, D, P, E>(
+    name: ClusterName<'_>,
+    ports: &Ports<'_, C, K, D, P, E>,
+) -> Result<ClusterAfresh, Finding>
+where
+    C: ControlTable,
+    K: Catalog,
+{
+    let (_, binding) = row(name.root, &ports.control.read_all(BINDING_KEY).await)?;
+    let ask = MembersAsk {
+        scope: Scope::Each,
+        cluster: name.cluster.to_owned(),
+        database: String::new(),
+        names: Vec::new(),
+        health_of: None,
+        count_of: None,
+    };
+    let members = ports.catalog.members(&ask).await;
+    let inventory = inventory(name.cluster, name.declared_internal_replication, &members);
+    Ok(ClusterAfresh { binding, members, inventory })
+}
+
+/// One pass over a Rebound that names no slot. `wanted` is the new inventory's digest.
+pub async fn pass_over_cluster<C, K, D, P, E>(
+    name: ClusterName<'_>,
+    (wanted, seen): (Digest, Digest),
+    memory: &mut Memory,
+    ports: &Ports<'_, C, K, D, P, E>,
+) -> Outcome
+where
+    C: ControlTable,
+    K: Catalog,
+{
+    let afresh = match look_at_cluster(name, ports).await {
+        Ok(afresh) => afresh,
+        Err(finding) => return wait(finding, memory),
+    };
+    let named = match named_inventory(&wanted, &afresh.inventory) {
+        Ok(named) => named,
+        Err(finding) if finding.severity == Severity::Wait => return wait(finding, memory),
+        Err(finding) => return Outcome::Refused(finding),
+    };
+    // A lost answer: the row itself tells.
+    if FacadeBinding::of(&named).matches(&afresh.binding.row).is_ok() {
+        return Outcome::Bound;
+    }
+    if afresh.digest() != seen {
+        let message = "the evidence is no longer what the verdict names; look again and decide anew";
+        return Outcome::Refused(Rule::J1.blocks(ErrorCode::VerdictStale, message));
+    }
+    ensure(name.root, &named, memory, ports).await.unwrap_or(Outcome::Bound)
+}
+
+/// Binds the facade to this inventory, unless it is already; none = it is bound and proved.
+pub(super) async fn ensure<C, K, D, P, E>(
+    root: RootId,
+    inventory: &Inventory,
+    memory: &mut Memory,
+    ports: &Ports<'_, C, K, D, P, E>,
+) -> Option<Outcome>
+where
+    C: ControlTable,
+{
+    let wanted = FacadeBinding::of(inventory);
+    let (server, found) = match row(root, &ports.control.read_all(BINDING_KEY).await) {
+        Ok(found) => found,
+        Err(finding) => return Some(wait(finding, memory)),
+    };
+    match wanted.matches(&found.row) {
+        Ok(()) => return None,
+        // Other servers under the same name: that is what a Rebound is for.
+        Err(finding) if finding.code == ErrorCode::IncompleteInventory => {}
+        // Bound under another name, as the evidence said that the person saw.
+        Err(finding) if finding.code == ErrorCode::AuthorityConflict => {
+            return Some(Outcome::Refused(finding));
+        }
+        // A row that does not decode says nothing of the verdict.
+        Err(finding) => return Some(wait(finding, memory)),
+    }
+    let expected = Predicate {
+        version: found.version,
+        operation_id: found.row.operation_id.clone(),
+        fence_token: found.row.fence_token.clone(),
+        phase: found.row.phase.clone(),
+    };
+    let written = wanted.encode();
+    let answer = ports.control.mutate(&server, &Mutation::Update { row: written.clone(), expected }).await;
+    if answer.transport_calls != 1 {
+        return Some(Outcome::Halted);
+    }
+    let unproved = || Rule::C7.waits(ErrorCode::CasOutcomeUnknown, "the binding row is not proved yet");
+    match answer.outcome {
+        MutationOutcome::Refused => return Some(wait(access_denied(), memory)),
+        MutationOutcome::Conflict | MutationOutcome::Unknown => return Some(wait(unproved(), memory)),
+        MutationOutcome::Acknowledged => {}
+    }
+    match ports.control.read_exact(&server, BINDING_KEY).await {
+        Some((at, Some(now))) if at == server && now.row == written && now.version == found.version + 1 => {
+            None
+        }
+        _ => Some(wait(unproved(), memory)),
+    }
+}
+
+/// The row that every member reads, and one that answered.
+fn row(root: RootId, read: &AuthorityRead) -> Result<(ServerUuid, VersionedRow), Finding> {
+    match (read.rows.first(), agreed_row(root, read)?) {
+        (Some((server, _)), Some(row)) => Ok((server.clone(), row.clone())),
+        _ => Err(Rule::B5.waits(ErrorCode::AuthorityUnavailable, "the facade has no binding row yet")),
+    }
+}

@@ -1,0 +1,317 @@
+//! B-1, B-2, A-5: the expected members of one shard, and agreement among them.
+
+use crate::types::canonical::{Canonical, Digest};
+use crate::types::identity::ServerUuid;
+use crate::types::limits::MEMBERS_MAX;
+use crate::types::remedies;
+use crate::types::rule::Rule;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+mod views;
+use views::{differs, shape, unanswered, who};
+
+/// One expected replica.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Member {
+    /// `system.clusters.shard_num`.
+    pub shard: u32,
+    /// `system.clusters.replica_num`.
+    pub replica: u32,
+    /// `system.clusters.host_name`: also the join key with the DDL queue.
+    pub host: String,
+    /// Native port.
+    pub port: u16,
+    /// `serverUUID()`: rows are attributed by it, never by order.
+    pub server_uuid: ServerUuid,
+}
+
+/// How a member is named to people, in every message and on every screen.
+pub fn member_name(host: &str, port: u16, replica: u32) -> String {
+    format!("{host}:{port} (replica {replica})")
+}
+
+impl Member {
+    /// How it is named to people.
+    pub fn name(&self) -> String {
+        member_name(&self.host, self.port, self.replica)
+    }
+
+    /// Host and native port: what names it in the DDL queue.
+    pub fn endpoint(&self) -> String {
+        format!("{}:{}", self.host, self.port)
+    }
+}
+
+/// The members of one shard, ordered by replica number.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Inventory {
+    /// Cluster name.
+    pub cluster: String,
+    /// All of them.
+    pub members: Vec<Member>,
+}
+
+/// One row of one member's `system.clusters`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ClusterRow {
+    /// Shard number.
+    pub shard: u32,
+    /// Replica number.
+    pub replica: u32,
+    /// Host name as configured.
+    pub host: String,
+    /// Native port.
+    pub port: u16,
+    /// Whether the member takes this row for itself.
+    pub is_local: bool,
+    /// None where the server's version lacks the column.
+    pub internal_replication: Option<bool>,
+}
+
+/// What one server that answered says of the cluster.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct MemberView {
+    /// Who answered.
+    pub server_uuid: ServerUuid,
+    /// Its `system.clusters`, this cluster only.
+    pub rows: Vec<ClusterRow>,
+}
+
+/// Why views give no inventory (B-1, B-2); each names what to look at.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, thiserror::Error)]
+pub enum InventoryError {
+    /// No server knows the cluster.
+    #[error("no member's system.clusters has the cluster {0}; check clusterName and remote_servers")]
+    UnknownCluster(String),
+    /// Not exactly one shard.
+    #[error("clusterName: {0} shards (shard_num) in remote_servers; exactly one is supported")]
+    Shards(usize),
+    /// Too few or too many replicas.
+    #[error("clusterName: {0} replicas (replica_num) in remote_servers; 2 to {MEMBERS_MAX} are supported")]
+    Replicas(usize),
+    /// Two rows share replica number or endpoint.
+    #[error("clusterName: {0} is listed twice in remote_servers, by number or by endpoint; list it once")]
+    DuplicateReplica(String),
+    /// Replicas would be written one by one.
+    #[error("clusterName: internal_replication is off for {0}; set it to true in remote_servers")]
+    InternalReplication(String),
+    /// The same, as far as anybody can tell.
+    #[error(
+        "declare.internalReplication: the servers do not show internal_replication; declare it once remote_servers have it as true"
+    )]
+    InternalReplicationNotShown,
+    /// A server's view differs from the others'.
+    #[error("{server} sees another system.clusters than {other}: {differs}")]
+    ViewsDiffer {
+        /// Which, as far as the views tell.
+        server: String,
+        /// A server to compare with.
+        other: String,
+        /// The rows that only one of them has.
+        differs: String,
+    },
+    /// A server knows itself not at all, or as several rows: it would never pick up its queue entry (K07).
+    #[error(
+        "{server} takes {count} rows of the cluster for itself, one expected; check is_local, host names and ports"
+    )]
+    NotExactlyOneLocal {
+        /// Which, as far as the views tell.
+        server: String,
+        /// How many rows.
+        count: usize,
+    },
+    /// One server answered for two members (K09).
+    #[error("{server} answers twice: two rows or endpoints reach one server{missing}")]
+    SameServerTwice {
+        /// Which, as far as the views tell.
+        server: String,
+        /// Rows that no server takes for its own, if any.
+        missing: String,
+    },
+    /// Two servers take one row for theirs (K09).
+    #[error("two servers take {row} for themselves, {one} and {other}{missing}")]
+    OneRowTwice {
+        /// The row.
+        row: String,
+        /// By UUID.
+        one: String,
+        /// By UUID.
+        other: String,
+        /// Rows that no server takes for its own, if any.
+        missing: String,
+    },
+    /// Somebody is missing.
+    #[error("{answered} of {expected} members answered{missing}")]
+    Incomplete {
+        /// Rows in system.clusters.
+        expected: usize,
+        /// Distinct servers.
+        answered: usize,
+        /// Rows that no server takes for its own, if any.
+        missing: String,
+    },
+}
+
+impl InventoryError {
+    /// Whether the shape is unsupported (against: incomplete).
+    pub fn is_topology(&self) -> bool {
+        matches!(
+            self,
+            Self::Shards(_)
+                | Self::Replicas(_)
+                | Self::DuplicateReplica(_)
+                | Self::InternalReplication(_)
+                | Self::InternalReplicationNotShown
+        )
+    }
+
+    /// The rule that is broken; the texts do not name it.
+    pub fn rule(&self) -> &'static str {
+        match self {
+            Self::SameServerTwice { .. } | Self::OneRowTwice { .. } | Self::Incomplete { .. } => {
+                Rule::B2.id()
+            }
+            _ => Rule::B1.id(),
+        }
+    }
+
+    /// What a person does, where the page of the code does not say it.
+    pub fn remedy(&self) -> Option<&'static str> {
+        match self {
+            Self::InternalReplication(_) | Self::InternalReplicationNotShown => {
+                Some(remedies::INTERNAL_REPLICATION)
+            }
+            Self::ViewsDiffer { .. } => Some(remedies::SAME_VIEW),
+            Self::NotExactlyOneLocal { .. } | Self::OneRowTwice { .. } => Some(remedies::IS_LOCAL),
+            Self::Incomplete { .. } => Some(remedies::MEMBER_MISSING),
+            _ => None,
+        }
+    }
+}
+
+impl Inventory {
+    /// Forms the inventory that every member's own view agrees on (B-1, B-2).
+    ///
+    /// `declared_internal_replication` counts only where the catalog lacks the column.
+    ///
+    /// # Errors
+    /// The first rule that fails; a partial answer is never evidence.
+    pub fn agree(
+        cluster: &str,
+        views: &[MemberView],
+        declared_internal_replication: bool,
+    ) -> Result<Self, InventoryError> {
+        let mut by_server = BTreeMap::new();
+        for view in views {
+            if by_server.insert(&view.server_uuid, shape(&view.rows)).is_some() {
+                let (server, missing) = (who(views, &view.server_uuid), unanswered(views));
+                return Err(InventoryError::SameServerTwice { server, missing });
+            }
+        }
+        // K07: a server that knows nothing of the cluster is named, not taken for the standard.
+        let Some((known, rows)) = by_server.iter().find(|(_, rows)| !rows.is_empty()) else {
+            return Err(InventoryError::UnknownCluster(cluster.to_owned()));
+        };
+        if let Some((server, other)) = by_server.iter().find(|(_, other)| *other != rows) {
+            let differs = differs(other, rows);
+            return Err(InventoryError::ViewsDiffer {
+                server: who(views, server),
+                other: who(views, known),
+                differs,
+            });
+        }
+        check_shape(rows, declared_internal_replication)?;
+        if by_server.len() != rows.len() {
+            return Err(InventoryError::Incomplete {
+                expected: rows.len(),
+                answered: by_server.len(),
+                missing: unanswered(views),
+            });
+        }
+        Self::attribute(cluster, views)
+    }
+
+    fn attribute(cluster: &str, views: &[MemberView]) -> Result<Self, InventoryError> {
+        let mut members: BTreeMap<u32, Member> = BTreeMap::new();
+        // By server, not as the answers came: each look names the same one.
+        let ordered: BTreeMap<&ServerUuid, &MemberView> = views.iter().map(|v| (&v.server_uuid, v)).collect();
+        for view in ordered.into_values() {
+            let local: Vec<&ClusterRow> = view.rows.iter().filter(|row| row.is_local).collect();
+            let [own] = local.as_slice() else {
+                let server = who(views, &view.server_uuid);
+                return Err(InventoryError::NotExactlyOneLocal { server, count: local.len() });
+            };
+            let member = Member {
+                shard: own.shard,
+                replica: own.replica,
+                host: own.host.clone(),
+                port: own.port,
+                server_uuid: view.server_uuid.clone(),
+            };
+            // Two servers that take one row for themselves: the other row's member never answered.
+            if let Some(other) = members.insert(own.replica, member) {
+                return Err(InventoryError::OneRowTwice {
+                    row: other.name(),
+                    one: other.server_uuid.to_string(),
+                    other: view.server_uuid.to_string(),
+                    missing: unanswered(views),
+                });
+            }
+        }
+        Ok(Self { cluster: cluster.to_owned(), members: members.into_values().collect() })
+    }
+
+    /// independent of row order and of resolved addresses.
+    pub fn digest(&self) -> Digest {
+        let ordered: BTreeSet<&Member> = self.members.iter().collect();
+        ordered
+            .into_iter()
+            .fold(Canonical::new("inventory/v1").text(&self.cluster), |digest, m| {
+                digest
+                    .number(m.shard.into())
+                    .number(m.replica.into())
+                    .text(&m.host)
+                    .number(m.port.into())
+                    .text(m.server_uuid.as_str())
+            })
+            .digest()
+    }
+
+    /// The member with this identity.
+    pub fn by_uuid(&self, uuid: &ServerUuid) -> Option<&Member> {
+        self.members.iter().find(|m| &m.server_uuid == uuid)
+    }
+
+    /// The member that a queue row is about.
+    pub fn by_endpoint(&self, host: &str, port: u16) -> Option<&Member> {
+        self.members.iter().find(|m| m.host == host && m.port == port)
+    }
+}
+
+fn check_shape(
+    rows: &[(u32, u32, String, u16, Option<bool>)],
+    declared_internal_replication: bool,
+) -> Result<(), InventoryError> {
+    let shards: BTreeSet<u32> = rows.iter().map(|r| r.0).collect();
+    if shards.len() != 1 {
+        return Err(InventoryError::Shards(shards.len()));
+    }
+    if !(2..=MEMBERS_MAX).contains(&rows.len()) {
+        return Err(InventoryError::Replicas(rows.len()));
+    }
+    let (mut numbers, mut endpoints) = (BTreeSet::new(), BTreeSet::new());
+    for (_, replica, host, port, _) in rows {
+        if !numbers.insert(replica) || !endpoints.insert((host, port)) {
+            return Err(InventoryError::DuplicateReplica(member_name(host, *port, *replica)));
+        }
+    }
+    if let Some((_, replica, host, port, _)) = rows.iter().find(|row| row.4 == Some(false)) {
+        return Err(InventoryError::InternalReplication(member_name(host, *port, *replica)));
+    }
+    if !declared_internal_replication && rows.iter().any(|row| row.4.is_none()) {
+        return Err(InventoryError::InternalReplicationNotShown);
+    }
+    Ok(())
+}

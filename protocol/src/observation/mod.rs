@@ -1,0 +1,10 @@
+//! What the servers report: topology, table identities, replication health and DDL evidence.
+
+pub(crate) mod backlog;
+pub(crate) mod failure;
+pub mod generation;
+pub mod inventory;
+pub(crate) mod members;
+pub(crate) mod no_generation;
+pub mod queue;
+pub(crate) mod unread;

@@ -1,0 +1,35 @@
+//! The module paths of release 0.1.0. They stay public wherever the code moves.
+
+pub use crate::admission::{activity, preflight, revalidation};
+pub use crate::authority::{control_table as facade, refusal};
+pub use crate::driver::{diagnose, intent, loss, publisher, verdict as adjudicate};
+pub use crate::observation::{generation, inventory, queue};
+pub use crate::sql::quoting;
+pub use crate::strategy::exchange::{classify, replica, step};
+pub use crate::types::{canonical, code, finding, identity, limits, phase};
+pub use crate::verdict::evidence;
+
+/// The ports behind which every effect lives, and the values that pass through them.
+pub mod ports {
+    pub use crate::authority::read::AuthorityRead;
+    pub use crate::driver::ports::*;
+    pub use crate::observation::failure::{ReadFailure, Silence};
+    pub use crate::observation::members::*;
+}
+
+/// What a person does about a finding.
+pub mod remedies {
+    pub use crate::observation::no_generation::no_generation;
+    pub use crate::types::remedies::*;
+}
+
+/// Reads ClickHouse text by its grammar: stored DDL, table definitions and engine clauses.
+pub mod sqltext {
+    pub use crate::sql::parse::*;
+    pub use crate::types::text::printable;
+}
+
+/// What `crate::receipt` exports although it lives in a later folder.
+pub(crate) mod receipt_items {
+    pub use crate::driver::receipt::history;
+}

@@ -1,0 +1,3 @@
+//! Ways to publish a candidate. Each owns its statements, its proof and its cleanup.
+
+pub(crate) mod exchange;

@@ -1,0 +1,60 @@
+//! What stands against an operation, as a person is told it.
+
+use crate::types::code::ErrorCode;
+use crate::types::text::printable;
+
+/// Longest message of a finding; what a status shows of it is shorter.
+const MESSAGE_BYTES_MAX: usize = 4_096;
+
+/// What a finding does to an admission.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Severity {
+    /// Shown, and nothing is held back by it.
+    Warn,
+    /// It may pass by itself: looked at again with backoff.
+    Wait,
+    /// Somebody must change something.
+    Block,
+}
+
+/// One reason why an operation is not admitted.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Finding {
+    /// Waits or blocks.
+    pub severity: Severity,
+    /// Public code.
+    pub code: ErrorCode,
+    /// The rule that is not met.
+    pub rule: &'static str,
+    /// What was found, on which member. Names, numbers and codes only.
+    pub message: String,
+    /// What a person does, where the page of the code does not say it of this; see [`crate::types::remedies`].
+    pub remedy: Option<&'static str>,
+}
+
+impl Finding {
+    /// Messages hold names that servers gave, and a name can be anything: they are kept in one bounded, printable line.
+    pub fn new(severity: Severity, code: ErrorCode, rule: &'static str, message: impl Into<String>) -> Self {
+        Self { severity, code, rule, message: printable(&message.into(), MESSAGE_BYTES_MAX), remedy: None }
+    }
+
+    /// With what a person does about it.
+    pub fn remedied(self, remedy: impl Into<Option<&'static str>>) -> Self {
+        Self { remedy: remedy.into(), ..self }
+    }
+
+    /// A finding that somebody must act on.
+    pub fn block(code: ErrorCode, rule: &'static str, message: impl Into<String>) -> Self {
+        Self::new(Severity::Block, code, rule, message)
+    }
+
+    /// A finding that may pass by itself.
+    pub fn wait(code: ErrorCode, rule: &'static str, message: impl Into<String>) -> Self {
+        Self::new(Severity::Wait, code, rule, message)
+    }
+
+    /// A finding that holds nothing back.
+    pub fn warn(code: ErrorCode, rule: &'static str, message: impl Into<String>) -> Self {
+        Self::new(Severity::Warn, code, rule, message)
+    }
+}

@@ -1,0 +1,11 @@
+//! Names, digests, codes, rules, findings and limits. Every other folder builds on these.
+
+pub mod canonical;
+pub mod code;
+pub mod finding;
+pub mod identity;
+pub mod limits;
+pub mod phase;
+pub(crate) mod remedies;
+pub mod rule;
+pub(crate) mod text;

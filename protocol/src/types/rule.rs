@@ -1,0 +1,143 @@
+//! The rules of docs/protocol.md that a finding can name.
+
+use super::code::ErrorCode;
+use super::finding::Finding;
+
+/// A rule of the protocol. `Api` stands for the rules of the Kubernetes objects.
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    Hash,
+    strum::Display,
+    strum::EnumString,
+    strum::IntoStaticStr,
+    strum::VariantArray,
+)]
+#[allow(missing_docs)]
+#[non_exhaustive]
+pub enum Rule {
+    #[strum(serialize = "api")]
+    Api,
+    #[strum(serialize = "A-2")]
+    A2,
+    #[strum(serialize = "A-8")]
+    A8,
+    #[strum(serialize = "B-1")]
+    B1,
+    #[strum(serialize = "B-2")]
+    B2,
+    #[strum(serialize = "B-3")]
+    B3,
+    #[strum(serialize = "B-4")]
+    B4,
+    #[strum(serialize = "B-5")]
+    B5,
+    #[strum(serialize = "B-6")]
+    B6,
+    #[strum(serialize = "B-7")]
+    B7,
+    #[strum(serialize = "B-8")]
+    B8,
+    #[strum(serialize = "B-9")]
+    B9,
+    #[strum(serialize = "C-1")]
+    C1,
+    #[strum(serialize = "C-2")]
+    C2,
+    #[strum(serialize = "C-3")]
+    C3,
+    #[strum(serialize = "C-4")]
+    C4,
+    #[strum(serialize = "C-5")]
+    C5,
+    #[strum(serialize = "C-7")]
+    C7,
+    #[strum(serialize = "C-8")]
+    C8,
+    #[strum(serialize = "C-9")]
+    C9,
+    #[strum(serialize = "C-13")]
+    C13,
+    #[strum(serialize = "C-14")]
+    C14,
+    #[strum(serialize = "D-1")]
+    D1,
+    #[strum(serialize = "D-2")]
+    D2,
+    #[strum(serialize = "D-3")]
+    D3,
+    #[strum(serialize = "D-5")]
+    D5,
+    #[strum(serialize = "F")]
+    F,
+    #[strum(serialize = "F-2")]
+    F2,
+    #[strum(serialize = "G-2")]
+    G2,
+    #[strum(serialize = "G-3")]
+    G3,
+    #[strum(serialize = "G-4")]
+    G4,
+    #[strum(serialize = "H-1")]
+    H1,
+    #[strum(serialize = "H-2")]
+    H2,
+    #[strum(serialize = "J-1")]
+    J1,
+    #[strum(serialize = "J-2")]
+    J2,
+    #[strum(serialize = "J-3")]
+    J3,
+    #[strum(serialize = "J-4")]
+    J4,
+    #[strum(serialize = "J-5")]
+    J5,
+    #[strum(serialize = "N-2")]
+    N2,
+    #[strum(serialize = "N-3")]
+    N3,
+    #[strum(serialize = "N-4")]
+    N4,
+    #[strum(serialize = "N-5")]
+    N5,
+    #[strum(serialize = "N-6")]
+    N6,
+    #[strum(serialize = "N-7")]
+    N7,
+    #[strum(serialize = "O-1")]
+    O1,
+    #[strum(serialize = "O-2")]
+    O2,
+}
+
+impl Rule {
+    /// The id as status, logs and `explain` show it, such as `B-2`. `str::parse` reads it back.
+    pub fn id(self) -> &'static str {
+        self.into()
+    }
+
+    /// A finding that somebody must act on.
+    pub fn blocks(self, code: ErrorCode, message: impl Into<String>) -> Finding {
+        Finding::block(code, self.id(), message)
+    }
+
+    /// A finding that may go away by itself.
+    pub fn waits(self, code: ErrorCode, message: impl Into<String>) -> Finding {
+        Finding::wait(code, self.id(), message)
+    }
+
+    /// A finding that holds nothing back.
+    pub fn warns(self, code: ErrorCode, message: impl Into<String>) -> Finding {
+        Finding::warn(code, self.id(), message)
+    }
+}
+
+impl Finding {
+    /// Whether this finding is about that rule.
+    pub fn is_about(&self, rule: Rule) -> bool {
+        self.rule == rule.id()
+    }
+}
