@@ -4,21 +4,6 @@
 //! Rule ids (`A-1` … `M`) are those of the protocol's contract; a test names the rule it proves.
 #![warn(missing_docs)]
 
-/// `planted!(Bug)` marks where a wrong protocol departs from this one. It is the literal `false`, except in the build
-/// of `tools/planted` (`--cfg planted`), which shows that each departure is caught.
-#[cfg(not(planted))]
-macro_rules! planted {
-    ($bug:ident) => {
-        false
-    };
-}
-#[cfg(planted)]
-macro_rules! planted {
-    ($bug:ident) => {
-        crate::planted::is(crate::planted::Bug::$bug)
-    };
-}
-
 // Each folder imports only from those above it; tests/layers.rs of the operator checks that.
 mod types;
 
