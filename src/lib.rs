@@ -1,9 +1,18 @@
 //! The operator as a library: the binary, the tests and the demo share it.
 
 pub mod api;
+#[cfg(test)]
+#[allow(dead_code)]
+#[path = "../protocol/tests/support/build.rs"]
+mod build;
 pub mod cli;
 pub mod clickhouse;
 mod cluster_access;
 pub mod controller;
-pub mod logging;
+mod environment;
+mod kubernetes;
 pub mod receipts;
+mod released;
+mod telemetry;
+
+pub use released::root::*;

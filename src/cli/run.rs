@@ -2,9 +2,9 @@
 
 use super::access::Access;
 use super::{Failure, USAGE};
-use crate::controller::leader::Candidacy;
-use crate::controller::scope::{Scope, namespace};
 use crate::controller::{Settings, run};
+use crate::kubernetes::leader::Candidacy;
+use crate::kubernetes::scope::{Scope, namespace};
 use clap::ValueEnum;
 use std::net::SocketAddr;
 use std::process::ExitCode;
@@ -58,7 +58,7 @@ pub(super) fn main(args: Args) -> ExitCode {
             return ExitCode::from(USAGE);
         }
     };
-    crate::logging::init(args.log_format);
+    crate::telemetry::logging::init(args.log_format);
     let candidacy = args.leader_elect.then_some(Candidacy {
         namespace: args.lease_namespace,
         lease: args.lease_name,

@@ -1,11 +1,12 @@
 //! C: the facade as a raw table. Judging what a mutation meant is the protocol's business, not this module's.
 
-use super::connection::Connection;
-use super::error::mutation_outcome;
-use super::probe::Facade;
+use super::catalog::probe::Facade;
 use super::rows::SlotRow;
+use super::sql;
+use super::transport::connection::Connection;
+use super::transport::error::mutation_outcome;
+use super::transport::settings;
 use super::transport::{Answer, Endpoint};
-use super::{settings, sql};
 use futures::future::join_all;
 use publication_protocol::authority::{Mutation, MutationAnswer, MutationOutcome};
 use publication_protocol::facade::{BINDING_KEY, FacadeSeen};

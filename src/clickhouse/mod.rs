@@ -4,38 +4,18 @@
 //! one-shot transport (C-4). Nothing here decides or keeps a server's text. The only thing that is ever sent again is a read
 //! that a server refused because too many queries were running.
 
-mod activity;
-mod ask;
 mod authority;
-mod backlog;
-mod catalog;
-pub mod checkup;
-mod connection;
-mod ddl;
-pub mod error;
-#[cfg(test)]
-mod error_fuzz;
-mod header;
-mod members;
-mod meter;
-mod pace;
-mod permit;
-mod preflight;
-pub mod probe;
-mod processes;
+pub(crate) mod catalog;
+pub(crate) mod ddl;
 pub mod rows;
-pub mod scratch;
-mod settings;
-mod silence;
 pub mod sql;
-mod tls;
-mod transport;
-mod wire;
+pub(crate) mod transport;
 
+pub use crate::released::clickhouse::*;
 pub use authority::Authority;
 pub use catalog::MemberCatalog;
-pub use connection::{Connection, ConnectionError, ConnectionSpec};
+pub use catalog::processes::MemberProcesses;
 pub use ddl::{BootstrapOutcome, Clock, DistributedDdl};
-pub use processes::MemberProcesses;
-pub use tls::{ClientCertificate, TlsError, TlsMaterial};
+pub use transport::connection::{Connection, ConnectionError, ConnectionSpec};
+pub use transport::tls::{ClientCertificate, TlsError, TlsMaterial};
 pub use transport::{Answer, Endpoint, OneShot, Timeouts};

@@ -2,7 +2,7 @@
 //! `doctor` shows them all.
 
 use crate::api::{ConditionType, PublicationCluster, PublicationClusterStatus, Word};
-use crate::clickhouse::probe::ServerProbe;
+use crate::clickhouse::catalog::probe::ServerProbe;
 use publication_protocol::admission::inventory;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::facade::FacadeFact;

@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Which publications may dispatch on which cluster, by UID; in memory only, since a new process begins with full caches.
 #[derive(Debug, Default)]
-pub(super) struct Claims(Mutex<State>);
+pub(crate) struct Claims(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
@@ -16,7 +16,7 @@ struct State {
 
 impl Claims {
     /// Before a witness is written. False: the cluster was let go, and nothing may begin there.
-    pub(super) fn claim(&self, publication: &str, cluster: &str) -> bool {
+    pub(crate) fn claim(&self, publication: &str, cluster: &str) -> bool {
         let mut state = self.lock();
         if state.let_go.contains(cluster) {
             return false;
@@ -26,20 +26,20 @@ impl Claims {
     }
 
     /// The publication shows no witness any more, or is over.
-    pub(super) fn give_back(&self, publication: &str) {
+    pub(crate) fn give_back(&self, publication: &str) {
         self.lock().held.remove(publication);
     }
 
     /// Drops what is held for publications that are not there: one whose finalizer was taken away by hand ends without a pass.
     /// The cache is read under the lock: whoever claims is in it before.
-    pub(super) fn keep(&self, there: impl FnOnce() -> HashSet<String>) {
+    pub(crate) fn keep(&self, there: impl FnOnce() -> HashSet<String>) {
         let mut state = self.lock();
         let there = there();
         state.held.retain(|publication, _| there.contains(publication));
     }
 
     /// Before the cluster's finalizer goes. False: something may have begun there that the caches do not show yet.
-    pub(super) fn let_go(&self, cluster: &str) -> bool {
+    pub(crate) fn let_go(&self, cluster: &str) -> bool {
         let mut state = self.lock();
         if state.held.values().any(|held| held == cluster) {
             return false;

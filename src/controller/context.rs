@@ -1,20 +1,20 @@
 //! What all reconciliations share.
 
-use super::attempts::Attempt;
 use super::claims::Claims;
-use super::environment::now;
-use super::health::Readiness;
-use super::leader::Term;
-use super::left::Left;
-use super::metrics::Metrics;
-use super::phase_time::Entered;
-use super::places::Places;
-use super::receipts::Lists;
-use super::refused::Refused;
-use super::scope::Scope;
-use super::turns::Ended;
-use super::written::Written;
+use super::cluster::attempts::Attempt;
+use super::publication::scheduling::left::Left;
+use super::publication::scheduling::places::Places;
+use super::publication::scheduling::turns::Ended;
+use super::publication::status::phase_time::Entered;
 use crate::api::{ClusterPublication, PublicationCluster};
+use crate::environment::now;
+use crate::kubernetes::leader::Term;
+use crate::kubernetes::refused::Refused;
+use crate::kubernetes::scope::Scope;
+use crate::kubernetes::written::Written;
+use crate::receipts::store::Lists;
+use crate::telemetry::health::Readiness;
+use crate::telemetry::metrics::Metrics;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::Client;
 use kube::runtime::controller::Action;
@@ -32,56 +32,56 @@ const STARTING_MS: u64 = 10_000;
 
 /// Remembered between passes over one object, in memory only.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Remembered {
-    pub(super) memory: Memory,
-    pub(super) retries: Retries,
+pub(crate) struct Remembered {
+    pub(crate) memory: Memory,
+    pub(crate) retries: Retries,
     /// G-4: what a person may have changed since the last pass; none = first pass of this process.
-    pub(super) inputs: Option<String>,
+    pub(crate) inputs: Option<String>,
     /// For the receipt: what was written and seen of the present operation.
-    pub(super) history: (Option<Digest>, Vec<Look>),
+    pub(crate) history: (Option<Digest>, Vec<Look>),
     /// For the time that it takes.
-    pub(super) entered: Option<Entered>,
+    pub(crate) entered: Option<Entered>,
     /// When a pass saw the record, and that an older object goes first, on this process's clock.
-    pub(super) behind_ms: Option<u64>,
+    pub(crate) behind_ms: Option<u64>,
     /// B-6: the last attempt to create a facade.
-    pub(super) attempt: Option<Attempt>,
+    pub(crate) attempt: Option<Attempt>,
     /// When a cluster was examined last, on this process's clock.
-    pub(super) examined_ms: Option<u64>,
+    pub(crate) examined_ms: Option<u64>,
 }
 
 /// What all reconciliations share.
-pub(super) struct Context {
-    pub(super) client: Client,
+pub(crate) struct Context {
+    pub(crate) client: Client,
     /// Where anything is looked at.
-    pub(super) scope: Scope,
+    pub(crate) scope: Scope,
     /// UID of the Kubernetes cluster: that of its kube-system namespace.
-    pub(super) kube_uid: String,
-    pub(super) clusters: Store<PublicationCluster>,
-    pub(super) publications: Store<ClusterPublication>,
-    pub(super) recorder: Recorder,
-    pub(super) metrics: Arc<Metrics>,
+    pub(crate) kube_uid: String,
+    pub(crate) clusters: Store<PublicationCluster>,
+    pub(crate) publications: Store<ClusterPublication>,
+    pub(crate) recorder: Recorder,
+    pub(crate) metrics: Arc<Metrics>,
     /// All caches have their first list.
-    pub(super) ready: Arc<Readiness>,
+    pub(crate) ready: Arc<Readiness>,
     /// Wakes objects that wait behind another one of the same target.
-    pub(super) wake: futures::channel::mpsc::UnboundedSender<ObjectRef<ClusterPublication>>,
+    pub(crate) wake: futures::channel::mpsc::UnboundedSender<ObjectRef<ClusterPublication>>,
     /// Has a cluster probed: a pass found its facade otherwise than its status says.
-    pub(super) probe: futures::channel::mpsc::UnboundedSender<ObjectRef<PublicationCluster>>,
+    pub(crate) probe: futures::channel::mpsc::UnboundedSender<ObjectRef<PublicationCluster>>,
     remembered: Mutex<HashMap<String, Remembered>>,
     verdicts: Mutex<HashSet<String>>,
     /// A cluster is let go, or published on.
-    pub(super) claims: Arc<Claims>,
+    pub(crate) claims: Arc<Claims>,
     /// Slots that ended objects still hold.
-    pub(super) left: Arc<Left>,
+    pub(crate) left: Arc<Left>,
     /// Nobody waits for them any more.
-    pub(super) ended: Ended,
+    pub(crate) ended: Ended,
     /// When this process began to work, by the wall clock.
-    pub(super) since_ms: u64,
+    pub(crate) since_ms: u64,
     /// Passes that are under way.
-    pub(super) places: Places,
-    pub(super) receipts: Lists,
-    pub(super) written: Arc<Written>,
+    pub(crate) places: Places,
+    pub(crate) receipts: Lists,
+    pub(crate) written: Arc<Written>,
     /// Writes that the API server did not take.
-    pub(super) refused: Refused,
+    pub(crate) refused: Refused,
     stopping: Arc<AtomicBool>,
     term: Arc<Term>,
     halted: AtomicBool,
@@ -89,7 +89,7 @@ pub(super) struct Context {
 
 impl Context {
     #[allow(clippy::too_many_arguments)]
-    pub(super) fn new(
+    pub(crate) fn new(
         client: Client,
         scope: Scope,
         kube_uid: String,
@@ -133,38 +133,38 @@ impl Context {
 
     /// How soon caches are looked at again that have no first list yet, or lack our last write. After a while it is a kind or a
     /// right that is missing, and there may be thousands of objects.
-    pub(super) fn caches_again(&self) -> Action {
+    pub(crate) fn caches_again(&self) -> Action {
         let starting = now().wall_ms.saturating_sub(self.since_ms) < STARTING_MS;
         let soon = starting || self.ready.is_ready();
         Action::requeue(if soon { Duration::from_millis(200) } else { Duration::from_secs(5) })
     }
 
-    pub(super) fn remembered(&self, uid: &str) -> Remembered {
+    pub(crate) fn remembered(&self, uid: &str) -> Remembered {
         self.lock().get(uid).cloned().unwrap_or_default()
     }
 
-    pub(super) fn status_is_unwritable(&self, object: &ClusterPublication) -> bool {
+    pub(crate) fn status_is_unwritable(&self, object: &ClusterPublication) -> bool {
         let Some(uid) = &object.metadata.uid else { return false };
         self.lock().get(uid).is_some_and(|known| known.retries.status_is_unwritable())
     }
 
-    pub(super) fn remember(&self, uid: &str, what: Remembered) {
+    pub(crate) fn remember(&self, uid: &str, what: Remembered) {
         self.lock().insert(uid.to_owned(), what);
     }
 
-    pub(super) fn forget(&self, uid: &str) {
+    pub(crate) fn forget(&self, uid: &str) {
         self.lock().remove(uid);
         self.claims.give_back(uid);
         self.take_verdict(uid);
     }
 
     /// G-4: a verdict took effect that concerns this object.
-    pub(super) fn verdict_took_effect(&self, uid: &str) {
+    pub(crate) fn verdict_took_effect(&self, uid: &str) {
         self.verdicts.lock().unwrap_or_else(PoisonError::into_inner).insert(uid.to_owned());
     }
 
     /// G-4: whether one did since the last pass began.
-    pub(super) fn take_verdict(&self, uid: &str) -> bool {
+    pub(crate) fn take_verdict(&self, uid: &str) -> bool {
         self.verdicts.lock().unwrap_or_else(PoisonError::into_inner).remove(uid)
     }
 
@@ -174,12 +174,12 @@ impl Context {
 
     /// Nothing new is dispatched: shutting down, C-4 was broken, or another process may lead. The lease is asked itself:
     /// whoever renews it may come late, or may have been suspended with us.
-    pub(super) fn is_stopping(&self) -> bool {
+    pub(crate) fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::SeqCst) || self.halted.load(Ordering::SeqCst) || self.term.is_over()
     }
 
     /// C-4: a correctness failure stops all dispatching until somebody restarts the operator knowingly.
-    pub(super) fn halt(&self) {
+    pub(crate) fn halt(&self) {
         self.halted.store(true, Ordering::SeqCst);
         self.metrics.halt();
         tracing::error!("a correctness check failed: nothing is dispatched any more (C-4, H-1)");
@@ -187,7 +187,7 @@ impl Context {
 }
 
 /// Whole seconds, as Kubernetes stores them: finer ones would look like a change at each pass.
-pub(super) fn kube_now() -> Time {
+pub(crate) fn kube_now() -> Time {
     let seconds = k8s_openapi::jiff::Timestamp::now().as_second();
     Time(
         k8s_openapi::jiff::Timestamp::from_second(seconds)

@@ -1,11 +1,11 @@
 //! Objects as they are in the API server in each state, for the health checks of examples/gitops: written by the code that
 //! writes the real ones.
 
-use super::build::{CANDIDATE, TARGET, record_in};
-use super::cluster::{self, Examined};
-use super::status::{self, Facts};
-use super::verdict;
+use super::cluster::reconcile::{self as cluster, Examined};
+use super::publication::status::{self, Facts};
+use super::verdict::reconcile as verdict;
 use crate::api::{ClusterPublication, PublicationCluster, PublicationVerdict};
+use crate::build::{CANDIDATE, TARGET, record_in};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use publication_protocol::adjudicate::Outcome;
 use publication_protocol::code::ErrorCode;

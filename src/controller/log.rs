@@ -2,10 +2,10 @@
 //!
 //! Only what is new is said, and nothing that may not stand in a status: no Secret, no SQL, no row.
 
-use super::findings::{is_said, told};
-use super::status::camel;
-use super::stuck;
+use super::publication::status::camel;
+use super::publication::status::stuck;
 use crate::api::{ClusterPublication, Outcome, PublicationCluster, PublicationVerdict};
+use crate::kubernetes::findings::{is_said, told};
 use kube::ResourceExt;
 use publication_protocol::driver::{End, Report};
 use publication_protocol::finding::Finding;
@@ -18,19 +18,19 @@ const TEXT_BYTES_MAX: usize = 1000;
 // Spans are of the highest level: no filter that shows a line hides what the line is about. In JSON `name` is the span's.
 
 /// Around a pass over a publication.
-pub(super) fn publication(object: &ClusterPublication) -> Span {
+pub(crate) fn publication(object: &ClusterPublication) -> Span {
     let (namespace, name) = (object.namespace(), object.name_any());
     error_span!("publication", namespace, object = name, operation = shown(object))
 }
 
 /// Around a pass over a verdict.
-pub(super) fn verdict(object: &PublicationVerdict) -> Span {
+pub(crate) fn verdict(object: &PublicationVerdict) -> Span {
     let (namespace, name) = (object.namespace(), object.name_any());
     error_span!("verdict", namespace, object = name, operation = object.spec.operation_id.as_deref())
 }
 
 /// Around a pass over a cluster.
-pub(super) fn cluster(object: &PublicationCluster) -> Span {
+pub(crate) fn cluster(object: &PublicationCluster) -> Span {
     let (namespace, name) = (object.namespace(), object.name_any());
     error_span!("cluster", namespace, object = name)
 }
@@ -40,19 +40,19 @@ fn shown(object: &ClusterPublication) -> Option<&str> {
 }
 
 /// The operation that the present pass is about, where the object does not show it yet.
-pub(super) fn identify(object: &ClusterPublication, operation: &str) {
+pub(crate) fn identify(object: &ClusterPublication, operation: &str) {
     if shown(object) != Some(operation) {
         Span::current().record("operation", operation);
     }
 }
 
 /// Called as soon as the write is verified, so that phases and statements appear in the order in which they happened.
-pub(super) fn phase(phase: Phase) {
+pub(crate) fn phase(phase: Phase) {
     info!(phase = camel(phase), "a phase is written to the record");
 }
 
 /// What a pass found that the object does not say yet.
-pub(super) fn tell(object: &ClusterPublication, report: &Report) {
+pub(crate) fn tell(object: &ClusterPublication, report: &Report) {
     let old = object.status.clone().unwrap_or_default();
     if let Some((code, reason)) = told(&report.findings, TEXT_BYTES_MAX)
         && !is_said(&old, code, report.end)
@@ -78,7 +78,7 @@ pub(super) fn tell(object: &ClusterPublication, report: &Report) {
 }
 
 /// Of an object whose status is written anew: what stands against it, or nothing.
-pub(super) fn settled(finding: Option<&Finding>, good: &str) {
+pub(crate) fn settled(finding: Option<&Finding>, good: &str) {
     match finding {
         Some(Finding { code, rule, message, .. }) => {
             warn!(code = code.as_str(), rule, reason = message, "something stands against it");
@@ -88,7 +88,7 @@ pub(super) fn settled(finding: Option<&Finding>, good: &str) {
 }
 
 /// The pass is repeated; whatever it did is in the record.
-pub(super) fn failed(error: &kube::Error) {
+pub(crate) fn failed(error: &kube::Error) {
     warn!(%error, "a write to the Kubernetes API failed; looking again");
 }
 

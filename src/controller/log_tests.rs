@@ -1,8 +1,8 @@
-use super::super::census::tests::object;
-use super::super::credentials::connect;
 use super::*;
 use crate::cli::LogFormat;
-use crate::logging::subscriber;
+use crate::cluster_access::credentials::connect;
+use crate::telemetry::census::tests::object;
+use crate::telemetry::logging::subscriber;
 use http::{Request, Response};
 use kube::Client;
 use kube::client::Body;

@@ -1,61 +1,21 @@
 //! The controllers: observe -> decide -> perform -> project. Decisions are the protocol crate's.
 
-mod attempts;
-mod bootstrap;
-#[cfg(test)]
-#[allow(dead_code)]
-#[path = "../../protocol/tests/support/build.rs"]
-mod build;
-mod census;
-mod claims;
-mod cluster;
-mod conditions;
-mod context;
-mod creation;
-mod deadline;
-pub(crate) mod environment;
-mod events;
-mod evidence;
-mod expiry;
-mod findings;
-mod guard;
-mod health;
+pub(crate) mod claims;
+pub(crate) mod cluster;
+pub(crate) mod context;
 #[cfg(test)]
 mod health_fixtures;
-mod inputs;
-mod kube_writes;
-pub(crate) mod leader;
-mod left;
-mod listed;
-mod log;
-mod loss;
-mod merged;
-mod metered;
-mod metrics;
-mod owners;
-mod pass;
-mod phase_time;
-mod places;
-mod progress;
-mod publication;
-mod receipts;
-mod refused;
-mod reprobe;
-mod resolve;
-mod room;
-pub(crate) mod scope;
-mod stages;
-mod status;
-mod stuck;
-mod turns;
+pub(crate) mod log;
+pub(crate) mod publication;
 mod verdict;
-mod watch;
-mod watch_backoff;
-mod written;
 
 use crate::api::{ClusterPublication, PublicationCluster, PublicationVerdict};
-use crate::cluster_access::credentials;
-use census::Census;
+use crate::kubernetes::leader::{Candidacy, Candidate, Term};
+use crate::kubernetes::scope::Scope;
+use crate::kubernetes::watch::{changes, intent_hash, spec_hash};
+use crate::telemetry::census::Census;
+use crate::telemetry::health;
+use crate::telemetry::metrics::Metrics;
 use context::Context;
 use futures::future::{BoxFuture, Shared};
 use futures::{FutureExt, StreamExt};
@@ -66,9 +26,7 @@ use kube::runtime::events::{Recorder, Reporter};
 use kube::runtime::reflector::store::Writer;
 use kube::runtime::reflector::{self, ObjectRef, Store};
 use kube::{Api, Client, ResourceExt};
-use leader::{Candidacy, Candidate, Term};
-use metrics::Metrics;
-use scope::Scope;
+use publication::{expiry, resolve};
 use std::collections::HashMap;
 use std::error::Error;
 use std::net::SocketAddr;
@@ -76,7 +34,6 @@ use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use watch::{changes, intent_hash, spec_hash};
 
 /// Passes that go on when leadership is lost: they begin nothing new. Their end is of no account to the next leader.
 const DRAIN_AFTER_LOSS: Duration = Duration::from_secs(30);
@@ -235,7 +192,7 @@ async fn work(parts: Parts, stop: Shared<BoxFuture<'static, ()>>) {
     ));
     let at = (&client, &scope);
     let cluster_stream = changes(at, cluster_writer, ready.caches(), |c: &PublicationCluster| {
-        spec_hash(c, cluster::lost_its_guard(c).then_some("unguarded"))
+        spec_hash(c, cluster::reconcile::lost_its_guard(c).then_some("unguarded"))
     });
     let publication_stream =
         changes(at, publication_writer, ready.caches(), |p: &ClusterPublication| intent_hash(p, None));
@@ -263,7 +220,7 @@ async fn work(parts: Parts, stop: Shared<BoxFuture<'static, ()>>) {
         .with_config(config.clone())
         .reconcile_on(to_probe)
         .graceful_shutdown_on(stop_clusters)
-        .run(|object, ctx| caught(cluster::reconcile(object, ctx)), retry, Arc::clone(&context))
+        .run(|object, ctx| caught(cluster::reconcile::reconcile(object, ctx)), retry, Arc::clone(&context))
         .for_each(told);
     let users = publications.clone();
     let ttls: Mutex<HashMap<ObjectRef<PublicationCluster>, _>> = Mutex::default();
@@ -278,12 +235,16 @@ async fn work(parts: Parts, stop: Shared<BoxFuture<'static, ()>>) {
         })
         .reconcile_on(woken)
         .graceful_shutdown_on(stop_publications)
-        .run(|object, ctx| caught(publication::reconcile(object, ctx)), retry, Arc::clone(&context))
+        .run(
+            |object, ctx| caught(publication::reconcile::reconcile(object, ctx)),
+            retry,
+            Arc::clone(&context),
+        )
         .for_each(told);
     let for_verdicts = Controller::for_stream(verdict_stream, verdicts)
         .with_config(config)
         .graceful_shutdown_on(stop_verdicts)
-        .run(|object, ctx| caught(verdict::reconcile(object, ctx)), retry, context)
+        .run(|object, ctx| caught(verdict::reconcile::reconcile(object, ctx)), retry, context)
         .for_each(told);
     tracing::info!(namespaces = %scope, "running");
     futures::join!(for_clusters, for_publications, for_verdicts);

@@ -5,10 +5,10 @@
 use super::judge::plain;
 use super::report::Step;
 use crate::cli::note::{Level, Note};
-use crate::clickhouse::scratch::{Each, ScratchTables};
+use crate::clickhouse::ddl::scratch::{Each, ScratchTables};
 use crate::clickhouse::sql::{Scratch, ScratchStep};
 use crate::clickhouse::{BootstrapOutcome, Connection, DistributedDdl};
-use crate::controller::environment::{System, now};
+use crate::environment::{System, now};
 use publication_protocol::authority::{Mutation, MutationOutcome, Predicate};
 use publication_protocol::canonical::{Canonical, Digest};
 use publication_protocol::identity::{Action, CorrelationToken};

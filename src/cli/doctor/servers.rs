@@ -3,8 +3,8 @@
 use super::judge::{Seen, Told, named, plain};
 use crate::api::PublicationCluster;
 use crate::cli::note::{Level, Note};
-use crate::clickhouse::checkup::Checkup;
-use crate::clickhouse::probe::ServerProbe;
+use crate::clickhouse::catalog::checkup::Checkup;
+use crate::clickhouse::catalog::probe::ServerProbe;
 use crate::cluster_access::examination::{
     among_members, capabilities, facade_facts, inventory_of, member_of, was_complete, was_proved,
 };

@@ -7,7 +7,7 @@ use crate::cli::access::stated;
 use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog, MemberProcesses};
 use crate::cluster_access::credentials::{connect_as_caller, deadlines};
 use crate::cluster_access::no_cluster;
-use crate::controller::environment::{System, now};
+use crate::environment::{System, now};
 use kube::{Api, Client, ResourceExt};
 use publication_protocol::adjudicate::{ClusterAfresh, ClusterName, Ports, SlotName, look, look_at_cluster};
 use publication_protocol::driver::Memory;

@@ -1,4 +1,4 @@
-//! SQL of preflight (see [`crate::clickhouse::preflight`]): catalogs of one server, asked at its own endpoint.
+//! SQL of preflight (see [`crate::clickhouse::catalog::preflight`]): catalogs of one server, asked at its own endpoint.
 
 use super::{Inner, OWN_DATABASES, SERVER, Sql, joined, literal, literals};
 use publication_protocol::facade::FACADE_TABLE;

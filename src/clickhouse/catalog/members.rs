@@ -1,0 +1,100 @@
+//! What one look at a member says (B-2): every row is the answering server's own, or there is no evidence.
+
+use crate::clickhouse::rows::{
+    Attributed, CatalogRow, ClusterViewRow, CountRow, DatabaseRow, HealthRow, Held, LookRow, MutationRow,
+    ReplicationRow,
+};
+use publication_protocol::generation::{Replication, TableFact, TableRow, table_fact};
+use publication_protocol::identity::ServerUuid;
+use publication_protocol::inventory::ClusterRow;
+use publication_protocol::ports::{Health, MemberAnswer, MembersAsk, ReadFailure};
+use std::collections::BTreeMap;
+
+/// One answer for each look, duplicates kept; counts are attributed by identity, never by order.
+pub(in crate::clickhouse) fn answers(
+    ask: &MembersAsk,
+    looks: Vec<LookRow>,
+    counts: &[CountRow],
+) -> Result<Vec<MemberAnswer>, ReadFailure> {
+    // A server that counted but gave no catalog came or went between two queries: no evidence.
+    if counts.iter().any(|count| looks.iter().all(|look| look.server != count.server)) {
+        return Err(ReadFailure::WrongServer);
+    }
+    looks.into_iter().map(|look| answer(ask, look, counts)).collect()
+}
+
+fn answer(ask: &MembersAsk, look: LookRow, counts: &[CountRow]) -> Result<MemberAnswer, ReadFailure> {
+    let LookRow { server, version, views, databases, tables, replication, health, mutations } = look;
+    let views: Vec<ClusterViewRow> = own(&server, views)?;
+    let databases: Vec<DatabaseRow> = own(&server, databases)?;
+    let tables: Vec<CatalogRow> = own(&server, tables)?;
+    let replication: Vec<ReplicationRow> = own(&server, replication)?;
+    let health: Vec<HealthRow> = own(&server, health)?;
+    let mutations: Vec<MutationRow> = own(&server, mutations)?;
+    let fact = |name: &String| {
+        tables.iter().find(|row| row.name == *name).map_or(TableFact::Absent, |row| {
+            table_fact(&table_row(row, replication.iter().find(|row| row.table == *name)))
+        })
+    };
+    Ok(MemberAnswer {
+        server_uuid: ServerUuid::parse(&server).ok_or(ReadFailure::Malformed)?,
+        server_version: version,
+        view: views.iter().map(cluster_row).collect(),
+        database_engine: databases.into_iter().next().map(|row| row.engine),
+        tables: ask.names.iter().map(|name| (name.clone(), fact(name))).collect::<BTreeMap<_, _>>(),
+        health: health.first().map(|row| judged(row, mutations.len() as u64)),
+        count: counts.iter().find(|count| count.server == server).map(|count| count.rows),
+    })
+}
+
+/// The rows that a look holds, each of them by the server that gave it.
+fn own<T: Held + Attributed + From<T::Columns>>(
+    server: &str,
+    held: Vec<T::Columns>,
+) -> Result<Vec<T>, ReadFailure> {
+    let rows: Vec<T> = held.into_iter().map(T::from).collect();
+    if rows.iter().all(|row| row.server() == server) { Ok(rows) } else { Err(ReadFailure::WrongServer) }
+}
+
+pub(in crate::clickhouse) fn cluster_row(row: &ClusterViewRow) -> ClusterRow {
+    ClusterRow {
+        shard: row.shard_num,
+        replica: row.replica_num,
+        host: row.host_name.clone(),
+        port: row.port,
+        is_local: row.is_local != 0,
+        internal_replication: Some(row.internal_replication != 0),
+    }
+}
+
+fn table_row(row: &CatalogRow, replication: Option<&ReplicationRow>) -> TableRow {
+    let keys = [&row.sorting_key, &row.primary_key, &row.partition_key, &row.sampling_key];
+    TableRow {
+        uuid: row.uuid.clone(),
+        engine: row.engine.clone(),
+        engine_full: row.engine_full.clone(),
+        create_query: row.create_table_query.clone(),
+        keys: keys.map(Clone::clone),
+        replication: replication.map(|found| Replication {
+            zookeeper_name: found.zookeeper_name.clone(),
+            zookeeper_path: found.zookeeper_path.clone(),
+            replica_name: found.replica_name.clone(),
+        }),
+    }
+}
+
+fn judged(row: &HealthRow, unfinished_mutations: u64) -> Health {
+    Health {
+        readonly: row.is_readonly != 0,
+        session_expired: row.is_session_expired != 0,
+        queue_size: row.queue_size,
+        lost_parts: row.lost_part_count,
+        parts_to_check: row.parts_to_check,
+        active_replicas: row.active_replicas,
+        total_replicas: row.total_replicas,
+        log_max_index: row.log_max_index,
+        log_pointer: row.log_pointer,
+        keeper_exception: row.keeper_exception != 0,
+        unfinished_mutations,
+    }
+}

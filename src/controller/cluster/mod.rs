@@ -1,0 +1,8 @@
+//! The controller of `PublicationCluster`. Start reading at `reconcile`.
+
+pub(crate) mod attempts;
+mod bootstrap;
+mod creation;
+pub(crate) mod guard;
+mod loss;
+pub(crate) mod reconcile;

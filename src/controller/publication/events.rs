@@ -1,0 +1,115 @@
+//! Events at phase changes, new errors and new causes of a standstill, none on re-observation.
+
+use super::status::camel;
+use super::status::stuck;
+use crate::api::{ClusterPublication, ClusterPublicationStatus, Outcome};
+use crate::controller::context::Context;
+use crate::kubernetes::conditions::cut;
+use crate::kubernetes::findings::{is_said, told};
+use kube::Resource;
+use kube::runtime::events::{Event, EventType};
+use publication_protocol::driver::{End, Report};
+use publication_protocol::phase::Phase;
+
+/// A note may have 1024 bytes.
+const NOTE_BYTES_MAX: usize = 1000;
+
+/// Publishes what is new in this pass. Losing an event loses nothing else.
+pub(crate) async fn publish(
+    ctx: &Context,
+    object: &ClusterPublication,
+    old: &ClusterPublicationStatus,
+    report: &Report,
+    tell_news: bool,
+) {
+    let reference = object.object_ref(&());
+    for event in of_pass(old, report, tell_news) {
+        if let Err(error) = ctx.recorder.publish(&event, &reference).await {
+            tracing::debug!(error = %error, "an event could not be published");
+        }
+    }
+}
+
+/// What a conflict kept out of the status is the next pass's to tell: it would be told twice, or not when it comes back.
+fn of_pass(old: &ClusterPublicationStatus, report: &Report, tell_news: bool) -> Vec<Event> {
+    let news = if tell_news { news(old, report) } else { Vec::new() };
+    phases(report).into_iter().chain(news).collect()
+}
+
+/// Only this pass knows which phases it passed.
+fn phases(report: &Report) -> Vec<Event> {
+    let passed = |phase: &Phase| {
+        let phase = camel(*phase);
+        // The recorder's key ignores the note, so the phase is in the reason.
+        normal(&phase, "Publish", format!("the authority record is {phase}"))
+    };
+    report.passed.iter().map(passed).collect()
+}
+
+/// What the status did not say before this pass.
+fn news(old: &ClusterPublicationStatus, report: &Report) -> Vec<Event> {
+    let mut events = Vec::new();
+    if let Some((code, text)) = told(&report.findings, NOTE_BYTES_MAX)
+        && !is_said(old, code, report.end)
+    {
+        events.push(Event {
+            type_: if report.end == End::Waiting { EventType::Normal } else { EventType::Warning },
+            reason: code.reason().to_owned(),
+            note: Some(cut(&text, NOTE_BYTES_MAX)),
+            // The recorder's key ignores the note: an end is not one more of the same.
+            action: if report.end == End::Failed { "End" } else { "Observe" }.to_owned(),
+            secondary: None,
+        });
+    }
+    if let Some((cause, message)) = stuck::reason(report)
+        && report.findings.is_empty()
+        && old.cause.as_deref() != Some(cause.as_str())
+    {
+        events.push(Event {
+            type_: EventType::Warning,
+            reason: cause.to_string(),
+            note: Some(cut(&message, NOTE_BYTES_MAX)),
+            action: "Observe".to_owned(),
+            secondary: None,
+        });
+    }
+    if report.end == End::Succeeded && old.outcome != Some(Outcome::Succeeded) {
+        let proved = match report.findings.is_empty() {
+            true => "every replica serves the desired generation",
+            false => "published earlier; not every replica was seen to serve it now",
+        };
+        events.push(normal("Succeeded", "Prove", proved.to_owned()));
+    }
+    events
+}
+
+fn normal(reason: &str, action: &str, note: String) -> Event {
+    Event {
+        type_: EventType::Normal,
+        reason: reason.to_owned(),
+        note: Some(note),
+        action: action.to_owned(),
+        secondary: None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use publication_protocol::code::ErrorCode;
+    use publication_protocol::finding::Finding;
+
+    // proves: F-2
+    #[test]
+    fn what_the_status_could_not_take_is_left_to_the_next_pass() {
+        let behind = Finding::wait(ErrorCode::CandidateNotConverged, "B-8", "queue_size = 1");
+        let report =
+            Report { passed: vec![Phase::Prepared], ..Report::of_nothing(End::Waiting, vec![behind]) };
+        let reasons = |written| {
+            let events = of_pass(&ClusterPublicationStatus::default(), &report, written);
+            events.into_iter().map(|event| event.reason).collect::<Vec<_>>()
+        };
+        assert_eq!(reasons(false), ["Prepared"]);
+        assert_eq!(reasons(true), ["Prepared", "CandidateNotConverged"]);
+    }
+}

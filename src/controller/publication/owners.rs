@@ -1,0 +1,68 @@
+//! What the protocol asks of Kubernetes: the witness (C-14) and whether an owner is gone (C-11).
+
+use super::scheduling::left::Left;
+use super::status;
+use crate::api::ClusterPublication;
+use crate::controller::claims::Claims;
+use crate::kubernetes::scope::Scope;
+use crate::kubernetes::writes::{Version, apply_status_over};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::{Api, Client, ResourceExt};
+use publication_protocol::identity::RootId;
+use publication_protocol::ports::Owners;
+use publication_protocol::record::Owner;
+use std::sync::Arc;
+
+/// Serves one pass over one object.
+#[derive(Clone)]
+pub(crate) struct ObjectOwners {
+    pub(crate) client: Client,
+    pub(crate) scope: Scope,
+    pub(crate) object: Arc<ClusterPublication>,
+    /// UID of the PublicationCluster.
+    pub(crate) cluster: String,
+    pub(crate) claims: Arc<Claims>,
+    pub(crate) left: Arc<Left>,
+    pub(crate) operation: String,
+    pub(crate) version: Version,
+    pub(crate) now: fn() -> Time,
+}
+
+impl Owners for ObjectOwners {
+    async fn witness(&self, root: RootId, version: u64) -> bool {
+        if !self.claims.claim(&self.object.uid().unwrap_or_default(), &self.cluster) {
+            tracing::warn!("the PublicationCluster was deleted; nothing begins there");
+            return false;
+        }
+        let old = self.object.status.clone().unwrap_or_default();
+        let facts = (self.object.metadata.generation, self.operation.as_str(), root, version);
+        let shown = status::witness(&old, facts, &(self.now)());
+        match apply_status_over(&self.client, self.object.as_ref(), &shown, &self.version).await {
+            Ok(()) => true,
+            Err(error) => {
+                tracing::warn!(error = %error, "the witness could not be written");
+                false
+            }
+        }
+    }
+
+    async fn owner_gone(&self, owner: &Owner) -> Option<bool> {
+        // Where nobody looks nothing is known to be gone.
+        if !self.scope.holds(&owner.namespace) {
+            return None;
+        }
+        let api: Api<ClusterPublication> = Api::namespaced(self.client.clone(), &owner.namespace);
+        match api.get_opt(&owner.name).await {
+            Ok(found) => {
+                let found = found.filter(|object| object.uid().as_deref() == Some(owner.uid.as_str()));
+                found.iter().for_each(|object| self.left.found(object));
+                Some(found.is_none())
+            }
+            Err(_) => None,
+        }
+    }
+}
+
+#[cfg(test)]
+#[path = "owners_tests.rs"]
+mod tests;

@@ -1,0 +1,5 @@
+//! Which publication is reconciled when.
+
+pub(crate) mod left;
+pub(crate) mod places;
+pub(crate) mod turns;

@@ -1,0 +1,224 @@
+//! Whose turn it is among the publications of one target: the oldest that could go goes first. The caches alone tell.
+
+use crate::api::{ClusterPublication, ConditionType, PublicationCluster};
+use crate::cluster_access::created_ms;
+use crate::controller::context::Context;
+use crate::controller::publication::resolve::{cluster_ref, is_finished, same_target};
+use crate::controller::publication::status::stages;
+use crate::environment::now;
+use kube::ResourceExt;
+use kube::runtime::reflector::ObjectRef;
+use publication_protocol::driver::{End, Held, Report, Requeue};
+use publication_protocol::intent::Intent;
+use publication_protocol::limits::STALLED_REOBSERVE_MS;
+use std::collections::HashSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// How soon who waits looks by itself. The end of the one before wakes it; that one may also leave the queue without an end.
+const LOOK_AGAIN_MS: u64 = 10_000;
+/// How long an object without a status is waited for, from its creation or this process's start on.
+const UNSEEN_MS_MAX: u64 = 60_000;
+
+/// Objects whose end this process has written and the cache may not show yet, by UID: nobody waits for them any more.
+#[derive(Debug, Default)]
+pub(crate) struct Ended(Mutex<HashSet<String>>);
+
+impl Ended {
+    fn lock(&self) -> MutexGuard<'_, HashSet<String>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The cache shows its end by now.
+    pub(crate) fn forget(&self, object: &ClusterPublication) {
+        self.lock().remove(&object.uid().unwrap_or_default());
+    }
+}
+
+/// The object of the same target that goes first: by creation time, then by name.
+pub(crate) fn behind(ctx: &Context, object: &ClusterPublication) -> Option<String> {
+    let now_ms = now().wall_ms;
+    let is_new = |since_ms: u64| now_ms < since_ms.max(ctx.since_ms).saturating_add(UNSEEN_MS_MAX);
+    let returns = ctx.clusters.get(&cluster_ref(object)).is_some_and(|cluster| returns(&cluster, is_new));
+    let line = Line { is_new: &is_new, returns };
+    let mut others = ctx.publications.state();
+    others.retain(|other| !ctx.status_is_unwritable(other));
+    first_before(object, &others, &ctx.ended, &line)
+}
+
+/// Whether the cluster is in trouble that keeps every publication out, or was until just now: they are looked at again.
+fn returns(cluster: &PublicationCluster, is_new: impl Fn(u64) -> bool) -> bool {
+    let conditions = cluster.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
+    let Some(ready) = conditions.iter().find(|c| c.type_ == ConditionType::Ready.as_str()) else {
+        return false;
+    };
+    let since = u64::try_from(ready.last_transition_time.0.as_millisecond()).unwrap_or_default();
+    let kept_out = || stages::KEPT_OUT.iter().any(|code| code.reason() == ready.reason);
+    if ready.status == "True" { is_new(since) } else { kept_out() }
+}
+
+/// Who keeps a place without having been found ready.
+struct Line<'a> {
+    /// Whether what happened at this time may not have been looked at yet.
+    is_new: &'a dyn Fn(u64) -> bool,
+    /// See [`returns`].
+    returns: bool,
+}
+
+fn first_before(
+    object: &ClusterPublication,
+    all: &[Arc<ClusterPublication>],
+    ended: &Ended,
+    line: &Line<'_>,
+) -> Option<String> {
+    let place = |o: &ClusterPublication| (created_ms(o), o.namespace().unwrap_or_default(), o.name_any());
+    let own = place(object);
+    let ended = ended.lock();
+    let before = all
+        .iter()
+        .filter(|o| same_target(o, object) && place(o) < own && line.has(o))
+        .filter(|o| !o.metadata.uid.as_ref().is_some_and(|uid| ended.contains(uid)))
+        .map(|o| place(o))
+        .min();
+    before.map(|(_, namespace, name)| format!("{namespace}/{name}"))
+}
+
+impl Line<'_> {
+    /// What is deleted begins nothing any more, however long somebody else's finalizer keeps it; nor does what never gets a
+    /// status, because the API server would not store it.
+    fn has(&self, object: &ClusterPublication) -> bool {
+        object.metadata.deletion_timestamp.is_none()
+            && match &object.status {
+                None => (self.is_new)(created_ms(object)),
+                Some(status) => stages::in_line(status) || (self.returns && stages::is_kept_out(status)),
+            }
+    }
+}
+
+/// Whether a pass has just found, in the record, that an older object goes first. Not for ever: a write that was lost may have
+/// come late and taken the slot for this one, and both would wait for each other.
+pub(crate) fn waited(behind_ms: Option<u64>, now_ms: u64) -> bool {
+    behind_ms.is_some_and(|at| now_ms.saturating_sub(at) < STALLED_REOBSERVE_MS)
+}
+
+/// Who was found ready, waited behind an older one and still does asks no server anything. `waited`: see [`waited`]; the status
+/// alone may be older than a slot that the object took since.
+pub(crate) fn still_waits(object: &ClusterPublication, intent: &Intent, waited: bool) -> Option<Report> {
+    let older = intent.behind.clone()?;
+    let ends = intent.deleted || intent.deadline_passed || intent.suspended;
+    if !waited || ends || !object.status.as_ref().is_some_and(stages::waits_converged) {
+        return None;
+    }
+    let requeue = Requeue::AfterMs(LOOK_AGAIN_MS);
+    Some(Report {
+        held: Some(Held::Behind(older)),
+        converged: true,
+        requeue,
+        ..Report::of_nothing(End::Waiting, vec![])
+    })
+}
+
+/// It has ended: objects that waited for it are looked at now.
+pub(crate) fn wake_next(object: &ClusterPublication, ctx: &Context) {
+    ctx.ended.lock().extend(object.uid());
+    let waiting =
+        |o: &Arc<ClusterPublication>| o.uid() != object.uid() && !is_finished(o) && same_target(o, object);
+    for other in ctx.publications.state().iter().filter(|o| waiting(o)) {
+        // The receiver lives as long as the controller.
+        let _ = ctx.wake.unbounded_send(ObjectRef::from_obj(other.as_ref()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{Value, json};
+
+    fn publication(name: &str, second: u8, change: &Value) -> Arc<ClusterPublication> {
+        let mut object = json!({
+            "apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "ClusterPublication",
+            "metadata": {
+                "name": name, "namespace": "shop", "uid": name, "creationTimestamp": format!("1970-01-01T00:00:{second:02}Z"),
+            },
+            "spec": {
+                "clusterRef": {"name": "analytics"}, "database": "shop", "target": "orders",
+                "candidate": "orders__pub_1", "rows": {"exact": 1},
+            },
+        });
+        for (path, value) in change.as_object().into_iter().flatten() {
+            object[path.as_str()].as_object_mut().unwrap().extend(value.as_object().unwrap().clone());
+        }
+        Arc::new(serde_json::from_value(object).unwrap())
+    }
+
+    /// Its process ended between the record and the status: it holds the slot that the older one waits for.
+    // proves: C-8, F-2
+    #[test]
+    fn a_status_that_says_waiting_is_no_proof_after_a_restart() {
+        let condition = |kind: &str, status: &str, reason: &str| json!({"type": kind, "status": status, "reason": reason, "message": "", "lastTransitionTime": "1970-01-01T00:00:02Z"});
+        let waits = [
+            condition("SlotAcquired", "False", "Waiting"),
+            condition("CandidateConverged", "True", "Admitted"),
+        ];
+        let object = publication("b", 2, &json!({}));
+        let mut object = serde_json::to_value(object.as_ref()).unwrap();
+        object["status"] = json!({ "conditions": waits });
+        let object: ClusterPublication = serde_json::from_value(object).unwrap();
+        let intent = Intent { behind: Some("shop/a".into()), ..crate::build::intent() };
+        assert_eq!(
+            [true, false].map(|waited| still_waits(&object, &intent, waited).is_some()),
+            [true, false]
+        );
+    }
+
+    /// Its PREPARED may have come late, when an older object had joined the queue: nobody else would find out.
+    // proves: C-8, C-10
+    #[test]
+    fn who_waits_looks_at_the_record_again_at_last() {
+        assert!(!waited(None, 5));
+        assert!(waited(Some(5), 4 + STALLED_REOBSERVE_MS) && !waited(Some(5), 5 + STALLED_REOBSERVE_MS));
+    }
+
+    // proves: C-8
+    #[test]
+    fn the_oldest_that_can_still_go_is_waited_for() {
+        let none = json!({});
+        let all = [publication("a", 1, &none), publication("b", 2, &none), publication("c", 3, &none)];
+        let ended = Ended::default();
+        let line = Line { is_new: &|_| true, returns: false };
+        let before = |at: usize, all: &[Arc<ClusterPublication>]| first_before(&all[at], all, &ended, &line);
+        assert_eq!(
+            [0, 1, 2].map(|at| before(at, &all)),
+            [None, Some("shop/a".into()), Some("shop/a".into())]
+        );
+        // It never gets a status, for its author made it too large to be written.
+        let later = Line { is_new: &|created| created > 1_000, returns: false };
+        assert_eq!(first_before(&all[2], &all, &ended, &later), Some("shop/b".into()));
+        // Its end is written, and the cache is late.
+        ended.lock().insert("a".into());
+        assert_eq!([1, 2].map(|at| before(at, &all)), [None, Some("shop/b".into())]);
+        // Somebody else's finalizer keeps it.
+        let gone = json!({"metadata": {"deletionTimestamp": "1970-01-01T00:01:00Z", "finalizers": ["x/y"]}});
+        let all = [all[0].clone(), publication("b", 2, &gone), all[2].clone()];
+        assert_eq!(before(2, &all), None);
+    }
+
+    /// Who was blocked because a member was away is first when it is back, but not for ever.
+    // proves: C-8
+    #[test]
+    fn an_outage_costs_nobody_a_place() {
+        let blocked = |code: &str| {
+            let mut object = serde_json::to_value(publication("a", 1, &json!({})).as_ref()).unwrap();
+            object["status"] = json!({"outcome": "Blocked", "error": {"code": code, "message": "x"}});
+            [Arc::new(serde_json::from_value(object).unwrap()), publication("b", 2, &json!({}))]
+        };
+        let before = |code: &str, returns: bool| {
+            let all = blocked(code);
+            first_before(&all[1], &all, &Ended::default(), &Line { is_new: &|_| false, returns })
+        };
+        for code in ["ENDPOINT_UNAVAILABLE", "AUTHORITY_UNAVAILABLE", "ACCESS_DENIED", "CREDENTIALS_INVALID"]
+        {
+            assert_eq!([true, false].map(|returns| before(code, returns).is_some()), [true, false], "{code}");
+        }
+        assert_eq!(before("CANDIDATE_INVALID", true), None, "its own trouble");
+    }
+}

@@ -1,0 +1,21 @@
+//! What a status says while cleanup waits and nothing is wrong.
+
+use publication_protocol::driver::{End, Report};
+use publication_protocol::phase::Phase;
+
+/// The step that cleanup is at; empty outside of cleanup.
+pub(crate) fn cleanup(report: &Report) -> &'static str {
+    let waiting = report.slot.as_ref().filter(|_| report.end == End::Waiting);
+    match waiting.map(|slot| slot.record.phase) {
+        Some(Phase::Committed) => {
+            "every replica serves the new table; the old table is not renamed or dropped yet"
+        }
+        Some(Phase::RetireDispatching | Phase::RetirePending) => {
+            "every replica serves the new table; the old table is being renamed before its drop"
+        }
+        Some(Phase::DropDispatching | Phase::DropPending) => {
+            "every replica serves the new table; the old table is being dropped"
+        }
+        _ => "",
+    }
+}

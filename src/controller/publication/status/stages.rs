@@ -1,0 +1,365 @@
+//! Conditions of a ClusterPublication: which stage it has reached, and what stands against the one it is at. A reason
+//! is told by the condition that it concerns and by Ready; stages behind it are Unknown, for nobody has looked at them.
+
+use super::Facts;
+use super::{progress, stuck};
+use crate::api::{ClusterPublicationStatus, ConditionType, Outcome, Reason, Word};
+use crate::kubernetes::conditions::{Conditions, cut, is_true};
+use crate::kubernetes::findings::{joined, told};
+use crate::kubernetes::room::Room;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::{End, Held};
+use publication_protocol::finding::{Finding, Severity};
+use publication_protocol::inventory::member_name;
+use publication_protocol::phase::Phase;
+use publication_protocol::queue::QueueView;
+use publication_protocol::record::Record;
+use publication_protocol::replica::MemberState;
+
+pub(crate) use crate::cluster_access::holds;
+
+/// Stands before what is said of a deleted object.
+const UNRESOLVED: &str = "deleted, but unresolved: ";
+
+/// Reasons to wait although nothing is wrong.
+pub(crate) const HELD: [Word; 3] = [Word::Suspended, Word::Stopping, Word::Waiting];
+
+const SENT: &str = "the publishing statement was sent once";
+const MAY_BE_SENT: &str = "the publishing statement may have been sent, once at most";
+
+/// What happens after a dispatch.
+const AFTERWARDS: [ConditionType; 3] =
+    [ConditionType::Dispatched, ConditionType::ReplicasCommitted, ConditionType::CleanedUp];
+
+/// The condition that a reason concerns before a dispatch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Gate {
+    Admitted,
+    Converged,
+    Slot,
+    /// None of them: what was waited for stays as it was told.
+    Deadline,
+}
+
+impl Gate {
+    fn of(code: ErrorCode) -> Self {
+        match code {
+            ErrorCode::CandidateNotConverged | ErrorCode::RowCountMismatch => Self::Converged,
+            ErrorCode::AuthorityConflict | ErrorCode::CasConflict | ErrorCode::CasOutcomeUnknown => {
+                Self::Slot
+            }
+            ErrorCode::AdmissionDeadline => Self::Deadline,
+            _ => Self::Admitted,
+        }
+    }
+}
+
+/// What is said of this pass, once.
+struct Said {
+    gate: Option<Gate>,
+    reason: Reason,
+    text: String,
+}
+
+/// All conditions.
+pub(crate) fn conditions(
+    old: &ClusterPublicationStatus,
+    new: &ClusterPublicationStatus,
+    facts: &Facts<'_>,
+    now: &Time,
+    room: Room,
+) -> Vec<Condition> {
+    let mut c = Conditions::new(&old.conditions, new.observed_generation, now.clone()).within(room.condition);
+    let said = said(facts, room);
+    let record = facts.report.slot.as_ref().map(|s| &s.record);
+    match record.filter(|record| record.phase != Phase::Released) {
+        Some(record) => holding(&mut c, record, facts, room),
+        None if facts.report.end == End::Succeeded => listed(&mut c),
+        // The record could not be read: nothing new is known of what was dispatched.
+        None if holds(old) && record.is_none() => {
+            for kind in
+                [ConditionType::Admitted, ConditionType::CandidateConverged, ConditionType::SlotAcquired]
+            {
+                c.keep(kind);
+            }
+            AFTERWARDS.into_iter().for_each(|kind| c.keep(kind));
+        }
+        None => {
+            before(&mut c, facts, &said);
+            AFTERWARDS.into_iter().for_each(|kind| c.not_reached(kind));
+        }
+    }
+    summary(&mut c, old, new, facts, &said);
+    c.finish()
+}
+
+/// C-14: what is known when the witness is written.
+pub(crate) fn witnessed(old: &[Condition], generation: Option<i64>, now: &Time) -> Vec<Condition> {
+    let mut c = Conditions::new(old, generation, now.clone());
+    c.admitted(&[]);
+    converged(&mut c);
+    acquired(&mut c, Phase::Prepared);
+    AFTERWARDS.into_iter().for_each(|kind| c.not_reached(kind));
+    c.set(ConditionType::Ready, false, Word::Progressing, "");
+    c.set(ConditionType::Reconciling, true, Word::Progressing, "publishing");
+    c.finish()
+}
+
+fn said(facts: &Facts<'_>, room: Room) -> Said {
+    let report = facts.report;
+    if let Some((code, text)) = told(&report.findings, room.condition - UNRESOLVED.len()) {
+        return Said { gate: Some(Gate::of(code)), reason: code.into(), text };
+    }
+    if let (None, Some((reason, text))) = (&report.held, stuck::reason(report)) {
+        return Said { gate: None, reason, text };
+    }
+    let (reason, text) = match &report.held {
+        Some(Held::Suspended) => {
+            (Word::Suspended, "the PublicationCluster is suspended; nothing new is dispatched".to_owned())
+        }
+        Some(Held::Stopping) => (
+            Word::Stopping,
+            "the operator is stopping, or a failed check has halted it; nothing new is dispatched".to_owned(),
+        ),
+        Some(Held::Behind(older)) => (Word::Waiting, format!("{older} was there first and goes first")),
+        None => (Word::Progressing, progress::cleanup(report).to_owned()),
+    };
+    Said { gate: report.held.as_ref().map(|_| Gate::Slot), reason: reason.into(), text }
+}
+
+/// It was found ready, and waits for the slot.
+pub(crate) fn waits_converged(status: &ClusterPublicationStatus) -> bool {
+    let waits =
+        |c: &Condition| c.type_ == ConditionType::SlotAcquired.as_str() && c.reason == Word::Waiting.as_str();
+    status.outcome.is_none()
+        && status.conditions.iter().any(waits)
+        && is_true(&status.conditions, ConditionType::CandidateConverged)
+}
+
+/// Whether an object keeps its place before younger ones of its target. One whose candidate was seen to be not ready does not;
+/// one that nobody has looked at yet does, whatever passing trouble kept them from it.
+pub(crate) fn in_line(status: &ClusterPublicationStatus) -> bool {
+    let unready =
+        |c: &Condition| c.type_ == ConditionType::CandidateConverged.as_str() && c.status == "False";
+    status.outcome.is_none() && !status.conditions.iter().any(unready)
+}
+
+/// What keeps every publication of a cluster out alike, as a rule.
+pub(crate) const KEPT_OUT: [ErrorCode; 4] = [
+    ErrorCode::EndpointUnavailable,
+    ErrorCode::AuthorityUnavailable,
+    ErrorCode::AccessDenied,
+    ErrorCode::CredentialsInvalid,
+];
+
+/// Whether it was blocked by that, before anything of it began.
+pub(crate) fn is_kept_out(status: &ClusterPublicationStatus) -> bool {
+    let code = status.error.as_ref().map(|error| error.code.as_str());
+    status.outcome == Some(Outcome::Blocked)
+        && !holds(status)
+        && KEPT_OUT.iter().any(|kept_out| Some(kept_out.as_str()) == code)
+}
+
+fn converged(c: &mut Conditions<'_>) {
+    c.set(ConditionType::CandidateConverged, true, Word::Converged, "complete and healthy on every member");
+}
+
+fn acquired(c: &mut Conditions<'_>, phase: Phase) {
+    let (reason, text) = if phase.is_final() {
+        (Word::Ended, "this operation held the target's slot until its end")
+    } else {
+        (Word::Acquired, "this operation holds the target's slot")
+    };
+    c.set(ConditionType::SlotAcquired, true, reason, text);
+}
+
+/// Nothing was dispatched, and the slot is not this operation's.
+fn before(c: &mut Conditions<'_>, facts: &Facts<'_>, said: &Said) {
+    use ConditionType::{Admitted, CandidateConverged, SlotAcquired};
+    let (reason, text) = (said.reason, said.text.as_str());
+    match said.gate {
+        Some(Gate::Admitted) => {
+            c.set(Admitted, false, reason, text);
+            if facts.report.converged {
+                converged(c);
+            } else {
+                c.not_reached(CandidateConverged);
+            }
+            c.not_reached(SlotAcquired);
+        }
+        Some(Gate::Converged) => {
+            c.set(Admitted, false, Word::Waiting, "waits for CandidateConverged");
+            c.set(CandidateConverged, false, reason, text);
+            c.not_reached(SlotAcquired);
+        }
+        Some(Gate::Slot) => {
+            c.not_reached(Admitted);
+            // Another operation came first; that takes nobody's place in the queue.
+            if facts.report.converged {
+                converged(c);
+            } else {
+                c.keep_true(CandidateConverged);
+            }
+            // A facade bound to another cluster is a conflict that does not pass.
+            let holder = |f: &Finding| (f.code, f.severity) == (ErrorCode::AuthorityConflict, Severity::Wait);
+            let waits = facts.report.findings.first().is_some_and(holder);
+            c.set(SlotAcquired, false, if waits { Word::Waiting.into() } else { reason }, text);
+        }
+        Some(Gate::Deadline) => {
+            c.keep_or_not_reached(Admitted);
+            c.keep_or_not_reached(CandidateConverged);
+            if facts.release_pending {
+                c.unknown(SlotAcquired, Word::ReleasePending, "nothing was dispatched; a slot that was only prepared is released as soon as the record can be read");
+            } else {
+                c.set(SlotAcquired, false, Word::Released, "nothing was dispatched, and no slot is held");
+            }
+        }
+        None => {
+            c.keep_or_not_reached(Admitted);
+            c.keep_or_not_reached(CandidateConverged);
+            c.not_reached(SlotAcquired);
+        }
+    }
+}
+
+/// The slot is this operation's, or was until its end.
+fn holding(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>, room: Room) {
+    let report = facts.report;
+    if report.passed.contains(&Phase::Prepared) {
+        c.admitted(&report.warnings);
+    } else {
+        c.still_admitted(&report.warnings);
+    }
+    converged(c);
+    acquired(c, record.phase);
+    if record.epoch == 0 {
+        AFTERWARDS.into_iter().for_each(|kind| c.not_reached(kind));
+        return;
+    }
+    // Whoever dies between the record and the statement leaves no entry.
+    let sent = was_sent(record, facts) || c.said(ConditionType::Dispatched, SENT);
+    let text = if sent { SENT } else { MAY_BE_SENT };
+    c.set(ConditionType::Dispatched, true, Word::Dispatched, text);
+    let (completed, outcomes) = (record.phase == Phase::Completed, outcomes(record, facts, room));
+    let published = !report.states.is_empty() && report.states.values().all(MemberState::is_published);
+    if completed || published {
+        let proved = "proved on every replica before the record was completed".to_owned();
+        let text = if outcomes.is_empty() { proved } else { outcomes };
+        c.set(ConditionType::ReplicasCommitted, true, Word::Committed, &text);
+    } else if outcomes.is_empty() {
+        c.keep_or_not_reached(ConditionType::ReplicasCommitted);
+    } else {
+        let reason = report.class.map_or(Word::Unknown.into(), Reason::from);
+        c.set(ConditionType::ReplicasCommitted, false, reason, &outcomes);
+    }
+    cleaned_up(c, record, facts);
+}
+
+/// The queue shows, or showed, the publishing statement.
+fn was_sent(record: &Record, facts: &Facts<'_>) -> bool {
+    record.payload.dispatches.first().is_some_and(|publishing| {
+        let queue = facts.report.queues.get(&publishing.epoch);
+        publishing.entry.is_some()
+            || publishing.is_accounted()
+            || queue.is_some_and(|view| !matches!(view, QueueView::Unknown(_)))
+    })
+}
+
+fn cleaned_up(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>) {
+    let by_verdict = record.payload.verdicts.iter().any(|v| v.decision == "Committed");
+    let (is, reason, text): (bool, Reason, &str) = match record.phase {
+        Phase::Completed if by_verdict => {
+            (true, Word::ByVerdict.into(), "the renamed predecessor is left to who decided")
+        }
+        Phase::Completed if record.payload.predecessor.is_none() => {
+            (true, Word::Completed.into(), "nothing was replaced")
+        }
+        Phase::Completed => (true, Word::Completed.into(), "the predecessor is gone from every replica"),
+        Phase::Abandoned => {
+            (false, Word::Abandoned.into(), "ended by verdict as not applied; nothing is cleaned up")
+        }
+        _ => {
+            let cause = facts.report.class.and_then(Reason::cause);
+            (false, cause.unwrap_or(Word::Pending.into()), "")
+        }
+    };
+    c.set(ConditionType::CleanedUp, is, reason, text);
+}
+
+/// Each replica, by number; the rest is counted.
+fn outcomes(record: &Record, facts: &Facts<'_>, room: Room) -> String {
+    let states = &facts.report.states;
+    if states.is_empty() {
+        return String::new();
+    }
+    let one = |m: &publication_protocol::inventory::Member| {
+        let state = states.get(&m.server_uuid).unwrap_or(&MemberState::Unobserved);
+        format!("{} {}", member_name(&cut(&m.host, room.host), m.port, m.replica), state.as_str())
+    };
+    let all: Vec<String> = record.payload.inventory.members.iter().map(one).collect();
+    let all: Vec<&str> = all.iter().map(String::as_str).collect();
+    joined(&all, ", ", room.condition)
+}
+
+/// F-2: completed, and another operation has the slot by now.
+fn listed(c: &mut Conditions<'_>) {
+    const TEXT: &str = "the slot's history lists this operation as completed";
+    c.admitted(&[]);
+    converged(c);
+    c.set(ConditionType::SlotAcquired, true, Word::Ended, TEXT);
+    for (kind, reason) in AFTERWARDS.into_iter().zip([Word::Dispatched, Word::Committed, Word::Completed]) {
+        c.set(kind, true, reason, TEXT);
+    }
+}
+
+fn summary(
+    c: &mut Conditions<'_>,
+    old: &ClusterPublicationStatus,
+    new: &ClusterPublicationStatus,
+    facts: &Facts<'_>,
+    said: &Said,
+) {
+    let (reason, text) = (said.reason, said.text.as_str());
+    let (good, proved): (Reason, String) = match repeated(old, facts) {
+        Some(first) => (Word::AlreadyPublished.into(), format!("{first}; nothing was performed again")),
+        None => (Word::Published.into(), "proved on every replica".to_owned()),
+    };
+    // H-2: published once; what it is by now is another matter.
+    let but = !facts.report.findings.is_empty();
+    match new.outcome {
+        Some(Outcome::Succeeded) => {
+            let (reason, text) = if but { (reason, text) } else { (good, proved.as_str()) };
+            c.set(ConditionType::Succeeded, true, reason, text);
+            c.set(ConditionType::Ready, true, if but { reason } else { good }, text);
+        }
+        Some(Outcome::Failed | Outcome::Blocked) => {
+            c.set(ConditionType::Succeeded, false, reason, "see Ready");
+            c.set(ConditionType::Ready, false, reason, text);
+            c.set(ConditionType::Stalled, true, reason, text);
+        }
+        None => {
+            c.set(ConditionType::Ready, false, reason, text);
+            c.set(ConditionType::Reconciling, true, reason, text);
+        }
+    }
+    if facts.deleted && new.outcome == Some(Outcome::Blocked) {
+        c.set(ConditionType::DeletionBlocked, true, reason, &format!("{UNRESOLVED}{text}"));
+    }
+}
+
+/// H-2: that another object published this, if one did. A slot that has gone on does not say which one.
+fn repeated(old: &ClusterPublicationStatus, facts: &Facts<'_>) -> Option<String> {
+    let Some(slot) = &facts.report.slot else {
+        const EARLIER: &str =
+            "an earlier object published this, and another operation has had the slot since";
+        return (!holds(old)).then(|| EARLIER.to_owned());
+    };
+    let owner = &slot.record.payload.owner;
+    let other = facts.uid.as_deref().is_some_and(|uid| uid != owner.uid);
+    other.then(|| format!("{}/{} published this", owner.namespace, owner.name))
+}
+
+#[cfg(test)]
+#[path = "stages_tests.rs"]
+mod tests;

@@ -1,0 +1,3 @@
+//! The controller of `PublicationVerdict`.
+
+pub(crate) mod reconcile;

@@ -1,0 +1,14 @@
+//! What every controller needs from Kubernetes: watches, writes, conditions and leader election.
+
+pub(crate) mod conditions;
+pub(crate) mod findings;
+pub(crate) mod leader;
+pub(crate) mod listed;
+mod merged;
+pub(crate) mod refused;
+pub(crate) mod room;
+pub(crate) mod scope;
+pub(crate) mod watch;
+mod watch_backoff;
+pub(crate) mod writes;
+pub(crate) mod written;

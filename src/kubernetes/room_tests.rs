@@ -1,0 +1,211 @@
+use super::*;
+use crate::api::{ClusterPublicationStatus, MemberStatus, PublicationCluster};
+use crate::build::{self, RETIRED, account, dispatched, prepared};
+use crate::controller::cluster::reconcile::{self as cluster, Examined};
+use crate::controller::publication::status::{Facts, project};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use publication_protocol::classify::Classification;
+use publication_protocol::code::ErrorCode;
+use publication_protocol::diagnose::{Blocking, Stuck, StuckCause, Waited};
+use publication_protocol::driver::{End, Report};
+use publication_protocol::finding::Finding;
+use publication_protocol::identity::Action;
+use publication_protocol::inventory::Member;
+use publication_protocol::limits::MEMBERS_MAX;
+use publication_protocol::phase::Phase;
+use publication_protocol::preflight::EntryState;
+use publication_protocol::queue::Receipt;
+use publication_protocol::record::{Record, Slot};
+use publication_protocol::replica::{Found, MemberState, Mismatch};
+
+const ALL: u32 = 64;
+
+/// As long as a name in DNS can be.
+fn host(n: u32) -> String {
+    format!("{}.h{n:02}", "x".repeat(249))
+}
+
+/// Published, its drop failed on every member, and every host's name is as long as it can be.
+fn record() -> Record {
+    let publish = dispatched(
+        prepared(ALL, true),
+        Phase::Dispatching,
+        Action::Publish,
+        build::CANDIDATE,
+        Some(build::TARGET),
+    );
+    let retire =
+        dispatched(account(publish), Phase::RetirePending, Action::Retire, build::CANDIDATE, Some(RETIRED));
+    let mut record = account(dispatched(account(retire), Phase::DropPending, Action::Drop, RETIRED, None));
+    for member in &mut record.payload.inventory.members {
+        member.host = host(member.replica);
+    }
+    for dispatch in &mut record.payload.dispatches {
+        let codes = record.payload.inventory.members.iter().map(|m| (m.server_uuid.clone(), 65_535));
+        dispatch.receipt = Some(Receipt::of(codes.collect()));
+    }
+    record
+}
+
+/// A diagnosis that has more to say of each member than a status has room for.
+fn stuck(members: &[Member]) -> Stuck {
+    let older = |member: &Member| Blocking {
+        entry: build::entry_name(7),
+        here: EntryState::Active,
+        age_s: 7_200,
+        unfinished: vec![(member.clone(), EntryState::Active); 3],
+    };
+    let waited = |member: &Member| Waited {
+        member: member.clone(),
+        causes: vec![StuckCause::HostNotLocal, StuckCause::OlderEntry(older(member))],
+    };
+    Stuck { entry: build::entry_name(8), members: members.iter().map(waited).collect() }
+}
+
+/// Every text full: of each member, of the error, of every condition that can say something.
+fn full(state: impl Fn(u32) -> MemberState) -> Report {
+    let record = record();
+    let members = record.payload.inventory.members.clone();
+    let findings = |n: u32| {
+        let text = format!("{}: {}\n\u{0}", host(n), "what a server said, at length ".repeat(150));
+        Finding::block(ErrorCode::CleanupBlocked, "G-4", text)
+    };
+    Report {
+        states: members.iter().map(|m| (m.server_uuid.clone(), state(m.replica))).collect(),
+        findings: (1..=ALL).map(findings).collect(),
+        warnings: (1..=ALL).map(findings).collect(),
+        class: Some(Classification::PartialTerminal),
+        stuck: Some(stuck(&members)),
+        slot: Some(Slot { record, version: u64::from(u32::MAX) }),
+        converged: true,
+        ..Report::of_nothing(End::Stalled, vec![])
+    }
+}
+
+fn shown(old: &ClusterPublicationStatus, report: &Report, second: i64) -> ClusterPublicationStatus {
+    let facts = Facts {
+        generation: Some(i64::from(u32::MAX)),
+        deleted: true,
+        operation: Some(build::intent().operation.to_string()),
+        root: Some(build::root()),
+        ..Facts::of(report)
+    };
+    project(old, &facts, &Time(k8s_openapi::jiff::Timestamp::from_second(second).unwrap()))
+}
+
+fn fits(what: &str, status: &impl Serialize) {
+    let found = bytes(status);
+    assert!(found <= STATUS_BYTES_MAX, "{what}: {found} bytes");
+}
+
+// proves: K29
+#[test]
+fn sixty_four_members_with_long_names_and_full_messages_fit() {
+    assert_eq!(ALL as usize, MEMBERS_MAX);
+    let foreign = |_| MemberState::Unknown(Mismatch { name: "ä".repeat(100), found: Found::NoGeneration });
+    let (waits, drifted) = (full(|_| MemberState::Committed), full(foreign));
+    for (what, report) in [("stuck", &waits), ("foreign", &drifted)] {
+        let status = shown(&ClusterPublicationStatus::default(), report, 100);
+        fits(what, &status);
+        let numbers: Vec<i64> = status.replicas.iter().map(|r| r.replica).collect();
+        assert_eq!(
+            numbers,
+            (1..=i64::from(ALL)).collect::<Vec<_>>(),
+            "{what}: by replica number, all of them"
+        );
+        for replica in &status.replicas {
+            assert_eq!((replica.exception_code, replica.cleanup.is_some()), (Some(65_535), true));
+            let text = replica.message.as_deref().unwrap_or_default();
+            assert!(text.len() >= 40 && text.ends_with('…') && !text.contains('\n'), "{what}: {text:?}");
+        }
+        let kinds: Vec<&str> = status.conditions.iter().map(|c| c.type_.as_str()).collect();
+        assert!(kinds.is_sorted() && kinds.contains(&"DeletionBlocked"), "{kinds:?}");
+        // The same evidence is told in the same words: nothing is written again.
+        assert_eq!(shown(&status, report, 200), status, "{what}");
+        // What is kept of it, because nobody answers now, keeps the bound as well.
+        let silent = Report { findings: waits.findings.clone(), ..Report::of_nothing(End::Waiting, vec![]) };
+        let after = shown(&status, &silent, 300);
+        fits("silent", &after);
+        assert_eq!(after.replicas.len(), status.replicas.len());
+        // What is kept is cut once; then the same is told in the same words.
+        let settled = shown(&after, &silent, 400);
+        assert_eq!(shown(&settled, &silent, 500), settled, "{what}");
+    }
+}
+
+// proves: K29
+#[test]
+fn what_is_left_out_of_a_list_is_counted() {
+    let status = shown(&ClusterPublicationStatus::default(), &full(|_| MemberState::Pending), 100);
+    for kind in ["Admitted", "ReplicasCommitted", "Ready"] {
+        let said = &status.conditions.iter().find(|c| c.type_ == kind).unwrap().message;
+        let (_, count) = said.rsplit_once("; and ").unwrap_or_else(|| panic!("{kind}: {said}"));
+        let count: u32 = count.strip_suffix(" more").unwrap().parse().unwrap();
+        assert!((1..ALL).contains(&count), "{kind}: {said}");
+    }
+    let committed = status.conditions.iter().find(|c| c.type_ == "ReplicasCommitted").unwrap();
+    let named = committed.message.matches("(replica ").count();
+    assert!(
+        committed.message.ends_with(&format!("; and {} more", ALL as usize - named)),
+        "{}",
+        committed.message
+    );
+    let error = status.error.unwrap().message;
+    assert!(error.len() <= MESSAGE_BYTES_MAX && error.ends_with("; and 63 more (G-4)"), "{error}");
+}
+
+/// A cluster that fits loses nothing.
+// proves: K29
+#[test]
+fn a_usual_cluster_is_told_in_full() {
+    let mut report = full(|_| MemberState::Committed);
+    let slot = report.slot.as_mut().unwrap();
+    slot.record.payload.inventory.members.truncate(3);
+    let members = slot.record.payload.inventory.members.clone();
+    report.states.retain(|server, _| members.iter().any(|m| m.server_uuid == *server));
+    report.stuck = Some(stuck(&members));
+    let status = shown(&ClusterPublicationStatus::default(), &report, 100);
+    let hosts: Vec<&str> = status.replicas.iter().map(|r| r.host.as_str()).collect();
+    assert_eq!(hosts, [host(1), host(2), host(3)]);
+    assert!(
+        status
+            .replicas
+            .iter()
+            .all(|r| r.message.as_ref().is_some_and(|m| m.len() > 200 && !m.ends_with('…')))
+    );
+}
+
+// proves: K29
+#[test]
+fn a_cluster_of_sixty_four_members_fits() {
+    let member = |n: u32| MemberStatus {
+        replica: n.into(),
+        host: host(n),
+        port: 65_535,
+        server_uuid: Some(build::server(n).to_string()),
+        server_version: Some("2".repeat(64)),
+        reachable: true,
+    };
+    let mut object: PublicationCluster = serde_json::from_value(serde_json::json!({
+        "apiVersion": "clickhouse.dpone.dev/v1alpha1",
+        "kind": "PublicationCluster",
+        "metadata": {"name": "c", "namespace": "platform", "generation": 1},
+        "spec": {
+            "clusterName": "c", "controlDatabase": "publication", "suspend": true,
+            "members": [{"endpoint": "https://h1:8443"}], "auth": {"secretRef": {"name": "s"}},
+        },
+    }))
+    .unwrap();
+    let examined = Examined {
+        members: (1..=ALL).map(member).collect(),
+        inventory_digest: Some(build::inventory(ALL).digest().to_string()),
+        root: Some(build::root()),
+        ..Examined::default()
+    };
+    let finding = Finding::block(ErrorCode::IncompleteInventory, "B-5", "at length ".repeat(400));
+    let status = cluster::project(&object, &examined, Some(&finding));
+    fits("cluster", &status);
+    assert_eq!(status.members.iter().map(|m| m.replica).collect::<Vec<_>>(), (1..=64).collect::<Vec<_>>());
+    object.status = Some(status.clone());
+    assert_eq!(cluster::project(&object, &examined, Some(&finding)), status);
+}

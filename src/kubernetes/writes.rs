@@ -1,0 +1,186 @@
+//! Writes to our own objects. Each may be repeated or lost without harm: none decides anything.
+//!
+//! A status is written over the object as it was read and over nothing newer but labels and
+//! annotations: a worker that lags behind must not take
+//! back the witness of another one (C-14) or the root of a facade (B-6), nor call an operation failed that was dispatched
+//! meanwhile.
+
+use super::written::Written;
+use crate::api::{ClusterPublication, FINALIZER, IN_USE_FINALIZER, PublicationCluster};
+use kube::api::{Patch, PatchParams};
+use kube::core::NamespaceResourceScope;
+use kube::{Api, Client, Resource, ResourceExt};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+pub(crate) const MANAGER: &str = "publication-operator";
+
+/// An object as a pass has read it, or written it last.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Version {
+    last: Arc<Mutex<Last>>,
+    written: Arc<Written>,
+}
+
+#[derive(Debug, Default)]
+struct Last {
+    version: Option<String>,
+    /// See [`content`].
+    content: Value,
+}
+
+impl Version {
+    pub(crate) fn of<K: Resource + Serialize>(object: &K, written: &Arc<Written>) -> Self {
+        let last = Last { version: object.meta().resource_version.clone(), content: content(object) };
+        Self { last: Arc::new(Mutex::new(last)), written: Arc::clone(written) }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Last> {
+        self.last.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn get(&self) -> Option<String> {
+        self.lock().version.clone()
+    }
+
+    fn set<K: Resource + Serialize>(&self, object: &K) {
+        *self.lock() = Last { version: object.meta().resource_version.clone(), content: content(object) };
+        self.written.note(object);
+    }
+}
+
+/// All that a pass goes by: not the labels and annotations, which people and tools change at any time.
+fn content<K: Serialize>(object: &K) -> Value {
+    let mut content = serde_json::to_value(object).unwrap_or_default();
+    if let Some(metadata) = content["metadata"].as_object_mut() {
+        for field in ["annotations", "labels", "managedFields", "resourceVersion"] {
+            metadata.remove(field);
+        }
+    }
+    content
+}
+
+/// Server-side apply of a whole status: fields that are no longer said disappear. Over what the pass has read only; a
+/// conflict means that there is something newer to look at.
+pub(crate) async fn apply_status_over<K, S>(
+    client: &Client,
+    object: &K,
+    status: &S,
+    version: &Version,
+) -> kube::Result<()>
+where
+    K: Guarded + Clone + DeserializeOwned + Serialize + std::fmt::Debug,
+    S: Serialize,
+{
+    let written = match write_status(client, object, status, version.get()).await {
+        Err(conflict) if is_conflict(&conflict) => {
+            // A label, say. What this pass has found is not lost for it: some of it no later pass can find.
+            let api: Api<K> = Api::namespaced(client.clone(), &object.namespace().unwrap_or_default());
+            let Ok(now) = api.get(&object.name_any()).await else { return Err(conflict) };
+            if content(&now) != version.lock().content {
+                return Err(conflict);
+            }
+            write_status(client, object, status, now.resource_version()).await?
+        }
+        other => other?,
+    };
+    version.set(&written);
+    Ok(())
+}
+
+fn is_conflict(error: &kube::Error) -> bool {
+    matches!(error, kube::Error::Api(status) if status.code == 409)
+}
+
+/// One attempt, over this version of the object if one is given; the object as it is then.
+pub(crate) async fn write_status<K, S>(
+    client: &Client,
+    object: &K,
+    status: &S,
+    over: Option<String>,
+) -> kube::Result<K>
+where
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>
+        + Clone
+        + DeserializeOwned
+        + std::fmt::Debug,
+    S: Serialize,
+{
+    let api: Api<K> = Api::namespaced(client.clone(), &object.namespace().unwrap_or_default());
+    let mut patch = json!({
+        "apiVersion": K::api_version(&()),
+        "kind": K::kind(&()),
+        // The UID makes a write to a successor of the same name fail.
+        "metadata": {"name": object.name_any(), "uid": object.uid()},
+        "status": status,
+    });
+    if let Some(version) = over {
+        patch["metadata"]["resourceVersion"] = version.into();
+    }
+    let params = PatchParams::apply(MANAGER).force();
+    api.patch_status(&object.name_any(), &params, &Patch::Apply(&patch)).await
+}
+
+/// A kind that we put a finalizer on.
+pub(crate) trait Guarded: Resource<Scope = NamespaceResourceScope, DynamicType = ()> {
+    const FINALIZER: &'static str;
+}
+
+impl Guarded for ClusterPublication {
+    const FINALIZER: &'static str = FINALIZER;
+}
+
+impl Guarded for PublicationCluster {
+    const FINALIZER: &'static str = IN_USE_FINALIZER;
+}
+
+/// Whether our finalizer is there.
+pub(crate) fn has_finalizer<K: Guarded>(object: &K) -> bool {
+    object.finalizers().iter().any(|f| f == K::FINALIZER)
+}
+
+/// What happens to our finalizer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Finalizer {
+    Add,
+    Remove,
+}
+
+/// Adds or removes our finalizer, keeping everybody else's: a list of finalizers can only be replaced as a whole, so it
+/// is written over the version that it was read from, and over nothing newer. A conflict means that the object is
+/// looked at again.
+///
+/// `version`: as the pass has read the object, or as it wrote it itself over what it had read.
+pub(crate) async fn set_finalizer<K>(
+    client: &Client,
+    object: &K,
+    what: Finalizer,
+    version: &Version,
+) -> kube::Result<()>
+where
+    K: Guarded + Clone + DeserializeOwned + Serialize + std::fmt::Debug,
+{
+    let mut finalizers: Vec<&str> =
+        object.finalizers().iter().map(String::as_str).filter(|f| *f != K::FINALIZER).collect();
+    if what == Finalizer::Add {
+        finalizers.push(K::FINALIZER);
+    }
+    let api: Api<K> = Api::namespaced(client.clone(), &object.namespace().unwrap_or_default());
+    let over = version.get().or_else(|| object.resource_version());
+    let patch = json!({"metadata": {"finalizers": finalizers, "uid": object.uid(), "resourceVersion": over}});
+    match api.patch(&object.name_any(), &PatchParams::default(), &Patch::Merge(&patch)).await {
+        // Gone already: that is what removing the finalizer was for.
+        Err(kube::Error::Api(status)) if status.code == 404 && what == Finalizer::Remove => Ok(()),
+        Err(error) => Err(error),
+        Ok(written) => {
+            version.set(&written);
+            Ok(())
+        }
+    }
+}
+
+#[cfg(test)]
+#[path = "writes_tests.rs"]
+mod tests;

@@ -1,0 +1,127 @@
+//! Keeps receipts in the namespace of the PublicationCluster: they outlive the object that they tell of.
+//!
+//! Nothing depends on them: what cannot be kept is said in the log, and the publication's end is told without it.
+
+use crate::api::{ClusterPublication, PublicationCluster, PublicationVerdict};
+use crate::controller::context::Context;
+use crate::environment::now;
+use crate::kubernetes::writes::MANAGER;
+use crate::receipts::{config_map, document, list, list_name, listed, name, with};
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::api::{DeleteParams, Patch, PatchParams};
+use kube::runtime::reflector::ObjectRef;
+use kube::{Api, ResourceExt};
+use publication_protocol::driver::Report;
+use publication_protocol::receipt::{Scene, of};
+use publication_protocol::record::Slot;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+const OPERATOR_VERSION: &str = env!("CARGO_PKG_VERSION");
+/// How long the end of a publication can wait for its receipt.
+const WITHIN: Duration = Duration::from_secs(10);
+/// Between tries to keep one.
+const PAUSES: [Duration; 3] = [Duration::from_millis(300), Duration::from_secs(1), Duration::from_secs(4)];
+
+/// Of a pass that ended something, if its operation holds the slot.
+pub(crate) async fn keep_of_report(object: &ClusterPublication, ctx: &Context, report: &Report) {
+    let own = object.namespace().unwrap_or_default();
+    let reference = &object.spec.cluster_ref;
+    let (namespace, cluster) = (reference.namespace_or(&own), reference.name.as_str());
+    let shown = format!("{namespace}/{cluster}");
+    if let Some(scene) = Scene::of_report(report, shown, OPERATOR_VERSION, now().wall_ms) {
+        tried(namespace, (WITHIN, &PAUSES), || keep(ctx, (namespace, cluster), scene.clone())).await;
+    }
+}
+
+/// Of a verdict that took effect: the publication's object may be gone.
+pub(crate) async fn keep_of_verdict(object: &PublicationVerdict, slot: &Slot, ctx: &Context) {
+    let namespace = object.namespace().unwrap_or_default();
+    let cluster = object.spec.cluster_ref.name.as_str();
+    let scene = Scene::of_slot(slot, format!("{namespace}/{cluster}"), OPERATOR_VERSION, now().wall_ms);
+    tried(&namespace, (WITHIN, &PAUSES), || keep(ctx, (&namespace, cluster), scene.clone())).await;
+}
+
+/// The list of each PublicationCluster is written by one pass at a time.
+#[derive(Debug, Default)]
+pub(crate) struct Lists(Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>);
+
+impl Lists {
+    fn of(&self, namespace: &str, cluster: &str) -> Arc<tokio::sync::Mutex<()>> {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        Arc::clone(all.entry(format!("{namespace}/{cluster}")).or_default())
+    }
+}
+
+/// Tries again what may pass by itself, for as long as the end of a publication can wait for it.
+async fn tried<F>(namespace: &str, (within, pauses): (Duration, &[Duration]), keep: impl Fn() -> F)
+where
+    F: Future<Output = kube::Result<()>>,
+{
+    if tokio::time::timeout(within, again(namespace, pauses, keep)).await.is_err() {
+        tracing::warn!(namespace, "a receipt could not be kept in time; see docs/operations/receipts.md");
+    }
+}
+
+async fn again<F>(namespace: &str, pauses: &[Duration], keep: impl Fn() -> F)
+where
+    F: Future<Output = kube::Result<()>>,
+{
+    let mut pauses = pauses.iter();
+    while let Err(error) = keep().await {
+        let code = match &error {
+            kube::Error::Api(status) => status.code,
+            _ => 0,
+        };
+        // Rights, a namespace that is gone or going, a policy, a document that the API server does not take: these stay.
+        let stays = (400..500).contains(&code) && !matches!(code, 408 | 409 | 429);
+        let Some(pause) = pauses.next().filter(|_| !stays) else {
+            tracing::warn!(namespace, code, "a receipt could not be kept; see docs/operations/receipts.md");
+            return;
+        };
+        tokio::time::sleep(*pause).await;
+    }
+}
+
+async fn keep(ctx: &Context, (namespace, cluster): (&str, &str), scene: Scene<'_>) -> kube::Result<()> {
+    let found = ctx.clusters.get(&ObjectRef::<PublicationCluster>::new(cluster).within(namespace));
+    let max = found.map_or(0, |cluster| cluster.spec.history.receipts_max);
+    let Some(max) = usize::try_from(max).ok().filter(|max| *max > 0) else { return Ok(()) };
+    let maps: Api<ConfigMap> = Api::namespaced(ctx.client.clone(), namespace);
+    let list = ctx.receipts.of(namespace, cluster);
+    let _one_at_a_time = list.lock().await;
+    put(&maps, cluster, max, scene).await
+}
+
+/// The receipt first, then the list, which says what is over the limit: whoever dies between the two does both again.
+async fn put(maps: &Api<ConfigMap>, cluster: &str, max: usize, scene: Scene<'_>) -> kube::Result<()> {
+    let own = name(&scene.slot.record.operation);
+    let earlier = maps.get_opt(&own).await?;
+    let earlier = earlier.as_ref().and_then(document);
+    let receipt = of(scene, earlier.as_ref());
+    let params = PatchParams::apply(MANAGER).force();
+    if earlier.as_ref() != Some(&receipt) {
+        maps.patch(&own, &params, &Patch::Apply(config_map(&receipt))).await?;
+    }
+    let before = maps.get_opt(&list_name(cluster)).await?;
+    let listed = listed(before.as_ref());
+    let (names, dropped) = with(listed.clone(), &own, max);
+    for old in &dropped {
+        match maps.delete(old, &DeleteParams::default()).await {
+            // Somebody was tidier.
+            Err(kube::Error::Api(status)) if status.code == 404 => {}
+            Err(error) => return Err(error),
+            Ok(_) => {}
+        }
+    }
+    if names != listed {
+        let next = list(cluster, &names, before.as_ref());
+        maps.patch(&list_name(cluster), &params, &Patch::Apply(next)).await?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+#[path = "store_tests.rs"]
+mod tests;
