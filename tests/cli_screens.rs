@@ -220,7 +220,7 @@ fn remedies_fit_what_was_found() {
     let report = assemble(seen(&Slots::Spent, members));
     insta::assert_snapshot!("plan_of_a_candidate_both_spent_and_missing", shown(&report));
     let remedies = report.findings.iter().filter(|f| f.level == Level::Block).map(|f| f.remedy.clone());
-    assert!(remedies.into_iter().all(|r| r.unwrap().starts_with("Give the new generation a fresh suffix")));
+    assert!(remedies.into_iter().all(|r| r.unwrap().starts_with("Give the candidate a new suffix")));
 }
 
 /// What is alike on several members is one finding that names them, in the order of the replicas.

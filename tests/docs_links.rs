@@ -1,6 +1,7 @@
 //! Every relative link in every Markdown file of the repository leads to a file that is there, and to a heading of it.
 #![allow(clippy::unwrap_used)]
 
+use publication_protocol::code::ErrorCode;
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -80,4 +81,32 @@ fn every_relative_link_leads_to_a_file_and_its_heading() {
     }
     assert!(broken.is_empty(), "links that lead nowhere: {broken:#?}");
     assert!(seen > 100, "found only {seen} links");
+}
+
+/// Paths in `docs/` that release 0.1.0 prints in alerts, messages and `explain`, apart from the error pages.
+const RELEASED: [&str; 12] = [
+    "alerts.md#publicationoperatorabsent",
+    "alerts.md#publicationnoleader",
+    "alerts.md#publicationstalled",
+    "alerts.md#publicationwaitingtoolong",
+    "cli.md",
+    "compatibility.md#clickhouse",
+    "namespaces.md",
+    "receipt.schema.json",
+    "receipts.md",
+    "recovery.md",
+    "rules.md",
+    "stuck.md",
+];
+
+#[test]
+fn every_link_that_a_release_prints_still_resolves() {
+    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
+    let errors = ErrorCode::ALL.iter().map(|code| format!("errors/{code}.md"));
+    for link in RELEASED.map(str::to_owned).into_iter().chain(errors) {
+        let (file, anchor) = link.split_once('#').unwrap_or((&link, ""));
+        let text = std::fs::read_to_string(docs.join(file)).unwrap_or_default();
+        assert!(!text.is_empty(), "docs/{file} is missing: keep a page there that links to its new place");
+        assert!(anchor.is_empty() || page(&text).anchors.contains(anchor), "docs/{link}: no such heading");
+    }
 }

@@ -36,7 +36,7 @@ fn causes() -> Vec<Cause> {
 
 /// Rows of the table of ways out: codes, causes, and what to do.
 fn rows() -> Vec<[String; 3]> {
-    let (_, section) = PAGE.split_once("## Which way out\n").unwrap();
+    let (_, section) = PAGE.split_once("## Find the procedure\n").unwrap();
     let (section, _) = section.split_once("\n## ").unwrap();
     let rows = section.lines().filter_map(|line| line.strip_prefix("| ")?.strip_suffix(" |"));
     let rows = rows.filter(|row| !row.starts_with("code |"));

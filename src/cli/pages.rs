@@ -9,7 +9,7 @@ macro_rules! page {
 }
 
 /// Headings of every page, in their order.
-pub const HEADINGS: [&str; 4] = ["Meaning", "When it is given", "What the operator does", "What you do"];
+pub const HEADINGS: [&str; 4] = ["Meaning", "When it happens", "What the operator does", "What you do"];
 
 /// The page of a code. A code without one does not compile.
 pub fn page(code: ErrorCode) -> &'static str {
