@@ -128,12 +128,12 @@ fn one_thing_that_waits_hides_nothing_that_preflight_finds() {
         "view shop.daily reads orders",
         "row policy tenant is on orders",
         "column grant SELECT(id) to analyst",
-        "the user lacks",
+        "the operator's user lacks",
         "max_table_size_to_drop is 50000",
-        "belongs to other.copy",
+        "candidate: other.copy on",
         "3 replicas in Keeper",
         "server versions differ",
-        "query-0000000007 is unfinished",
+        "query-0000000007 has been unfinished",
     ] {
         assert!(report.findings.iter().any(|note| note.message.contains(part)), "{part}: {report:?}");
     }
@@ -151,8 +151,7 @@ fn an_older_entry_is_told_and_holds_nothing_back() {
             report.findings.iter().filter(|note| note.message.starts_with("DDL queue")).collect();
         let [older] = older.as_slice() else { panic!("{:?}", report.findings) };
         assert_eq!((report.verdict, older.level, older.rule), (verdict, Level::Warn, "D-2"));
-        let said =
-            "query-0000000007 is unfinished on ch-1.ch:9000 (replica 1), ch-2.ch:9000 (replica 2) since 71 s";
+        let said = "query-0000000007 has been unfinished on ch-1.ch:9000 (replica 1), ch-2.ch:9000 (replica 2) for 71 s";
         assert!(older.message.contains(said), "{older:?}");
     }
 }

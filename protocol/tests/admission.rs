@@ -113,7 +113,7 @@ fn wrong_topologies_k07_k08() {
         &["clusterName"],
     );
     let knows_nothing: Change = |a| a.members[0].view.clear();
-    block(knows_nothing, IncompleteInventory, "B-1", &["000000000001", "another system.clusters"]);
+    block(knows_nothing, IncompleteInventory, "B-1", &["000000000001", "has a different system.clusters"]);
     block(|a| a.members[1].view[0].port = 9440, IncompleteInventory, "B-1", &["000000000002"]);
     block(
         |a| a.members[1].view[1].is_local = false,
@@ -121,7 +121,12 @@ fn wrong_topologies_k07_k08() {
         "B-1",
         &["h2:9000 (replica 2", "000000000002", "is_local"],
     );
-    block(|a| a.members[1].view[0].is_local = true, IncompleteInventory, "B-1", &["000000000002", "2 rows"]);
+    block(
+        |a| a.members[1].view[0].is_local = true,
+        IncompleteInventory,
+        "B-1",
+        &["000000000002", "2 is_local rows"],
+    );
     let twice: Change = |a| {
         a.members.iter_mut().for_each(|m| {
             let again = m.view[0].clone();
@@ -148,9 +153,12 @@ fn partial_duplicate_and_failed_answers_are_no_evidence_k09() {
         a.members.pop();
     });
     assert_eq!((missing.code, missing.rule), (IncompleteInventory, "B-2"));
-    assert_eq!(missing.message, "1 of 2 members answered; nobody answered as h2:9000 (replica 2)");
+    assert_eq!(missing.message, "1 of 2 replicas responded; no server responded as h2:9000 (replica 2)");
     let twice = found(|a| a.members[1].server_uuid = server(1));
-    assert!(twice.message.contains("(h1:9000 (replica 1), h2:9000 (replica 2)) answers twice"), "{twice:?}");
+    assert!(
+        twice.message.contains("(h1:9000 (replica 1), h2:9000 (replica 2)) responded twice"),
+        "{twice:?}"
+    );
     // Both take the first row for themselves: the second row's member never answered.
     let one_row = found(|a| a.members[1].view.iter_mut().for_each(|row| row.is_local = row.replica == 1));
     assert_eq!((one_row.code, one_row.rule), (IncompleteInventory, "B-2"), "{one_row:?}");
@@ -237,7 +245,7 @@ fn mixed_and_colliding_generations_k04_k27() {
     // K27: left by another tool; who has what is said.
     const UUIDS: &[&str] = &[
         "11111111-0000-0000-0000-000000000001 on h1:9000 (replica 1)",
-        "another generation on h2:9000 (replica 2)",
+        "not the same table on h2:9000 (replica 2)",
     ];
     block(mixed, TargetInvalid, UUIDS);
     // K27: it is the live table.
@@ -249,7 +257,7 @@ fn mixed_and_colliding_generations_k04_k27() {
     let mixed: Change = |a| {
         a.members[1].tables.insert(CANDIDATE.into(), fact(7, 2));
     };
-    block(mixed, CandidateInvalid, &["replica 2", "another generation"]);
+    block(mixed, CandidateInvalid, &["replica 2", "not the same table"]);
     let same: Change = |a| {
         for (at, member) in a.members.iter_mut().enumerate() {
             member.tables.insert(CANDIDATE.into(), fact(OLD, at as u32 + 1));
@@ -387,7 +395,7 @@ fn every_member_that_failed_alike_is_named_within_a_bound() {
     assert_eq!((finding.code, finding.severity), (ErrorCode::AccessDenied, Severity::Block));
     assert_eq!(
         finding.message,
-        "h2:1: user or password refused; check the Secret of auth.secretRef; members[].endpoint h1:1, h3:1: no usable answer; check the endpoint, its TLS settings and the member"
+        "h2:1: ClickHouse refused the user or password; check the Secret of auth.secretRef; members[].endpoint h1:1, h3:1: no usable response; check the endpoint, its TLS settings and the replica"
     );
     let many: Vec<_> = (1..=64).map(|n| (format!("h{n}:1"), Unavailable)).collect();
     let message = read_failures(&many).unwrap().message;

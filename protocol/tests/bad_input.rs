@@ -54,7 +54,8 @@ fn told(world: &World, name: &str, code: ErrorCode, answer: Option<&MembersAnswe
         // K27: nobody is told to drop a table that readers may use. A status has room for 256 bytes.
         let remedy = finding.remedy.unwrap_or_default();
         assert!(
-            !remedy.to_lowercase().contains("drop") || remedy.contains("SYSTEM DROP REPLICA"),
+            !remedy.to_lowercase().replace("do not drop", "").contains("drop")
+                || remedy.contains("SYSTEM DROP REPLICA"),
             "{remedy}"
         );
         assert!(remedy.len() <= 256 && (remedy.is_empty() || remedy.ends_with('.')), "{remedy}");

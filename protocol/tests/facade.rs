@@ -137,7 +137,7 @@ fn a_binding_row_that_cannot_be_read_is_malformed_and_nobody_elses() {
             "schema version 2 is not known to this operator (it knows 1); upgrade the operator",
         ),
         (sealed(" ".repeat(RECORD_BYTES_MAX)), "payload is malformed"),
-        (sealed(" ".repeat(RECORD_BYTES_MAX + 1)), "65537 bytes of payload, at most 65536 allowed"),
+        (sealed(" ".repeat(RECORD_BYTES_MAX + 1)), "the payload has 65537 bytes, at most 65536 allowed"),
     ];
     for (row, why) in inputs {
         let finding = binding.matches(&row).expect_err(why);

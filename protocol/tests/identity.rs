@@ -181,11 +181,11 @@ fn names_that_could_never_be_dropped_are_refused_k02() {
     };
     assert_eq!(
         told("d", &"x".repeat(200)),
-        Err("candidate: a name has 1 to 200 bytes and no control characters".to_owned())
+        Err("candidate: a name must have 1 to 200 bytes and no control characters".to_owned())
     );
     assert_eq!(
         told("d", &"x".repeat(193)),
-        Err("target (under its retired name): 220 escaped bytes with its database, 213 allowed; shorten it"
+        Err("target (under its retired name): the escaped database and table names have 220 bytes, 213 allowed; shorten the name"
             .to_owned())
     );
     assert_eq!(told("d", &"x".repeat(186)), Ok(()));

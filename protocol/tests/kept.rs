@@ -97,9 +97,9 @@ fn a_record_of_before_it_was_kept_is_waited_for_as_the_cluster_says() {
 fn waits_for(world: &World, wanted: &Verdict, today: Deadlines, sent: Deadlines, rule: &str) {
     let mut memory = Memory::default();
     let mut pass = || block_on(serve_under(world, wanted, &mut memory, today));
-    assert!(held_up(pass(), rule).contains("deadlines"));
+    assert!(held_up(pass(), rule).contains("deadline to pass"));
     world.advance(sent.visibility_wait_ms() - 1_000);
-    assert!(held_up(pass(), rule).contains("deadlines"));
+    assert!(held_up(pass(), rule).contains("deadline to pass"));
     // Each call takes a moment as well.
     world.advance(1_000);
     applied(pass());

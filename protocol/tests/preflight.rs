@@ -179,7 +179,7 @@ fn what_the_server_would_refuse_cannot_be_accepted() {
             loads(CANDIDATE, "d", answer);
         }));
         assert_eq!((refused.code, refused.severity), (ErrorCode::DependentsPresent, Severity::Block));
-        says(&refused, &["dictionary db.d reads t__pub_1", SECOND, "630", "whatever is accepted"]);
+        says(&refused, &["dictionary db.d reads t__pub_1", SECOND, "630", "even if accepted"]);
     }
     // Nobody renames the target's name, and EXCHANGE is never refused.
     let target = one(judged(true, &all, |answer| {
@@ -228,7 +228,7 @@ fn configured_dictionaries_policies_and_column_grants_are_listed() {
     };
     let grant = |answer: &mut PreflightAnswer| answer.members[1].grants.push(column(TARGET));
     let cases: [(DependentKind, Change<'_>, &str); 3] = [
-        (DependentKind::Dictionary, &dictionary, "dictionary conf (of the server's configuration) reads t"),
+        (DependentKind::Dictionary, &dictionary, "dictionary conf (from the server's configuration) reads t"),
         (DependentKind::RowPolicy, &policy, "row policy tenant is on t and not on t__pub_1"),
         (DependentKind::ColumnGrant, &grant, "SELECT(id) to analyst is on t and not on t__pub_1"),
     ];
@@ -248,7 +248,7 @@ fn configured_dictionaries_policies_and_column_grants_are_listed() {
     says(
         &told,
         &[
-            "dictionary conf (of the server's configuration) reads by a query that is not shown, and may refer to t",
+            "dictionary conf (from the server's configuration) has a source query that ClickHouse does not show, and may refer to t",
         ],
     );
     let other = judged(true, &[], |answer| {
@@ -278,7 +278,7 @@ fn a_policy_must_guard_the_rows_under_every_name_that_they_get() {
     assert_eq!(differ.iter().map(|f| f.0).collect::<Vec<_>>(), [Severity::Block; 2]);
     // The same on both names guards the new rows, and the old ones until they are retired.
     let alike = [(TARGET, "1"), (CANDIDATE, "1")];
-    let told = "dependents: row policy tenant does not guard the old rows of t__pub_1 between their retirement and their drop on ";
+    let told = "dependents: row policy tenant does not protect the old rows of t__pub_1 between the cleanup RENAME and the DROP on ";
     assert_eq!(findings(true, &alike), [(Severity::Warn, format!("{told}{SECOND}"))]);
     assert_eq!(findings(false, &alike), []);
     // One on the whole database guards all.

@@ -224,10 +224,10 @@ fn a_cluster_lacks_what_every_publication_takes_and_is_warned_of_the_rest() {
     };
     let nowhere = one(cluster_rights(&to, &without(|on| on == Object::Published), SECOND));
     assert_eq!((nowhere.code, nowhere.severity), (ErrorCode::AccessDenied, Severity::Warn));
-    says(&nowhere, &["lets more be published", SECOND, "DROP TABLE ON db.*"]);
+    says(&nowhere, &["allows more tables", SECOND, "DROP TABLE ON db.*"]);
     let without_facade = one(cluster_rights(&to, &without(|on| on == Object::Facade), SECOND));
     assert_eq!(without_facade.severity, Severity::Block);
-    says(&without_facade, &["the user lacks on", SECOND, "ON publication.publication_authority"]);
+    says(&without_facade, &["the operator's user lacks", SECOND, "ON publication.publication_authority"]);
 }
 
 // proves: K19

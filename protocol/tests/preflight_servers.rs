@@ -39,7 +39,7 @@ fn nothing_may_live_below_the_path_of_what_is_dropped() {
         let below = |a: &mut PreflightAnswer| a.members[1].below_target.push(table(database, name));
         let finding = one(judged(true, &[], below));
         assert_eq!((finding.code, finding.severity, finding.rule), (code, Severity::Block, "G-3"));
-        says(&finding, &[said, SECOND, "below that of t,"]);
+        says(&finding, &[said, SECOND, "below that of t;"]);
         assert_eq!(judged(false, &[], below), [], "nothing is dropped");
     }
     let asked = |answer: &MembersAnswer| {
@@ -98,7 +98,7 @@ fn a_replica_outside_of_the_cluster_is_refused() {
             set.names.push("r9".into());
         }));
         assert_eq!((extra.code, extra.severity, extra.rule), (code, Severity::Block, "B-7"));
-        says(&extra, &[field, "3 replicas", "cluster has 2", "no member: r9", SECOND]);
+        says(&extra, &[field, "3 replicas", "cluster has 2", "not in the cluster: r9", SECOND]);
         assert_eq!(extra.remedy, Some(remedies::EXTRA_REPLICA), "a table is not removed because of it");
         // As many as there are members, but not theirs.
         let other = one(judged(true, &[], |a| a.members[1].replicas[at].names[0] = "r9".into()));
@@ -162,9 +162,9 @@ fn refused_reads_are_listed_by_member_and_others_wait() {
         a.members.pop();
     }));
     assert_eq!(silent.severity, Severity::Wait);
-    says(&silent, &[SECOND, "0 answers"]);
+    says(&silent, &[SECOND, "0 responses"]);
     let twice = one(judged(true, &[], |a| a.members.extend(unobstructed(1, true).members)));
-    says(&twice, &["replica 1", "2 answers"]);
+    says(&twice, &["replica 1", "2 responses"]);
 }
 
 /// In the order of the members, however the rows came; an entry is said once.
@@ -189,7 +189,7 @@ fn a_backlog_is_said_and_is_no_finding() {
     };
     let behind = |name: &str, at: &str, s| {
         format!(
-            "DDL queue: {name} is unfinished on {at} since {s} s; a statement of ours would wait behind it"
+            "DDL queue: {name} has been unfinished on {at} for {s} s; the operator's statement would wait behind it"
         )
     };
     let first = "h1:9000 (replica 1)";

@@ -24,7 +24,7 @@ fn right_before_the_dispatch_everything_must_hold_as_bound() {
                     member.tables.insert(TARGET.into(), fact(7, at as u32 + 1));
                 }
             },
-            "target: changed since",
+            "target: the table changed after",
         ),
         (
             |a| {
@@ -32,14 +32,14 @@ fn right_before_the_dispatch_everything_must_hold_as_bound() {
                     member.tables.insert(CANDIDATE.into(), fact(7, at as u32 + 1));
                 }
             },
-            "candidate: changed since",
+            "candidate: the table changed after",
         ),
         (
             |a| {
                 let tables = [(TARGET, Some(OLD)), (CANDIDATE, Some(NEW))];
                 a.members = (1..=3).map(|at| answer(3, at, &tables)).collect();
             },
-            "inventory",
+            "the set of replicas changed",
         ),
         (|a| a.members[0].health.iter_mut().for_each(|h| h.queue_size = 1), "queue_size"),
         (|a| a.members.iter_mut().for_each(|m| m.count = Some(11)), "11 counted"),

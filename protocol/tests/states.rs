@@ -143,12 +143,12 @@ fn answers_are_attributed_by_identity_and_the_silent_are_unobserved() {
     assert_eq!(drift, None);
     // The same server behind two endpoints (K09), a stranger, a changed view, nobody local (K07): drift.
     members.members.push(answer(2, 2, &post));
-    assert!(observe(&record, &members).1.is_some_and(|d| d.0.contains("answers twice")));
+    assert!(observe(&record, &members).1.is_some_and(|d| d.0.contains("responded twice")));
     let one = |answer| observe(&record, &MembersAnswer { members: vec![answer], failures: vec![] }).1;
-    assert!(one(answer(3, 3, &post)).is_some_and(|d| d.0.contains("is none of the members")));
+    assert!(one(answer(3, 3, &post)).is_some_and(|d| d.0.contains("is not one of the replicas")));
     let mut changed = answer(2, 1, &post);
     changed.view[1].host = "elsewhere".into();
-    assert!(one(changed).is_some_and(|d| d.0.contains("another system.clusters")));
+    assert!(one(changed).is_some_and(|d| d.0.contains("has changed since")));
     let mut nobody = answer(2, 1, &post);
     nobody.view[0].is_local = false;
     assert!(one(nobody).is_some_and(|d| d.0.contains("its own row")));

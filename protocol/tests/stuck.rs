@@ -288,7 +288,7 @@ fn a_member_that_no_longer_knows_itself_is_named_at_once() {
     let report = one(&world, &intent(), first.memory).expect("no crash");
     let [finding] = report.findings.as_slice() else { panic!("{report:?}") };
     assert_eq!((report.end, finding.code), (End::Stalled, ErrorCode::OutcomeUnknown));
-    let said = format!("{} no longer takes exactly its own row as local", member(2).name());
+    let said = format!("{} no longer has exactly its own row as is_local", member(2).name());
     assert!(finding.message.contains(&said), "{finding:?}");
     // A later look says it by cause as well.
     world.advance(STATEMENT_EXPECTED_MS + 1);

@@ -137,7 +137,10 @@ fn a_dependent_is_told_with_the_table_it_is_on_and_the_word_that_accepts_it() {
         }));
         says(
             &finding,
-            &[&said, "give both names the same, or the platform accepts RowPolicy in accept.dependents"],
+            &[
+                &said,
+                "make it the same on both tables, or add RowPolicy to accept.dependents of the PublicationCluster",
+            ],
         );
     }
 }

@@ -60,7 +60,7 @@ fn committed_after_the_pending_member_was_finished_by_hand() {
     make_private(&world);
     // The person's own rename made it stale.
     held_up(served(&world, &early), "J-1");
-    assert!(held_up(decide(&world, Decision::Committed), "J-2").contains("finish the pending"));
+    assert!(held_up(decide(&world, Decision::Committed), "J-2").contains("finish the swap on the pending"));
     swap_with_private(&world, 1);
     assert!(held_up(decide(&world, Decision::NotApplied), "J-2").contains("revert"));
     let before = world.counts();
@@ -138,7 +138,7 @@ fn an_unknown_outcome_waits_for_the_deadlines() {
     assert!(matches!(early, Outcome::Waiting(..)), "{early:?}");
     world.advance(crate::support::build::DEADLINES.visibility_wait_ms());
     let still = once(&world, &wanted, &mut memory);
-    assert!(held_up(still, "J-2").contains("deadlines"));
+    assert!(held_up(still, "J-2").contains("deadline to pass"));
     world.advance(1);
     let slot = applied(once(&world, &wanted, &mut memory));
     assert_eq!(slot.record.phase, Phase::Abandoned);
@@ -154,7 +154,7 @@ fn a_look_that_outlasts_the_deadlines_does_not_end_the_wait() {
     let wanted = verdict(&world, Decision::NotApplied);
     world.lock().tick_ms = crate::support::build::DEADLINES.visibility_wait_ms() + 1;
     let mut memory = Memory::default();
-    assert!(held_up(once(&world, &wanted, &mut memory), "J-2").contains("deadlines"));
+    assert!(held_up(once(&world, &wanted, &mut memory), "J-2").contains("deadline to pass"));
     applied(once(&world, &wanted, &mut memory));
 }
 

@@ -203,7 +203,7 @@ fn names_are_cleared_one_by_one() {
     assert_eq!(next.fences().iter().map(|f| f.name.as_str()).collect::<Vec<_>>(), [RETIRED]);
     assert!(judged(&found, Decision::NameCleared(RETIRED.into())).unwrap_err().contains("unfinished"));
     let busy = Afresh { running: Some(true), ..afresh(record, [Some(NEW); 2]) };
-    assert!(judged(&busy, Decision::NameCleared(CANDIDATE.into())).unwrap_err().contains("runs"));
+    assert!(judged(&busy, Decision::NameCleared(CANDIDATE.into())).unwrap_err().contains("still running"));
 }
 
 // proves: J-5
@@ -309,9 +309,9 @@ fn what_became_of_an_operation_is_said_when_another_holds_the_slot() {
         judge(&verdict, &found, now(9)).unwrap_err().message
     };
     for ending in ["COMPLETED", "ABANDONED", "RELEASED"] {
-        assert!(said(ending).contains(&format!("is over: {ending};")), "{}", said(ending));
+        assert!(said(ending).contains(&format!("has ended as {ending};")), "{}", said(ending));
     }
-    assert!(said("unheard of").contains("not listed"));
+    assert!(said("unheard of").contains("does not list"));
 }
 
 /// A refusal is final, so what is wrong with the way to the members must not cost the verdict (its own contents may).

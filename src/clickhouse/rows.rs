@@ -106,9 +106,9 @@ rows! {
     /// [`super::sql::unfinished_mutations`]
     MutationRow of "system.mutations" { mutation_id: String }
     /// [`super::sql::count`]
-    CountRow of "the candidate's count" { rows: u64 }
+    CountRow of "the candidate's row count" { rows: u64 }
     /// [`super::sql::slot`]; `found` tells who answers (0), a row of the facade (1), and its definition, as `payload` (2).
-    SlotRow of "the facade" {
+    SlotRow of "the control table" {
         found: u8,
         target_key: String,
         operation_id: String,
@@ -196,7 +196,7 @@ pub struct LookRow {
 }
 
 impl Read for LookRow {
-    const OF: &'static str = "the catalogs";
+    const OF: &'static str = "the system tables";
 }
 
 impl Attributed for LookRow {

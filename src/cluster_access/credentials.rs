@@ -215,15 +215,15 @@ mod tests {
             (ConnectionError::DuplicateEndpoint, "SPEC_INVALID members: an endpoint is listed twice"),
             (
                 ConnectionError::Credentials,
-                "CREDENTIALS_INVALID auth.secretRef: the user name cannot be sent: with a colon in it, user and password must be printable ASCII; rename the user",
+                "CREDENTIALS_INVALID auth.secretRef: the user name contains a colon, so user and password must be printable ASCII; rename the user",
             ),
             (
                 ConnectionError::Tls(TlsError::Ca),
-                "CREDENTIALS_INVALID tls.caRef: the bundle holds no usable PEM certificate; store the authority's certificates as PEM",
+                "CREDENTIALS_INVALID tls.caRef: the bundle has no usable PEM certificate; store the CA certificates as PEM",
             ),
             (
                 ConnectionError::Tls(TlsError::ClientCertificate),
-                "CREDENTIALS_INVALID tls.clientCertificateRef: certificate and key are not a usable PEM pair; store the chain and its own key as PEM",
+                "CREDENTIALS_INVALID tls.clientCertificateRef: the certificate and key are not a matching PEM pair; store the chain and its key as PEM",
             ),
             (ConnectionError::Tls(TlsError::Provider), "CREDENTIALS_INVALID tls: TLS cannot be set up"),
         ];

@@ -260,7 +260,7 @@ mod tests {
             ),
             (
                 |s| s.version = "23.8.1.1".into(),
-                "CAPABILITY_MISSING (B-4) server version 23.8.1.1 on ch-2:9000 (replica 2) was not tested; the platform may take it in accept.untestedVersions",
+                "CAPABILITY_MISSING (B-4) server version 23.8.1.1 on ch-2:9000 (replica 2) was not tested; to use it anyway, add it to accept.untestedVersions",
             ),
             (
                 |s| s.control_database_engine = Some("Ordinary".into()),

@@ -103,9 +103,9 @@ async fn a_text_that_is_not_utf_8_is_told_from_garbage() {
 
     let server = Server::start(Script::KeepAlive(of_slot)).await;
     let read = Authority::new(connection(server.port)).read_all("k").await;
-    assert_eq!(read.failures, [(at(&server), ReadFailure::NotText("the facade"))]);
+    assert_eq!(read.failures, [(at(&server), ReadFailure::NotText("the control table"))]);
     let message = read_failures(&read.failures).unwrap().message;
-    assert!(message.contains(&at(&server)) && message.contains("the facade"), "{message}");
+    assert!(message.contains(&at(&server)) && message.contains("the control table"), "{message}");
     assert!(message.contains("not UTF-8") && !message.contains(SECRET_VALUE), "{message}");
 
     let server = Server::start(Script::KeepAlive(of_catalogs)).await;
@@ -118,7 +118,7 @@ async fn a_text_that_is_not_utf_8_is_told_from_garbage() {
         count_of: None,
     };
     let answer = MemberCatalog::new(connection(server.port)).members(&ask).await;
-    assert_eq!(answer.failures, [(at(&server), ReadFailure::NotText("the catalogs"))]);
+    assert_eq!(answer.failures, [(at(&server), ReadFailure::NotText("the system tables"))]);
 }
 
 /// A look at a member that has this version and nothing else.

@@ -107,7 +107,7 @@ async fn references(s: &Stage) -> Result<Vec<Bad>> {
             s,
             "wrong-password",
             "ACCESS_DENIED",
-            format!("{both}: user or password refused; check the Secret of {USER}"),
+            format!("{both}: ClickHouse refused the user or password; check the Secret of {USER}"),
             secret("wrong"),
         ),
         bad(
@@ -130,7 +130,7 @@ async fn references(s: &Stage) -> Result<Vec<Bad>> {
             s,
             "bad-ca",
             invalid,
-            "tls.caRef: the bundle holds no usable PEM certificate; store the authority's certificates as PEM",
+            "tls.caRef: the bundle has no usable PEM certificate; store the CA certificates as PEM",
             |spec| {
                 encrypted(spec);
                 spec["tls"] = json!({"caRef": {"kind": "ConfigMap", "name": "no-ca", "key": "ca.crt"}});
@@ -140,7 +140,7 @@ async fn references(s: &Stage) -> Result<Vec<Bad>> {
             s,
             "unknown-cluster",
             "UNSUPPORTED_TOPOLOGY",
-            "no member's system.clusters has the cluster nope; check clusterName and remote_servers",
+            "no replica has the cluster nope in system.clusters; check clusterName and remote_servers",
             |spec| spec["clusterName"] = "nope".into(),
         ),
     ])
@@ -161,28 +161,28 @@ async fn endpoints(s: &Stage) -> Result<(Vec<Bad>, Vec<Misbehaving>, FaultProxy)
     const CODE: &str = "ENDPOINT_UNAVAILABLE";
     let at = |label: &str, words: &str| format!("members[].endpoint {label}: {words}");
     let manners = [
-        ("hangs", Manner::Hangs, "no answer in time; check the member, and the network on the way to it"),
+        ("hangs", Manner::Hangs, "the request timed out; check the replica and the network"),
         (
             "page",
             Manner::page(),
-            "HTTP 200 with no answer of ClickHouse; check that the URL is of its HTTP port, with no proxy before it",
+            "the HTTP 200 response is not from ClickHouse; use the URL of its HTTP port, with no proxy in front",
         ),
         (
             "boasts",
             Manner::boasts(),
-            "HTTP 200 with no answer of ClickHouse; check that the URL is of its HTTP port, with no proxy before it",
+            "the HTTP 200 response is not from ClickHouse; use the URL of its HTTP port, with no proxy in front",
         ),
-        ("noise", Manner::noise(), "the answer is no HTTP; use ClickHouse's HTTP port"),
+        ("noise", Manner::noise(), "the response is not HTTP; use ClickHouse's HTTP port"),
         (
             "closes",
             Manner::closes_in_the_body(),
-            "the answer breaks off; check what is between the operator and the member",
+            "the response was cut off; check the network and any proxy between the operator and the replica",
         ),
         // To where it would be answered, with the password that it would take along.
         (
             "redirects",
             Manner::redirects(&first.url()),
-            "redirects (HTTP 308), which is not followed; list the URL of the server itself",
+            "the endpoint redirects (HTTP 308) and the operator follows no redirects; list the URL of the server itself",
         ),
     ];
     for (name, manner, words) in manners {
@@ -195,14 +195,15 @@ async fn endpoints(s: &Stage) -> Result<(Vec<Bad>, Vec<Misbehaving>, FaultProxy)
     }
     let tls = FaultProxy::start_tls(0, s.env.cluster.member(0)?.http(), &Tls::new(false)?).await?;
     let label = tls.address().to_string();
-    let message = at(&label, "the port speaks TLS only; use https://, or the port of plain HTTP");
+    let message = at(&label, "the port speaks TLS only; use https://, or the plain HTTP port");
     clusters.push(bad(s, "http-on-https", CODE, message, |spec| {
         spec["members"][0]["endpoint"] = format!("http://{label}").into();
     }));
     let both = format!("{}, {}", first.address(), second.address());
-    let message = at(&both, "the port does not speak TLS; use http://, or the port of HTTPS");
+    let message = at(&both, "the port does not speak TLS; use http://, or the HTTPS port");
     clusters.push(bad(s, "https-on-http", CODE, message, encrypted));
-    let nobody = at("127.0.0.1:1", "the connection is refused; check the port, and that the member runs");
+    let nobody =
+        at("127.0.0.1:1", "the connection is refused; check the port and that the replica is running");
     clusters.push(bad(s, "nobody", CODE, nobody, |spec| {
         spec["members"][1]["endpoint"] = "http://127.0.0.1:1".into();
     }));

@@ -95,7 +95,7 @@ async fn another_server(s: &mut Stage) -> Result<()> {
 
 async fn nothing_dispatched(s: &Stage, story: &Story) -> Result<()> {
     let status = story.told("IDENTITY_DRIFT").await?;
-    let message = "members: the inventory changed since the operation was admitted (D-1)";
+    let message = "members: the set of replicas changed after the publication was admitted (D-1)";
     expect("message", &text(&status["error"]["message"]), &message)?;
     // The facade is bound to the server that is gone.
     let object = s.blocked("INCOMPLETE_INVENTORY").await?;

@@ -170,18 +170,18 @@ async fn errors_of_publications(s: &mut Stage) -> Result<()> {
     add(s, "namespace", ("REFERENCE_DENIED", closed), |spec| spec["clusterRef"]["name"] = "closed".into());
     let private = "clusterRef: platform/analytics does not let namespace shop publish database private; the platform grants it in spec.access (api)";
     add(s, "database", ("REFERENCE_DENIED", private), |spec| spec["database"] = "private".into());
-    let no_database = "database: shop_nowhere does not exist on {h}; it must be Atomic on every member (B-3)";
+    let no_database =
+        "database: shop_nowhere does not exist on {h}; it must be Atomic on every replica (B-3)";
     add(s, "no-database", ("TARGET_INVALID", no_database), |spec| spec["database"] = "shop_nowhere".into());
     // Could be created, and its predecessor's new name never dropped.
-    let long =
-        "target (under its retired name): 226 escaped bytes with its database, 213 allowed; shorten it (A-8)";
+    let long = "target (under its retired name): the escaped database and table names have 226 bytes, 213 allowed; shorten the name (A-8)";
     add(s, "long-names", ("NAME_TOO_LONG", long), |spec| {
         spec["database"] = "d".repeat(100).into();
         spec["target"] = "c".repeat(100).into();
         spec["candidate"] = format!("{}__pub_1", "c".repeat(100)).into();
     });
     // As many characters as the schema allows, and more bytes than a file system does.
-    let bytes = "target: a name has 1 to 200 bytes and no control characters (A-8)";
+    let bytes = "target: a name must have 1 to 200 bytes and no control characters (A-8)";
     add(s, "many-bytes", ("SPEC_INVALID", bytes), |spec| {
         spec["target"] = "ö".repeat(101).into();
         spec["candidate"] = format!("{}__pub_1", "ö".repeat(101)).into();
@@ -204,8 +204,7 @@ async fn errors_of_publications(s: &mut Stage) -> Result<()> {
         s.database
     );
     s.env.cluster.sql(0, &plain).await?;
-    let kind =
-        "candidate: orders__pub_1 is a MergeTree, not of the Replicated*MergeTree family, on {h} (B-7)";
+    let kind = "candidate: orders__pub_1 is a MergeTree, not a Replicated*MergeTree table, on {h} (B-7)";
     add(s, "merge-tree", ("CANDIDATE_INVALID", kind), |_| ());
     s.fresh_database().await?;
     s.tables(true, 5).await?;

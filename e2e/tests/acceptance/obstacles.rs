@@ -77,7 +77,11 @@ pub const IN_THE_WAY: &[Refusal] = &[
         &["column grant SELECT(id) to analyst is on orders and not on orders__pub_1", SECOND],
     ),
     refusal(Joins(CANDIDATE), "CANDIDATE_INVALID", &["{other}.joined", SECOND]),
-    refusal(Joins(TARGET), "TARGET_INVALID", &["orders has 3 replicas", "no member: r9", "replica 1"]),
+    refusal(
+        Joins(TARGET),
+        "TARGET_INVALID",
+        &["orders has 3 replicas", "not in the cluster: r9", "replica 1"],
+    ),
     refusal(
         Configured("<max_table_size_to_drop>1</max_table_size_to_drop>"),
         "CAPABILITY_MISSING",
@@ -153,7 +157,7 @@ pub const WRONG_KINDS: &[Refusal] = &[
             "CREATE TABLE {db}.orders UUID '{own}' (id UInt64, value String) ENGINE = ReplicatedMergeTree('/clickhouse/tables/{uuid}/{shard}', '{replica}') ORDER BY id",
         ]),
         "TARGET_INVALID",
-        &["target: orders is another generation on {h2} than", "{own} on {h2}"],
+        &["target: orders is not the same table on {h2} as on", "{own} on {h2}"],
     ),
     no_candidate(Everywhere(&[]), "CANDIDATE_INVALID", &["candidate: orders__pub_1 is missing", "replica 1"]),
     no_candidate(
@@ -180,7 +184,7 @@ pub const WRONG_KINDS: &[Refusal] = &[
             "CREATE TABLE {db}.orders__pub_1 (id UInt64, value String) ENGINE = ReplicatedMergeTree('/clickhouse/tables/{db}/orders__pub_1/r', '{replica}') ORDER BY id",
         ]),
         "CANDIDATE_INVALID",
-        &["candidate: orders__pub_1 is another generation", SECOND],
+        &["candidate: orders__pub_1 is not the same table", SECOND],
     ),
 ];
 
@@ -217,16 +221,16 @@ pub const WRONG_TOPOLOGIES: &[Refusal] = &[
     refusal(
         Shown(|clusters| clusters.change("1", &[("is_local", "0")])),
         "INCOMPLETE_INVENTORY",
-        &["replica 2", "takes 0 rows of the cluster for itself"],
+        &["replica 2", "has 0 is_local rows in system.clusters"],
     ),
     refusal(
         Shown(|clusters| clusters.change("1", &[("is_local", "1")])),
         "INCOMPLETE_INVENTORY",
-        &["takes 2 rows of the cluster for itself"],
+        &["has 2 is_local rows in system.clusters"],
     ),
     refusal(
         Shown(|clusters| clusters.hide("cluster = 'main'")),
         "INCOMPLETE_INVENTORY",
-        &["replica 2", "another system.clusters"],
+        &["replica 2", "has a different system.clusters"],
     ),
 ];

@@ -37,7 +37,7 @@ const DRIFTS: &[Drift] = &[
         on_every_member: false,
         shown: |db| of_table(db, CANDIDATE, "uuid", "toUUID('00000000-0000-4000-8000-000000000001')"),
         code: "CANDIDATE_INVALID",
-        named: "another generation",
+        named: "not the same table",
     },
     Drift {
         what: "engine of the candidate",
@@ -47,7 +47,7 @@ const DRIFTS: &[Drift] = &[
             of_table(db, CANDIDATE, "engine_full", other)
         },
         code: "CANDIDATE_INVALID",
-        named: "another generation",
+        named: "not the same table",
     },
     Drift {
         what: "schema of the target",
@@ -57,7 +57,7 @@ const DRIFTS: &[Drift] = &[
             of_table(db, TARGET, "create_table_query", other)
         },
         code: "TARGET_INVALID",
-        named: "another generation",
+        named: "not the same table",
     },
     Drift {
         what: "Keeper path of the candidate",
@@ -67,7 +67,7 @@ const DRIFTS: &[Drift] = &[
             Overlay::system("replicas").change(&here, &[("zookeeper_path", "'/elsewhere/01'")])
         },
         code: "CANDIDATE_INVALID",
-        named: "another generation",
+        named: "not the same table",
     },
     Drift {
         what: "a third member",
@@ -77,7 +77,7 @@ const DRIFTS: &[Drift] = &[
                 .copy("replica_num = 2", &[("replica_num", "3"), ("port", "1"), ("is_local", "0")])
         },
         code: "INCOMPLETE_INVENTORY",
-        named: "2 of 3 members answered",
+        named: "2 of 3 replicas responded",
     },
 ];
 

@@ -197,7 +197,7 @@ async fn named_not_local(s: &mut Stage, generations: &Generations) -> Result<()>
     s.nudge().await?;
     let object = s.blocked("OUTCOME_UNKNOWN").await?;
     let message = text(&object["status"]["error"]["message"]);
-    let said = format!("{} no longer takes exactly its own row as local", s.member_name(1));
+    let said = format!("{} no longer has exactly its own row as is_local", s.member_name(1));
     expect(message, &message.contains(&said), &true)?;
     let object = s
         .nudged_until("the member's line says why", SOON, |o| {

@@ -102,7 +102,7 @@ impl<'a> Judge<'a> {
         for (member, answer) in self.members() {
             for name in [&self.names.target, &self.names.candidate] {
                 if !answer.tables.contains_key(name) {
-                    let message = format!("{member} did not say what {name} is");
+                    let message = format!("{member} returned no information about table {name}");
                     self.findings.push(Rule::B2.waits(ErrorCode::EndpointUnavailable, message));
                 }
             }
@@ -116,7 +116,7 @@ impl<'a> Judge<'a> {
             if engine != Some("Atomic") {
                 let found = engine.map_or("does not exist".to_owned(), |e| format!("has the engine {e}"));
                 let message = format!(
-                    "database: {} {found} on {member}; it must be Atomic on every member",
+                    "database: {} {found} on {member}; it must be Atomic on every replica",
                     self.names.database
                 );
                 let finding = Rule::B3.blocks(ErrorCode::TargetInvalid, message);
@@ -135,7 +135,7 @@ impl<'a> Judge<'a> {
         for (member, fact) in &facts {
             if let Some(macros) = refused_macro(fact) {
                 let message = format!(
-                    "target: its path on {member} still has {macros}, so the server refuses to rename it; a path by {{uuid}} can be renamed"
+                    "target: its Keeper path on {member} contains {macros}, so ClickHouse refuses to rename it; a path with {{uuid}} can be renamed"
                 );
                 let finding = Rule::B7.blocks(ErrorCode::TargetInvalid, message);
                 self.findings.push(finding.remedied(remedies::TARGET_PATH));
@@ -163,7 +163,7 @@ impl<'a> Judge<'a> {
             if (&old.zookeeper_name, &old.zookeeper_path)
                 == (&desired.zookeeper_name, &desired.zookeeper_path)
             {
-                block("candidate: has the target's replication path; build it with a path of its own, best by {uuid}".into(), None);
+                block("candidate: has the target's replication path; give it its own path, preferably with {uuid}".into(), None);
             }
         }
         let mut replicas = BTreeSet::new();
@@ -172,14 +172,14 @@ impl<'a> Judge<'a> {
                 && !replicas.insert(replica_name)
             {
                 block(
-                    format!("candidate: {member} has the replica name of another member"),
+                    format!("candidate: its replica name on {member} is also used by another replica"),
                     Some(remedies::REPLICA_NAME),
                 );
             }
             if let Some(renames) = refused_macro(fact) {
                 block(
                     format!(
-                        "candidate: its path on {member} still has {renames}, so the server refuses to rename it; use {{uuid}}"
+                        "candidate: its Keeper path on {member} contains {renames}, so ClickHouse refuses to rename it; use {{uuid}}"
                     ),
                     None,
                 );
@@ -221,7 +221,7 @@ impl<'a> Judge<'a> {
             .find_map(|(member, fact)| Some((member, fact.identity()?)).filter(|(_, i)| *i != first));
         if let Some((member, other)) = other {
             let message = format!(
-                "{field}: {name} is another generation on {member} than on {}: {}",
+                "{field}: {name} is not the same table on {member} as on {}: {}",
                 facts[0].0,
                 who_has_what(facts, first)
             );
@@ -274,7 +274,7 @@ impl<'a> Judge<'a> {
         if counts.iter().any(|(count, _)| *count != counts[0].0) {
             let each: Vec<String> =
                 counts.iter().map(|(count, member)| format!("{count} on {member}")).collect();
-            let message = format!("candidate: members count different numbers of rows: {}", each.join(", "));
+            let message = format!("candidate: replicas have different row counts: {}", each.join(", "));
             self.findings.push(Rule::B8.waits(ErrorCode::CandidateNotConverged, message));
         }
         counts.iter().map(|(count, _)| *count).min()
@@ -283,7 +283,7 @@ impl<'a> Judge<'a> {
 
 fn why_no_generation(found: &NotAGeneration) -> String {
     match found {
-        NotAGeneration::Engine(engine) => format!("is a {engine}, not of the Replicated*MergeTree family,"),
+        NotAGeneration::Engine(engine) => format!("is a {engine}, not a Replicated*MergeTree table,"),
         NotAGeneration::Unparseable => "has a definition that cannot be read".to_owned(),
         NotAGeneration::NoUuid => "has no UUID".to_owned(),
         NotAGeneration::NotInReplicas => "is not in system.replicas".to_owned(),

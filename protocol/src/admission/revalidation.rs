@@ -46,16 +46,16 @@ pub fn revalidate(
         Err(findings) => match findings.into_iter().next() {
             Some(finding) if finding.is_about(Rule::B2) => Revalidation::Unreadable(finding),
             Some(finding) => Revalidation::Changed(finding),
-            None => changed("candidate: cannot be judged any more"),
+            None => changed("candidate: can no longer be checked"),
         },
         Ok(bound) if bound.inventory.digest() != p.inventory_digest => {
-            changed("members: the inventory changed since the operation was admitted")
+            changed("members: the set of replicas changed after the publication was admitted")
         }
         Ok(bound) if bound.predecessor != p.predecessor => {
-            changed("target: changed since the operation was admitted")
+            changed("target: the table changed after the publication was admitted")
         }
         Ok(bound) if bound.desired != p.desired => {
-            changed("candidate: changed since the operation was admitted")
+            changed("candidate: the table changed after the publication was admitted")
         }
         Ok(bound) => extra_replica(bound.inventory.members.len(), answer)
             .map_or(Revalidation::Holds, Revalidation::Changed),

@@ -8,6 +8,7 @@ use crate::types::code::ErrorCode::{self, AccessDenied, CapabilityMissing, Endpo
 use crate::types::finding::Finding;
 use crate::types::identity::{CorrelationToken, ServerUuid};
 use crate::types::rule::Rule;
+use crate::types::server_error::server_error;
 
 const GRANTS: &str = "Run the statements that `publication-operator grants` prints on that replica.";
 const PROFILE: &str = "Fix the settings profile of the operator's user on that replica: it needs readonly = 0, \
@@ -18,21 +19,21 @@ const LOAD: &str =
 const SERVER: &str = "Check that replica's version and the max_query_size of the operator's user. \
     The server's log has the full error.";
 
-/// ClickHouse's code and name, the code that status shows, and the remedy.
-type Listed = (u32, &'static str, ErrorCode, &'static str);
+/// ClickHouse's code, the code that status shows, and the remedy.
+type Listed = (u32, ErrorCode, &'static str);
 
 /// Errors that an initiator raises only before it enqueues. The acceptance suite provokes each one on every server line.
 ///
 /// 201 must stay out: a quota on result size is checked after the statement has run. The same goes for 159, 241, 341 and 999.
 const BEFORE_ENQUEUEING: [Listed; 8] = [
-    (62, "SYNTAX_ERROR", CapabilityMissing, SERVER),
-    (115, "UNKNOWN_SETTING", CapabilityMissing, SERVER),
-    (164, "READONLY", AccessDenied, PROFILE),
-    (202, "TOO_MANY_SIMULTANEOUS_QUERIES", EndpointUnavailable, LOAD),
-    (392, "QUERY_IS_PROHIBITED", AccessDenied, PROFILE),
-    (452, "SETTING_CONSTRAINT_VIOLATION", AccessDenied, PROFILE),
-    (497, "ACCESS_DENIED", AccessDenied, GRANTS),
-    (516, "AUTHENTICATION_FAILED", AccessDenied, PASSWORD),
+    (62, CapabilityMissing, SERVER),  // SYNTAX_ERROR
+    (115, CapabilityMissing, SERVER), // UNKNOWN_SETTING
+    (164, AccessDenied, PROFILE),     // READONLY
+    (202, EndpointUnavailable, LOAD), // TOO_MANY_SIMULTANEOUS_QUERIES
+    (392, AccessDenied, PROFILE),     // QUERY_IS_PROHIBITED
+    (452, AccessDenied, PROFILE),     // SETTING_CONSTRAINT_VIOLATION
+    (497, AccessDenied, GRANTS),      // ACCESS_DENIED
+    (516, AccessDenied, PASSWORD),    // AUTHENTICATION_FAILED
 ];
 
 /// A complete error response to an `ON CLUSTER` statement, with ClickHouse's code.
@@ -75,7 +76,7 @@ impl Refusal {
 
     /// What status shows.
     pub(crate) fn finding(&self, record: &Record) -> Finding {
-        let (number, name, code, remedy) = self.error;
+        let (number, code, remedy) = self.error;
         let replica = record.payload.inventory.by_uuid(&self.server).map(Member::name).unwrap_or_default();
         let verb = match record.last_dispatch().map(|last| record.statement(last).ddl) {
             Some(Ddl::Exchange { .. }) => "EXCHANGE",
@@ -84,7 +85,8 @@ impl Refusal {
         };
         let target = &record.payload.names.target;
         let message = format!(
-            "ClickHouse error {number} ({name}): {replica} refused the {verb} for {target}. The operator will retry"
+            "{}: {replica} refused the {verb} for {target}. The operator will retry",
+            server_error(number)
         );
         Rule::N6.waits(code, message).remedied(remedy)
     }

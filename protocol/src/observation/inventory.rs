@@ -83,7 +83,7 @@ pub struct MemberView {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum InventoryError {
     /// No server knows the cluster.
-    #[error("no member's system.clusters has the cluster {0}; check clusterName and remote_servers")]
+    #[error("no replica has the cluster {0} in system.clusters; check clusterName and remote_servers")]
     UnknownCluster(String),
     /// Not exactly one shard.
     #[error("clusterName: {0} shards (shard_num) in remote_servers; exactly one is supported")]
@@ -99,11 +99,11 @@ pub enum InventoryError {
     InternalReplication(String),
     /// The same, as far as anybody can tell.
     #[error(
-        "declare.internalReplication: the servers do not show internal_replication; declare it once remote_servers have it as true"
+        "declare.internalReplication: this ClickHouse version does not show internal_replication; check that it is true in remote_servers, then set this field"
     )]
     InternalReplicationNotShown,
     /// A server's view differs from the others'.
-    #[error("{server} sees another system.clusters than {other}: {differs}")]
+    #[error("{server} has a different system.clusters than {other}: {differs}")]
     ViewsDiffer {
         /// Which, as far as the views tell.
         server: String,
@@ -114,7 +114,7 @@ pub enum InventoryError {
     },
     /// A server knows itself not at all, or as several rows: it would never pick up its queue entry (K07).
     #[error(
-        "{server} takes {count} rows of the cluster for itself, one expected; check is_local, host names and ports"
+        "{server} has {count} is_local rows in system.clusters, expected one; check the host names and ports in remote_servers"
     )]
     NotExactlyOneLocal {
         /// Which, as far as the views tell.
@@ -123,7 +123,7 @@ pub enum InventoryError {
         count: usize,
     },
     /// One server answered for two members (K09).
-    #[error("{server} answers twice: two rows or endpoints reach one server{missing}")]
+    #[error("{server} responded twice: two rows or endpoints reach the same server{missing}")]
     SameServerTwice {
         /// Which, as far as the views tell.
         server: String,
@@ -131,7 +131,7 @@ pub enum InventoryError {
         missing: String,
     },
     /// Two servers take one row for theirs (K09).
-    #[error("two servers take {row} for themselves, {one} and {other}{missing}")]
+    #[error("two servers have is_local = 1 for {row}: {one} and {other}{missing}")]
     OneRowTwice {
         /// The row.
         row: String,
@@ -143,7 +143,7 @@ pub enum InventoryError {
         missing: String,
     },
     /// Somebody is missing.
-    #[error("{answered} of {expected} members answered{missing}")]
+    #[error("{answered} of {expected} replicas responded{missing}")]
     Incomplete {
         /// Rows in system.clusters.
         expected: usize,

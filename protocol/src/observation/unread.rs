@@ -5,6 +5,7 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::remedies;
 use crate::types::rule::Rule;
+use crate::types::server_error::server_error;
 use std::cmp::Reverse;
 
 /// All that failed, as one finding with the heaviest first; none = all answered.
@@ -42,80 +43,80 @@ pub fn read_failure(endpoint: &str, failure: ReadFailure) -> Finding {
             Wait,
             EndpointUnavailable,
             Rule::B2,
-            "no usable answer; check the endpoint, its TLS settings and the member".to_owned(),
+            "no usable response; check the endpoint, its TLS settings and the replica".to_owned(),
         ),
         ReadFailure::NoAnswer(silence) => (Wait, EndpointUnavailable, Rule::B2, silent(silence)),
         ReadFailure::Credentials => (
             Block,
             AccessDenied,
             Rule::B2,
-            "user or password refused; check the Secret of auth.secretRef".to_owned(),
+            "ClickHouse refused the user or password; check the Secret of auth.secretRef".to_owned(),
         ),
         ReadFailure::AccessDenied => {
-            (Block, AccessDenied, Rule::B2, "the user lacks a right; grant it on every member".to_owned())
+            (Block, AccessDenied, Rule::B2, "the operator's user lacks a privilege; grant it on every replica".to_owned())
         }
         ReadFailure::BetweenMembers => (
             Block,
             AccessDenied,
             Rule::B2,
-            "may not ask the other members (REMOTE), or asks them as a user whom they refuse; see <secret> in remote_servers"
+            "the user cannot query the other replicas: it lacks REMOTE, or they reject the login; check <secret> in remote_servers"
                 .to_owned(),
         ),
         ReadFailure::Forbidden => (
             Block,
             AccessDenied,
             Rule::B2,
-            "the user's profile forbids a setting that reads send; allow it on every member".to_owned(),
+            "the user's profile forbids a setting that the operator sends; allow it on every replica".to_owned(),
         ),
         ReadFailure::Lacks(code) => (
             Block,
             CapabilityMissing,
             Rule::B4,
-            format!("lacks a column, function or setting that the operator reads (code {code})"),
+            format!("the server lacks a column, function or setting that the operator needs: {}", server_error(code)),
         ),
         ReadFailure::NoTable => (
             Block,
             AuthorityUnavailable,
             Rule::B5,
-            "the facade is missing; `publication-operator doctor` says which member lacks it".to_owned(),
+            "the control table is missing; `publication-operator doctor` shows on which replica".to_owned(),
         ),
         ReadFailure::UnknownCluster => (
             Block,
             ErrorCode::UnsupportedTopology,
             Rule::B1,
-            "the server does not know the cluster; check clusterName, and remote_servers there".to_owned(),
+            "the server does not know the cluster; check clusterName and the server's remote_servers".to_owned(),
         ),
         ReadFailure::Malformed => {
-            (Block, EndpointUnavailable, Rule::B2, "the answer does not decode; is it ClickHouse?".to_owned())
+            (Block, EndpointUnavailable, Rule::B2, "the response cannot be decoded; check that the endpoint is ClickHouse".to_owned())
         }
         ReadFailure::NotText(of) => (
             Block,
             EndpointUnavailable,
             Rule::B2,
             format!(
-                "answers with a text of {of} that is not UTF-8; find it with isValidUTF8 and rename or change what has it"
+                "a name or text in {of} is not UTF-8; find it with isValidUTF8, then rename or change that object"
             ),
         ),
         ReadFailure::KeeperUnavailable => {
-            (Wait, AuthorityUnavailable, Rule::B5, "Keeper does not answer the server".to_owned())
+            (Wait, AuthorityUnavailable, Rule::B5, "the server cannot reach Keeper".to_owned())
         }
         ReadFailure::NotActivated => (
             Wait,
             AuthorityUnavailable,
             Rule::B5,
-            "cannot activate the facade (code 668): Keeper was away at its start, or came back without it (then see docs/operations/recovery.md, AUTHORITY_LOST)".to_owned(),
+            "the server cannot activate the control table (error 668, INVALID_STATE): Keeper was down when the server started, or has lost the table's data (see docs/operations/recovery.md, AUTHORITY_LOST)".to_owned(),
         ),
         ReadFailure::WrongServer => (
             Block,
             ErrorCode::IncompleteInventory,
             Rule::B2,
-            "reaches another server than before; list one URL per server, no load balancer".to_owned(),
+            "the endpoint reaches a different server than before; list one URL per server, no load balancer".to_owned(),
         ),
         ReadFailure::SameServer(at) => (
             Block,
             ErrorCode::IncompleteInventory,
             Rule::B2,
-            format!("reaches the server of members[{at}].endpoint; list one URL per server, no load balancer"),
+            format!("the endpoint reaches the same server as members[{at}].endpoint; list one URL per server, no load balancer"),
         ),
     };
     let field = if failure.is_silence() { "members[].endpoint " } else { "" };
@@ -135,44 +136,48 @@ fn remedy(failure: ReadFailure) -> Option<&'static str> {
 
 fn silent(silence: Silence) -> String {
     let text = match silence {
-        Silence::Refused => "the connection is refused; check the port, and that the member runs",
-        Silence::NoWay => "no connection; check the host name, and the way to it",
-        Silence::TimedOut => "no answer in time; check the member, and the network on the way to it",
+        Silence::Refused => "the connection is refused; check the port and that the replica is running",
+        Silence::NoWay => "no connection; check the host name and the network",
+        Silence::TimedOut => "the request timed out; check the replica and the network",
         Silence::Certificate => {
-            "its certificate is not trusted, or is another host's; check tls.caRef and the host name"
+            "its certificate is not trusted, or is for another host; check tls.caRef and the host name"
         }
         Silence::CertificateTime => {
-            "its certificate has expired, or is not valid yet; renew it, and see the clocks of both sides"
+            "its certificate has expired, or is not valid yet; renew it, or check the clocks on both sides"
         }
-        Silence::NotTls => "the port does not speak TLS; use http://, or the port of HTTPS",
+        Silence::NotTls => "the port does not speak TLS; use http://, or the HTTPS port",
         Silence::Handshake => {
-            "it refuses the TLS connection; check tls.clientCertificateRef, and the member's TLS settings"
+            "the server refuses the TLS connection; check tls.clientCertificateRef and the replica's TLS settings"
         }
-        Silence::OnlyTls => "the port speaks TLS only; use https://, or the port of plain HTTP",
+        Silence::OnlyTls => "the port speaks TLS only; use https://, or the plain HTTP port",
         Silence::Closed => {
-            "it closes the connection without an answer; is it ClickHouse's HTTP port, and not for https:// only?"
+            "the server closed the connection without a response; check that this is ClickHouse's HTTP port, and whether it needs https://"
         }
-        Silence::NotHttp => "the answer is no HTTP; use ClickHouse's HTTP port",
-        Silence::Cut => "the answer breaks off; check what is between the operator and the member",
+        Silence::NotHttp => "the response is not HTTP; use ClickHouse's HTTP port",
+        Silence::Cut => {
+            "the response was cut off; check the network and any proxy between the operator and the replica"
+        }
         Silence::NotClickHouse(status @ 300..400) => {
             return format!(
-                "redirects (HTTP {status}), which is not followed; list the URL of the server itself"
+                "the endpoint redirects (HTTP {status}) and the operator follows no redirects; list the URL of the server itself"
             );
         }
         Silence::NotClickHouse(status) => {
             return format!(
-                "HTTP {status} with no answer of ClickHouse; check that the URL is of its HTTP port, with no proxy before it"
+                "the HTTP {status} response is not from ClickHouse; use the URL of its HTTP port, with no proxy in front"
             );
         }
         // NETWORK_ERROR, SOCKET_TIMEOUT, ALL_CONNECTION_TRIES_FAILED.
         Silence::Server(code @ (209 | 210 | 279)) => {
             return format!(
-                "cannot reach another member (code {code}); check the members and the network between them"
+                "the server cannot reach another replica: {}; check the replicas and the network between them",
+                server_error(code)
             );
         }
         Silence::Server(code) => {
             return format!(
-                "ClickHouse answers with error {code}, which may pass; see that member's log if it does not"
+                "{}; the operator will retry; if the error persists, check that replica's log",
+                server_error(code)
             );
         }
     };

@@ -34,11 +34,13 @@ pub fn compare(document: &Document, slot: Option<&Slot>, members: &MembersAnswer
 fn own(document: &Document, slot: &Slot, live: &mut Live) {
     let told = document.record_version;
     if slot.version > told {
-        let message =
-            format!("the record is at version {}, the receipt tells of version {told}", slot.version);
+        let message = format!(
+            "the Keeper record is at version {}, but the receipt describes version {told}",
+            slot.version
+        );
         live.drifted.push(Flaw::new("RecordMovedOn", message));
     } else if slot.version < told || account(&slot.record).digest() != document.account_digest {
-        let message = format!("version {} of the record says something else than the receipt", slot.version);
+        let message = format!("version {} of the Keeper record does not match the receipt", slot.version);
         live.contradicted.push(Flaw::new("RecordDiffers", message));
     }
 }
@@ -48,7 +50,7 @@ fn listed(document: &Document, slot: &Slot, live: &mut Live) {
     let recent = &slot.record.payload.recent;
     let operation = document.account.operation;
     let Some(own) = recent.iter().rev().find(|r| r.operation == operation) else {
-        let message = "another operation holds the slot, and its record does not list this one";
+        let message = "another operation holds the Keeper record, and its history does not list this one";
         let flaw = Flaw::new("NotListed", message);
         // A full list may have lost it.
         let full = recent.len() >= RECENT_OPERATIONS_MAX;
@@ -59,14 +61,14 @@ fn listed(document: &Document, slot: &Slot, live: &mut Live) {
         let message = format!("the operation ended at version {}, after this receipt", own.final_version);
         live.drifted.push(Flaw::new("RecordMovedOn", message));
     } else if !is_of(document, own) {
-        let message = "the slot's history says something else of this operation than the receipt";
+        let message = "the Keeper record's history of this operation does not match the receipt";
         live.contradicted.push(Flaw::new("RecordDiffers", message));
     }
     let later =
         recent.iter().rev().find(|r| r.ending == Ending::Completed && r.final_version > own.final_version);
     let ended = slot.record.phase == Phase::Completed;
     if let Some(operation) = if ended { Some(slot.record.operation) } else { later.map(|r| r.operation) } {
-        let message = format!("operation {} has published there since", operation.short());
+        let message = format!("operation {} has published to this target since", operation.short());
         live.drifted.push(Flaw::new("Superseded", message));
     }
 }
@@ -94,13 +96,13 @@ fn served(document: &Document, members: &MembersAnswer, live: &mut Live) {
         let fact = answers.and_then(|answer| answer.tables.get(&account.names.target));
         let found = match fact {
             Some(fact) if fact.identity() == Some(&account.desired) => continue,
-            None => ("MemberSilent", "does not answer".to_owned()),
+            None => ("MemberSilent", "does not respond".to_owned()),
             Some(TableFact::Absent) => ("IdentityDrift", "has no such table".to_owned()),
             Some(TableFact::Other(_)) => {
-                ("IdentityDrift", "has something that is no replicated table".to_owned())
+                ("IdentityDrift", "has a target that is not a replicated table".to_owned())
             }
             Some(TableFact::Generation { identity, .. }) if identity.same_table(&account.desired) => {
-                ("DefinitionDrift", "has this table with another definition".to_owned())
+                ("DefinitionDrift", "has this table with a different definition".to_owned())
             }
             Some(TableFact::Generation { identity, .. }) => {
                 ("IdentityDrift", format!("has the table {}", identity.uuid))

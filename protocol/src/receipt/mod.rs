@@ -114,22 +114,28 @@ impl Document {
     /// The flaw that makes it unreadable.
     pub fn parse(text: &str) -> Result<Self, Flaw> {
         let json: serde_json::Value = serde_json::from_str(text).map_err(|e| {
-            Flaw::new("NotADocument", format!("not JSON, which `receipt NAME -o json` gives: {e}"))
+            Flaw::new(
+                "NotADocument",
+                format!("the receipt is not JSON (get it with `receipt NAME -o json`): {e}"),
+            )
         })?;
         let schema = json.get("schema").and_then(serde_json::Value::as_u64);
         match schema {
             Some(schema) if schema == u64::from(SCHEMA_VERSION) => {}
             Some(newer) => {
-                let message = format!("schema {newer} is not known, {SCHEMA_VERSION} is; use a newer binary");
+                let message = format!(
+                    "the receipt has schema {newer}, but this binary reads schema {SCHEMA_VERSION}; use a newer binary"
+                );
                 return Err(Flaw::new("UnknownSchema", message));
             }
-            None => return Err(Flaw::new("NotADocument", "it has no schema version")),
+            None => return Err(Flaw::new("NotADocument", "the receipt has no schema version")),
         }
-        let document: Self = serde_json::from_value(json.clone())
-            .map_err(|e| Flaw::new("NotADocument", format!("not of the published schema: {e}")))?;
+        let document: Self = serde_json::from_value(json.clone()).map_err(|e| {
+            Flaw::new("NotADocument", format!("the receipt does not match the published schema: {e}"))
+        })?;
         // What this reader would drop, it must not vouch for.
         if serde_json::to_value(&document).ok().as_ref() != Some(&json) {
-            return Err(Flaw::new("NotADocument", "it holds fields that the schema does not have"));
+            return Err(Flaw::new("NotADocument", "the receipt has fields that are not in the schema"));
         }
         Ok(document)
     }

@@ -56,10 +56,10 @@ pub fn verify(document: &Document) -> Vec<Flaw> {
 
 fn seals(document: &Document, flaws: &mut Flaws) {
     flaws.unless(document.digest == document.seal(), "DigestMismatch", || {
-        "the document is not what its digest was made of".into()
+        "the receipt does not match its digest".into()
     });
     flaws.unless(document.account_digest == document.account.digest(), "AccountDigestMismatch", || {
-        "the account is not what the authority record's digest was made of".into()
+        "`account` does not match `accountDigest`".into()
     });
 }
 
@@ -77,7 +77,7 @@ fn bound(document: &Document, flaws: &mut Flaws) {
     let count = account.members.len();
     let whole = count >= 2 && numbers.len() == count && servers.len() == count;
     flaws.unless(whole && inventory.digest() == account.inventory_digest, "InventoryMismatch", || {
-        "the members are not those of the inventory digest (A-5, B-1)".into()
+        "the replicas do not match the inventory digest (A-5, B-1)".into()
     });
     flaws.unless(account.rows.admits(account.row_count), "RowCountOutside", || {
         format!("{} rows do not meet the expectation (B-8)", account.row_count)
@@ -88,6 +88,6 @@ fn bound(document: &Document, flaws: &mut Flaws) {
             && (&old.zookeeper_name, &old.zookeeper_path) != (&new.zookeeper_name, &new.zookeeper_path)
     });
     flaws.unless(distinct, "SameGeneration", || {
-        "predecessor and desired generation share UUID or replication path (B-7)".into()
+        "the old and the new table have the same UUID or replication path (B-7)".into()
     });
 }

@@ -21,7 +21,7 @@ pub enum RecordError {
     #[error("payload_sha256 does not match the payload")]
     DigestMismatch,
     /// Over the limit.
-    #[error("{0} bytes of payload, at most {RECORD_BYTES_MAX} allowed")]
+    #[error("the payload has {0} bytes, at most {RECORD_BYTES_MAX} allowed")]
     Oversized(usize),
     /// Not this schema.
     #[error(

@@ -16,7 +16,7 @@ pub const TOKEN_PREFIX: &str = "chpub1";
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NameError {
     /// Empty, over 200 bytes, or holding a control character.
-    #[error("{field}: a name has 1 to {} bytes and no control characters", limits::NAME_BYTES_MAX)]
+    #[error("{field}: a name must have 1 to {} bytes and no control characters", limits::NAME_BYTES_MAX)]
     Malformed {
         /// The manifest's field.
         field: &'static str,
@@ -31,7 +31,7 @@ pub enum NameError {
     NotACandidate,
     /// A table of this name could be created but never dropped.
     #[error(
-        "{field}: {bytes} escaped bytes with its database, {} allowed; shorten it",
+        "{field}: the escaped database and table names have {bytes} bytes, {} allowed; shorten the name",
         limits::ESCAPED_NAME_BYTES_MAX
     )]
     TooLong {
@@ -158,7 +158,7 @@ macro_rules! hex_token {
 
 /// The text is not a token of the expected form.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("not a token of the expected form")]
+#[error("not a valid token")]
 pub struct NotAToken;
 
 hex_token! {

@@ -8,4 +8,5 @@ pub mod limits;
 pub mod phase;
 pub(crate) mod remedies;
 pub mod rule;
+pub(crate) mod server_error;
 pub(crate) mod text;

@@ -20,12 +20,17 @@ pub fn named_inventory(wanted: &Digest, now: &Result<Inventory, Finding>) -> Res
     match now {
         // Not the verdict's fault, and a refusal is final: it waits until the members can be read and agree.
         Err(finding) => {
-            let message = format!("the members form no inventory: {}", finding.message);
+            let message = format!("the operator cannot determine the set of replicas: {}", finding.message);
             Err(Rule::J4.waits(finding.code, message))
         }
         Ok(inventory) if inventory.digest() != *wanted => {
             let found = inventory.digest();
-            Err(refuse(Rule::J4, format!("the inventory is {found} now, not the one that the verdict names")))
+            Err(refuse(
+                Rule::J4,
+                format!(
+                    "the inventory digest is now {found}, not the one in the verdict; run `inspect` again"
+                ),
+            ))
         }
         Ok(inventory) => Ok(inventory.clone()),
     }
@@ -36,7 +41,7 @@ pub(super) fn rebound(afresh: &Afresh, wanted: &Digest) -> Result<Record, Findin
     let record = &afresh.slot.record;
     let inventory = named_inventory(wanted, &afresh.inventory)?;
     if inventory == record.payload.inventory {
-        return Err(refuse(Rule::J4, "the slot is bound to this inventory already"));
+        return Err(refuse(Rule::J4, "the Keeper record already has this set of replicas"));
     }
     let mut next = record.clone();
     keep_host_sets(&mut next, &inventory);
@@ -51,7 +56,10 @@ pub(super) fn rebound(afresh: &Afresh, wanted: &Digest) -> Result<Record, Findin
         .map(|host| host.len() + 3)
         .sum();
     if next.worst_case_bytes() + host_bytes > RECORD_BYTES_MAX {
-        return Err(refuse(Rule::C9, "the record could outgrow its limit with this inventory"));
+        return Err(refuse(
+            Rule::C9,
+            "with this set of replicas the Keeper record could exceed its size limit",
+        ));
     }
     Ok(next)
 }
@@ -83,7 +91,7 @@ fn no_member_is_unclear(afresh: &Afresh, next: &Record) -> Result<(), Finding> {
     for member in &next.payload.inventory.members {
         match states.get(&member.server_uuid) {
             None | Some(MemberState::Unobserved) => {
-                let message = format!("{} does not answer; Rebound needs every member", member.name());
+                let message = format!("{} does not respond; Rebound needs every replica", member.name());
                 return Err(Rule::J4.waits(ErrorCode::VerdictStale, message));
             }
             Some(MemberState::Unknown(mismatch)) if !next.phase.is_final() => {
@@ -91,7 +99,7 @@ fn no_member_is_unclear(afresh: &Afresh, next: &Record) -> Result<(), Finding> {
                     return Err(differently);
                 }
                 let message = format!(
-                    "{} has the wrong table under {} ({:?}); give it the tables of this operation first",
+                    "{} has the wrong table under {} ({:?}); first restore this publication's tables on that replica",
                     member.name(),
                     mismatch.name,
                     mismatch.found
@@ -113,7 +121,7 @@ pub(super) fn rebaselined(afresh: &Afresh) -> Result<Record, Finding> {
     if next == *record || states.values().any(|s| matches!(s, MemberState::Unknown(_))) {
         return Err(refuse(
             Rule::J5,
-            "the members differ from the record in more than how a definition is printed",
+            "the tables differ from the Keeper record in more than how their definition is printed",
         ));
     }
     Ok(next)
@@ -136,7 +144,7 @@ fn as_printed(record: &Record, members: &MembersAnswer) -> Result<Record, Findin
             _ => {
                 return Err(refuse(
                     Rule::J5,
-                    "members print the same table differently; bring them to one version first",
+                    "replicas print the same table definition differently; upgrade them to the same version first",
                 ));
             }
         }

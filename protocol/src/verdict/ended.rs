@@ -16,7 +16,7 @@ use crate::types::rule::Rule;
 pub(super) fn ended(afresh: &Afresh, to: Phase) -> Result<Record, Finding> {
     // The table lets a verdict keep a final phase (J-3..J-5); this decision is not about those.
     if afresh.slot.record.phase.is_final() {
-        return Err(refuse(Rule::J2, "the operation has ended already; there is nothing to decide"));
+        return Err(refuse(Rule::J2, "the operation has already ended; there is nothing to decide"));
     }
     let mut next = afresh.slot.record.clone();
     absorb_receipts(&mut next, afresh);
@@ -28,7 +28,7 @@ pub(super) fn ended(afresh: &Afresh, to: Phase) -> Result<Record, Finding> {
     names_are_gone(afresh)?;
     nothing_unfinished(afresh, |_| true)?;
     if !afresh.deadlines_past {
-        let message = "the deadlines of the last dispatch are not past yet; looking again";
+        let message = "the last statement could still arrive; waiting for its deadline to pass";
         return Err(Rule::J2.waits(ErrorCode::VerdictStale, message));
     }
     let targets = targets(afresh);
@@ -43,10 +43,10 @@ pub(super) fn ended(afresh: &Afresh, to: Phase) -> Result<Record, Finding> {
             Rule::J2,
             match to {
                 Phase::Completed => {
-                    "Committed needs the desired generation as target on every member; finish the pending members first"
+                    "Committed needs the new table as the target on every replica; finish the swap on the pending replicas first"
                 }
                 _ => {
-                    "NotApplied needs one target, the same on every member (or none) and not the desired one; revert the members first"
+                    "NotApplied needs the same target (or none) on every replica, and not the new table; revert the swapped replicas first"
                 }
             },
         ));
@@ -93,7 +93,7 @@ fn names_are_gone(afresh: &Afresh) -> Result<(), Finding> {
                     .map(Member::name)
                     .unwrap_or_default();
                 let message = format!(
-                    "{name} still exists on {member}; a late statement could move it: rename it ON CLUSTER to a private name first"
+                    "{name} still exists on {member}, and a late statement could move it; first rename it ON CLUSTER to a name of your own"
                 );
                 return Err(refuse(Rule::J2, message));
             }
@@ -106,7 +106,7 @@ fn names_are_gone(afresh: &Afresh) -> Result<(), Finding> {
 /// (J-4) has no say; a row without a host may be about anybody.
 fn nothing_unfinished(afresh: &Afresh, of_interest: impl Fn(&QueueRow) -> bool) -> Result<(), Finding> {
     let Some(rows) = &afresh.rows else {
-        return Err(Rule::J2.waits(ErrorCode::VerdictStale, "the queue cannot be read"));
+        return Err(Rule::J2.waits(ErrorCode::VerdictStale, "the DDL queue cannot be read"));
     };
     let inventory = &afresh.slot.record.payload.inventory;
     let concerns = |row: &QueueRow| match (&row.host, row.port) {
@@ -119,10 +119,10 @@ fn nothing_unfinished(afresh: &Afresh, of_interest: impl Fn(&QueueRow) -> bool) 
     };
     match rows.iter().find(|row| of_interest(row) && concerns(row) && !finished(row)) {
         Some(row) => {
-            let host = row.host.as_deref().unwrap_or("a host that the queue does not name");
+            let host = row.host.as_deref().unwrap_or("an unnamed host");
             // No reason to wait: its end is other evidence than the person saw (J-1).
             let message = format!(
-                "entry {} is unfinished on {host}; look again and decide anew when it has ended",
+                "DDL entry {} is unfinished on {host}; when it has finished, run `inspect` again and create a new verdict",
                 row.entry
             );
             Err(refuse(Rule::J2, message))
@@ -146,20 +146,20 @@ fn has_other_tables(afresh: &Afresh) -> bool {
 pub(super) fn cleared(afresh: &Afresh, name: &str) -> Result<Record, Finding> {
     let record = &afresh.slot.record;
     if !record.phase.is_final() {
-        return Err(refuse(Rule::J3, "the slot is not final; end the operation first"));
+        return Err(refuse(Rule::J3, "the operation in the Keeper record has not ended; end it first"));
     }
     let fences: Vec<Fence> = record.fences().into_iter().filter(|fence| fence.name == name).collect();
     if fences.is_empty() {
-        return Err(refuse(Rule::J3, format!("{name} is not fenced in this slot")));
+        return Err(refuse(Rule::J3, format!("{name} is not fenced in this Keeper record")));
     }
     complete(afresh)?;
     let fenced = |row: &QueueRow| fences.iter().any(|fence| fence.token.as_str() == row.token);
     nothing_unfinished(afresh, fenced)?;
     let why_not = match (afresh.running, afresh.deadlines_past) {
         (Some(false), true) => None,
-        (_, false) => Some("the deadlines are not past yet; looking again"),
-        (Some(true), true) => Some("a member still runs a statement of that epoch"),
-        (None, true) => Some("not every member says what it runs; looking again"),
+        (_, false) => Some("the statement could still arrive; waiting for its deadline to pass"),
+        (Some(true), true) => Some("a replica is still running the statement that fenced this name"),
+        (None, true) => Some("some replicas did not return their running queries; retrying"),
     };
     if let Some(why_not) = why_not {
         return Err(Rule::J3.waits(ErrorCode::VerdictStale, why_not));

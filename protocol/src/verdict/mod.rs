@@ -98,10 +98,10 @@ pub fn judge(verdict: &Verdict, afresh: &Afresh, now: Now) -> Result<Record, Fin
     if afresh.digest() != verdict.evidence {
         // A verdict is immutable and its refusal final: trouble that passes must not cost it.
         if afresh.rows.is_none() || !afresh.members.failures.is_empty() {
-            let message = "not everything could be read; looking again";
+            let message = "some replicas or the DDL queue could not be read; retrying";
             return Err(Rule::J1.waits(ErrorCode::VerdictStale, message));
         }
-        let message = "the evidence is no longer what the verdict names; look again and decide anew";
+        let message = "the evidence has changed since the verdict was written; run `inspect` again and create a new verdict";
         return Err(Rule::J1.blocks(ErrorCode::VerdictStale, message));
     }
     let mut next = match &verdict.decision {
@@ -115,7 +115,7 @@ pub fn judge(verdict: &Verdict, afresh: &Afresh, now: Now) -> Result<Record, Fin
         Decision::Rebaselined => rebaselined(afresh)?,
     };
     if edge(Actor::Verdict, record.phase, next.phase) != Some(Edge::Verdict) {
-        return Err(refuse(Rule::H1, "this decision does not fit the phase of the operation"));
+        return Err(refuse(Rule::H1, "this decision is not allowed in the operation's current phase"));
     }
     next.payload.updated_ms = now.wall_ms;
     next.payload.error = None;
@@ -140,17 +140,23 @@ fn over(record: &Record, operation: Digest) -> Finding {
     refuse(
         Rule::J1,
         match listed.map(|recent| recent.ending) {
-            Some(Ending::Completed) => "the operation is over: COMPLETED; another one holds the slot",
-            Some(Ending::Released) => "the operation is over: RELEASED; another one holds the slot",
-            Some(Ending::Abandoned) => "the operation is over: ABANDONED; another one holds the slot",
-            None => "the slot is held by another operation, and this one is not listed in it",
+            Some(Ending::Completed) => {
+                "the operation has ended as COMPLETED; another operation now holds the Keeper record"
+            }
+            Some(Ending::Released) => {
+                "the operation has ended as RELEASED; another operation now holds the Keeper record"
+            }
+            Some(Ending::Abandoned) => {
+                "the operation has ended as ABANDONED; another operation now holds the Keeper record"
+            }
+            None => "another operation holds the Keeper record, and its history does not list this one",
         },
     )
 }
 
 fn prepared(record: &Record, decision: &Decision) -> Result<Record, Finding> {
     if *decision != Decision::NotApplied {
-        return Err(refuse(Rule::J2, "nothing was dispatched; NotApplied releases the slot"));
+        return Err(refuse(Rule::J2, "no statement was sent; use NotApplied to release the Keeper record"));
     }
     Ok(Record { phase: Phase::Released, ..record.clone() })
 }
@@ -160,7 +166,7 @@ fn complete(afresh: &Afresh) -> Result<(), Finding> {
     let record = &afresh.slot.record;
     let (states, drift) = observe(record, &afresh.members);
     if let Some(drift) = drift {
-        return Err(refuse(Rule::J4, format!("{}; bind the new inventory first (Rebound)", drift.0)));
+        return Err(refuse(Rule::J4, format!("{}; apply a Rebound verdict first", drift.0)));
     }
     let silent = record
         .payload
@@ -170,7 +176,7 @@ fn complete(afresh: &Afresh) -> Result<(), Finding> {
         .find(|m| states.get(&m.server_uuid) == Some(&MemberState::Unobserved));
     match silent {
         Some(member) => {
-            let message = format!("{} does not answer; a verdict needs every member", member.name());
+            let message = format!("{} does not respond; a verdict needs every replica", member.name());
             Err(Rule::J2.waits(ErrorCode::VerdictStale, message))
         }
         None => Ok(()),

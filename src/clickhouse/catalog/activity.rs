@@ -29,7 +29,7 @@ struct ActivityRow {
 }
 
 impl Read for ActivityRow {
-    const OF: &'static str = "the writes in flight";
+    const OF: &'static str = "the list of running writes";
 }
 
 impl Attributed for ActivityRow {

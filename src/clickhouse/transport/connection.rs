@@ -54,9 +54,7 @@ pub enum ConnectionError {
     #[error("an endpoint is listed twice")]
     DuplicateEndpoint,
     /// They fit neither way of HTTP authentication.
-    #[error(
-        "the user name cannot be sent: with a colon in it, user and password must be printable ASCII; rename the user"
-    )]
+    #[error("the user name contains a colon, so user and password must be printable ASCII; rename the user")]
     Credentials,
     /// The platform's TLS material.
     #[error(transparent)]

@@ -64,7 +64,7 @@ fn finding(names: &Names, accepted: &BTreeSet<DependentKind>, one: &Use, members
     let code = ErrorCode::DependentsPresent;
     if one.bar == Bar::Refused {
         let message = format!(
-            "{said}; the server refuses to rename {} under it (630), whatever is accepted: drop it first",
+            "{said}; ClickHouse refuses to rename {} while it exists (error 630, HAVE_DEPENDENT_OBJECTS), even if accepted: drop it first",
             names.candidate
         );
         return Rule::B9.blocks(code, message);
@@ -74,10 +74,13 @@ fn finding(names: &Names, accepted: &BTreeSet<DependentKind>, one: &Use, members
             let kind = kind.as_str();
             let way = match one.kind {
                 // Without it, rows or columns would be open to whom they are closed now.
-                Some(DependentKind::RowPolicy | DependentKind::ColumnGrant) => "give both names the same",
+                Some(DependentKind::RowPolicy | DependentKind::ColumnGrant) => {
+                    "make it the same on both tables"
+                }
                 _ => "drop it",
             };
-            let message = format!("{said}; {way}, or the platform accepts {kind} in accept.dependents");
+            let message =
+                format!("{said}; {way}, or add {kind} to accept.dependents of the PublicationCluster");
             Rule::B9.blocks(code, message)
         }
         Some(DependentKind::View) if one.bar == Bar::Told => {
@@ -153,7 +156,7 @@ fn of_definitions<'a>(
         Some(Use {
             kind: Some(DependentKind::Dictionary),
             object: dictionary.name.clone(),
-            how: format!("(of the server's configuration) {how} {}", table.table),
+            how: format!("(from the server's configuration) {how} {}", table.table),
             bar,
         })
     });
@@ -165,7 +168,7 @@ fn source_reads(source: &str, table: &TableName) -> Option<(&'static str, Bar)> 
     let source = source.strip_prefix("ClickHouse: ")?;
     let read = source.split(", where").next().unwrap_or_default();
     if read.ends_with('.') {
-        return Some(("reads by a query that is not shown, and may refer to", Bar::Told));
+        return Some(("has a source query that ClickHouse does not show, and may refer to", Bar::Told));
     }
     (read == shown(table)).then_some(("reads", Bar::Accepted))
 }
@@ -284,7 +287,7 @@ fn row_policies<'a>(names: &'a Names, facts: &'a MemberFacts) -> impl Iterator<I
             (format!("is on {} and not on {other}", policy.table), Bar::Accepted)
         } else if of_target && replaces {
             let how =
-                format!("does not guard the old rows of {other} between their retirement and their drop");
+                format!("does not protect the old rows of {other} between the cleanup RENAME and the DROP");
             (how, Bar::Told)
         } else {
             return None;

@@ -106,10 +106,10 @@ pub fn cluster_rights(to: &Grantee<'_>, grants: &[Grant], member: &str) -> Vec<F
     let (always, whole): (Vec<Need>, Vec<Need>) =
         whole.into_iter().partition(|need| need.right.on() != Object::Published);
     let blocking = lacking(&always, grants, to)
-        .map(|missing| refused(format!("grants: the user lacks on {member}: {missing}")));
+        .map(|missing| refused(format!("grants: on {member} the operator's user lacks {missing}")));
     let warning = lacking(&whole, grants, to).map(|missing| {
         let message = format!(
-            "grants: spec.access lets more be published than the user may touch; it lacks on {member}: {missing}"
+            "grants: spec.access allows more tables than the user's grants cover; on {member} it lacks {missing}"
         );
         Rule::B4.warns(ErrorCode::AccessDenied, message)
     });
@@ -152,7 +152,7 @@ pub(super) fn missing(
 ) -> Option<Finding> {
     let needs = needs(to.facade, |right| on_names(names, replaces, right));
     lacking(&needs, &facts.grants, to)
-        .map(|missing| refused(format!("grants: the user lacks on {member}: {missing}")))
+        .map(|missing| refused(format!("grants: on {member} the operator's user lacks {missing}")))
 }
 
 /// Whether the user, or one of its roles, holds a right, or one that gives it.

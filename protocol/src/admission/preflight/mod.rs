@@ -67,7 +67,10 @@ fn unread(inventory: &Inventory, answer: &PreflightAnswer, to: &Grantee<'_>) -> 
         for member in &inventory.members {
             let answers = answer.members.iter().filter(|m| m.server_uuid == member.server_uuid).count();
             if answers != 1 {
-                let message = format!("{} gave {answers} answers to preflight, one expected", member.name());
+                let message = format!(
+                    "{} returned {answers} responses to the preflight checks, expected one",
+                    member.name()
+                );
                 findings.push(Rule::B2.waits(ErrorCode::EndpointUnavailable, message));
             }
         }
@@ -79,7 +82,8 @@ fn unread(inventory: &Inventory, answer: &PreflightAnswer, to: &Grantee<'_>) -> 
 /// A read that was refused at an endpoint, and what to run there.
 pub fn refusal(endpoint: &str, needs: &[Right], to: &Grantee<'_>) -> Finding {
     let remedy = grants::remedy(needs, to);
-    let message = format!("grants: {endpoint} refuses to show what admission must know; run there: {remedy}");
+    let message =
+        format!("grants: {endpoint} denied a read that the preflight checks need; run there: {remedy}");
     Rule::B4.blocks(ErrorCode::AccessDenied, message)
 }
 
@@ -91,7 +95,7 @@ fn path_taken(names: &Names, facts: &MemberFacts, member: &str) -> Vec<Finding> 
         .into_iter()
         .map(|other| {
             let message = format!(
-                "candidate: its replication path belongs to {}.{} on {member} as well; build it with a path of its own, best by {{uuid}}",
+                "candidate: {}.{} on {member} has the same replication path; give the candidate its own path, preferably with {{uuid}}",
                 other.database, other.table
             );
             Rule::B7.blocks(ErrorCode::CandidateInvalid, message)
@@ -110,7 +114,7 @@ fn below_target(names: &Names, facts: &MemberFacts, member: &str) -> Vec<Finding
             (ErrorCode::TargetInvalid, format!("target: the replication path of {database}.{table}"))
         };
         let message = format!(
-            "{whose} on {member} lies below that of {}, whose drop after the publication would remove it from Keeper",
+            "{whose} on {member} is below that of {}; dropping the old table would delete it from Keeper",
             names.target
         );
         Rule::G3.blocks(code, message).remedied(remedies::PATH_BELOW)
@@ -150,7 +154,7 @@ fn too_large(names: &Names, facts: &MemberFacts, member: &str) -> Option<Finding
     let bytes = facts.tables.iter().find(|t| t.name == names.target)?.bytes;
     (limit > 0 && bytes > limit).then(|| {
         let message = format!(
-            "target: {} has {bytes} bytes on {member}, where max_table_size_to_drop is {limit}: its drop after the publication would be refused (359)",
+            "target: {} has {bytes} bytes on {member}, where max_table_size_to_drop is {limit}; ClickHouse would refuse to drop the old table (error 359)",
             names.target
         );
         Rule::G3.blocks(ErrorCode::CapabilityMissing, message).remedied(remedies::DROP_LIMIT)
@@ -186,10 +190,10 @@ fn replica_sets(names: &Names, subject: &Subject, members: &[(String, &MemberFac
             let who = if strangers.is_empty() {
                 String::new()
             } else {
-                format!("; no member: {}", strangers.join(", "))
+                format!("; not in the cluster: {}", strangers.join(", "))
             };
             let message = format!(
-                "{field}: {name} has {} replicas in Keeper, the cluster has {}, by {member}{who}",
+                "{field}: {name} has {} replicas in Keeper, the cluster has {} (read on {member}){who}",
                 set.total,
                 members.len(),
             );
@@ -224,7 +228,7 @@ impl fmt::Display for Older {
         let on = members.join(", ");
         write!(
             f,
-            "DDL queue: {entry} is unfinished on {on} since {age_s} s; a statement of ours would wait behind it"
+            "DDL queue: {entry} has been unfinished on {on} for {age_s} s; the operator's statement would wait behind it"
         )
     }
 }

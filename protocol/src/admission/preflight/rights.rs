@@ -162,30 +162,36 @@ impl Right {
     /// What it is for.
     pub fn why(self) -> &'static str {
         match self {
-            Self::Cluster => "statements run ON CLUSTER",
+            Self::Cluster => "the operator runs its statements ON CLUSTER",
             Self::ShowTables => {
-                "the catalogs hide tables without it, and say nothing: views that read the target would be missed"
+                "without it system.tables silently hides tables, and the operator would miss views that read the target"
             }
             Self::ShowDictionaries => {
-                "system.dictionaries is empty without it, and says nothing: dictionaries on the target would be missed"
+                "without it system.dictionaries is empty, and the operator would miss dictionaries that read the target"
             }
-            Self::ShowRowPolicies => "row policies on the names are listed",
-            Self::ShowUsers => "system.grants is read: these rights, and grants on columns of the names",
-            Self::ShowRoles => "system.grants shows what the user's roles hold",
-            Self::Remote => "members are asked through one another",
-            Self::ReadSystem => "catalogs are read; needed where select_from_system_db_requires_grant is on",
+            Self::ShowRowPolicies => "the operator lists the row policies on the target and the candidate",
+            Self::ShowUsers => {
+                "the operator reads system.grants for its own privileges and for column grants on both tables"
+            }
+            Self::ShowRoles => "system.grants then shows the privileges of the user's roles",
+            Self::Remote => "the operator queries all replicas through one of them",
+            Self::ReadSystem => {
+                "the operator reads system tables; needed where select_from_system_db_requires_grant is on"
+            }
             Self::KeeperMap => {
-                "the operator creates the facade; needed where table_engines_require_grant is on"
+                "the operator creates the control table; needed where table_engines_require_grant is on"
             }
-            Self::Select => "rows are counted; EXCHANGE and RENAME read from a name",
-            Self::Insert => "EXCHANGE and RENAME write to a name",
-            Self::CreateTable => "EXCHANGE and RENAME make a name",
-            Self::DropTable => "EXCHANGE and RENAME take a name away; a retired generation is dropped",
-            Self::FacadeSelect => "authority records are read",
-            Self::FacadeInsert => "a record is written for the first time",
-            Self::FacadeUpdate => "a record moves by compare-and-swap",
+            Self::Select => "the operator counts rows; EXCHANGE and RENAME need it on the source table",
+            Self::Insert => "EXCHANGE and RENAME need it on the destination table",
+            Self::CreateTable => "EXCHANGE and RENAME create the destination name",
+            Self::DropTable => {
+                "EXCHANGE and RENAME need it on the source table; the operator drops the old table"
+            }
+            Self::FacadeSelect => "the operator reads Keeper records",
+            Self::FacadeInsert => "the operator creates a target's Keeper record",
+            Self::FacadeUpdate => "the operator updates Keeper records by compare-and-swap",
             Self::FacadeCreate => {
-                "the operator creates the facade, and repeats that statement to show that it can"
+                "the operator creates the control table, and repeats that statement to test ON CLUSTER DDL"
             }
         }
     }

@@ -32,7 +32,7 @@ pub fn untested(version: &str, member: &str, accepted: &BTreeSet<String>) -> Opt
         return None;
     }
     let message = format!(
-        "server version {version} on {member} was not tested; the platform may take it in accept.untestedVersions"
+        "server version {version} on {member} was not tested; to use it anyway, add it to accept.untestedVersions"
     );
     Some(Rule::B4.blocks(ErrorCode::CapabilityMissing, message))
 }

@@ -48,7 +48,7 @@ pub(crate) fn still_there(root: RootId, read: &AuthorityRead) -> Result<(), Find
         return Ok(());
     }
     let message = format!(
-        "the facade of root {root} is gone from every member; nothing is done, see docs/operations/recovery.md"
+        "the control table with root {root} is gone from every replica; the operator has stopped, see docs/operations/recovery.md"
     );
     Err(Rule::B6.blocks(ErrorCode::AuthorityLost, message))
 }
@@ -59,19 +59,19 @@ pub(crate) fn under_root(root: RootId, read: &AuthorityRead) -> Result<(), Findi
     for (server, seen) in &read.facades {
         let Some(table) = &seen.table else {
             let member = known(server, read);
-            let message = format!("{member} does not show the facade's definition; looking again");
+            let message = format!("{member} did not return the control table's definition; retrying");
             return Err(Rule::B5.waits(ErrorCode::AuthorityUnavailable, message));
         };
         if table.root != Some(root) {
             let message = format!(
-                "the facade on {} is not the one of root {root} any more; nothing is done, see docs/operations/recovery.md",
+                "the control table on {} no longer has root {root}; the operator has stopped, see docs/operations/recovery.md",
                 known(server, read)
             );
             return Err(Rule::F2.blocks(ErrorCode::AuthorityLost, message));
         }
     }
     if read.rows.iter().any(|(server, _)| read.facades.iter().all(|(seen, _)| seen != server)) {
-        let message = "a member's row came without the facade that it is from";
+        let message = "a replica returned a Keeper record without the definition of its control table";
         return Err(Rule::C13.blocks(ErrorCode::AuthorityUnavailable, message));
     }
     Ok(())
@@ -91,13 +91,15 @@ pub(crate) fn bound_to(inventory: &Inventory, facades: &[(ServerUuid, FacadeSeen
         |(_, seen): &&(ServerUuid, FacadeSeen)| seen.table.as_ref().is_none_or(|table| !table.schema_matches);
     if let Some((server, _)) = facades.iter().find(differs) {
         let member = inventory.by_uuid(server).map_or_else(|| format!("server {server}"), Member::name);
-        let message = format!("{member}: {FACADE_TABLE} has another schema than this operator's");
+        let message = format!(
+            "{member}: the control table {FACADE_TABLE} has a different schema than this operator expects"
+        );
         let finding = Rule::B5.blocks(ErrorCode::CapabilityMissing, message);
         return Err(finding.remedied(remedies::FACADE_SCHEMA));
     }
     let first = facades.first().and_then(|(_, seen)| seen.binding.as_ref());
     if facades.iter().any(|(_, seen)| seen.binding.as_ref() != first) {
-        let message = "members read different versions of the facade's binding row; reading again";
+        let message = "replicas returned different versions of the control table's binding row; retrying";
         return Err(Rule::C13.waits(ErrorCode::AuthorityUnavailable, message));
     }
     match first {
@@ -108,6 +110,7 @@ pub(crate) fn bound_to(inventory: &Inventory, facades: &[(ServerUuid, FacadeSeen
 
 /// B-6: the row is written before the facade is used, and never deleted.
 pub fn unbound() -> Finding {
-    let message = "the facade's binding row is gone; nothing is done, see docs/operations/recovery.md";
+    let message =
+        "the control table's binding row is gone; the operator has stopped, see docs/operations/recovery.md";
     Rule::B6.blocks(ErrorCode::AuthorityLost, message)
 }

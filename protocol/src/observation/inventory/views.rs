@@ -35,7 +35,7 @@ pub(super) fn unanswered(views: &[MemberView]) -> String {
     let left: BTreeSet<_> = rows().map(row).filter(|row| !taken.contains(row)).collect();
     let names: Vec<String> =
         left.iter().map(|(replica, host, port)| member_name(host, *port, *replica)).collect();
-    if names.is_empty() { String::new() } else { format!("; nobody answered as {}", some(&names)) }
+    if names.is_empty() { String::new() } else { format!("; no server responded as {}", some(&names)) }
 }
 
 /// What each of two views has and the other has not.

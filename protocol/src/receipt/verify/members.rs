@@ -13,39 +13,41 @@ pub(super) fn check(document: &Document, flaws: &mut Flaws) {
     let account = &document.account;
     let members: BTreeSet<&ServerUuid> = account.members.iter().map(|m| &m.server_uuid).collect();
     let strangers = document.server_versions.keys().any(|server| !members.contains(server));
-    flaws.unless(!strangers, "MemberForeign", || "a server version is told of no member".into());
+    flaws.unless(!strangers, "MemberForeign", || {
+        "the receipt has a server version for a server that is not one of its replicas".into()
+    });
     let classes = document.history.iter().filter_map(|look| look.classification.as_deref());
     let mut all = classes.chain(document.observed.iter().filter_map(|o| o.classification.as_deref()));
     flaws.unless(
         all.all(|class| Classification::EACH.iter().any(|known| known.as_str() == class)),
         "ClassificationUnknown",
-        || "a classification is none of the table's (F)".into(),
+        || "the receipt has an unknown classification (F)".into(),
     );
     // J-4: who was looked at may have been a member then, and who is one now may not.
     let rebound = account.may_have_decided("Rebound");
     let Some(observed) = &document.observed else {
         flaws.unless(account.phase != Phase::Completed || rebound, "IdentitiesMissing", || {
-            "a completed publication tells the identities of every member".into()
+            "the receipt of a completed publication must list the tables of every replica".into()
         });
         return;
     };
     let seen: BTreeSet<&ServerUuid> = observed.members.iter().map(|m| &m.server_uuid).collect();
     let complete = (seen == members || rebound) && observed.members.len() == seen.len();
     flaws.unless(complete && observed.version <= document.record_version, "IdentitiesMissing", || {
-        "the identities are not those of every member, once each".into()
+        "the receipt does not list the tables of every replica exactly once".into()
     });
     let states: Vec<Option<MemberState>> = observed.members.iter().map(state_of).collect();
     for (member, state) in observed.members.iter().zip(&states) {
         let fits = state.as_ref().is_some_and(|state| fits(account, member, state));
         flaws.unless(fits, "IdentityContradicted", || {
-            format!("what {} had and has does not follow from its state (F)", member.server_uuid)
+            format!("the tables listed for {} do not match its state (F)", member.server_uuid)
         });
     }
     let states: Vec<MemberState> = states.into_iter().flatten().collect();
     if account.phase == Phase::Completed {
         let done = proved(account);
         flaws.unless(states.iter().all(|state| *state == done), "NotPublished", || {
-            "COMPLETED needs the desired generation, and it alone, on every member (G-5)".into()
+            "COMPLETED needs the new table, and no old table, on every replica (G-5)".into()
         });
     }
     classification(document, observed, &states, flaws);
@@ -73,6 +75,9 @@ fn classification(document: &Document, observed: &Observed, states: &[MemberStat
     // G decides further on what it cannot see: health, failed drops, limits.
     let blocked = found == Classification::Cleanup && said == "CleanupBlocked";
     flaws.unless(found.as_str() == said || blocked, "ClassificationContradicted", || {
-        format!("{said} is told, and {} follows from members and queue (F)", found.as_str())
+        format!(
+            "the receipt says {said}, but the replica states and the DDL queue give {} (F)",
+            found.as_str()
+        )
     });
 }

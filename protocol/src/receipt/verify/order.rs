@@ -12,12 +12,15 @@ const CLOCK_SKEW_MS_MAX: u64 = 300_000;
 pub(super) fn check(document: &Document, flaws: &mut Flaws) {
     times(document, flaws);
     let Some(last) = document.history.last() else {
-        flaws.unless(false, "HistoryMissing", || "it does not say how its last version came to be".into());
+        flaws.unless(false, "HistoryMissing", || "the receipt has no history".into());
         return;
     };
     let ends_here = last.version == document.record_version && last.phase == document.account.phase;
     flaws.unless(ends_here, "HistoryMissing", || {
-        format!("its history ends at version {}, the record is at {}", last.version, document.record_version)
+        format!(
+            "the history ends at version {}, but the Keeper record is at version {}",
+            last.version, document.record_version
+        )
     });
     let pairs = || document.history.iter().zip(document.history.iter().skip(1));
     // H-3: the history tells of every attempt, the account only of the last one's verdicts.
@@ -26,7 +29,7 @@ pub(super) fn check(document: &Document, flaws: &mut Flaws) {
         let decided = earlier.contains(&at) || !document.account.verdicts.is_empty();
         flaws.unless(can_follow(decided, from, to), "ImpossibleOrder", || {
             format!(
-                "{} (version {}) after {} (version {}) (H)",
+                "{} (version {}) cannot follow {} (version {}) (H)",
                 to.phase, to.version, from.phase, from.version
             )
         });
@@ -104,6 +107,6 @@ fn times(document: &Document, flaws: &mut Flaws) {
         |times: &[u64]| times.windows(2).all(|pair| pair[0] <= pair[1].saturating_add(CLOCK_SKEW_MS_MAX));
     // Looks have no such order: one who lags looks at a version long after the next one was written.
     flaws.unless(in_order(&record) && in_order(&decided), "TimeOrder", || {
-        "a later step is told to have happened more than five minutes before an earlier one".into()
+        "a later step is dated more than five minutes before an earlier one".into()
     });
 }

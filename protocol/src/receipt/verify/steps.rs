@@ -19,13 +19,13 @@ pub(super) fn check(account: &Account, flaws: &mut Flaws) {
 fn epochs(account: &Account, flaws: &mut Flaws) {
     let consecutive = account.dispatches.iter().map(|d| d.epoch).eq(1..=account.epoch);
     flaws.unless(consecutive && account.epoch <= CLEANUP_EPOCHS_MAX + 1, "EpochMissing", || {
-        format!("the dispatches are not epochs 1 to {} one after the other (C, G-4)", account.epoch)
+        format!("the dispatches are not numbered as consecutive epochs 1 to {} (C, G-4)", account.epoch)
     });
     let publish_first =
         account.dispatches.iter().enumerate().all(|(at, d)| (at == 0) == (d.action == Action::Publish));
     let known = account.dispatches.iter().all(|d| d.action != Action::Bootstrap);
     flaws.unless(publish_first && known, "ActionOrder", || {
-        "a publication is dispatched first and once, cleanup after it (D, G-3)".into()
+        "the swap must be the first dispatch and occur once, with cleanup after it (D, G-3)".into()
     });
 }
 
@@ -41,12 +41,12 @@ fn phase(account: &Account, flaws: &mut Flaws) {
         Phase::Completed | Phase::Abandoned => last.is_some(),
     };
     flaws.unless(fits, "PhaseContradicted", || {
-        format!("{} does not follow from the dispatches (H)", account.phase)
+        format!("phase {} does not match the dispatches (H)", account.phase)
     });
     let bound = account.dispatches.last().is_some_and(|d| d.entry.is_some());
     let pending = matches!(account.phase, Phase::InProgress | Phase::RetirePending | Phase::DropPending);
     flaws.unless(bound || !pending, "EntryMissing", || {
-        format!("{} needs the bound entry of its dispatch (D-4)", account.phase)
+        format!("phase {} needs a DDL entry for its dispatch (D-4)", account.phase)
     });
 }
 
@@ -60,12 +60,12 @@ fn unique(account: &Account, flaws: &mut Flaws) {
     let entries: Vec<_> = dispatches.iter().filter_map(|d| d.entry.as_ref()).map(|b| &b.entry).collect();
     let distinct: BTreeSet<_> = entries.iter().collect();
     flaws.unless(distinct.len() == entries.len(), "EntryRepeated", || {
-        "two dispatches are bound to one entry (D-4)".into()
+        "two dispatches have the same DDL entry (D-4)".into()
     });
     let retired: Vec<_> = retires(account).filter_map(|d| d.to.as_ref()).collect();
     let distinct: BTreeSet<_> = retired.iter().collect();
     flaws.unless(distinct.len() == retired.len(), "RetiredNameRepeated", || {
-        "two epochs gave one retired name (G-3)".into()
+        "two epochs use the same retired name (G-3)".into()
     });
 }
 
@@ -90,7 +90,7 @@ fn names(account: &Account, flaws: &mut Flaws) {
             _ => false,
         };
         flaws.unless(fits, "NameNotGiven", || {
-            format!("epoch {} names a table that no step before it can have given (G-3)", sent.epoch)
+            format!("epoch {} names a table that no earlier step produced (G-3)", sent.epoch)
         });
         let cleans_up = sent.action == Action::Publish || account.predecessor.is_some();
         flaws.unless(cleans_up, "NothingToClean", || {
@@ -106,7 +106,7 @@ fn results(account: &Account, flaws: &mut Flaws) {
     for sent in &account.dispatches {
         let Some(result) = &sent.result else { continue };
         flaws.unless(sent.entry.is_some(), "ResultWithoutEntry", || {
-            format!("epoch {} has a result and no entry that gave it (D-4)", sent.epoch)
+            format!("epoch {} has a result but no DDL entry (D-4)", sent.epoch)
         });
         let complete = match result.folded {
             Some(_) => result.codes.is_empty() && sent.action != Action::Publish,
@@ -115,7 +115,7 @@ fn results(account: &Account, flaws: &mut Flaws) {
         flaws.unless(
             complete && (result.folded.is_some() || !result.codes.is_empty()),
             "ResultIncomplete",
-            || format!("the result of epoch {} is not that of every member (E-1, D-6)", sent.epoch),
+            || format!("the result of epoch {} does not cover every replica (E-1, D-6)", sent.epoch),
         );
     }
     let published = account.dispatches.first().is_some_and(|d| d.result.is_some());
@@ -123,13 +123,13 @@ fn results(account: &Account, flaws: &mut Flaws) {
         || account.phase == Phase::Committed
         || (account.phase == Phase::Completed && !account.may_have_decided("Committed"));
     flaws.unless(published || !needs, "ResultMissing", || {
-        "nothing goes on, or is completed, without the publication's stored result (G-1)".into()
+        "the publication was cleaned up or completed without a stored result of the swap (G-1)".into()
     });
     for dropped in account.dispatches.iter().filter(|d| d.action == Action::Drop) {
         let unaccounted =
             retires(account).any(|d| d.to.as_ref() == Some(&dropped.from) && d.result.is_none());
         flaws.unless(!unaccounted, "ResultMissing", || {
-            format!("epoch {} drops a name whose retire is not accounted for (G-3)", dropped.epoch)
+            format!("epoch {} drops a table whose RENAME has no stored result (G-3)", dropped.epoch)
         });
     }
 }
@@ -138,22 +138,22 @@ fn results(account: &Account, flaws: &mut Flaws) {
 fn verdicts(account: &Account, flaws: &mut Flaws) {
     let known = ["Committed", "NotApplied", "NameCleared", "Rebound", "Rebaselined"];
     let all_known = account.verdicts.iter().all(|v| known.contains(&v.decision.as_str()));
-    flaws.unless(all_known, "VerdictUnknown", || "a verdict decides what none can (J)".into());
+    flaws.unless(all_known, "VerdictUnknown", || "a verdict has an unknown decision (J)".into());
     let abandoned = account.phase == Phase::Abandoned;
     flaws.unless(!abandoned || account.may_have_decided("NotApplied"), "VerdictMissing", || {
-        "ABANDONED comes from a verdict NotApplied only (J-2)".into()
+        "phase ABANDONED needs a NotApplied verdict (J-2)".into()
     });
     let contradicted = (account.decided("Committed") && account.phase != Phase::Completed)
         || (account.decided("NotApplied") && !matches!(account.phase, Phase::Abandoned | Phase::Released));
     flaws.unless(!contradicted, "VerdictContradicted", || {
-        format!("{} is not what the verdict led to (J-2)", account.phase)
+        format!("phase {} does not match the verdict (J-2)", account.phase)
     });
     let cleared = account.dispatches.iter().any(|d| d.cleared);
     flaws.unless(!cleared || account.may_have_decided("NameCleared"), "VerdictMissing", || {
-        "a fence is ended by a verdict NameCleared only (J-3)".into()
+        "a cleared fence needs a NameCleared verdict (J-3)".into()
     });
     let others = account.dispatches.iter().any(|d| d.hosts.is_some());
     flaws.unless(!others || account.may_have_decided("Rebound"), "VerdictMissing", || {
-        "hosts other than the inventory's come from a verdict Rebound only (J-4)".into()
+        "a dispatch to hosts outside the inventory needs a Rebound verdict (J-4)".into()
     });
 }

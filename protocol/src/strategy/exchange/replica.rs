@@ -144,7 +144,7 @@ pub fn observe(
         } else {
             let server = &member.server_uuid;
             let named = bound.by_uuid(server).map_or_else(|| format!("server {server}"), Member::name);
-            Err(Drift(format!("{named} answers twice: two rows or endpoints reach one server")))
+            Err(Drift(format!("{named} responded twice: two rows or endpoints reach the same server")))
         };
         if let Err(found) = found {
             drift = drift.or(Some(found));
@@ -160,7 +160,7 @@ pub fn observe(
 fn agrees(bound: &Inventory, view: &MemberView) -> Result<(), Drift> {
     let Some(member) = bound.by_uuid(&view.server_uuid) else {
         return Err(Drift(format!(
-            "server {} is none of the members that the operation was admitted with",
+            "server {} is not one of the replicas that the publication started with",
             view.server_uuid
         )));
     };
@@ -175,13 +175,13 @@ fn agrees(bound: &Inventory, view: &MemberView) -> Result<(), Drift> {
     expected.sort_unstable();
     if endpoints != expected {
         return Err(Drift(format!(
-            "{} sees another system.clusters than the operation was admitted with",
+            "system.clusters on {} has changed since the publication started",
             member.name()
         )));
     }
     let local: Vec<u32> = view.rows.iter().filter(|r| r.is_local).map(|r| r.replica).collect();
     if local != [member.replica] {
-        return Err(Drift(format!("{} no longer takes exactly its own row as local", member.name())));
+        return Err(Drift(format!("{} no longer has exactly its own row as is_local", member.name())));
     }
     Ok(())
 }
