@@ -1,5 +1,7 @@
 //! Time and randomness of the real world.
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::jiff::Timestamp;
 use publication_protocol::authority::Now;
 use publication_protocol::identity::Random;
 use publication_protocol::ports::Environment;
@@ -34,4 +36,9 @@ impl Environment for System {
         }
         Random(bytes)
     }
+}
+
+/// The time in whole seconds, as Kubernetes stores it. A finer time would look like a change at each reconcile.
+pub(crate) fn kube_now() -> Time {
+    Time(Timestamp::from_second(Timestamp::now().as_second()).unwrap_or(Timestamp::UNIX_EPOCH))
 }

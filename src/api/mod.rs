@@ -7,11 +7,13 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::CustomResourceExt;
 
+mod lifecycle;
 pub mod manifests;
 pub mod reason;
 pub mod v1alpha1;
 pub mod vocabulary;
 
+pub(crate) use lifecycle::phase_name;
 pub use reason::{Reason, Word};
 pub use v1alpha1::*;
 pub use vocabulary::{ConditionType, Phase, StatementResult};

@@ -5,7 +5,7 @@ use super::{Failure, USAGE};
 use crate::controller::{Settings, run};
 use crate::kubernetes::leader::Candidacy;
 use crate::kubernetes::scope::{Scope, namespace};
-use clap::ValueEnum;
+use crate::telemetry::logging::LogFormat;
 use std::net::SocketAddr;
 use std::process::ExitCode;
 
@@ -38,15 +38,6 @@ pub struct Args {
     pod_name: String,
     #[command(flatten)]
     access: Access,
-}
-
-/// Format of the log.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum LogFormat {
-    /// For people.
-    Text,
-    /// One JSON object a line.
-    Json,
 }
 
 /// Once it runs, everything that is said is a line of the log, its end included.

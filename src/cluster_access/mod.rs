@@ -7,9 +7,7 @@ pub(crate) mod examination;
 mod released_tests;
 pub(crate) mod told;
 
-use crate::api::{
-    self, ClusterPublication, ClusterPublicationStatus, ConditionType, PublicationCluster, Word, is_true,
-};
+use crate::api::{self, ClusterPublication, ConditionType, PublicationCluster, is_true};
 use credentials::deadlines;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, Client, ResourceExt};
@@ -22,7 +20,7 @@ use publication_protocol::intent::Intent;
 use publication_protocol::preflight::rights::DatabaseScope;
 use publication_protocol::preflight::{Accepted, DependentKind};
 use publication_protocol::record::Owner;
-use publication_protocol::remedies::SEE_CLUSTER;
+use publication_protocol::remedies::{KEEPER_OUTAGE, SEE_CLUSTER};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Longest `spec.invocationId`: in characters as the schema counts them, and in bytes.
@@ -62,7 +60,7 @@ pub(crate) fn no_cluster(namespace: &str, name: &str) -> Finding {
 
 /// A cluster that is going takes nothing new; what was dispatched there is carried through.
 pub(crate) fn not_going(object: &ClusterPublication, cluster: &PublicationCluster) -> Result<(), Finding> {
-    if cluster.metadata.deletion_timestamp.is_none() || object.status.as_ref().is_some_and(holds) {
+    if cluster.metadata.deletion_timestamp.is_none() || object.holds_slot() {
         return Ok(());
     }
     let message = format!(
@@ -71,11 +69,6 @@ pub(crate) fn not_going(object: &ClusterPublication, cluster: &PublicationCluste
         cluster.name_any()
     );
     Err(Finding::block(ErrorCode::ReferenceNotFound, "api", message))
-}
-
-/// C-14: the status shows a witness, and no release after it: the slot is this operation's, dispatched or about to be.
-pub(crate) fn holds(status: &ClusterPublicationStatus) -> bool {
-    status.authority_version.is_some() && status.phase.as_deref() != Some("Released")
 }
 
 async fn labels(client: &Client, namespace: &str) -> Result<BTreeMap<String, String>, Finding> {
@@ -124,6 +117,11 @@ fn not_ready(cluster: &PublicationCluster) -> Finding {
         }
         None => unprobed(cluster),
     }
+}
+
+/// A server answers, but cannot reach Keeper.
+pub(crate) fn is_keeper_outage(finding: &Finding) -> bool {
+    finding.remedy == Some(KEEPER_OUTAGE)
 }
 
 fn unprobed(cluster: &PublicationCluster) -> Finding {
@@ -227,17 +225,9 @@ pub(crate) fn deadline_ms(object: &ClusterPublication) -> Option<u64> {
     seconds.map(|s| created_ms(object) + s * 1000)
 }
 
-/// The deadline ended it, and a slot that it may have prepared is not known to be released.
-pub(crate) fn release_pending(object: &ClusterPublication) -> bool {
-    let conditions = object.status.as_ref().map(|s| s.conditions.as_slice()).unwrap_or_default();
-    conditions
-        .iter()
-        .any(|c| c.type_ == ConditionType::SlotAcquired.as_str() && c.reason == Word::ReleasePending.as_str())
-}
-
 /// `admissionDeadlineSeconds` is over.
 pub(crate) fn deadline_passed(object: &ClusterPublication, now_ms: u64) -> bool {
-    release_pending(object) || deadline_ms(object).is_some_and(|at| now_ms > at)
+    object.is_release_pending() || deadline_ms(object).is_some_and(|at| now_ms > at)
 }
 
 /// The row expectation of an object.

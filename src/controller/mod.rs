@@ -1,37 +1,41 @@
 //! The controllers: observe -> decide -> perform -> project. Decisions are the protocol crate's.
 
-pub(crate) mod claims;
-pub(crate) mod cluster;
-pub(crate) mod context;
+mod claims;
+mod cluster;
 #[cfg(test)]
 mod health_fixtures;
-pub(crate) mod log;
-pub(crate) mod publication;
+mod log;
+mod per_object;
+mod publication;
+mod shared;
+#[cfg(test)]
+mod status_size_tests;
 mod verdict;
 
 use crate::api::{ClusterPublication, PublicationCluster, PublicationVerdict};
+use crate::environment::now;
 use crate::kubernetes::leader::{Candidacy, Candidate, Term};
+use crate::kubernetes::refused::Refused;
 use crate::kubernetes::scope::Scope;
 use crate::kubernetes::watch::{changes, intent_hash, spec_hash};
+use crate::receipts::store::ReceiptStore;
 use crate::telemetry::census::Census;
 use crate::telemetry::health;
 use crate::telemetry::metrics::Metrics;
-use context::Context;
-use futures::future::{BoxFuture, Shared};
+use futures::future::{self, BoxFuture};
 use futures::{FutureExt, StreamExt};
 use k8s_openapi::api::core::v1::Namespace;
 use kube::runtime::Controller;
 use kube::runtime::controller::{self, Action, Config};
-use kube::runtime::events::{Recorder, Reporter};
 use kube::runtime::reflector::store::Writer;
 use kube::runtime::reflector::{self, ObjectRef, Store};
 use kube::{Api, Client, ResourceExt};
-use publication::{expiry, resolve};
+use publication::expiry;
+use shared::{Caches, Shared, StopFlag, Wakeups};
 use std::collections::HashMap;
 use std::error::Error;
 use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -110,7 +114,7 @@ pub async fn run(settings: Settings) -> Result<(), RunError> {
     metrics.lead(true);
     let held = candidate.keep();
     let (lost, term) = (held.lost.clone(), Arc::clone(&held.term));
-    let stop = futures::future::select(signal, lost.clone()).map(drop).boxed().shared();
+    let stop = future::select(signal, lost.clone()).map(drop).boxed().shared();
     let parts = Parts { client, scope, kube_uid, publications, metrics: Arc::clone(&metrics), ready, term };
     let overdue = async {
         lost.clone().await;
@@ -166,30 +170,33 @@ struct Parts {
 }
 
 /// The controllers, until `stop` comes to pass and what is under way has ended.
-async fn work(parts: Parts, stop: Shared<BoxFuture<'static, ()>>) {
+async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
     let Parts { client, scope, kube_uid, publications, metrics, ready, term } = parts;
     let (publications, publication_writer) = publications;
-    let stopping = Arc::new(AtomicBool::new(false));
     let (clusters, cluster_writer) = reflector::store();
     // A second watch of the few clusters: publications wait for what its status says. They read what woke them.
     let (watched, watch_writer) = reflector::store();
-    let (wake, woken) = futures::channel::mpsc::unbounded();
-    let (probe, to_probe) = futures::channel::mpsc::unbounded();
-    let recorder = Recorder::new(client.clone(), Reporter::from("publication-operator"));
-    let context = Arc::new(Context::new(
-        client.clone(),
-        scope.clone(),
+    let (wake, woken) = Wakeups::channels();
+    let shared = Arc::new(Shared {
+        client: client.clone(),
+        scope: scope.clone(),
         kube_uid,
-        watched,
-        publications.clone(),
-        recorder,
+        receipts: ReceiptStore::new(client.clone(), watched.clone()),
+        caches: Caches {
+            clusters: watched,
+            publications: publications.clone(),
+            ready: Arc::clone(&ready),
+            written: Arc::default(),
+            since_ms: now().wall_ms,
+        },
         metrics,
-        Arc::clone(&ready),
+        stop: StopFlag::new(term),
         wake,
-        probe,
-        Arc::clone(&stopping),
-        term,
-    ));
+        claims: Arc::default(),
+        refused: Refused::default(),
+    });
+    let of_publications = Arc::new(publication::Context::new(Arc::clone(&shared)));
+    let of_clusters = Arc::new(cluster::Context::new(Arc::clone(&shared), Arc::clone(&of_publications)));
     let at = (&client, &scope);
     let cluster_stream = changes(at, cluster_writer, ready.caches(), |c: &PublicationCluster| {
         spec_hash(c, cluster::reconcile::lost_its_guard(c).then_some("unguarded"))
@@ -204,23 +211,30 @@ async fn work(parts: Parts, stop: Shared<BoxFuture<'static, ()>>) {
     });
 
     let signal = {
-        let stopping = Arc::clone(&stopping);
+        let shared = Arc::clone(&shared);
         async move {
             stop.await;
-            stopping.store(true, Ordering::SeqCst);
+            shared.stop.set();
             tracing::info!("stopping: what was dispatched is carried through, nothing new begins");
         }
     };
     let (stop_clusters, stop_publications, stop_verdicts) = {
-        let shared = signal.boxed().shared();
-        (shared.clone(), shared.clone(), shared)
+        let signal = signal.boxed().shared();
+        (signal.clone(), signal.clone(), signal)
     };
     let config = Config::default().concurrency(CONCURRENCY);
     let for_clusters = Controller::for_stream(cluster_stream, clusters)
         .with_config(config.clone())
-        .reconcile_on(to_probe)
+        .reconcile_on(woken.clusters.inspect({
+            let ctx = Arc::clone(&of_clusters);
+            move |cluster| ctx.forget_examination(cluster)
+        }))
         .graceful_shutdown_on(stop_clusters)
-        .run(|object, ctx| caught(cluster::reconcile::reconcile(object, ctx)), retry, Arc::clone(&context))
+        .run(
+            |object, ctx| caught(cluster::reconcile::reconcile(object, ctx)),
+            |object, error, ctx| retry(object.as_ref(), error, &ctx.shared),
+            of_clusters,
+        )
         .for_each(told);
     let users = publications.clone();
     let ttls: Mutex<HashMap<ObjectRef<PublicationCluster>, _>> = Mutex::default();
@@ -233,18 +247,26 @@ async fn work(parts: Parts, stop: Shared<BoxFuture<'static, ()>>) {
             let new = known.insert(ObjectRef::from_obj(&cluster), ttl.clone()) != Some(ttl);
             users_of(&users, &cluster, new)
         })
-        .reconcile_on(woken)
+        .reconcile_on(woken.publications)
+        .reconcile_on(woken.after_verdict.inspect({
+            let ctx = Arc::clone(&of_publications);
+            move |object| ctx.verdict_took_effect(object)
+        }))
         .graceful_shutdown_on(stop_publications)
         .run(
             |object, ctx| caught(publication::reconcile::reconcile(object, ctx)),
-            retry,
-            Arc::clone(&context),
+            |object, error, ctx| retry(object.as_ref(), error, &ctx.shared),
+            of_publications,
         )
         .for_each(told);
     let for_verdicts = Controller::for_stream(verdict_stream, verdicts)
         .with_config(config)
         .graceful_shutdown_on(stop_verdicts)
-        .run(|object, ctx| caught(verdict::reconcile::reconcile(object, ctx)), retry, context)
+        .run(
+            |object, ctx| caught(verdict::reconcile::reconcile(object, ctx)),
+            |object, error, ctx| retry(object.as_ref(), error, &ctx.shared),
+            Arc::new(verdict::Context::new(Arc::clone(&shared))),
+        )
         .for_each(told);
     tracing::info!(namespaces = %scope, "running");
     futures::join!(for_clusters, for_publications, for_verdicts);
@@ -266,15 +288,13 @@ fn users_of(
     cluster: &PublicationCluster,
     finished: bool,
 ) -> Vec<ObjectRef<ClusterPublication>> {
-    let concerns =
-        |p: &&Arc<ClusterPublication>| resolve::is_of(p, cluster) && (finished || !resolve::is_finished(p));
+    let concerns = |p: &&Arc<ClusterPublication>| p.is_of(cluster) && (finished || !p.is_finished());
     publications.state().iter().filter(concerns).map(|p| ObjectRef::from_obj(p.as_ref())).collect()
 }
 
 /// An API write failed: the pass is repeated; whatever it did is in the record. The pass itself has told it.
-#[allow(clippy::needless_pass_by_value)] // As the controller calls it.
-fn retry<K: ResourceExt>(object: Arc<K>, error: &kube::Error, ctx: Arc<Context>) -> Action {
-    Action::requeue(ctx.refused.again_after(object.as_ref(), error))
+fn retry(object: &impl ResourceExt, error: &kube::Error, shared: &Shared) -> Action {
+    Action::requeue(shared.refused.again_after(object, error))
 }
 
 /// What is wrong has been told: by the pass, with the operation that it was about, or by the watch. That an object which is

@@ -51,10 +51,6 @@ pub(crate) fn fitted<S: Serialize>(mut write: impl FnMut(Room) -> S) -> S {
 }
 
 /// As JSON. What cannot be told is too much.
-fn bytes(status: &impl Serialize) -> usize {
+pub(crate) fn bytes(status: &impl Serialize) -> usize {
     serde_json::to_vec(status).map_or(usize::MAX, |json| json.len())
 }
-
-#[cfg(test)]
-#[path = "room_tests.rs"]
-mod tests;

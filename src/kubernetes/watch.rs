@@ -5,7 +5,6 @@ use super::merged::merged;
 use super::scope::Scope;
 use super::watch_backoff::with_backoff;
 use crate::api::{ClusterPublication, ClusterPublicationStatus, PublicationCluster, PublicationVerdict};
-use crate::controller::publication::resolve::is_finished;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use k8s_openapi::NamespaceResourceScope;
@@ -32,7 +31,7 @@ impl Pruned for PublicationVerdict {}
 impl Pruned for ClusterPublication {
     /// Of a finished one nothing is read but how and when it ended, and under which facade (B-6). There may be thousands.
     fn prune(&mut self) {
-        if !is_finished(self) {
+        if !self.is_finished() {
             return;
         }
         self.metadata.annotations = None;

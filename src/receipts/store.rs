@@ -3,14 +3,13 @@
 //! Nothing depends on them: what cannot be kept is said in the log, and the publication's end is told without it.
 
 use crate::api::{ClusterPublication, PublicationCluster, PublicationVerdict};
-use crate::controller::context::Context;
 use crate::environment::now;
 use crate::kubernetes::writes::MANAGER;
 use crate::receipts::{config_map, document, list, list_name, listed, name, with};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{DeleteParams, Patch, PatchParams};
-use kube::runtime::reflector::ObjectRef;
-use kube::{Api, ResourceExt};
+use kube::runtime::reflector::{ObjectRef, Store};
+use kube::{Api, Client, ResourceExt};
 use publication_protocol::driver::Report;
 use publication_protocol::receipt::{Scene, of};
 use publication_protocol::record::Slot;
@@ -24,28 +23,51 @@ const WITHIN: Duration = Duration::from_secs(10);
 /// Between tries to keep one.
 const PAUSES: [Duration; 3] = [Duration::from_millis(300), Duration::from_secs(1), Duration::from_secs(4)];
 
-/// Of a pass that ended something, if its operation holds the slot.
-pub(crate) async fn keep_of_report(object: &ClusterPublication, ctx: &Context, report: &Report) {
-    let own = object.namespace().unwrap_or_default();
-    let reference = &object.spec.cluster_ref;
-    let (namespace, cluster) = (reference.namespace_or(&own), reference.name.as_str());
-    let shown = format!("{namespace}/{cluster}");
-    if let Some(scene) = Scene::of_report(report, shown, OPERATOR_VERSION, now().wall_ms) {
-        tried(namespace, (WITHIN, &PAUSES), || keep(ctx, (namespace, cluster), scene.clone())).await;
-    }
+/// Writes receipts, as many as each PublicationCluster asks to keep.
+pub(crate) struct ReceiptStore {
+    client: Client,
+    clusters: Store<PublicationCluster>,
+    lists: Lists,
 }
 
-/// Of a verdict that took effect: the publication's object may be gone.
-pub(crate) async fn keep_of_verdict(object: &PublicationVerdict, slot: &Slot, ctx: &Context) {
-    let namespace = object.namespace().unwrap_or_default();
-    let cluster = object.spec.cluster_ref.name.as_str();
-    let scene = Scene::of_slot(slot, format!("{namespace}/{cluster}"), OPERATOR_VERSION, now().wall_ms);
-    tried(&namespace, (WITHIN, &PAUSES), || keep(ctx, (&namespace, cluster), scene.clone())).await;
+impl ReceiptStore {
+    pub(crate) fn new(client: Client, clusters: Store<PublicationCluster>) -> Self {
+        Self { client, clusters, lists: Lists::default() }
+    }
+
+    /// Of a pass that ended something, if its operation holds the slot.
+    pub(crate) async fn keep_of_report(&self, object: &ClusterPublication, report: &Report) {
+        let own = object.namespace().unwrap_or_default();
+        let reference = &object.spec.cluster_ref;
+        let (namespace, cluster) = (reference.namespace_or(&own), reference.name.as_str());
+        let shown = format!("{namespace}/{cluster}");
+        if let Some(scene) = Scene::of_report(report, shown, OPERATOR_VERSION, now().wall_ms) {
+            tried(namespace, (WITHIN, &PAUSES), || self.keep((namespace, cluster), scene.clone())).await;
+        }
+    }
+
+    /// Of a verdict that took effect: the publication's object may be gone.
+    pub(crate) async fn keep_of_verdict(&self, object: &PublicationVerdict, slot: &Slot) {
+        let namespace = object.namespace().unwrap_or_default();
+        let cluster = object.spec.cluster_ref.name.as_str();
+        let scene = Scene::of_slot(slot, format!("{namespace}/{cluster}"), OPERATOR_VERSION, now().wall_ms);
+        tried(&namespace, (WITHIN, &PAUSES), || self.keep((&namespace, cluster), scene.clone())).await;
+    }
+
+    async fn keep(&self, (namespace, cluster): (&str, &str), scene: Scene<'_>) -> kube::Result<()> {
+        let found = self.clusters.get(&ObjectRef::<PublicationCluster>::new(cluster).within(namespace));
+        let max = found.map_or(0, |cluster| cluster.spec.history.receipts_max);
+        let Some(max) = usize::try_from(max).ok().filter(|max| *max > 0) else { return Ok(()) };
+        let maps: Api<ConfigMap> = Api::namespaced(self.client.clone(), namespace);
+        let list = self.lists.of(namespace, cluster);
+        let _one_at_a_time = list.lock().await;
+        put(&maps, cluster, max, scene).await
+    }
 }
 
 /// The list of each PublicationCluster is written by one pass at a time.
 #[derive(Debug, Default)]
-pub(crate) struct Lists(Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>);
+struct Lists(Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>);
 
 impl Lists {
     fn of(&self, namespace: &str, cluster: &str) -> Arc<tokio::sync::Mutex<()>> {
@@ -82,16 +104,6 @@ where
         };
         tokio::time::sleep(*pause).await;
     }
-}
-
-async fn keep(ctx: &Context, (namespace, cluster): (&str, &str), scene: Scene<'_>) -> kube::Result<()> {
-    let found = ctx.clusters.get(&ObjectRef::<PublicationCluster>::new(cluster).within(namespace));
-    let max = found.map_or(0, |cluster| cluster.spec.history.receipts_max);
-    let Some(max) = usize::try_from(max).ok().filter(|max| *max > 0) else { return Ok(()) };
-    let maps: Api<ConfigMap> = Api::namespaced(ctx.client.clone(), namespace);
-    let list = ctx.receipts.of(namespace, cluster);
-    let _one_at_a_time = list.lock().await;
-    put(&maps, cluster, max, scene).await
 }
 
 /// The receipt first, then the list, which says what is over the limit: whoever dies between the two does both again.

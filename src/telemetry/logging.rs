@@ -1,12 +1,21 @@
 //! The log on standard error: for people, or one JSON object a line. What a line is about (the operation) is in its span.
 
-use crate::cli::LogFormat;
+use clap::ValueEnum;
 use std::io::IsTerminal;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::util::SubscriberInitExt;
 
 type Subscriber = Box<dyn tracing::Subscriber + Send + Sync>;
+
+/// Format of the log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum LogFormat {
+    /// For people.
+    Text,
+    /// One JSON object a line.
+    Json,
+}
 
 /// Writes lines of this format; colours are for people alone.
 pub fn subscriber<W>(format: LogFormat, filter: EnvFilter, writer: W, colour: bool) -> Subscriber

@@ -5,7 +5,6 @@
 use super::census::{Census, OTHER};
 use super::metered::{Cas, Dispatched};
 use crate::api;
-use crate::controller::publication::status::camel;
 use prometheus_client::encoding::{EncodeLabelSet, text::encode};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -39,7 +38,7 @@ struct PhaseLabel {
 impl PhaseLabel {
     /// In the words of a status.
     fn of(phase: Phase) -> Self {
-        let word = camel(phase);
+        let word = api::phase_name(phase);
         let known = api::Phase::ALL.iter().map(|known| known.as_str()).find(|known| *known == word);
         Self { phase: known.unwrap_or(OTHER) }
     }

@@ -1,5 +1,6 @@
 //! B-5, B-6: what is done about the facade, and that it is bound to one cluster.
 
+use super::Context;
 use super::creation::{Creation, not_once, unfinished};
 use super::loss::Loss;
 use super::reconcile::{Examined, project};
@@ -7,7 +8,6 @@ use crate::api::PublicationCluster;
 use crate::clickhouse::catalog::probe::ServerProbe;
 use crate::clickhouse::{Authority, Connection, MemberCatalog};
 use crate::cluster_access::examination::facade_facts;
-use crate::controller::context::Context;
 use crate::environment::System;
 use crate::kubernetes::writes::{Version, apply_status_over};
 use crate::telemetry::metered::{Cas, Metered};
@@ -105,7 +105,7 @@ async fn record_root(
 ) -> Result<(), Finding> {
     let finding = Finding::wait(ErrorCode::AuthorityUnavailable, "B-6", "the facade is being created");
     let status = project(cluster, examined, Some(&finding));
-    apply_status_over(&ctx.client, cluster, &status, version).await.map_err(|_| {
+    apply_status_over(&ctx.shared.client, cluster, &status, version).await.map_err(|_| {
         Finding::wait(
             ErrorCode::AuthorityUnavailable,
             "B-6",
@@ -154,7 +154,7 @@ pub(crate) async fn binding(
     root: RootId,
     may_write: bool,
 ) -> Result<(), Finding> {
-    let authority = Metered::new(Authority::new(Arc::clone(connection)), &ctx.metrics);
+    let authority = Metered::new(Authority::new(Arc::clone(connection)), &ctx.shared.metrics);
     let binding = FacadeBinding::of(inventory);
     let read = authority.read_all(BINDING_KEY).await;
     if let Some((endpoint, failure)) = read.failures.first() {
@@ -173,7 +173,7 @@ pub(crate) async fn binding(
     let bound = bind(&authority, server, &binding).await;
     authority.judge(|_| if bound.is_ok() { Cas::Verified } else { Cas::Unknown });
     if bound.as_ref().is_err_and(|finding| finding.code == ErrorCode::InternalInvariant) {
-        ctx.halt();
+        ctx.shared.halt();
     }
     bound?;
     // Written and proved through one member: the others must see it.

@@ -1,11 +1,11 @@
 //! B-6: the facade's CREATE: what the queue shows of earlier ones is read first, then it is sent once and settled.
 
+use super::Context;
 use super::attempts::{Attempt, Circumstances, Lives};
 use crate::api::PublicationCluster;
 use crate::clickhouse::catalog::probe::{ServerProbe, probe};
 use crate::clickhouse::{BootstrapOutcome, Connection, DistributedDdl};
 use crate::cluster_access::examination::facade_facts;
-use crate::controller::context::Context;
 use crate::environment::{System, now};
 use crate::telemetry::metered::Dispatched;
 use kube::ResourceExt;
@@ -50,7 +50,7 @@ impl Creation<'_> {
     pub(crate) async fn shown(&self) -> Result<(), Finding> {
         let ddl = self.ddl();
         let rows = ddl.bootstraps().await;
-        self.ctx.metrics.scanned(ddl.scans());
+        self.ctx.shared.metrics.scanned(ddl.scans());
         let rows = rows.map_err(|failure| read_failure(QUEUE, failure))?;
         // What became of it is another matter: the facade is there.
         match last_bootstrap(self.root, &rows).map(|token| self.look(&rows, &token)) {
@@ -60,12 +60,12 @@ impl Creation<'_> {
     }
 
     pub(crate) async fn create(&self) -> Result<RootId, Finding> {
-        if self.ctx.is_stopping() {
+        if self.ctx.shared.stop.is_set() {
             return Err(Finding::wait(ErrorCode::AuthorityUnavailable, "B-6", "the operator is stopping"));
         }
         let ddl = self.ddl();
         let created = self.once(&ddl).await;
-        self.ctx.metrics.scanned(ddl.scans());
+        self.ctx.shared.metrics.scanned(ddl.scans());
         created
     }
 
@@ -80,10 +80,10 @@ impl Creation<'_> {
         let Some(first) = self.inventory.members.first() else { return Err(unfinished("no member")) };
         let with = self.circumstances();
         let outcome = ddl.bootstrap(&first.server_uuid, self.root, &token).await;
-        self.ctx.metrics.dispatched(Action::Bootstrap, sent(&outcome));
+        self.ctx.shared.metrics.dispatched(Action::Bootstrap, sent(&outcome));
         let code = match outcome {
             BootstrapOutcome::OneShotViolation => {
-                self.ctx.halt();
+                self.ctx.shared.halt();
                 return Err(not_once());
             }
             BootstrapOutcome::NotSent => return Err(unfinished("the statement could not be sent")),
@@ -104,7 +104,7 @@ impl Creation<'_> {
     async fn may_send(&self, ddl: &DistributedDdl) -> Result<Option<Attempt>, Finding> {
         let rows = ddl.bootstraps().await;
         let rows = rows.map_err(|failure| read_failure(QUEUE, failure))?;
-        let last = self.ctx.remembered(&self.uid()).attempt.filter(|attempt| attempt.is_of(self.root));
+        let last = self.ctx.remembered.get(&self.uid()).attempt.filter(|attempt| attempt.is_of(self.root));
         let (last, failure) = match bootstraps(self.root, &rows, self.inventory) {
             Bootstraps::Open(members) => return Err(still_on(&members)),
             Bootstraps::Failed(finding) => {
@@ -133,9 +133,9 @@ impl Creation<'_> {
     }
 
     fn remember(&self, attempt: Option<Attempt>) {
-        let mut remembered = self.ctx.remembered(&self.uid());
+        let mut remembered = self.ctx.remembered.get(&self.uid());
         remembered.attempt = attempt;
-        self.ctx.remember(&self.uid(), remembered);
+        self.ctx.remembered.set(&self.uid(), remembered);
     }
 
     fn look(&self, rows: &[QueueRow], token: &CorrelationToken) -> QueueView {

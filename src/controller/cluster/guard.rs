@@ -1,8 +1,7 @@
 //! A PublicationCluster that unresolved publications use is not deleted under them, and its endpoints do not become those
 //! of other servers unnoticed: what uses it is named. Pure.
 
-use crate::api::{ClusterPublication, ConditionType, ORPHAN_ANNOTATION, PublicationCluster, Word};
-use crate::controller::publication::resolve::{holds, is_finished, is_of};
+use crate::api::{ClusterPublication, ConditionType, PublicationCluster, Word};
 use crate::kubernetes::conditions::Conditions;
 use kube::ResourceExt;
 use std::sync::Arc;
@@ -24,12 +23,6 @@ struct User {
     bound: Option<String>,
 }
 
-/// Whether the platform gave up this operation: its id is listed on the cluster.
-pub(crate) fn is_given_up(cluster: &PublicationCluster, operation: &str) -> bool {
-    let listed = cluster.annotations().get(ORPHAN_ANNOTATION);
-    listed.is_some_and(|list| list.split(',').any(|id| id.trim() == operation))
-}
-
 impl InUse {
     /// Those that were dispatched, or may be (C-14), and are not over. What the platform gave up (`orphan`) does not
     /// count, unless it is being deleted: that the platform lets it go is read from the cluster, which goes after it.
@@ -37,9 +30,9 @@ impl InUse {
         let uses = |p: &&Arc<ClusterPublication>| {
             let status = p.status.as_ref();
             let operation = status.and_then(|s| s.operation_id.as_deref());
-            let listed = operation.is_some_and(|id| is_given_up(cluster, id));
+            let listed = operation.is_some_and(|id| cluster.has_given_up(id));
             let orphan = listed && p.metadata.deletion_timestamp.is_none();
-            is_of(p, cluster) && holds(p) && !is_finished(p) && !orphan
+            p.is_of(cluster) && p.holds_slot() && !p.is_finished() && !orphan
         };
         let mut users: Vec<User> = publications
             .iter()
@@ -100,6 +93,7 @@ fn listed<'a>(users: impl Iterator<Item = &'a User>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::ORPHAN_ANNOTATION;
     use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
     use serde_json::{Value, json};
 

@@ -1,12 +1,11 @@
 //! `spec.acceptAuthorityLoss` (B-6, F-2): what it takes to honour it is read here, and the objects end here. When it may
 //! be honoured is [`publication_protocol::loss`]'s to say.
 
+use super::Context;
 use crate::api::{ClusterPublication, PublicationCluster, Word};
 use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog};
 use crate::cluster_access;
-use crate::controller::context::Context;
 use crate::controller::publication::reconcile as publication;
-use crate::controller::publication::resolve;
 use crate::environment::now;
 use crate::kubernetes::listed::Listed;
 use kube::ResourceExt;
@@ -81,14 +80,14 @@ impl Loss<'_> {
     /// What stands against that.
     pub(crate) async fn accept_gone(&self, known: Option<RootId>) -> Result<(), Finding> {
         let objects = self.objects().await?;
-        let unresolved = objects.iter().filter(|o| !resolve::is_finished(o));
-        let relied_on = unresolved.clone().filter_map(|o| resolve::shown(o));
+        let unresolved = objects.iter().filter(|o| !o.is_finished());
+        let relied_on = unresolved.clone().filter_map(|o| o.witnessed_root());
         // With none of its own, the cluster's object was made anew: the publications tell.
-        let own = |o: &Object| if known.is_none() { resolve::shown(o) } else { None };
+        let own = |o: &Object| if known.is_none() { o.witnessed_root() } else { None };
         let lost: BTreeSet<RootId> =
             known.into_iter().chain(relied_on).chain(objects.iter().filter_map(own)).collect();
         let root = accepted(&self.cluster.spec.accept_authority_loss, &lost)?;
-        let shown = unresolved.filter_map(|o| Some((Arc::clone(o), resolve::shown(o)?)));
+        let shown = unresolved.filter_map(|o| Some((Arc::clone(o), o.witnessed_root()?)));
         let (relying, others): (Vec<_>, Vec<_>) = shown.partition(|(_, shown)| *shown == root);
         let relying: Vec<Object> = relying.into_iter().map(|(object, _)| object).collect();
         self.end(&relying, root).await?;
@@ -104,7 +103,7 @@ impl Loss<'_> {
         let ended = async {
             let mut relying = Vec::new();
             for object in self.objects().await? {
-                let concerned = !resolve::is_finished(&object) && resolve::shown(&object) == Some(given_up);
+                let concerned = !object.is_finished() && object.witnessed_root() == Some(given_up);
                 if concerned && self.is_lost(&object, root).await? {
                     relying.push(object);
                 }
@@ -121,15 +120,16 @@ impl Loss<'_> {
     /// F-2, read afresh.
     async fn is_lost(&self, object: &Object, root: RootId) -> Result<bool, Finding> {
         let at = now();
-        let intent = cluster_access::intent(&self.ctx.kube_uid, object, self.cluster, root, at.wall_ms)?;
+        let intent =
+            cluster_access::intent(&self.ctx.shared.kube_uid, object, self.cluster, root, at.wall_ms)?;
         let read = Authority::new(Arc::clone(self.connection)).read_all(&intent.key().to_string()).await;
         let key = format!("loss/{}", object.uid().unwrap_or_default());
-        let mut remembered = self.ctx.remembered(&key);
+        let mut remembered = self.ctx.remembered.get(&key);
         let lost = is_lost(&intent, &read, at, &mut remembered.memory.stale_since);
         if remembered.memory.stale_since.is_some() {
-            self.ctx.remember(&key, remembered);
+            self.ctx.remembered.set(&key, remembered);
         } else {
-            self.ctx.forget(&key);
+            self.ctx.remembered.remove(&key);
         }
         lost
     }
@@ -137,14 +137,14 @@ impl Loss<'_> {
     /// Objects of this cluster, as the API server has them: what a cache does not show yet must not be forgotten here.
     async fn objects(&self) -> Result<Vec<Object>, Finding> {
         let mut found = Vec::new();
-        for api in self.ctx.scope.apis::<Listed<ClusterPublication>>(&self.ctx.client) {
+        for api in self.ctx.shared.scope.apis::<Listed<ClusterPublication>>(&self.ctx.shared.client) {
             let mut params = ListParams::default().limit(PAGE_SIZE);
             loop {
                 let page = api.list(&params).await.map_err(|_| unlisted())?;
                 let next = page.metadata.continue_.filter(|token| !token.is_empty());
                 for listed in page.items {
                     let object = listed.object.ok_or_else(unlisted)?;
-                    found.extend(Some(object).filter(|o| resolve::is_of(o, self.cluster)).map(Arc::new));
+                    found.extend(Some(object).filter(|o| o.is_of(self.cluster)).map(Arc::new));
                 }
                 match next {
                     Some(token) => params = params.continue_token(&token),
@@ -166,11 +166,11 @@ impl Loss<'_> {
             .collect::<Result<Vec<_>, Finding>>()?;
         let ddl = DistributedDdl::new(Arc::clone(self.connection), Arc::new(now));
         let queue = ddl.all_ours().await;
-        self.ctx.metrics.scanned(ddl.scans());
+        self.ctx.shared.metrics.scanned(ddl.scans());
         let queue = queue.map_err(|failure| read_failure("system.distributed_ddl_queue", failure))?;
         may_end(&relying, &queue, &self.borne(&relying).await?)?;
         for object in objects {
-            publication::end_lost(object, self.ctx, ended(root)).await.map_err(|_| {
+            publication::end_lost(object, &self.ctx.publications, ended(root)).await.map_err(|_| {
                 let message = format!("the status of {} could not be written; looking again", named(object));
                 Finding::wait(ErrorCode::AuthorityUnavailable, "B-6", message)
             })?;

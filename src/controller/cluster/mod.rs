@@ -2,7 +2,10 @@
 
 pub(crate) mod attempts;
 mod bootstrap;
+mod context;
 mod creation;
 pub(crate) mod guard;
 mod loss;
 pub(crate) mod reconcile;
+
+pub(crate) use context::Context;

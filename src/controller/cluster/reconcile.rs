@@ -1,7 +1,9 @@
 //! One reconciliation of a PublicationCluster: probe, facade, status.
 
+use super::Context;
 use super::attempts::{Lives, lives};
 use super::bootstrap;
+use super::context::Remembered;
 use super::creation::Creation;
 use super::guard::InUse;
 use super::loss::{Accepted, Loss};
@@ -15,11 +17,10 @@ use crate::cluster_access::credentials::connect;
 use crate::cluster_access::examination::{
     among_members, capabilities, inventory_of, reach, was_complete, was_proved,
 };
+use crate::cluster_access::is_keeper_outage;
 use crate::cluster_access::told;
-use crate::controller::context::{Context, Remembered, kube_now};
 use crate::controller::log;
-use crate::controller::publication::reprobe::is_keeper_outage;
-use crate::controller::publication::resolve;
+use crate::environment::kube_now;
 use crate::environment::now;
 use crate::kubernetes::conditions::{Conditions, cut, is_true};
 use crate::kubernetes::room::{Room, fitted};
@@ -78,14 +79,14 @@ pub(crate) async fn reconcile(cluster: Arc<PublicationCluster>, ctx: Arc<Context
 
 async fn reconciled(cluster: Arc<PublicationCluster>, ctx: Arc<Context>) -> kube::Result<Action> {
     // B-6 asks whether a publication ever showed a root: an empty cache would say no.
-    if !ctx.ready.is_ready() || ctx.written.is_ahead_of(cluster.as_ref()) {
-        return Ok(ctx.caches_again());
+    if !ctx.shared.caches.ready.is_ready() || ctx.shared.caches.written.is_ahead_of(cluster.as_ref()) {
+        return Ok(ctx.shared.caches.retry());
     }
     // The cache is behind for longer: what stands may be an earlier failure of ours that it has not shown yet.
-    let behind = ctx.written.is_newer_than(cluster.as_ref());
-    let version = Version::of(cluster.as_ref(), &ctx.written);
+    let behind = ctx.shared.caches.written.is_newer_than(cluster.as_ref());
+    let version = Version::of(cluster.as_ref(), &ctx.shared.caches.written);
     // One look for all that follows: a witness that comes meanwhile is in use, not given up.
-    let publications = ctx.publications.state();
+    let publications = ctx.shared.caches.publications.state();
     let in_use = InUse::of(&cluster, &publications);
     if let Some(action) = guarded(&cluster, &ctx, (&in_use, &publications), &version).await? {
         return Ok(action);
@@ -93,21 +94,21 @@ async fn reconciled(cluster: Arc<PublicationCluster>, ctx: Arc<Context>) -> kube
     let mut examined = Examined { in_use, ..Examined::default() };
     let result = examine(&cluster, &ctx, &version, &mut examined).await;
     let uid = cluster.uid().unwrap_or_default();
-    let mut remembered: Remembered = ctx.remembered(&uid);
+    let mut remembered: Remembered = ctx.remembered.get(&uid);
     let settled = result.is_ok() && !examined.loss.as_ref().is_some_and(Accepted::is_open);
     remembered.memory.attempt = if settled { 0 } else { remembered.memory.attempt.saturating_add(1) };
     let backoff = Duration::from_millis((500_u64 << remembered.memory.attempt.min(7)).min(60_000));
     remembered.examined_ms = Some(now().boot_ms);
-    ctx.remember(&uid, remembered);
+    ctx.remembered.set(&uid, remembered);
     let guards = result.is_ok() || !examined.in_use.is_free();
     if guards && cluster.metadata.deletion_timestamp.is_none() && !has_finalizer(cluster.as_ref()) {
         // Before the status says that something can be published on it; what was never ready or in use may go at once.
-        set_finalizer(&ctx.client, cluster.as_ref(), Finalizer::Add, &version).await?;
+        set_finalizer(&ctx.shared.client, cluster.as_ref(), Finalizer::Add, &version).await?;
     }
     let new = project(&cluster, &examined, result.as_ref().err());
     if Some(&new) != cluster.status.as_ref() {
         log::settled(result.as_ref().err(), "ready for publications");
-        apply_status_over(&ctx.client, cluster.as_ref(), &new, &version).await?;
+        apply_status_over(&ctx.shared.client, cluster.as_ref(), &new, &version).await?;
     }
     Ok(match result {
         Err(_) if examined.in_use.deletion().is_some() => Action::requeue(backoff.min(EXAMINED_AGAIN_MAX)),
@@ -142,23 +143,22 @@ async fn guarded(
     if deleted && (in_use.is_free() || !guarded) {
         if guarded {
             // A witness that the cache shows is counted in `in_use`, or was given up.
-            for publication in publications.iter().filter(|p| resolve::is_of(p, cluster) && resolve::holds(p))
-            {
-                ctx.claims.give_back(&publication.uid().unwrap_or_default());
+            for publication in publications.iter().filter(|p| p.is_of(cluster) && p.holds_slot()) {
+                ctx.shared.claims.give_back(&publication.uid().unwrap_or_default());
             }
-            let there = || ctx.publications.state().iter().filter_map(|p| p.uid()).collect();
-            ctx.claims.keep(there);
-            if !ctx.claims.let_go(&cluster.uid().unwrap_or_default()) {
+            let there = || ctx.shared.caches.publications.state().iter().filter_map(|p| p.uid()).collect();
+            ctx.shared.claims.keep(there);
+            if !ctx.shared.claims.let_go(&cluster.uid().unwrap_or_default()) {
                 return Ok(Some(Action::requeue(USERS_AGAIN)));
             }
-            set_finalizer(&ctx.client, cluster, Finalizer::Remove, version).await?;
+            set_finalizer(&ctx.shared.client, cluster, Finalizer::Remove, version).await?;
         }
-        ctx.forget(&cluster.uid().unwrap_or_default());
+        ctx.remembered.remove(&cluster.uid().unwrap_or_default());
         return Ok(Some(Action::await_change()));
     }
     // While it is held back the caches alone are looked at, as long as they say the same; but the publications that hold it
     // need its facade, which only an examination puts back.
-    let examined_ms = ctx.remembered(&cluster.uid().unwrap_or_default()).examined_ms;
+    let examined_ms = ctx.remembered.get(&cluster.uid().unwrap_or_default()).examined_ms;
     let stands = |text: &String| is_shown(cluster, text) && is_fresh(examined_ms, now().boot_ms);
     Ok(in_use.deletion().filter(stands).map(|_| Action::requeue(USERS_AGAIN)))
 }
@@ -185,7 +185,7 @@ async fn examine(
 ) -> Result<(), Finding> {
     let known = cluster.status.as_ref().and_then(|s| s.facade_root.clone());
     examined.root = known.and_then(|root| RootId::try_from(root).ok());
-    let connection = Arc::new(connect(&ctx.client, cluster).await?);
+    let connection = Arc::new(connect(&ctx.shared.client, cluster).await?);
     let asked = now();
     let probes = probe(&connection).await;
     examined.members = members(&probes);
@@ -232,10 +232,10 @@ fn answered(probes: &[EndpointProbe]) -> Result<Vec<ServerProbe>, Finding> {
 /// loss of another was accepted, was shown by none.
 fn was_ready(cluster: &PublicationCluster, ctx: &Context, root: Option<RootId>) -> bool {
     let shown = |o: &Arc<ClusterPublication>| {
-        resolve::is_of(o, cluster)
-            && resolve::shown(o).is_some_and(|shown| root.is_none_or(|root| root == shown))
+        o.is_of(cluster) && o.witnessed_root().is_some_and(|shown| root.is_none_or(|root| root == shown))
     };
-    cluster.status.as_ref().is_some_and(was_complete) || ctx.publications.state().iter().any(shown)
+    cluster.status.as_ref().is_some_and(was_complete)
+        || ctx.shared.caches.publications.state().iter().any(shown)
 }
 
 fn members(probes: &[EndpointProbe]) -> Vec<MemberStatus> {

@@ -1,6 +1,5 @@
 //! `spec.admissionDeadlineSeconds`: it ends waiting, and what was waited for stays to be read (api).
 
-use super::resolve::holds;
 use super::status::stages::HELD;
 use crate::api::{ClusterPublication, ClusterPublicationStatus, ConditionType};
 use crate::cluster_access::deadline_passed;
@@ -49,7 +48,7 @@ fn waited_for(status: &ClusterPublicationStatus) -> Option<String> {
 /// C-14: without a witness, or with a release after it, nothing was dispatched, and after this nothing will be: a witness
 /// is written over the very version that this status is written over. Of an invocation that others may share only the record knows.
 fn unread(object: &ClusterPublication, mut report: Report, now_ms: u64) -> (Report, bool) {
-    let undispatched = !holds(object);
+    let undispatched = !object.holds_slot();
     let alone = object.spec.invocation_id.is_none();
     let no_record = report.slot.is_none() && matches!(report.end, End::Waiting | End::Stalled);
     if !(undispatched && alone && no_record && deadline_passed(object, now_ms)) {
@@ -64,7 +63,6 @@ fn unread(object: &ClusterPublication, mut report: Report, now_ms: u64) -> (Repo
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controller::publication::resolve;
     use publication_protocol::driver::Requeue;
     use serde_json::{Value, json};
 
@@ -159,9 +157,9 @@ mod tests {
                 "lastTransitionTime": "1970-01-01T00:00:00Z",
             }]})
         };
-        assert!(!resolve::is_finished(&object(&condition("ReleasePending"))));
+        assert!(!object(&condition("ReleasePending")).is_finished());
         // A clock that is set back does not bring it back.
         assert!(deadline_passed(&object(&condition("ReleasePending")), 0));
-        assert!(resolve::is_finished(&object(&condition("Released"))));
+        assert!(object(&condition("Released")).is_finished());
     }
 }

@@ -1,9 +1,9 @@
 //! Events at phase changes, new errors and new causes of a standstill, none on re-observation.
 
-use super::status::camel;
+use super::Context;
 use super::status::stuck;
+use crate::api::phase_name;
 use crate::api::{ClusterPublication, ClusterPublicationStatus, Outcome};
-use crate::controller::context::Context;
 use crate::kubernetes::conditions::cut;
 use crate::kubernetes::findings::{is_said, told};
 use kube::Resource;
@@ -39,7 +39,7 @@ fn of_pass(old: &ClusterPublicationStatus, report: &Report, tell_news: bool) -> 
 /// Only this pass knows which phases it passed.
 fn phases(report: &Report) -> Vec<Event> {
     let passed = |phase: &Phase| {
-        let phase = camel(*phase);
+        let phase = phase_name(*phase);
         // The recorder's key ignores the note, so the phase is in the reason.
         normal(&phase, "Publish", format!("the authority record is {phase}"))
     };

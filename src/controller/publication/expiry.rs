@@ -1,9 +1,8 @@
 //! `spec.history.publicationTTLSeconds`: publications that succeeded are removed. One that failed stays until somebody
 //! deletes it: its manifest in Git would make it anew, as the newest of its target, and its candidate is still there.
 
-use super::resolve::cluster_ref;
+use super::Context;
 use crate::api::{ClusterPublication, Outcome, PublicationCluster};
-use crate::controller::context::Context;
 use kube::api::{DeleteParams, Preconditions};
 use kube::runtime::controller::Action;
 use kube::{Api, ResourceExt};
@@ -48,7 +47,9 @@ pub(crate) fn ttl(cluster: &PublicationCluster) -> i64 {
 pub(crate) async fn settle(object: &ClusterPublication, ctx: &Context) -> kube::Result<Action> {
     let own = object.namespace().unwrap_or_default();
     // Without its cluster nobody says how long; the cluster's return is looked at.
-    let Some(cluster) = ctx.clusters.get(&cluster_ref(object)) else { return Ok(Action::await_change()) };
+    let Some(cluster) = ctx.shared.caches.clusters.get(&object.cluster_ref()) else {
+        return Ok(Action::await_change());
+    };
     match expiry(object, ttl(&cluster), k8s_openapi::jiff::Timestamp::now().as_second()) {
         Expiry::Stays => Ok(Action::await_change()),
         Expiry::In(left) => Ok(Action::requeue(left.min(LOOK_EVERY_MAX))),
@@ -60,7 +61,7 @@ async fn remove(object: &ClusterPublication, ctx: &Context, namespace: &str) -> 
     // The UID makes it fail on a successor of the same name.
     let preconditions = Some(Preconditions { uid: object.uid(), resource_version: None });
     let params = DeleteParams { preconditions, ..DeleteParams::default() };
-    let api: Api<ClusterPublication> = Api::namespaced(ctx.client.clone(), namespace);
+    let api: Api<ClusterPublication> = Api::namespaced(ctx.shared.client.clone(), namespace);
     match api.delete(&object.name_any(), &params).await {
         // Gone already, or another object by now.
         Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(Action::await_change()),

@@ -1,13 +1,17 @@
 //! The controller of `ClusterPublication`. Start reading at `reconcile`.
 
+mod context;
 mod deadline;
 mod events;
 pub(crate) mod expiry;
 mod inputs;
+mod log;
 mod owners;
 mod pass;
 pub(crate) mod reconcile;
-pub(crate) mod reprobe;
-pub(crate) mod resolve;
-pub(crate) mod scheduling;
+mod reprobe;
+mod resolve;
+mod scheduling;
 pub(crate) mod status;
+
+pub(crate) use context::Context;

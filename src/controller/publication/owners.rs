@@ -1,6 +1,6 @@
 //! What the protocol asks of Kubernetes: the witness (C-14) and whether an owner is gone (C-11).
 
-use super::scheduling::left::Left;
+use super::scheduling::pending_releases::PendingReleases;
 use super::status;
 use crate::api::ClusterPublication;
 use crate::controller::claims::Claims;
@@ -22,7 +22,7 @@ pub(crate) struct ObjectOwners {
     /// UID of the PublicationCluster.
     pub(crate) cluster: String,
     pub(crate) claims: Arc<Claims>,
-    pub(crate) left: Arc<Left>,
+    pub(crate) pending_releases: Arc<PendingReleases>,
     pub(crate) operation: String,
     pub(crate) version: Version,
     pub(crate) now: fn() -> Time,
@@ -55,7 +55,7 @@ impl Owners for ObjectOwners {
         match api.get_opt(&owner.name).await {
             Ok(found) => {
                 let found = found.filter(|object| object.uid().as_deref() == Some(owner.uid.as_str()));
-                found.iter().for_each(|object| self.left.found(object));
+                found.iter().for_each(|object| self.pending_releases.found(object));
                 Some(found.is_none())
             }
             Err(_) => None,

@@ -1,5 +1,5 @@
 use super::*;
-use crate::controller::context::kube_now;
+use crate::environment::kube_now;
 use http::{Request, Response};
 use kube::client::Body;
 use serde_json::{Value, json};
@@ -48,7 +48,7 @@ fn refused(code: u16, reason: &str) -> Says {
 
 fn owners(server: Says, namespaces: &[&str]) -> ObjectOwners {
     let object: ClusterPublication = serde_json::from_value(object("u")).unwrap();
-    let (wake, _) = futures::channel::mpsc::unbounded();
+    let (wake, _) = crate::controller::shared::Wakeups::channels();
     ObjectOwners {
         client: Client::new(server, "default"),
         scope: Scope::of(namespaces.iter().map(|name| (*name).to_owned()).collect()).unwrap(),
@@ -56,7 +56,7 @@ fn owners(server: Says, namespaces: &[&str]) -> ObjectOwners {
         object: Arc::new(object),
         cluster: "c".into(),
         claims: Arc::default(),
-        left: Arc::new(Left::new(wake)),
+        pending_releases: Arc::new(PendingReleases::new(wake)),
         operation: "o".into(),
         now: kube_now,
     }

@@ -1,6 +1,9 @@
 //! One pass over a ClusterPublication: what it names is resolved, its servers are connected to, the protocol is run.
 
+use super::Context;
+use super::context::Remembered;
 use super::inputs::{considered, inputs};
+use super::log;
 use super::owners::ObjectOwners;
 use super::resolve;
 use super::scheduling::turns::{still_waits, waited};
@@ -9,8 +12,7 @@ use crate::api::{ClusterPublication, ConditionType, PublicationCluster};
 use crate::clickhouse::{Authority, DistributedDdl, MemberCatalog};
 use crate::cluster_access::credentials::connect;
 use crate::cluster_access::{admitted, not_going};
-use crate::controller::context::{Context, Remembered, kube_now};
-use crate::controller::log;
+use crate::environment::kube_now;
 use crate::environment::{System, now};
 use crate::kubernetes::conditions::is_true;
 use crate::kubernetes::writes::Version;
@@ -38,7 +40,7 @@ pub(crate) struct Resolved {
 
 impl Resolved {
     pub(crate) fn of(object: &ClusterPublication, ctx: &Context) -> Self {
-        Self { version: Version::of(object, &ctx.written), ..Self::default() }
+        Self { version: Version::of(object, &ctx.shared.caches.written), ..Self::default() }
     }
 }
 
@@ -47,7 +49,8 @@ pub(crate) async fn observe(object: &Arc<ClusterPublication>, ctx: &Arc<Context>
     let mut resolved = Resolved::of(object, ctx);
     match prepare(object, ctx, &mut resolved).await {
         Ok((cluster, intent)) => {
-            let waited = waited(ctx.remembered(&object.uid().unwrap_or_default()).behind_ms, now().boot_ms);
+            let waited =
+                waited(ctx.remembered.get(&object.uid().unwrap_or_default()).behind_ms, now().boot_ms);
             let report = match still_waits(object, &intent, waited) {
                 Some(report) => report,
                 None => run(object, ctx, &cluster, intent, &resolved.version).await,
@@ -64,7 +67,7 @@ pub(crate) async fn prepare(
     resolved: &mut Resolved,
 ) -> Result<(Arc<PublicationCluster>, Intent), Finding> {
     let cluster = resolve::cluster(ctx, object).await?;
-    let denied = match admitted(&ctx.client, object, &cluster).await {
+    let denied = match admitted(&ctx.shared.client, object, &cluster).await {
         Ok(()) => None,
         // Not where it cannot be told (labels that cannot be read).
         Err(finding) if finding.severity == Severity::Block && is_prepared(object) => Some(finding),
@@ -94,26 +97,26 @@ pub(crate) async fn run(
     mut intent: Intent,
     version: &Version,
 ) -> Report {
-    let connection = match connect(&ctx.client, cluster).await {
+    let connection = match connect(&ctx.shared.client, cluster).await {
         Ok(connection) => Arc::new(connection),
         Err(finding) => return refused(object, ctx, finding),
     };
     let uid = object.uid().unwrap_or_default();
-    let remembered = ctx.remembered(&uid);
+    let remembered = ctx.remembered.get(&uid);
     let inputs = inputs(object, cluster);
-    let by_verdict = ctx.take_verdict(&uid);
+    let by_verdict = ctx.new_verdict.remove(&uid);
     let shown = || object.status.as_ref()?.inputs_digest.as_ref();
     intent.changed =
         by_verdict || remembered.inputs.as_ref().or_else(shown).is_some_and(|old| *old != inputs);
     let ddl = DistributedDdl::new(Arc::clone(&connection), Arc::new(now));
-    let control = Metered::new(Authority::new(Arc::clone(&connection)), &ctx.metrics);
+    let control = Metered::new(Authority::new(Arc::clone(&connection)), &ctx.shared.metrics);
     let owners = ObjectOwners {
-        client: ctx.client.clone(),
-        scope: ctx.scope.clone(),
+        client: ctx.shared.client.clone(),
+        scope: ctx.shared.scope.clone(),
         object: Arc::clone(object),
         cluster: cluster.uid().unwrap_or_default(),
-        claims: Arc::clone(&ctx.claims),
-        left: Arc::clone(&ctx.left),
+        claims: Arc::clone(&ctx.shared.claims),
+        pending_releases: Arc::clone(&ctx.pending_releases),
         operation: intent.operation.to_string(),
         version: version.clone(),
         now: kube_now,
@@ -121,23 +124,23 @@ pub(crate) async fn run(
     let ports = Ports {
         control: &control,
         catalog: &MemberCatalog::new(connection),
-        ddl: &Metered::new(ddl.clone(), &ctx.metrics),
+        ddl: &Metered::new(ddl.clone(), &ctx.shared.metrics),
         owners: &owners,
         environment: &System,
     };
     let operation = intent.operation;
     // The platform may suspend while the pass is under way.
-    let suspended = || ctx.clusters.get(&resolve::cluster_ref(object)).is_some_and(|c| c.spec.suspend);
-    let stopping = || ctx.is_stopping() || suspended();
+    let suspended = || ctx.shared.caches.clusters.get(&object.cluster_ref()).is_some_and(|c| c.spec.suspend);
+    let stopping = || ctx.shared.stop.is_set() || suspended();
     let mut retries = remembered.retries;
     let mut report = resume(intent, remembered.memory, &mut retries, &ports, stopping, log::phase).await;
-    if report.held == Some(Held::Stopping) && !ctx.is_stopping() {
+    if report.held == Some(Held::Stopping) && !ctx.shared.stop.is_set() {
         report.held = Some(Held::Suspended);
     }
-    ctx.metrics.scanned(ddl.scans());
+    ctx.shared.metrics.scanned(ddl.scans());
     control.judge(|writes| last_write(&report, writes));
     let (left, entered) = phase_time::left(remembered.entered, &report);
-    left.into_iter().for_each(|(phase, ms)| ctx.metrics.phase_left(phase, ms));
+    left.into_iter().for_each(|(phase, ms)| ctx.shared.metrics.phase_left(phase, ms));
     // Another operation of the same object, under another root, has a history of its own.
     let (of, before) = remembered.history;
     let before = if of == Some(operation) { before } else { Vec::new() };
@@ -147,16 +150,13 @@ pub(crate) async fn run(
         Some(inputs)
     } else {
         if by_verdict {
-            ctx.verdict_took_effect(&uid);
+            ctx.new_verdict.set(&uid, true);
         }
         remembered.inputs
     };
     let memory = report.memory.clone();
     let behind_ms = matches!(report.held, Some(Held::Behind(_))).then(|| now().boot_ms);
-    ctx.remember(
-        &uid,
-        Remembered { memory, retries, inputs, history: seen, entered, behind_ms, ..Remembered::default() },
-    );
+    ctx.remembered.set(&uid, Remembered { memory, retries, inputs, history: seen, entered, behind_ms });
     report
 }
 
@@ -173,10 +173,10 @@ fn last_write(report: &Report, writes: usize) -> Cas {
 /// A report for what is refused before ClickHouse is asked.
 fn refused(object: &ClusterPublication, ctx: &Context, finding: Finding) -> Report {
     let uid = object.uid().unwrap_or_default();
-    let mut remembered = ctx.remembered(&uid);
+    let mut remembered = ctx.remembered.get(&uid);
     let findings = vec![finding];
     let (end, requeue) = troubled(&mut remembered.memory, &findings, now(), &System.random());
-    ctx.remember(&uid, remembered);
+    ctx.remembered.set(&uid, remembered);
     // Trouble that passes does not cost an object its place among those that wait for one target.
     let shown = object.status.as_ref().map(|s| s.conditions.as_slice()).unwrap_or_default();
     let passing = findings.iter().all(|f| f.severity == Severity::Wait);

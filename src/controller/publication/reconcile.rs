@@ -1,22 +1,19 @@
 //! One reconciliation of a ClusterPublication: a page of named steps.
 
+use super::Context;
+use super::log;
 use super::pass::{Resolved, observe, prepare, run};
 use super::reprobe::probe_cluster;
 use super::scheduling::turns::wake_next;
-use super::status::stages;
-use super::{deadline, events, expiry, resolve, status};
+use super::{deadline, events, expiry, status};
 use crate::api::{ClusterPublication, Outcome};
 use crate::cluster_access::deadline_ms;
-use crate::controller::cluster::guard;
-use crate::controller::context::{Context, kube_now};
-use crate::controller::log;
+use crate::environment::kube_now;
 use crate::environment::now;
 use crate::kubernetes::writes::{Finalizer, Version, apply_status_over, has_finalizer, set_finalizer};
-use crate::receipts;
 use futures::TryFutureExt;
 use kube::ResourceExt;
 use kube::runtime::controller::Action;
-use kube::runtime::reflector::ObjectRef;
 use publication_protocol::driver::{End, Report, Requeue};
 use publication_protocol::finding::Finding;
 use publication_protocol::intent::Intent;
@@ -33,36 +30,36 @@ const DEADLINE_SLACK_MS: u64 = 50;
 
 /// Reconciles one object.
 pub(crate) async fn reconcile(object: Arc<ClusterPublication>, ctx: Arc<Context>) -> kube::Result<Action> {
-    let span = log::publication(&object);
-    reconciled(object, ctx).inspect_err(log::failed).instrument(span).await
+    let span = log::span(&object);
+    reconciled(object, ctx).inspect_err(crate::controller::log::failed).instrument(span).await
 }
 
 async fn reconciled(object: Arc<ClusterPublication>, ctx: Arc<Context>) -> kube::Result<Action> {
     // An empty cache would say that there is no such cluster, and nobody else in the queue.
-    if !ctx.ready.is_ready() || ctx.written.is_ahead_of(object.as_ref()) {
-        return Ok(ctx.caches_again());
+    if !ctx.shared.caches.ready.is_ready() || ctx.shared.caches.written.is_ahead_of(object.as_ref()) {
+        return Ok(ctx.shared.caches.retry());
     }
     let deleted = object.metadata.deletion_timestamp.is_some();
-    if ctx.left.take(&object) {
+    if ctx.pending_releases.take(&object) {
         free(&object, &ctx).await;
         // The cache may be behind the end that the API server knows of.
-        if !resolve::is_finished(&object) {
+        if !object.is_finished() {
             return Ok(Action::await_change());
         }
     }
     // An object that says it is finished causes no query.
-    if resolve::is_finished(&object) || (deleted && !has_finalizer(object.as_ref())) {
-        ctx.ended.forget(&object);
-        retire(&object, &ctx, &Version::of(object.as_ref(), &ctx.written)).await?;
+    if object.is_finished() || (deleted && !has_finalizer(object.as_ref())) {
+        ctx.just_ended.forget(&object);
+        retire(&object, &ctx, &Version::of(object.as_ref(), &ctx.shared.caches.written)).await?;
         return expiry::settle(&object, &ctx).await;
     }
     if !has_finalizer(object.as_ref()) {
         // The write comes back as a change of the object, which starts the pass.
-        let version = Version::of(object.as_ref(), &ctx.written);
-        set_finalizer(&ctx.client, object.as_ref(), Finalizer::Add, &version).await?;
+        let version = Version::of(object.as_ref(), &ctx.shared.caches.written);
+        set_finalizer(&ctx.shared.client, object.as_ref(), Finalizer::Add, &version).await?;
         return Ok(Action::await_change());
     }
-    let Some(_place) = ctx.places.take(resolve::cluster_ref(&object)) else {
+    let Some(_place) = ctx.limiter.try_acquire(object.cluster_ref()) else {
         return Ok(Action::requeue(PLACE_AGAIN));
     };
     // A deadline that passes during the pass is the next one's: this one has read the slot without it.
@@ -72,7 +69,7 @@ async fn reconciled(object: Arc<ClusterPublication>, ctx: Arc<Context>) -> kube:
     let (report, pending) = deadline::ends(&object, report, begun_ms);
     counted(&ctx, &report);
     log::tell(&object, &report);
-    if pending && resolve::release_pending(&object) {
+    if pending && object.is_release_pending() {
         return Ok(next_look(report.requeue, None));
     }
     project(&object, &ctx, &resolved, &report, pending).await?;
@@ -96,9 +93,9 @@ async fn reconciled(object: Arc<ClusterPublication>, ctx: Arc<Context>) -> kube:
 }
 
 fn counted(ctx: &Context, report: &Report) {
-    ctx.metrics.record(report);
+    ctx.shared.metrics.record(report);
     if report.end == End::Halted {
-        ctx.halt();
+        ctx.shared.halt();
     }
 }
 
@@ -111,7 +108,7 @@ pub(crate) async fn end_lost(
     let resolved = Resolved::of(object, ctx);
     project(object, ctx, &resolved, &Report::of_nothing(End::Failed, vec![finding]), false).await?;
     // The finalizer goes with the next pass, and whoever waited for the target looks again.
-    let _ = ctx.wake.unbounded_send(ObjectRef::from_obj(object.as_ref()));
+    ctx.shared.wake.publication(object);
     wake_next(object, ctx);
     Ok(())
 }
@@ -121,9 +118,11 @@ pub(crate) async fn end_lost(
 /// has another id; people read the one that is shown.
 fn is_orphan(object: &ClusterPublication, ctx: &Context, operation: Option<&str>) -> bool {
     let shown = object.status.as_ref().and_then(|s| s.operation_id.as_deref());
-    ctx.clusters.get(&resolve::cluster_ref(object)).is_some_and(|cluster| {
-        [operation, shown].into_iter().flatten().any(|id| guard::is_given_up(&cluster, id))
-    })
+    ctx.shared
+        .caches
+        .clusters
+        .get(&object.cluster_ref())
+        .is_some_and(|cluster| [operation, shown].into_iter().flatten().any(|id| cluster.has_given_up(id)))
 }
 
 /// C-10: as if it were deleted, for it has ended. If it cannot be done now, whoever waits for the slot finds it again.
@@ -142,7 +141,7 @@ async fn free(object: &Arc<ClusterPublication>, ctx: &Arc<Context>) {
 async fn retire(object: &ClusterPublication, ctx: &Context, version: &Version) -> kube::Result<Action> {
     ctx.forget(&object.uid().unwrap_or_default());
     if has_finalizer(object) {
-        set_finalizer(&ctx.client, object, Finalizer::Remove, version).await?;
+        set_finalizer(&ctx.shared.client, object, Finalizer::Remove, version).await?;
     }
     Ok(Action::await_change())
 }
@@ -153,7 +152,7 @@ fn undispatched_goes(object: &ClusterPublication, report: Report) -> Report {
     let unread = report.slot.is_none()
         && !report.findings.is_empty()
         && matches!(report.end, End::Waiting | End::Stalled);
-    if !unread || object.metadata.deletion_timestamp.is_none() || resolve::holds(object) {
+    if !unread || object.metadata.deletion_timestamp.is_none() || object.holds_slot() {
         return report;
     }
     Report { end: End::Gone, requeue: Requeue::Never, ..report }
@@ -191,21 +190,21 @@ async fn project(
         uid: object.uid(),
         operation: resolved.operation.clone(),
         root: resolved.root,
-        inputs: ctx.remembered(&object.uid().unwrap_or_default()).inputs,
+        inputs: ctx.remembered.get(&object.uid().unwrap_or_default()).inputs,
         report,
     };
     let new = status::project(&old, &facts, &kube_now());
     // Before the status: an object that says how it ended has its receipt.
     if new != old && new.outcome.is_some() {
-        receipts::store::keep_of_report(object, ctx, report).await;
+        ctx.shared.receipts.keep_of_report(object, report).await;
     }
     let written = if new == old {
         Ok(())
     } else {
-        apply_status_over(&ctx.client, object.as_ref(), &new, &resolved.version).await
+        apply_status_over(&ctx.shared.client, object.as_ref(), &new, &resolved.version).await
     };
-    if written.is_ok() && !stages::holds(&new) {
-        ctx.claims.give_back(&object.uid().unwrap_or_default());
+    if written.is_ok() && !new.holds_slot() {
+        ctx.shared.claims.give_back(&object.uid().unwrap_or_default());
     }
     // After any other error the status may have been written, or never will be.
     let again = matches!(&written, Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409));
@@ -239,11 +238,11 @@ mod tests {
             let mut object = crate::telemetry::census::tests::object("orders", 1, &status);
             let stays = undispatched_goes(&object, Report::of_nothing(end, findings.clone())).end;
             assert_eq!(stays, end, "nobody deleted it");
-            object.metadata.deletion_timestamp = Some(crate::controller::context::kube_now());
+            object.metadata.deletion_timestamp = Some(kube_now());
             undispatched_goes(&object, Report::of_nothing(end, findings)).end
         };
         let mut unseen = crate::telemetry::census::tests::object("orders", 1, &json!({}));
-        unseen.metadata.deletion_timestamp = Some(crate::controller::context::kube_now());
+        unseen.metadata.deletion_timestamp = Some(kube_now());
         let silent = || vec![Finding::wait(ErrorCode::EndpointUnavailable, "B-2", "h1 does not answer")];
         let report = Report::of_nothing(End::Stalled, silent());
         assert_eq!(undispatched_goes(&unseen, report).end, End::Gone, "it never showed a witness");

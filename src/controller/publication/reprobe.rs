@@ -1,16 +1,14 @@
 //! A publication that sees its cluster otherwise than the cluster's status says has it examined again.
 
-use super::resolve;
+use super::Context;
 use super::status::stuck;
 use crate::api::{ClusterPublication, ConditionType};
-use crate::controller::context::{Context, Remembered};
+use crate::cluster_access::is_keeper_outage;
 use crate::kubernetes::conditions::is_true;
-use kube::ResourceExt;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::diagnose::StuckCause;
 use publication_protocol::driver::Report;
 use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::remedies::KEEPER_OUTAGE;
 
 /// B-5: the cluster's status says of its members and its facade what the last probe saw. A pass that saw otherwise has it
 /// probed again, once for each change of mind; one that saw the facade missing on a member each time, for a probe fills it (B-6).
@@ -30,26 +28,15 @@ pub(crate) fn probe_cluster(object: &ClusterPublication, ctx: &Context, report: 
     if report.findings.iter().find(of_cluster).is_some_and(is_news)
         || has_unreported_outage(object, ctx, report)
     {
-        let cluster = resolve::cluster_ref(object);
-        if let Some(uid) = ctx.clusters.get(&cluster).and_then(|cluster| cluster.uid()) {
-            // What was examined before does not stand any more, also where the cluster's deletion is held back.
-            ctx.remember(&uid, Remembered { examined_ms: None, ..ctx.remembered(&uid) });
-        }
-        // The receiver lives as long as the controller.
-        let _ = ctx.probe.unbounded_send(cluster);
+        ctx.shared.wake.cluster(object.cluster_ref());
     }
-}
-
-/// A server answers, but cannot reach Keeper.
-pub(crate) fn is_keeper_outage(finding: &Finding) -> bool {
-    finding.remedy == Some(KEEPER_OUTAGE)
 }
 
 /// The pass ran into a Keeper outage, and the PublicationCluster still says Ready.
 fn has_unreported_outage(object: &ClusterPublication, ctx: &Context, report: &Report) -> bool {
     let outage = report.findings.iter().any(is_keeper_outage)
         || stuck::cause(report) == Some(StuckCause::KeeperUnreachable.as_str());
-    let Some(cluster) = ctx.clusters.get(&resolve::cluster_ref(object)) else { return false };
+    let Some(cluster) = ctx.shared.caches.clusters.get(&object.cluster_ref()) else { return false };
     outage && cluster.status.as_ref().is_some_and(|status| is_true(&status.conditions, ConditionType::Ready))
 }
 

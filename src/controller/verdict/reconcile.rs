@@ -1,16 +1,17 @@
 //! One reconciliation of a PublicationVerdict (J): it is judged, stored or refused, and never sends a statement.
 
-use crate::api::{ClusterPublication, ConditionType, PublicationVerdict, PublicationVerdictStatus, Word};
+use super::Context;
+use crate::api::{
+    ClusterPublication, ConditionType, PublicationCluster, PublicationVerdict, PublicationVerdictStatus, Word,
+};
 use crate::clickhouse::{Authority, DistributedDdl, MemberCatalog, MemberProcesses};
 use crate::cluster_access::credentials::{connect, deadlines};
-use crate::cluster_access::no_cluster;
-use crate::controller::context::{Context, kube_now};
+use crate::cluster_access::{no_cluster, root};
 use crate::controller::log;
-use crate::controller::publication::resolve;
+use crate::environment::kube_now;
 use crate::environment::{System, now};
 use crate::kubernetes::conditions::{Conditions, is_true};
 use crate::kubernetes::writes::write_status;
-use crate::receipts;
 use crate::telemetry::metered::{Cas, Metered};
 use futures::TryFutureExt;
 use kube::ResourceExt;
@@ -23,6 +24,7 @@ use publication_protocol::canonical::Digest;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{Memory, Requeue};
 use publication_protocol::finding::Finding;
+use publication_protocol::identity::RootId;
 use publication_protocol::verdict::{Decision, Verdict};
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,15 +38,15 @@ pub(crate) async fn reconcile(object: Arc<PublicationVerdict>, ctx: Arc<Context>
 
 async fn reconciled(object: Arc<PublicationVerdict>, ctx: Arc<Context>) -> kube::Result<Action> {
     // An empty cache would say that there is no such cluster, and nobody to wake.
-    if !ctx.ready.is_ready() {
-        return Ok(ctx.caches_again());
+    if !ctx.shared.caches.ready.is_ready() {
+        return Ok(ctx.shared.caches.retry());
     }
     let uid = object.uid().unwrap_or_default();
     let status = object.status.clone().unwrap_or_default();
     let settled = is_true(&status.conditions, ConditionType::Applied)
         || is_true(&status.conditions, ConditionType::Refused);
     if settled || object.metadata.deletion_timestamp.is_some() {
-        ctx.forget(&uid);
+        ctx.remembered.remove(&uid);
         return Ok(Action::await_change());
     }
     // The verdict cannot be changed, so only what is wrong with itself refuses it for good.
@@ -53,11 +55,11 @@ async fn reconciled(object: Arc<PublicationVerdict>, ctx: Arc<Context>) -> kube:
         Ok(asked) => consider(&object, asked, &ctx, &uid).await,
     };
     if let Outcome::Applied(slot) = &outcome {
-        receipts::store::keep_of_verdict(&object, slot, &ctx).await;
+        ctx.shared.receipts.keep_of_verdict(&object, slot).await;
     }
     // Before the status: a write that fails must not lose it.
     if let Outcome::Halted = &outcome {
-        ctx.halt();
+        ctx.shared.halt();
     }
     let new = project(&object, &outcome);
     if new != status {
@@ -68,10 +70,10 @@ async fn reconciled(object: Arc<PublicationVerdict>, ctx: Arc<Context>) -> kube:
             Outcome::Refused(finding) | Outcome::Waiting(finding, _) => log::settled(Some(finding), ""),
             Outcome::Halted => {}
         }
-        write_status(&ctx.client, object.as_ref(), &new, object.resource_version()).await?;
+        write_status(&ctx.shared.client, object.as_ref(), &new, object.resource_version()).await?;
     }
     if !matches!(outcome, Outcome::Waiting(..)) {
-        ctx.forget(&uid);
+        ctx.remembered.remove(&uid);
     }
     match outcome {
         Outcome::Waiting(_, Requeue::AfterMs(ms)) => Ok(Action::requeue(Duration::from_millis(ms))),
@@ -119,12 +121,12 @@ fn asked(object: &PublicationVerdict) -> Result<Asked, Finding> {
 
 /// What stands between the verdict and its evidence, the PublicationCluster's own mistakes included, is waited out.
 async fn consider(object: &PublicationVerdict, asked: Asked, ctx: &Context, uid: &str) -> Outcome {
-    let mut remembered = ctx.remembered(uid);
-    let outcome = match judged(object, asked, ctx, &mut remembered.memory).await {
+    let mut memory = ctx.remembered.get(uid);
+    let outcome = match judged(object, asked, ctx, &mut memory).await {
         Ok(outcome) => outcome,
-        Err(finding) => wait(finding, &mut remembered.memory),
+        Err(finding) => wait(finding, &mut memory),
     };
-    ctx.remember(uid, remembered);
+    ctx.remembered.set(uid, memory);
     outcome
 }
 
@@ -137,12 +139,14 @@ async fn judged(
     let namespace = object.namespace().unwrap_or_default();
     let name = &object.spec.cluster_ref.name;
     let cluster = ctx
+        .shared
+        .caches
         .clusters
         .get(&ObjectRef::new(name).within(&namespace))
         .ok_or_else(|| no_cluster(&namespace, name))?;
-    let connection = Arc::new(connect(&ctx.client, &cluster).await?);
+    let connection = Arc::new(connect(&ctx.shared.client, &cluster).await?);
     let ddl = DistributedDdl::new(Arc::clone(&connection), Arc::new(now));
-    let control = Metered::new(Authority::new(Arc::clone(&connection)), &ctx.metrics);
+    let control = Metered::new(Authority::new(Arc::clone(&connection)), &ctx.shared.metrics);
     let ports = Ports {
         control: &control,
         catalog: &MemberCatalog::new(Arc::clone(&connection)),
@@ -154,7 +158,7 @@ async fn judged(
     let outcome = match asked {
         Asked::Slot { database, target, operation, decision, evidence } => {
             let slot = SlotName {
-                root: resolve::shown_root(&cluster)?,
+                root: shown_root(&cluster)?,
                 cluster: cluster.spec.cluster_name.clone(),
                 database,
                 target,
@@ -165,16 +169,23 @@ async fn judged(
         }
         Asked::Binding { inventory, evidence } => {
             let name = ClusterName {
-                root: resolve::shown_root(&cluster)?,
+                root: shown_root(&cluster)?,
                 cluster: &cluster.spec.cluster_name,
                 declared_internal_replication: declared,
             };
             pass_over_cluster(name, (inventory, evidence), memory, &ports).await
         }
     };
-    ctx.metrics.scanned(ddl.scans());
+    ctx.shared.metrics.scanned(ddl.scans());
     control.judge(|_| last_write(&outcome));
     Ok(outcome)
+}
+
+/// J: the root that the status shows, ready or not: a verdict may be what makes it ready again (J-4).
+fn shown_root(cluster: &PublicationCluster) -> Result<RootId, Finding> {
+    let shown = cluster.status.as_ref().and_then(|s| s.facade_root.clone());
+    // Without one the reason is the cluster's own.
+    shown.and_then(|shown| RootId::try_from(shown).ok()).map_or_else(|| root(cluster), Ok)
 }
 
 /// C-5: what a pass made of the last of its writes that the server acknowledged.
@@ -193,10 +204,8 @@ fn invalid(message: &str) -> Finding {
 /// Whoever the verdict concerns looks at the record again now: its own operation, and those that wait for the slot, are
 /// fenced out of a name, or see another inventory.
 fn wake(object: &PublicationVerdict, ctx: &Context) {
-    for publication in ctx.publications.state().iter().filter(|p| concerns(object, p)) {
-        ctx.verdict_took_effect(&publication.uid().unwrap_or_default());
-        // The receiver lives as long as the controller.
-        let _ = ctx.wake.unbounded_send(ObjectRef::from_obj(publication.as_ref()));
+    for publication in ctx.shared.caches.publications.state().iter().filter(|p| concerns(object, p)) {
+        ctx.shared.wake.after_verdict(publication);
     }
 }
 
@@ -205,7 +214,7 @@ fn concerns(object: &PublicationVerdict, publication: &ClusterPublication) -> bo
     let here = Some(at.namespace_or(&own)) == object.namespace().as_deref()
         && at.name == object.spec.cluster_ref.name;
     let same = |asked: &Option<String>, own: &String| asked.as_ref().is_none_or(|asked| asked == own);
-    here && !resolve::is_finished(publication)
+    here && !publication.is_finished()
         && same(&object.spec.database, &publication.spec.database)
         && same(&object.spec.target, &publication.spec.target)
 }

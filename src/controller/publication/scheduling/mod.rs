@@ -1,5 +1,5 @@
 //! Which publication is reconciled when.
 
-pub(crate) mod left;
-pub(crate) mod places;
+pub(crate) mod concurrency;
+pub(crate) mod pending_releases;
 pub(crate) mod turns;

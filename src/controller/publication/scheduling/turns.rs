@@ -2,12 +2,10 @@
 
 use crate::api::{ClusterPublication, ConditionType, PublicationCluster};
 use crate::cluster_access::created_ms;
-use crate::controller::context::Context;
-use crate::controller::publication::resolve::{cluster_ref, is_finished, same_target};
+use crate::controller::publication::Context;
 use crate::controller::publication::status::stages;
 use crate::environment::now;
 use kube::ResourceExt;
-use kube::runtime::reflector::ObjectRef;
 use publication_protocol::driver::{End, Held, Report, Requeue};
 use publication_protocol::intent::Intent;
 use publication_protocol::limits::STALLED_REOBSERVE_MS;
@@ -21,9 +19,9 @@ const UNSEEN_MS_MAX: u64 = 60_000;
 
 /// Objects whose end this process has written and the cache may not show yet, by UID: nobody waits for them any more.
 #[derive(Debug, Default)]
-pub(crate) struct Ended(Mutex<HashSet<String>>);
+pub(crate) struct JustEnded(Mutex<HashSet<String>>);
 
-impl Ended {
+impl JustEnded {
     fn lock(&self) -> MutexGuard<'_, HashSet<String>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -37,12 +35,18 @@ impl Ended {
 /// The object of the same target that goes first: by creation time, then by name.
 pub(crate) fn behind(ctx: &Context, object: &ClusterPublication) -> Option<String> {
     let now_ms = now().wall_ms;
-    let is_new = |since_ms: u64| now_ms < since_ms.max(ctx.since_ms).saturating_add(UNSEEN_MS_MAX);
-    let returns = ctx.clusters.get(&cluster_ref(object)).is_some_and(|cluster| returns(&cluster, is_new));
+    let is_new =
+        |since_ms: u64| now_ms < since_ms.max(ctx.shared.caches.since_ms).saturating_add(UNSEEN_MS_MAX);
+    let returns = ctx
+        .shared
+        .caches
+        .clusters
+        .get(&object.cluster_ref())
+        .is_some_and(|cluster| returns(&cluster, is_new));
     let line = Line { is_new: &is_new, returns };
-    let mut others = ctx.publications.state();
+    let mut others = ctx.shared.caches.publications.state();
     others.retain(|other| !ctx.status_is_unwritable(other));
-    first_before(object, &others, &ctx.ended, &line)
+    first_before(object, &others, &ctx.just_ended, &line)
 }
 
 /// Whether the cluster is in trouble that keeps every publication out, or was until just now: they are looked at again.
@@ -67,7 +71,7 @@ struct Line<'a> {
 fn first_before(
     object: &ClusterPublication,
     all: &[Arc<ClusterPublication>],
-    ended: &Ended,
+    ended: &JustEnded,
     line: &Line<'_>,
 ) -> Option<String> {
     let place = |o: &ClusterPublication| (created_ms(o), o.namespace().unwrap_or_default(), o.name_any());
@@ -75,7 +79,7 @@ fn first_before(
     let ended = ended.lock();
     let before = all
         .iter()
-        .filter(|o| same_target(o, object) && place(o) < own && line.has(o))
+        .filter(|o| o.has_target_of(object) && place(o) < own && line.has(o))
         .filter(|o| !o.metadata.uid.as_ref().is_some_and(|uid| ended.contains(uid)))
         .map(|o| place(o))
         .min();
@@ -119,12 +123,11 @@ pub(crate) fn still_waits(object: &ClusterPublication, intent: &Intent, waited: 
 
 /// It has ended: objects that waited for it are looked at now.
 pub(crate) fn wake_next(object: &ClusterPublication, ctx: &Context) {
-    ctx.ended.lock().extend(object.uid());
+    ctx.just_ended.lock().extend(object.uid());
     let waiting =
-        |o: &Arc<ClusterPublication>| o.uid() != object.uid() && !is_finished(o) && same_target(o, object);
-    for other in ctx.publications.state().iter().filter(|o| waiting(o)) {
-        // The receiver lives as long as the controller.
-        let _ = ctx.wake.unbounded_send(ObjectRef::from_obj(other.as_ref()));
+        |o: &Arc<ClusterPublication>| o.uid() != object.uid() && !o.is_finished() && o.has_target_of(object);
+    for other in ctx.shared.caches.publications.state().iter().filter(|o| waiting(o)) {
+        ctx.shared.wake.publication(other);
     }
 }
 
@@ -183,7 +186,7 @@ mod tests {
     fn the_oldest_that_can_still_go_is_waited_for() {
         let none = json!({});
         let all = [publication("a", 1, &none), publication("b", 2, &none), publication("c", 3, &none)];
-        let ended = Ended::default();
+        let ended = JustEnded::default();
         let line = Line { is_new: &|_| true, returns: false };
         let before = |at: usize, all: &[Arc<ClusterPublication>]| first_before(&all[at], all, &ended, &line);
         assert_eq!(
@@ -213,7 +216,7 @@ mod tests {
         };
         let before = |code: &str, returns: bool| {
             let all = blocked(code);
-            first_before(&all[1], &all, &Ended::default(), &Line { is_new: &|_| false, returns })
+            first_before(&all[1], &all, &JustEnded::default(), &Line { is_new: &|_| false, returns })
         };
         for code in ["ENDPOINT_UNAVAILABLE", "AUTHORITY_UNAVAILABLE", "ACCESS_DENIED", "CREDENTIALS_INVALID"]
         {

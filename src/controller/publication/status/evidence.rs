@@ -1,7 +1,8 @@
 //! Status of what lies in the record and on the members: generations, statements, replicas.
 
 use super::stuck;
-use super::{camel, time};
+use super::time;
+use crate::api::phase_name;
 use crate::api::{
     ClusterPublicationStatus, GenerationStatus, MESSAGE_BYTES_MAX, ReplicaStatementStatus, ReplicaStatus,
     StatementResult, StatementStatus,
@@ -22,7 +23,7 @@ use std::collections::BTreeMap;
 pub(crate) fn of_slot(new: &mut ClusterPublicationStatus, slot: &Slot, report: &Report) {
     let record = &slot.record;
     let payload = &record.payload;
-    new.phase = Some(camel(record.phase));
+    new.phase = Some(phase_name(record.phase));
     new.classification = report.class.map(|c| c.as_str().to_owned());
     new.authority_version = i64::try_from(slot.version).ok();
     new.dispatch_epoch = i64::try_from(record.epoch).ok();

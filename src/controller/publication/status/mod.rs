@@ -7,7 +7,9 @@ pub(crate) mod stages;
 pub(crate) mod stuck;
 
 use super::inputs;
-use crate::api::{ClusterPublicationStatus, ErrorStatus, GenerationStatus, MESSAGE_BYTES_MAX, Outcome, Word};
+use crate::api::{
+    ClusterPublicationStatus, ErrorStatus, GenerationStatus, MESSAGE_BYTES_MAX, Outcome, Word, phase_name,
+};
 use crate::kubernetes::conditions::cut;
 use crate::kubernetes::findings::{remedy, told};
 use crate::kubernetes::room::{Room, fitted};
@@ -125,7 +127,7 @@ fn remember(new: &mut ClusterPublicationStatus, old: &ClusterPublicationStatus, 
 
 /// What the members were seen to be stays true for people and alerts while nobody can look.
 fn last_seen(old: &ClusterPublicationStatus, report: &Report) -> Option<String> {
-    let open = matches!(report.end, End::Waiting | End::Stalled) && stages::holds(old);
+    let open = matches!(report.end, End::Waiting | End::Stalled) && old.holds_slot();
     old.classification.clone().filter(|_| open)
 }
 
@@ -157,7 +159,7 @@ pub(crate) fn witness(
     ClusterPublicationStatus {
         observed_generation: generation,
         outcome: None,
-        phase: Some(camel(Phase::Prepared)),
+        phase: Some(phase_name(Phase::Prepared)),
         operation_id: Some(operation.to_owned()),
         facade_root: Some(root.to_string()),
         authority_version: i64::try_from(version).ok(),
@@ -184,18 +186,6 @@ fn error(findings: &[Finding]) -> Option<ErrorStatus> {
     let message = format!("{}{rule}", cut(&text, MESSAGE_BYTES_MAX - rule.len()));
     let remedy = remedy(findings, MESSAGE_BYTES_MAX);
     Some(ErrorStatus { code: code.as_str().to_owned(), message, remedy })
-}
-
-/// The record's phase as users read it.
-pub(crate) fn camel(phase: Phase) -> String {
-    phase
-        .as_str()
-        .split('_')
-        .map(|word| {
-            let (first, rest) = word.split_at(1);
-            format!("{first}{}", rest.to_lowercase())
-        })
-        .collect()
 }
 
 pub(crate) fn time(ms: u64) -> Time {

@@ -17,8 +17,6 @@ use publication_protocol::queue::QueueView;
 use publication_protocol::record::Record;
 use publication_protocol::replica::MemberState;
 
-pub(crate) use crate::cluster_access::holds;
-
 /// Stands before what is said of a deleted object.
 const UNRESOLVED: &str = "deleted, but unresolved: ";
 
@@ -77,7 +75,7 @@ pub(crate) fn conditions(
         Some(record) => holding(&mut c, record, facts, room),
         None if facts.report.end == End::Succeeded => listed(&mut c),
         // The record could not be read: nothing new is known of what was dispatched.
-        None if holds(old) && record.is_none() => {
+        None if old.holds_slot() && record.is_none() => {
             for kind in
                 [ConditionType::Admitted, ConditionType::CandidateConverged, ConditionType::SlotAcquired]
             {
@@ -157,7 +155,7 @@ pub(crate) const KEPT_OUT: [ErrorCode; 4] = [
 pub(crate) fn is_kept_out(status: &ClusterPublicationStatus) -> bool {
     let code = status.error.as_ref().map(|error| error.code.as_str());
     status.outcome == Some(Outcome::Blocked)
-        && !holds(status)
+        && !status.holds_slot()
         && KEPT_OUT.iter().any(|kept_out| Some(kept_out.as_str()) == code)
 }
 
@@ -353,7 +351,7 @@ fn repeated(old: &ClusterPublicationStatus, facts: &Facts<'_>) -> Option<String>
     let Some(slot) = &facts.report.slot else {
         const EARLIER: &str =
             "an earlier object published this, and another operation has had the slot since";
-        return (!holds(old)).then(|| EARLIER.to_owned());
+        return (!old.holds_slot()).then(|| EARLIER.to_owned());
     };
     let owner = &slot.record.payload.owner;
     let other = facts.uid.as_deref().is_some_and(|uid| uid != owner.uid);

@@ -1,4 +1,4 @@
-//! So many passes of one PublicationCluster at once: members that do not answer hold up nobody else's publications.
+//! Limits the reconciles that run on one PublicationCluster, so that replicas that do not answer delay no other cluster.
 
 use crate::api::PublicationCluster;
 use kube::runtime::reflector::ObjectRef;
@@ -9,13 +9,13 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 /// One pass is a handful of small queries to each member.
 const OF_ONE_CLUSTER: usize = 8;
 
-/// By PublicationCluster, those that are in use.
+/// One semaphore for each PublicationCluster that has a reconcile running.
 #[derive(Debug, Default)]
-pub(crate) struct Places(Mutex<HashMap<ObjectRef<PublicationCluster>, Arc<Semaphore>>>);
+pub(crate) struct ConcurrencyLimiter(Mutex<HashMap<ObjectRef<PublicationCluster>, Arc<Semaphore>>>);
 
-impl Places {
-    /// A place until it is dropped; none = all are taken.
-    pub(crate) fn take(&self, cluster: ObjectRef<PublicationCluster>) -> Option<OwnedSemaphorePermit> {
+impl ConcurrencyLimiter {
+    /// A permit for one reconcile, or none if the cluster is at its limit.
+    pub(crate) fn try_acquire(&self, cluster: ObjectRef<PublicationCluster>) -> Option<OwnedSemaphorePermit> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|_, places| places.available_permits() < OF_ONE_CLUSTER);
         let places = all.entry(cluster).or_insert_with(|| Arc::new(Semaphore::new(OF_ONE_CLUSTER)));
@@ -29,8 +29,8 @@ mod tests {
 
     #[test]
     fn a_cluster_that_keeps_its_places_takes_none_of_another() {
-        let places = Places::default();
-        let take = |name: &str| places.take(ObjectRef::new(name).within("platform"));
+        let limiter = ConcurrencyLimiter::default();
+        let take = |name: &str| limiter.try_acquire(ObjectRef::new(name).within("platform"));
         let mut hung: Vec<_> = (0..OF_ONE_CLUSTER).map(|_| take("hung").expect("a place")).collect();
         assert!(take("hung").is_none());
         assert!(take("other").is_some());

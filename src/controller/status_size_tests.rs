@@ -1,8 +1,11 @@
-use super::*;
+//! The status of both kinds fits into its size limit, whatever the replicas are called and say.
+
+use crate::api::MESSAGE_BYTES_MAX;
 use crate::api::{ClusterPublicationStatus, MemberStatus, PublicationCluster};
 use crate::build::{self, RETIRED, account, dispatched, prepared};
 use crate::controller::cluster::reconcile::{self as cluster, Examined};
 use crate::controller::publication::status::{Facts, project};
+use crate::kubernetes::room::{STATUS_BYTES_MAX, bytes};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use publication_protocol::classify::Classification;
 use publication_protocol::code::ErrorCode;
@@ -17,6 +20,7 @@ use publication_protocol::preflight::EntryState;
 use publication_protocol::queue::Receipt;
 use publication_protocol::record::{Record, Slot};
 use publication_protocol::replica::{Found, MemberState, Mismatch};
+use serde::Serialize;
 
 const ALL: u32 = 64;
 

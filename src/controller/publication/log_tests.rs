@@ -1,12 +1,14 @@
 use super::*;
-use crate::cli::LogFormat;
+use crate::api::PublicationCluster;
 use crate::cluster_access::credentials::connect;
+use crate::controller::log::{cluster, failed, settled};
 use crate::telemetry::census::tests::object;
-use crate::telemetry::logging::subscriber;
+use crate::telemetry::logging::{LogFormat, subscriber};
 use http::{Request, Response};
 use kube::Client;
 use kube::client::Body;
 use publication_protocol::code::ErrorCode;
+use publication_protocol::finding::Finding;
 use serde_json::{Value, json};
 use std::convert::Infallible;
 use std::future::{Ready, ready};
@@ -46,7 +48,7 @@ fn log(format: LogFormat, filter: &str) -> (Lines, tracing::subscriber::DefaultG
 /// A pass over an object that does not show its operation yet, or that shows this status.
 fn passed(status: &Value, report: &Report) {
     let object = object("orders", 1, status);
-    publication(&object).in_scope(|| {
+    span(&object).in_scope(|| {
         identify(&object, OPERATION);
         report.passed.iter().copied().for_each(phase);
         tell(&object, report);
@@ -74,7 +76,7 @@ fn each_line_of_json_parses_and_names_its_operation() {
         &json!({"operationId": OPERATION, "outcome": "Blocked"}),
         &Report::of_nothing(End::Succeeded, vec![]),
     );
-    publication(&object("orders", 1, &json!({"operationId": OPERATION}))).in_scope(|| {
+    span(&object("orders", 1, &json!({"operationId": OPERATION}))).in_scope(|| {
         failed(&kube::Error::LinesCodecMaxLineLengthExceeded);
     });
     let found = parsed(&lines.taken());
@@ -116,7 +118,7 @@ fn a_line_for_people_names_its_operation_once() {
 /// Whoever wants warnings alone still learns what they are about.
 #[test]
 fn no_filter_that_shows_a_line_hides_its_operation() {
-    for filter in ["warn", "error,publication_operator::controller::log=warn"] {
+    for filter in ["warn", "error,publication_operator::controller::publication::log=warn"] {
         let (lines, _guard) = log(LogFormat::Json, filter);
         passed(&json!({}), &mixed());
         let found = parsed(&lines.taken());

@@ -2,31 +2,28 @@
 //! had ended the object. Whoever waits for the slot finds it; the object's own pass releases it, as it would have done.
 
 use crate::api::ClusterPublication;
-use crate::controller::publication::resolve::is_finished;
-use futures::channel::mpsc::UnboundedSender;
+use crate::controller::shared::Wakeups;
 use kube::ResourceExt;
-use kube::runtime::reflector::ObjectRef;
 use std::collections::HashSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Finished objects to which a slot was left, by UID.
 #[derive(Debug)]
-pub(crate) struct Left {
+pub(crate) struct PendingReleases {
     uids: Mutex<HashSet<String>>,
-    wake: UnboundedSender<ObjectRef<ClusterPublication>>,
+    wake: Wakeups,
 }
 
-impl Left {
-    pub(crate) fn new(wake: UnboundedSender<ObjectRef<ClusterPublication>>) -> Self {
+impl PendingReleases {
+    pub(crate) fn new(wake: Wakeups) -> Self {
         Self { uids: Mutex::default(), wake }
     }
 
     /// This object, as a live GET shows it, holds a PREPARED slot: it is woken if it has ended.
     pub(crate) fn found(&self, object: &ClusterPublication) {
-        if is_finished(object) {
+        if object.is_finished() {
             self.lock().extend(object.uid());
-            // The receiver lives as long as the controller.
-            let _ = self.wake.unbounded_send(ObjectRef::from_obj(object));
+            self.wake.publication(object);
         }
     }
 

@@ -1,0 +1,88 @@
+//! What an object says about how far it has come, and about its relation to other objects.
+
+use super::{
+    ClusterPublication, ClusterPublicationStatus, ConditionType, ORPHAN_ANNOTATION, Outcome, Phase,
+    PublicationCluster, Word,
+};
+use kube::ResourceExt;
+use kube::runtime::reflector::ObjectRef;
+use publication_protocol::identity::RootId;
+
+impl ClusterPublicationStatus {
+    pub(crate) fn is_in(&self, phase: Phase) -> bool {
+        self.phase.as_deref() == Some(phase.as_str())
+    }
+
+    /// C-14: the status shows a witness and no release after it. The operation was dispatched, or may be about to be.
+    pub(crate) fn holds_slot(&self) -> bool {
+        self.authority_version.is_some() && !self.is_in(Phase::Released)
+    }
+}
+
+impl ClusterPublication {
+    /// See [`ClusterPublicationStatus::holds_slot`].
+    pub(crate) fn holds_slot(&self) -> bool {
+        self.status.as_ref().is_some_and(ClusterPublicationStatus::holds_slot)
+    }
+
+    /// The deadline ended the object, and a slot that it may have prepared is not known to be released.
+    pub(crate) fn is_release_pending(&self) -> bool {
+        self.status.iter().flat_map(|status| &status.conditions).any(|c| {
+            c.type_ == ConditionType::SlotAcquired.as_str() && c.reason == Word::ReleasePending.as_str()
+        })
+    }
+
+    /// Whether nothing is read or written for the object any more.
+    pub(crate) fn is_finished(&self) -> bool {
+        let outcome = self.status.as_ref().and_then(|status| status.outcome);
+        matches!(outcome, Some(Outcome::Succeeded | Outcome::Failed)) && !self.is_release_pending()
+    }
+
+    /// C-14: the root under which the object has shown a version. None means that nothing was ever dispatched.
+    pub(crate) fn witnessed_root(&self) -> Option<RootId> {
+        let status = self.status.as_ref()?;
+        status.authority_version?;
+        RootId::try_from(status.facade_root.clone()?).ok()
+    }
+
+    /// The PublicationCluster that the object names.
+    pub(crate) fn cluster_ref(&self) -> ObjectRef<PublicationCluster> {
+        let reference = &self.spec.cluster_ref;
+        ObjectRef::new(&reference.name).within(reference.namespace_or(&self.namespace().unwrap_or_default()))
+    }
+
+    /// Whether the object names this cluster.
+    pub(crate) fn is_of(&self, cluster: &PublicationCluster) -> bool {
+        let reference = &self.spec.cluster_ref;
+        reference.name == cluster.name_any()
+            && reference.namespace_or(&self.namespace().unwrap_or_default())
+                == cluster.namespace().unwrap_or_default()
+    }
+
+    /// Whether both objects replace the same table.
+    pub(crate) fn has_target_of(&self, other: &Self) -> bool {
+        self.cluster_ref() == other.cluster_ref()
+            && self.spec.database == other.spec.database
+            && self.spec.target == other.spec.target
+    }
+}
+
+impl PublicationCluster {
+    /// Whether the platform gave up this operation by listing its id in the orphan annotation.
+    pub(crate) fn has_given_up(&self, operation: &str) -> bool {
+        let listed = self.annotations().get(ORPHAN_ANNOTATION);
+        listed.is_some_and(|list| list.split(',').any(|id| id.trim() == operation))
+    }
+}
+
+/// The record's phase as `status.phase`, events, logs and metrics show it.
+pub(crate) fn phase_name(phase: publication_protocol::phase::Phase) -> String {
+    phase
+        .as_str()
+        .split('_')
+        .map(|word| {
+            let (first, rest) = word.split_at(1);
+            format!("{first}{}", rest.to_lowercase())
+        })
+        .collect()
+}

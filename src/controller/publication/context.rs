@@ -1,0 +1,74 @@
+//! The state of the ClusterPublication controller.
+
+use super::scheduling::concurrency::ConcurrencyLimiter;
+use super::scheduling::pending_releases::PendingReleases;
+use super::scheduling::turns::JustEnded;
+use super::status::phase_time::Entered;
+use crate::api::ClusterPublication;
+use crate::controller::per_object::PerObject;
+use crate::controller::shared::Shared;
+use kube::runtime::events::{Recorder, Reporter};
+use kube::runtime::reflector::ObjectRef;
+use publication_protocol::canonical::Digest;
+use publication_protocol::driver::{Memory, Retries};
+use publication_protocol::receipt::Look;
+use std::sync::Arc;
+
+/// What one reconcile of a publication leaves to the next.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Remembered {
+    pub(crate) memory: Memory,
+    pub(crate) retries: Retries,
+    /// G-4: what a person may have changed since the last pass; none = first pass of this process.
+    pub(crate) inputs: Option<String>,
+    /// For the receipt: what was written and seen of the present operation.
+    pub(crate) history: (Option<Digest>, Vec<Look>),
+    /// When the present phase began, for the metrics.
+    pub(crate) entered: Option<Entered>,
+    /// When a reconcile last read the record and found that an older object goes first, on this process's clock.
+    pub(crate) behind_ms: Option<u64>,
+}
+
+/// What every reconcile of a ClusterPublication gets.
+pub(crate) struct Context {
+    pub(crate) shared: Arc<Shared>,
+    pub(super) recorder: Recorder,
+    pub(super) remembered: PerObject<Remembered>,
+    /// G-4: a verdict took effect, and no reconcile has taken it into account yet.
+    pub(super) new_verdict: PerObject<bool>,
+    pub(super) pending_releases: Arc<PendingReleases>,
+    pub(super) just_ended: JustEnded,
+    pub(super) limiter: ConcurrencyLimiter,
+}
+
+impl Context {
+    pub(crate) fn new(shared: Arc<Shared>) -> Self {
+        Self {
+            recorder: Recorder::new(shared.client.clone(), Reporter::from("publication-operator")),
+            remembered: PerObject::default(),
+            new_verdict: PerObject::default(),
+            pending_releases: Arc::new(PendingReleases::new(shared.wake.clone())),
+            just_ended: JustEnded::default(),
+            limiter: ConcurrencyLimiter::default(),
+            shared,
+        }
+    }
+
+    /// G-4: a verdict that concerns this object took effect.
+    pub(crate) fn verdict_took_effect(&self, object: &ObjectRef<ClusterPublication>) {
+        if let Some(uid) = &object.extra.uid {
+            self.new_verdict.set(uid, true);
+        }
+    }
+
+    pub(super) fn status_is_unwritable(&self, object: &ClusterPublication) -> bool {
+        let uid = object.metadata.uid.as_deref();
+        uid.is_some_and(|uid| self.remembered.is(uid, |known| known.retries.status_is_unwritable()))
+    }
+
+    pub(super) fn forget(&self, uid: &str) {
+        self.remembered.remove(uid);
+        self.new_verdict.remove(uid);
+        self.shared.claims.give_back(uid);
+    }
+}

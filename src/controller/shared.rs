@@ -1,0 +1,131 @@
+//! What all three controllers use. Each keeps its own state in the `Context` of its folder.
+
+use super::claims::Claims;
+use crate::api::{ClusterPublication, PublicationCluster};
+use crate::environment::now;
+use crate::kubernetes::leader::Term;
+use crate::kubernetes::refused::Refused;
+use crate::kubernetes::scope::Scope;
+use crate::kubernetes::written::Written;
+use crate::receipts::store::ReceiptStore;
+use crate::telemetry::health::Readiness;
+use crate::telemetry::metrics::Metrics;
+use futures::channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded};
+use kube::Client;
+use kube::runtime::controller::Action;
+use kube::runtime::reflector::{ObjectRef, Store};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+/// How long after the start a cache without its first list is taken to be merely slow.
+const STARTING_MS: u64 = 10_000;
+
+/// What all three controllers use.
+pub(crate) struct Shared {
+    pub(crate) client: Client,
+    /// The namespaces that the operator watches.
+    pub(crate) scope: Scope,
+    /// UID of the Kubernetes cluster: that of its kube-system namespace.
+    pub(crate) kube_uid: String,
+    pub(crate) caches: Caches,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) stop: StopFlag,
+    pub(crate) wake: Wakeups,
+    /// Keeps a cluster from being deleted while a publication starts on it.
+    pub(crate) claims: Arc<Claims>,
+    pub(crate) receipts: ReceiptStore,
+    /// Backoff after writes that the API server refused.
+    pub(crate) refused: Refused,
+}
+
+impl Shared {
+    /// C-4: after a correctness failure nothing is dispatched until somebody restarts the operator.
+    pub(crate) fn halt(&self) {
+        self.stop.set();
+        self.metrics.halt();
+        tracing::error!("a correctness check failed: nothing is dispatched any more (C-4, H-1)");
+    }
+}
+
+/// The watched objects, and what tells whether they are current.
+pub(crate) struct Caches {
+    pub(crate) clusters: Store<PublicationCluster>,
+    pub(crate) publications: Store<ClusterPublication>,
+    /// Whether every cache has its first list.
+    pub(crate) ready: Arc<Readiness>,
+    /// Our own last writes, which a cache may not show yet.
+    pub(crate) written: Arc<Written>,
+    /// When this process began to fill them, by the wall clock.
+    pub(crate) since_ms: u64,
+}
+
+impl Caches {
+    /// When to retry because a cache has no first list yet, or lacks our last write. If that lasts, a CRD or a permission is
+    /// missing, and there may be thousands of objects to retry.
+    pub(crate) fn retry(&self) -> Action {
+        let starting = now().wall_ms.saturating_sub(self.since_ms) < STARTING_MS;
+        let soon = starting || self.ready.is_ready();
+        Action::requeue(if soon { Duration::from_millis(200) } else { Duration::from_secs(5) })
+    }
+}
+
+/// Says that nothing new may be dispatched: the process is shutting down, has halted, or may no longer be the leader.
+pub(crate) struct StopFlag {
+    set: AtomicBool,
+    term: Arc<Term>,
+}
+
+impl StopFlag {
+    pub(crate) fn new(term: Arc<Term>) -> Self {
+        Self { set: AtomicBool::new(false), term }
+    }
+
+    pub(crate) fn set(&self) {
+        self.set.store(true, Ordering::SeqCst);
+    }
+
+    /// Checks the lease directly: the task that renews it may be late, or may have been suspended with us.
+    pub(crate) fn is_set(&self) -> bool {
+        self.set.load(Ordering::SeqCst) || self.term.is_over()
+    }
+}
+
+/// Asks a controller to reconcile an object now. A send fails only after that controller has ended, and is then ignored.
+#[derive(Debug, Clone)]
+pub(crate) struct Wakeups {
+    publications: UnboundedSender<ObjectRef<ClusterPublication>>,
+    after_verdict: UnboundedSender<ObjectRef<ClusterPublication>>,
+    clusters: UnboundedSender<ObjectRef<PublicationCluster>>,
+}
+
+/// The receiving ends of [`Wakeups`].
+pub(crate) struct Woken {
+    pub(crate) publications: UnboundedReceiver<ObjectRef<ClusterPublication>>,
+    pub(crate) after_verdict: UnboundedReceiver<ObjectRef<ClusterPublication>>,
+    pub(crate) clusters: UnboundedReceiver<ObjectRef<PublicationCluster>>,
+}
+
+impl Wakeups {
+    pub(crate) fn channels() -> (Self, Woken) {
+        let (publications, after_verdict, clusters) = (unbounded(), unbounded(), unbounded());
+        (
+            Self { publications: publications.0, after_verdict: after_verdict.0, clusters: clusters.0 },
+            Woken { publications: publications.1, after_verdict: after_verdict.1, clusters: clusters.1 },
+        )
+    }
+
+    pub(crate) fn publication(&self, object: &ClusterPublication) {
+        let _ = self.publications.unbounded_send(ObjectRef::from_obj(object));
+    }
+
+    /// G-4: a verdict that concerns this publication took effect.
+    pub(crate) fn after_verdict(&self, object: &ClusterPublication) {
+        let _ = self.after_verdict.unbounded_send(ObjectRef::from_obj(object));
+    }
+
+    /// A publication saw something else than the cluster's status says.
+    pub(crate) fn cluster(&self, cluster: ObjectRef<PublicationCluster>) {
+        let _ = self.clusters.unbounded_send(cluster);
+    }
+}
