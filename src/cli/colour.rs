@@ -1,30 +1,17 @@
 //! Colour on a terminal. A word gets one where it stands as a whole cell; the text itself is the same with and without.
 
+use anstream::{AutoStream, ColorChoice};
+use anstyle::{AnsiColor, Style};
 use std::io::IsTerminal;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Tone {
-    Good,
-    Bad,
-    Open,
-    Faint,
-    Strong,
-}
+const GREEN: Style = AnsiColor::Green.on_default();
+const RED: Style = AnsiColor::Red.on_default();
+const YELLOW: Style = AnsiColor::Yellow.on_default();
+const DIMMED: Style = Style::new().dimmed();
+const BOLD: Style = Style::new().bold();
 
-impl Tone {
-    const fn code(self) -> &'static str {
-        match self {
-            Self::Good => "32",
-            Self::Bad => "31",
-            Self::Open => "33",
-            Self::Faint => "2",
-            Self::Strong => "1",
-        }
-    }
-
-    fn on(self, text: &str) -> String {
-        format!("\x1b[{}m{text}\x1b[0m", self.code())
-    }
+fn styled(style: Style, text: &str) -> String {
+    format!("{style}{text}{style:#}")
 }
 
 /// Cells of two columns are at least so far apart.
@@ -41,23 +28,22 @@ const BAD: [&str; 7] = [
 ];
 const OPEN: [&str; 5] = ["Pending", "Unknown", "Unobserved", "InProgress", "PartialInProgress"];
 /// Weights of findings, which begin their line.
-const LEVELS: [(&str, Tone); 4] =
-    [("BLOCK", Tone::Bad), ("UNKNOWN", Tone::Bad), ("WAIT", Tone::Open), ("WARN", Tone::Open)];
+const LEVELS: [(&str, Style); 4] = [("BLOCK", RED), ("UNKNOWN", RED), ("WAIT", YELLOW), ("WARN", YELLOW)];
 
 /// How the line of a verdict begins.
-const VERDICTS: [(&str, Tone); 7] = [
-    ("HOLDS:", Tone::Good),
-    ("Healthy:", Tone::Good),
-    ("Admissible:", Tone::Good),
-    ("REFUSED:", Tone::Bad),
-    ("Blocked:", Tone::Bad),
-    ("DRIFTED:", Tone::Open),
-    ("Waiting:", Tone::Open),
+const VERDICTS: [(&str, Style); 7] = [
+    ("HOLDS:", GREEN),
+    ("Healthy:", GREEN),
+    ("Admissible:", GREEN),
+    ("REFUSED:", RED),
+    ("Blocked:", RED),
+    ("DRIFTED:", YELLOW),
+    ("Waiting:", YELLOW),
 ];
 
-/// Standard output is a terminal that draws, and nobody asked for none (no-color.org).
+/// Standard output is a terminal that draws, and the environment (`NO_COLOR`, `CLICOLOR`) allows colour.
 pub fn wanted() -> bool {
-    draws() && std::env::var_os("NO_COLOR").is_none_or(|said| said.is_empty())
+    draws() && AutoStream::choice(&std::io::stdout()) != ColorChoice::Never
 }
 
 /// Standard output is a terminal on which the cursor can be moved.
@@ -75,16 +61,16 @@ fn line(line: &str) -> String {
     let end = &line[text.len()..];
     let body = text.trim_start();
     if text.starts_with("# ") || text.starts_with("## ") {
-        return format!("{}{end}", Tone::Strong.on(text));
+        return format!("{}{end}", styled(BOLD, text));
     }
     let indent = &text[..text.len() - body.len()];
     if !indent.is_empty() && is_heading(body) {
-        return format!("{indent}{}{end}", Tone::Faint.on(body));
+        return format!("{indent}{}{end}", styled(DIMMED, body));
     }
     let first = body.split(' ').next().unwrap_or_default();
     let begins = if indent.is_empty() { &VERDICTS[..] } else { &LEVELS[..] };
-    if let Some((_, tone)) = begins.iter().find(|(word, _)| *word == first) {
-        return format!("{indent}{}{}{end}", tone.on(first), &body[first.len()..]);
+    if let Some((_, style)) = begins.iter().find(|(word, _)| *word == first) {
+        return format!("{indent}{}{}{end}", styled(*style, first), &body[first.len()..]);
     }
     format!("{indent}{}{end}", cells(body))
 }
@@ -100,9 +86,9 @@ fn cells(body: &str) -> String {
         let cell = part.trim_start();
         let word = cell.split(' ').next().unwrap_or_default();
         // A cell may say why in brackets.
-        match tone(word).filter(|_| cell == word || cell[word.len()..].starts_with(" (")) {
-            Some(tone) => {
-                format!("{}{}{}", &part[..part.len() - cell.len()], tone.on(word), &cell[word.len()..])
+        match style(word).filter(|_| cell == word || cell[word.len()..].starts_with(" (")) {
+            Some(style) => {
+                format!("{}{}{}", &part[..part.len() - cell.len()], styled(style, word), &cell[word.len()..])
             }
             None => part.to_owned(),
         }
@@ -110,7 +96,7 @@ fn cells(body: &str) -> String {
     painted.collect::<Vec<_>>().join(GAP)
 }
 
-fn tone(word: &str) -> Option<Tone> {
-    let among = |words: &[&str], tone| words.contains(&word).then_some(tone);
-    among(&GOOD, Tone::Good).or_else(|| among(&BAD, Tone::Bad)).or_else(|| among(&OPEN, Tone::Open))
+fn style(word: &str) -> Option<Style> {
+    let among = |words: &[&str], style| words.contains(&word).then_some(style);
+    among(&GOOD, GREEN).or_else(|| among(&BAD, RED)).or_else(|| among(&OPEN, YELLOW))
 }

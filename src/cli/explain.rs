@@ -2,7 +2,7 @@
 //! offline.
 
 use super::called;
-use super::output::{COULD_NOT_TELL, Format, tell};
+use super::output::{COULD_NOT_TELL, Format, columns, tell};
 use super::pages::{self, closest, meaning, page};
 use super::{rules, words};
 use clap::Args as ClapArgs;
@@ -84,5 +84,6 @@ pub fn list() -> Vec<Topic> {
 
 /// A line for each.
 pub fn table(topics: &[Topic]) -> String {
-    topics.iter().map(|topic| format!("{:24} {}\n", topic.name, topic.meaning)).collect()
+    let rows: Vec<_> = topics.iter().map(|topic| [topic.name.to_owned(), topic.meaning.clone()]).collect();
+    columns("", &rows)
 }

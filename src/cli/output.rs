@@ -6,6 +6,8 @@ use publication_protocol::sqltext::printable;
 use serde::Serialize;
 use std::io::{ErrorKind, Write};
 use std::process::ExitCode;
+use tabwriter::TabWriter;
+use textwrap::{Options, WordSplitter};
 
 /// Longest line of a screen.
 const LINE_BYTES_MAX: usize = 8_192;
@@ -92,37 +94,48 @@ pub fn screen(text: &str) -> String {
 
 /// Rows under each other, columns as wide as their widest cell; the first row is the heading.
 pub fn columns<const N: usize>(indent: &str, rows: &[[String; N]]) -> String {
-    let mut widths = [0; N];
-    for row in rows {
-        for (width, cell) in widths.iter_mut().zip(row) {
-            *width = (*width).max(cell.chars().count());
-        }
-    }
-    let line = |row: &[String; N]| {
-        let cells: Vec<String> =
-            row.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}")).collect();
-        format!("{indent}{}\n", cells.join("  ").trim_end())
-    };
-    rows.iter().map(line).collect()
+    // A tab or a line feed in a name would start another cell.
+    let line =
+        |row: &[String; N]| row.each_ref().map(|cell| printable(cell, LINE_BYTES_MAX)).join("\t") + "\n";
+    let text: String = rows.iter().map(line).collect();
+    let mut aligned = Vec::new();
+    let mut writer = TabWriter::new(&mut aligned).minwidth(0).padding(2);
+    // Writing to a Vec never fails.
+    let _ = writer.write_all(text.as_bytes()).and_then(|()| writer.flush());
+    String::from_utf8_lossy(&aligned).lines().map(|line| format!("{indent}{}\n", line.trim_end())).collect()
 }
 
-/// Text in lines of at most so many characters, each with the indent; words are not cut.
+/// Text in lines of at most `width` columns, each with the indent; words are not cut.
 pub fn wrapped(indent: &str, text: &str, width: usize) -> String {
-    let mut out = String::new();
-    let mut line = String::new();
-    for word in text.split_whitespace() {
-        let full = indent.len() + line.chars().count() + 1 + word.chars().count() > width;
-        if full && !line.is_empty() {
-            out.push_str(&format!("{indent}{line}\n"));
-            line.clear();
-        }
-        if !line.is_empty() {
-            line.push(' ');
-        }
-        line.push_str(word);
+    let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    if text.is_empty() {
+        return text;
     }
-    if !line.is_empty() {
-        out.push_str(&format!("{indent}{line}\n"));
+    let options = Options::new(width)
+        .initial_indent(indent)
+        .subsequent_indent(indent)
+        .break_words(false)
+        .word_splitter(WordSplitter::NoHyphenation);
+    textwrap::fill(&text, options) + "\n"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn columns_stay_aligned_whatever_a_name_holds() {
+        let rows = [["TABLE", "ROWS"], ["订单表格", "1"], ["a\tb\nc", "2"], ["", "3"], ["last", ""]];
+        let table = columns("  ", &rows.map(|row| row.map(str::to_owned)));
+        assert_eq!(table, "  TABLE     ROWS\n  订单表格  1\n  a\\tb\\nc   2\n            3\n  last\n");
     }
-    out
+
+    #[test]
+    fn wrapping_keeps_host_names_whole_and_indents_every_line() {
+        assert_eq!(
+            wrapped("-- ", "on ch-1.example:9000\nand  on b", 11),
+            "-- on\n-- ch-1.example:9000\n-- and on b\n"
+        );
+        assert_eq!(wrapped("-- ", " ", 11), "");
+    }
 }

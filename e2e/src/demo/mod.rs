@@ -18,7 +18,7 @@ use crate::cluster::{Client, External};
 use crate::environment::Environment;
 use crate::error::{Context, Error, Result};
 use crate::{paths, workdir};
-use terminal::{Terminal, Tone, seconds};
+use terminal::{BAD, GOOD, STRONG, Terminal, seconds};
 
 const TAIL_LINES: usize = 12;
 
@@ -59,7 +59,7 @@ impl Failure {
             Error::Missing { what, .. } => format!("{what} is missing"),
             other => other.to_string(),
         };
-        ui.line(format!("{}: {error}", ui.paint(Tone::Bad, "failed")).trim_end());
+        ui.line(format!("{}: {error}", ui.paint(BAD, "failed")).trim_end());
         if let Some((name, tail)) = &self.log {
             ui.line("");
             ui.text(&format!("the end of {name}:"));
@@ -115,9 +115,7 @@ pub fn main() -> ExitCode {
 
 async fn run(ui: &Terminal) -> Result<ExitCode> {
     let mut stop = Stop::new()?;
-    ui.line(
-        &ui.paint(Tone::Strong, "Publish a ClickHouse table on every replica, with exactly one EXCHANGE"),
-    );
+    ui.line(&ui.paint(STRONG, "Publish a ClickHouse table on every replica, with exactly one EXCHANGE"));
     let mut env = None;
     let outcome = {
         let told = play(ui, &mut env);
@@ -138,7 +136,7 @@ async fn run(ui: &Terminal) -> Result<ExitCode> {
     let code = match &outcome {
         Ok(Ok(())) => {
             let took = seconds(ui.elapsed());
-            ui.line(&ui.paint(Tone::Good, &format!("  Everything above was proved. {took} in all.")));
+            ui.line(&ui.paint(GOOD, &format!("  Everything above was proved. {took} in all.")));
             0
         }
         Ok(Err(failure)) => {
@@ -235,5 +233,5 @@ fn keep_running(ui: &Terminal, env: &Environment) {
     table_of_your_own(ui, env);
     ui.text(&format!("Logs: {}", env.work.path().display()));
     ui.line("");
-    ui.line(&ui.paint(Tone::Strong, "Ctrl-C here stops everything; nothing is left behind."));
+    ui.line(&ui.paint(STRONG, "Ctrl-C here stops everything; nothing is left behind."));
 }

@@ -4,6 +4,10 @@ use std::io::{IsTerminal, Write};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use anstream::{AutoStream, ColorChoice};
+use anstyle::{AnsiColor, Style};
+use tabwriter::TabWriter;
+
 use crate::error::Result;
 
 /// Nothing that is printed in rows is wider.
@@ -12,24 +16,10 @@ pub const WIDTH: usize = 116;
 const LIVE_WIDTH: usize = 76;
 const TICK: Duration = Duration::from_millis(200);
 
-#[derive(Debug, Clone, Copy)]
-pub enum Tone {
-    Good,
-    Bad,
-    Faint,
-    Strong,
-}
-
-impl Tone {
-    const fn code(self) -> &'static str {
-        match self {
-            Self::Good => "32",
-            Self::Bad => "31",
-            Self::Faint => "2",
-            Self::Strong => "1",
-        }
-    }
-}
+pub const GOOD: Style = AnsiColor::Green.on_default();
+pub const BAD: Style = AnsiColor::Red.on_default();
+pub const FAINT: Style = Style::new().dimmed();
+pub const STRONG: Style = Style::new().bold();
 
 /// What is under way, oldest first: the moving line shows it.
 #[derive(Debug, Default)]
@@ -50,7 +40,7 @@ impl Terminal {
     pub fn new() -> Self {
         let terminal =
             std::io::stdout().is_terminal() && std::env::var_os("TERM").is_none_or(|t| t != "dumb");
-        let colour = terminal && std::env::var_os("NO_COLOR").is_none_or(|v| v.is_empty());
+        let colour = terminal && AutoStream::choice(&std::io::stdout()) != ColorChoice::Never;
         Self { live_line: terminal, colour, started: Instant::now(), live: Mutex::default() }
     }
 
@@ -59,8 +49,8 @@ impl Terminal {
         self.started.elapsed()
     }
 
-    pub fn paint(&self, tone: Tone, text: &str) -> String {
-        if self.colour { format!("\x1b[{}m{text}\x1b[0m", tone.code()) } else { text.to_owned() }
+    pub fn paint(&self, style: Style, text: &str) -> String {
+        if self.colour { format!("{style}{text}{style:#}") } else { text.to_owned() }
     }
 
     pub fn line(&self, text: &str) {
@@ -72,7 +62,7 @@ impl Terminal {
 
     pub fn title(&self, text: &str) {
         self.line("");
-        self.line(&self.paint(Tone::Strong, text));
+        self.line(&self.paint(STRONG, text));
     }
 
     pub fn text(&self, text: &str) {
@@ -80,13 +70,13 @@ impl Terminal {
     }
 
     pub fn proved(&self, what: &str) {
-        self.line(&format!("  {}  {what}", self.paint(Tone::Good, "ok")));
+        self.line(&format!("  {}  {what}", self.paint(GOOD, "ok")));
     }
 
     /// A command as the reader could type it.
     pub fn command(&self, command: &str) {
         self.line("");
-        self.line(&self.paint(Tone::Strong, &format!("  $ {command}")));
+        self.line(&self.paint(STRONG, &format!("  $ {command}")));
     }
 
     /// What a program printed, or a file.
@@ -96,18 +86,15 @@ impl Terminal {
 
     /// The first row is the heading.
     pub fn table<const N: usize>(&self, rows: &[[String; N]]) {
-        let mut widths = [0; N];
-        for row in rows {
-            for (width, cell) in widths.iter_mut().zip(row) {
-                *width = (*width).max(cell.chars().count());
-            }
-        }
-        for (at, row) in rows.iter().enumerate() {
-            let cells: Vec<String> =
-                row.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}")).collect();
-            let line = format!("  {}", cells.join("  "));
+        let text: String = rows.iter().map(|row| row.join("\t") + "\n").collect();
+        let mut aligned = Vec::new();
+        let mut writer = TabWriter::new(&mut aligned).minwidth(0).padding(2);
+        // Writing to a Vec never fails.
+        let _ = writer.write_all(text.as_bytes()).and_then(|()| writer.flush());
+        for (at, line) in String::from_utf8_lossy(&aligned).lines().enumerate() {
+            let line = format!("  {line}");
             let line = line.trim_end();
-            self.line(&if at == 0 { self.paint(Tone::Faint, line) } else { line.to_owned() });
+            self.line(&if at == 0 { self.paint(FAINT, line) } else { line.to_owned() });
         }
     }
 
@@ -126,10 +113,10 @@ impl Terminal {
         let took = seconds(begun.elapsed());
         match &result {
             Ok(value) => {
-                let ok = self.paint(Tone::Good, "ok");
+                let ok = self.paint(GOOD, "ok");
                 self.line(&format!("  {ok}  {what:<26}{:<74}{took:>8}", say(value)));
             }
-            Err(_) => self.line(&format!("  {}  {what:<100}{took:>8}", self.paint(Tone::Bad, "no"))),
+            Err(_) => self.line(&format!("  {}  {what:<100}{took:>8}", self.paint(BAD, "no"))),
         }
         result
     }
@@ -181,7 +168,7 @@ impl Terminal {
         }
         let names: Vec<&str> = live.running.iter().map(|(name, _)| name.as_str()).collect();
         let text = elide(&names.join(", "), LIVE_WIDTH);
-        put(&self.paint(Tone::Faint, &format!("  ..  {text}  {}", seconds(since.elapsed()))));
+        put(&self.paint(FAINT, &format!("  ..  {text}  {}", seconds(since.elapsed()))));
         live.drawn = true;
     }
 }

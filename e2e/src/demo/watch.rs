@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::plugin::Plugin;
 use super::proof::called;
-use super::terminal::{Terminal, Tone, seconds};
+use super::terminal::{FAINT, Terminal, seconds};
 use crate::environment::Environment;
 use crate::error::{Error, Result};
 use crate::kubernetes::Kind;
@@ -60,7 +60,7 @@ impl<'a> Watch<'a> {
             self.begun = Some(Instant::now());
             let [first, second] = &self.members;
             let heading = ["after", "in", "phase", "classification", first, second, "outcome"];
-            ui.line(&ui.paint(Tone::Faint, &row(&heading.map(str::to_owned))));
+            ui.line(&ui.paint(FAINT, &row(&heading.map(str::to_owned))));
         }
         let end = tokio::time::Instant::now() + WITHIN;
         loop {

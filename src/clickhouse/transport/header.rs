@@ -3,31 +3,38 @@
 //! The client makes room for as many columns as the first bytes say, and takes nested types apart by recursion. Whatever
 //! stands at an endpoint could so end the process, and with it every team's publications.
 
+use httparse::Status;
+
 /// No answer that we ask for has as many columns, as long names and types, or types nested as deeply.
 const COLUMNS_MAX: u64 = 256;
 const TEXT_BYTES_MAX: u64 = 4 * 1024;
 const DEPTH_MAX: u32 = 16;
-/// A line of the head, or of a chunk's size.
-const LINE_BYTES_MAX: usize = 64 * 1024;
+/// An HTTP head, or the line with a chunk's size. The client's own limit for a head is lower.
+const PENDING_BYTES_MAX: usize = 512 * 1024;
+/// As many as the client accepts.
+const HEADERS_MAX: usize = 100;
 
 /// Reads along as far as the last column's type.
 #[derive(Debug)]
-pub(in crate::clickhouse) struct Header {
-    line: Vec<u8>,
+pub(super) struct Header {
+    /// The HTTP head, or the line with a chunk's size, until it is complete.
+    pending: Vec<u8>,
     http: Http,
     body: Body,
 }
 
+/// Why the client does not get an answer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Rejected {
+    /// The head is not valid HTTP. The client, which uses the same parser, would fail on it too.
+    NotHttp,
+    /// The body cannot be the rows that were asked for.
+    NotRows,
+}
+
 #[derive(Debug, Clone, Copy)]
 enum Http {
-    /// The first line of a head, empty ones before it passed over.
-    Status,
-    /// `rows`: status 200, the only one whose body is rows.
-    Fields {
-        interim: bool,
-        rows: bool,
-        chunked: bool,
-    },
+    Head,
     ChunkSize,
     /// Bytes left, then the end of a line.
     Chunk(u64),
@@ -56,18 +63,24 @@ enum Body {
 }
 
 impl Header {
-    pub(in crate::clickhouse) fn new() -> Self {
-        Self { line: Vec::new(), http: Http::Status, body: Body::Columns { value: 0, bits: 0 } }
+    pub(super) fn new() -> Self {
+        Self { pending: Vec::new(), http: Http::Head, body: Body::Columns { value: 0, bits: 0 } }
     }
 
     /// Whether the client may have these bytes.
-    pub(in crate::clickhouse) fn admits(&mut self, bytes: &[u8]) -> bool {
-        bytes.iter().all(|byte| matches!(self.body, Body::Known) || self.take(*byte).is_some())
+    pub(super) fn check(&mut self, bytes: &[u8]) -> Result<(), Rejected> {
+        for byte in bytes {
+            if matches!(self.body, Body::Known) {
+                break;
+            }
+            self.take(*byte)?;
+        }
+        Ok(())
     }
 
-    fn take(&mut self, byte: u8) -> Option<()> {
+    fn take(&mut self, byte: u8) -> Result<(), Rejected> {
         match self.http {
-            Http::Plain => self.body = self.body.take(byte)?,
+            Http::Plain => self.body = self.body.take(byte).ok_or(Rejected::NotRows)?,
             Http::Chunk(0) => {
                 if byte == b'\n' {
                     self.http = Http::ChunkSize;
@@ -75,44 +88,51 @@ impl Header {
             }
             Http::Chunk(left) => {
                 self.http = Http::Chunk(left - 1);
-                self.body = self.body.take(byte)?;
+                self.body = self.body.take(byte).ok_or(Rejected::NotRows)?;
             }
-            Http::Status | Http::Fields { .. } | Http::ChunkSize if byte != b'\n' => {
-                self.line.push(byte);
-                return (self.line.len() <= LINE_BYTES_MAX).then_some(());
+            // Empty lines may come before a head.
+            Http::Head if self.pending.is_empty() && matches!(byte, b'\r' | b'\n') => {}
+            Http::Head | Http::ChunkSize if self.pending.len() >= PENDING_BYTES_MAX => {
+                return Err(Rejected::NotRows);
             }
-            Http::Status | Http::Fields { .. } | Http::ChunkSize => {
-                let line =
-                    String::from_utf8_lossy(&std::mem::take(&mut self.line)).trim().to_ascii_lowercase();
-                self.line_ends(&line)?;
+            Http::Head => {
+                self.pending.push(byte);
+                if self.pending.ends_with(b"\n\r\n") || self.pending.ends_with(b"\n\n") {
+                    self.head_ends()?;
+                }
+            }
+            Http::ChunkSize => {
+                self.pending.push(byte);
+                if byte == b'\n' {
+                    match httparse::parse_chunk_size(&std::mem::take(&mut self.pending)) {
+                        Ok(Status::Complete((_, size))) => self.http = Http::Chunk(size),
+                        Ok(Status::Partial) | Err(_) => return Err(Rejected::NotRows),
+                    }
+                }
             }
         }
-        Some(())
+        Ok(())
     }
 
-    fn line_ends(&mut self, line: &str) -> Option<()> {
-        self.http = match self.http {
-            Http::Status if line.is_empty() => Http::Status,
-            Http::Status => {
-                let status = line.split(' ').nth(1).unwrap_or_default();
-                Http::Fields { interim: status.starts_with('1'), rows: status == "200", chunked: false }
+    fn head_ends(&mut self) -> Result<(), Rejected> {
+        let head = std::mem::take(&mut self.pending);
+        let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
+        let mut response = httparse::Response::new(&mut headers);
+        response.parse(&head).ok().filter(Status::is_complete).ok_or(Rejected::NotHttp)?;
+        let encoding =
+            response.headers.iter().rfind(|header| header.name.eq_ignore_ascii_case("transfer-encoding"));
+        match (response.code, encoding) {
+            // Another head follows an interim one.
+            (Some(100..200), _) => {}
+            (Some(200), None) => self.http = Http::Plain,
+            (Some(200), Some(encoding)) if encoding.value.eq_ignore_ascii_case(b"chunked") => {
+                self.http = Http::ChunkSize;
             }
-            Http::Fields { interim, rows, chunked } if !line.is_empty() => {
-                Http::Fields { interim, rows, chunked: chunked || line.starts_with("transfer-encoding:") }
-            }
-            Http::Fields { interim: true, .. } => Http::Status,
-            Http::Fields { rows: false, .. } => {
-                self.body = Body::Known;
-                Http::Plain
-            }
-            Http::Fields { chunked: true, .. } => Http::ChunkSize,
-            Http::Fields { .. } | Http::Plain | Http::Chunk(_) => Http::Plain,
-            Http::ChunkSize => {
-                let digits = line.split(';').next().unwrap_or_default().trim();
-                Http::Chunk(u64::from_str_radix(digits, 16).ok()?)
-            }
-        };
-        Some(())
+            (Some(200), Some(_)) => return Err(Rejected::NotRows),
+            // The client reads rows only from a 200.
+            _ => self.body = Body::Known,
+        }
+        Ok(())
     }
 }
 
@@ -166,10 +186,10 @@ mod tests {
     use super::*;
 
     fn admits(answer: &[u8]) -> bool {
-        let whole = Header::new().admits(answer);
+        let whole = Header::new().check(answer);
         let mut bytewise = Header::new();
-        assert_eq!(answer.iter().all(|byte| bytewise.admits(&[*byte])), whole);
-        whole
+        assert_eq!(answer.iter().try_for_each(|byte| bytewise.check(&[*byte])), whole);
+        whole.is_ok()
     }
 
     fn answer(head: &str, body: &[u8]) -> Vec<u8> {
@@ -200,10 +220,17 @@ mod tests {
             (CHUNKED, b"12\r\n\x01\x01c\x06UInt64\xff\xff\xff\xff\xff\xff\xff\xff\r\n", true),
             (CHUNKED, b"1\r\n\xff\r\n1;x\r\n\xff\r\n2\r\n\xff\xff\r\n", false),
             (CHUNKED, b"what\r\n", false),
+            ("HTTP/1.1 200 OK\r\nTransfer-Encoding: identity", b"1\r\n\x00\r\n", false),
         ] {
             assert_eq!(admits(&answer(head, body)), good, "{head} {body:?}");
         }
         let bare = [b"HTTP/1.1 200 OK\nA: b\n\n", &huge[..]].concat();
         assert!(!admits(&bare), "the client takes bare line feeds");
+    }
+
+    #[test]
+    fn a_head_that_is_not_http_is_told_apart_from_a_body_that_is_not_rows() {
+        assert_eq!(Header::new().check(b"SSH-2.0-OpenSSH\r\n\r\n"), Err(Rejected::NotHttp));
+        assert_eq!(Header::new().check(&answer(CHUNKED, b"what\r\n")), Err(Rejected::NotRows));
     }
 }

@@ -2,6 +2,8 @@
 
 /// Longest request head that is followed; ours is below 4 KiB.
 const HEAD_BYTES_MAX: usize = 64 * 1024;
+/// Our requests have fewer than ten.
+const HEADERS_MAX: usize = 100;
 
 /// Follows what is written: head, body of the announced length, the next head.
 #[derive(Debug, Default)]
@@ -37,7 +39,7 @@ impl RequestMeter {
         for (at, byte) in bytes.iter().enumerate() {
             self.head.push(*byte);
             if self.head.ends_with(b"\r\n\r\n") || self.head.len() > HEAD_BYTES_MAX {
-                self.body_left = content_length(&self.head);
+                self.body_left = content_length(&self.head).unwrap_or(0);
                 self.head.clear();
                 return &bytes[at + 1..];
             }
@@ -46,14 +48,13 @@ impl RequestMeter {
     }
 }
 
-/// A request without a length has no body: whatever follows then counts as another request.
-fn content_length(head: &[u8]) -> u64 {
-    let head = String::from_utf8_lossy(head);
-    let mut lengths = head.lines().filter_map(|line| {
-        let (name, value) = line.split_once(':')?;
-        name.eq_ignore_ascii_case("content-length").then(|| value.trim().parse().ok()).flatten()
-    });
-    lengths.next().unwrap_or(0)
+/// A request without a length, or whose head cannot be parsed, has no body: whatever follows counts as another request.
+fn content_length(head: &[u8]) -> Option<u64> {
+    let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
+    let mut request = httparse::Request::new(&mut headers);
+    request.parse(head).ok().filter(httparse::Status::is_complete)?;
+    let length = request.headers.iter().find(|header| header.name.eq_ignore_ascii_case("content-length"))?;
+    std::str::from_utf8(length.value).ok()?.parse().ok()
 }
 
 #[cfg(test)]
@@ -79,6 +80,8 @@ mod tests {
         }
         assert_eq!(count(&[]), 0);
         assert_eq!(count(&[b"P"]), 1);
+        let user = "POST /?a=%22b HTTP/1.1\r\nx-clickhouse-user: имя\t\"x\"\r\ncontent-length: 3\r\n\r\nabc";
+        assert_eq!(count(&[user.as_bytes()]), 1);
     }
 
     // proves: C-4
@@ -88,5 +91,6 @@ mod tests {
         assert_eq!(count(&[one, one]), 2);
         assert_eq!(count(&[one, b"P"]), 2);
         assert_eq!(count(&[b"POST / HTTP/1.1\r\n\r\nabc"]), 2);
+        assert_eq!(count(&[b"no request\r\ncontent-length: 3\r\n\r\nabc"]), 2);
     }
 }

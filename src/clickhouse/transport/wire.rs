@@ -4,7 +4,7 @@
 //! A [`Wire`] belongs to one call. It allows one connection, counts what is written to it, asks a gate right before
 //! the first byte, and can be sealed: after that no byte leaves, whatever the client's background task still does.
 
-use super::header::Header;
+use super::header::{Header, Rejected};
 use super::meter::RequestMeter;
 use hyper::rt::{Read, ReadBuf, ReadBufCursor, Write};
 use hyper_rustls::{HttpsConnector, MaybeHttpsStream};
@@ -71,11 +71,10 @@ const OPENING_BYTES: usize = 12;
 
 impl Opening {
     fn of(first: &[u8]) -> Self {
-        let status = || {
-            let text = std::str::from_utf8(first).ok()?;
-            text.strip_prefix("HTTP/1.")?.get(2..5)?.parse().ok()
-        };
-        match (first, status()) {
+        let mut response = httparse::Response::new(&mut []);
+        // The first bytes are never a whole head, but the parser sets the status as soon as it has read it.
+        let status = response.parse(first).ok().and(response.code);
+        match (first, status) {
             ([], _) => Self::Nothing,
             (_, Some(status)) => Self::Http(status),
             // Alert or handshake, of TLS 1.x.
@@ -205,8 +204,8 @@ impl Read for Stream {
         state.answer_bytes_left = left.ok_or_else(|| io::Error::other("the answer is too long"))?;
         let missing = OPENING_BYTES.saturating_sub(state.first.len()).min(read.len());
         state.first.extend_from_slice(&read[..missing]);
-        if state.header.as_mut().is_some_and(|header| !header.admits(read)) {
-            state.refused = true;
+        if let Some(Err(rejected)) = state.header.as_mut().map(|header| header.check(read)) {
+            state.refused = rejected == Rejected::NotRows;
             return Poll::Ready(Err(io::Error::other("the answer holds no rows")));
         }
         into.put_slice(read);
@@ -232,5 +231,24 @@ impl Write for Stream {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.inner).poll_shutdown(cx)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_bytes_tell_what_answered() {
+        for (first, opening) in [
+            (&b""[..], Opening::Nothing),
+            (b"HTTP/1.1 200", Opening::Http(200)),
+            (b"HTTP/1.0 502", Opening::Http(502)),
+            (b"HTTP/1.1 20", Opening::Other),
+            (b"SSH-2.0-Open", Opening::Other),
+            (b"\x15\x03\x03\x00\x02", Opening::Tls),
+        ] {
+            assert_eq!(Opening::of(first), opening, "{first:?}");
+        }
     }
 }
