@@ -1,19 +1,54 @@
 //! What may stand as a condition's reason: the only way to one, so that `explain` (docs/reference/status.md) knows them all.
 
-use super::vocabulary::words;
 use publication_protocol::classify::{Cause, Classification, CleanupBlock};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::diagnose::StuckCause;
 use std::collections::BTreeSet;
 use std::fmt;
+use strum::{IntoStaticStr, VariantArray};
 
-words! {
-    /// Reasons that are neither an error code, a classification nor a cause.
-    Word {
-        Admitted, AdmittedWithWarnings, Waiting, Converged, NotReached, Acquired, Ended, Released, ReleasePending,
-        Dispatched, Committed, Unknown, Pending, Completed, ByVerdict, Abandoned, Published, AlreadyPublished,
-        Progressing, Suspended, Stopping, Agreed, Bootstrapping, Unproven, LossAccepted, LossNotHonoured, InUse,
-        SpecSuspend, Stored,
+/// Reasons that are neither an error code, a classification nor a cause.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, IntoStaticStr, VariantArray)]
+#[strum(const_into_str)]
+pub enum Word {
+    Admitted,
+    AdmittedWithWarnings,
+    Waiting,
+    Converged,
+    NotReached,
+    Acquired,
+    Ended,
+    Released,
+    ReleasePending,
+    Dispatched,
+    Committed,
+    Unknown,
+    Pending,
+    Completed,
+    ByVerdict,
+    Abandoned,
+    Published,
+    AlreadyPublished,
+    Progressing,
+    Suspended,
+    Stopping,
+    Agreed,
+    Bootstrapping,
+    Unproven,
+    LossAccepted,
+    LossNotHonoured,
+    InUse,
+    SpecSuspend,
+    Stored,
+}
+
+impl Word {
+    /// Every value, in the order of the protocol.
+    pub const ALL: &'static [Self] = Self::VARIANTS;
+
+    /// As written in a status.
+    pub const fn as_str(self) -> &'static str {
+        self.into_str()
     }
 }
 

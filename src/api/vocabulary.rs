@@ -2,73 +2,99 @@
 //!
 //! The status holds them as strings, so that an older operator can read what a newer one wrote.
 
-/// Declares an enum whose variants are written as they are called.
-macro_rules! words {
-    ($(#[$meta:meta])* $name:ident { $($(#[$vmeta:meta])* $variant:ident),+ $(,)? }) => {
-        $(#[$meta])*
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-        pub enum $name { $($(#[$vmeta])* $variant),+ }
+use strum::{IntoStaticStr, VariantArray};
 
-        impl $name {
-            /// Every value, in the order of the protocol.
-            pub const ALL: &'static [Self] = &[$(Self::$variant),+];
-
-            /// As written in a status.
-            pub const fn as_str(self) -> &'static str {
-                match self { $(Self::$variant => stringify!($variant)),+ }
-            }
-        }
-    };
+/// `status.phase`: phase of the authority record (protocol H).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, IntoStaticStr, VariantArray)]
+#[strum(const_into_str)]
+pub enum Phase {
+    Prepared,
+    Dispatching,
+    InProgress,
+    Committed,
+    RetireDispatching,
+    RetirePending,
+    DropDispatching,
+    DropPending,
+    Completed,
+    Released,
+    Abandoned,
 }
-pub(super) use words;
 
-words! {
-    /// `status.phase`: phase of the authority record (protocol H).
-    Phase {
-        Prepared, Dispatching, InProgress, Committed, RetireDispatching, RetirePending, DropDispatching,
-        DropPending, Completed, Released, Abandoned,
+impl Phase {
+    /// Every value, in the order of the protocol.
+    pub const ALL: &'static [Self] = Self::VARIANTS;
+
+    /// As written in a status.
+    pub const fn as_str(self) -> &'static str {
+        self.into_str()
     }
 }
 
-words! {
-    /// `status.replicas[].statement` and `status.publication.result`: a queue result (protocol E).
-    StatementResult { InProgress, TerminalSuccess, TerminalFailure, Unknown }
+/// `status.replicas[].statement` and `status.publication.result`: a queue result (protocol E).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, IntoStaticStr, VariantArray)]
+#[strum(const_into_str)]
+pub enum StatementResult {
+    InProgress,
+    TerminalSuccess,
+    TerminalFailure,
+    Unknown,
 }
 
-words! {
-    /// Condition types of the three kinds.
-    ConditionType {
-        /// ClusterPublication: admission passed.
-        Admitted,
-        /// ClusterPublication: the candidate is complete and healthy on every member.
-        CandidateConverged,
-        /// ClusterPublication: this operation holds the target's slot.
-        SlotAcquired,
-        /// ClusterPublication: the publishing statement was sent.
-        Dispatched,
-        /// ClusterPublication: its message gives the outcome of each replica.
-        ReplicasCommitted,
-        /// ClusterPublication: the predecessor is gone everywhere.
-        CleanedUp,
-        /// ClusterPublication: the operation ended well.
-        Succeeded,
-        /// ClusterPublication and PublicationCluster (kstatus).
-        Ready,
-        /// ClusterPublication, only while true (kstatus).
-        Reconciling,
-        /// ClusterPublication, only while true (kstatus).
-        Stalled,
-        /// PublicationCluster: the KeeperMap facade exists and agrees on every member.
-        FacadeReady,
-        /// PublicationCluster: nothing new is dispatched.
-        Suspended,
-        /// PublicationVerdict: took effect.
-        Applied,
-        /// PublicationVerdict: did not take effect.
-        Refused,
-        /// ClusterPublication: deleted, but unresolved. PublicationCluster: deleted, but unresolved publications use it.
-        DeletionBlocked,
-        /// PublicationCluster: its endpoints reach other members than unresolved publications are bound to.
-        RepointingBlocked,
+impl StatementResult {
+    /// Every value, in the order of the protocol.
+    pub const ALL: &'static [Self] = Self::VARIANTS;
+
+    /// As written in a status.
+    pub const fn as_str(self) -> &'static str {
+        self.into_str()
+    }
+}
+
+/// Condition types of the three kinds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, IntoStaticStr, VariantArray)]
+#[strum(const_into_str)]
+pub enum ConditionType {
+    /// ClusterPublication: admission passed.
+    Admitted,
+    /// ClusterPublication: the candidate is complete and healthy on every member.
+    CandidateConverged,
+    /// ClusterPublication: this operation holds the target's slot.
+    SlotAcquired,
+    /// ClusterPublication: the publishing statement was sent.
+    Dispatched,
+    /// ClusterPublication: its message gives the outcome of each replica.
+    ReplicasCommitted,
+    /// ClusterPublication: the predecessor is gone everywhere.
+    CleanedUp,
+    /// ClusterPublication: the operation ended well.
+    Succeeded,
+    /// ClusterPublication and PublicationCluster (kstatus).
+    Ready,
+    /// ClusterPublication, only while true (kstatus).
+    Reconciling,
+    /// ClusterPublication, only while true (kstatus).
+    Stalled,
+    /// PublicationCluster: the KeeperMap facade exists and agrees on every member.
+    FacadeReady,
+    /// PublicationCluster: nothing new is dispatched.
+    Suspended,
+    /// PublicationVerdict: took effect.
+    Applied,
+    /// PublicationVerdict: did not take effect.
+    Refused,
+    /// ClusterPublication: deleted, but unresolved. PublicationCluster: deleted, but unresolved publications use it.
+    DeletionBlocked,
+    /// PublicationCluster: its endpoints reach other members than unresolved publications are bound to.
+    RepointingBlocked,
+}
+
+impl ConditionType {
+    /// Every value, in the order of the protocol.
+    pub const ALL: &'static [Self] = Self::VARIANTS;
+
+    /// As written in a status.
+    pub const fn as_str(self) -> &'static str {
+        self.into_str()
     }
 }

@@ -9,9 +9,11 @@ use publication_protocol::queue::QueueRow;
 use publication_protocol::record::VersionedRow;
 use publication_protocol::refusal::Refusal;
 use std::sync::{Mutex, PoisonError};
+use strum::{EnumCount, VariantArray};
 
 /// C-5: what became of a compare-and-swap.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::IntoStaticStr, EnumCount, VariantArray)]
+#[strum(serialize_all = "snake_case")]
 pub(crate) enum Cas {
     Verified,
     Conflict,
@@ -21,22 +23,16 @@ pub(crate) enum Cas {
 }
 
 impl Cas {
-    pub(crate) const ALL: [Self; 5] =
-        [Self::Verified, Self::Conflict, Self::Refused, Self::Unknown, Self::Violation];
+    pub(crate) const ALL: [Self; Self::COUNT] = *Self::VARIANTS.first_chunk().expect("COUNT variants");
 
     pub(crate) fn as_str(self) -> &'static str {
-        match self {
-            Self::Verified => "verified",
-            Self::Conflict => "conflict",
-            Self::Refused => "refused",
-            Self::Unknown => "unknown",
-            Self::Violation => "violation",
-        }
+        self.into()
     }
 }
 
 /// What came back of a distributed statement; the queue tells what became of it (D-3).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::IntoStaticStr, EnumCount, VariantArray)]
+#[strum(serialize_all = "snake_case")]
 pub(crate) enum Dispatched {
     Answered,
     Unknown,
@@ -45,15 +41,10 @@ pub(crate) enum Dispatched {
 }
 
 impl Dispatched {
-    pub(crate) const ALL: [Self; 4] = [Self::Answered, Self::Unknown, Self::NotSent, Self::Violation];
+    pub(crate) const ALL: [Self; Self::COUNT] = *Self::VARIANTS.first_chunk().expect("COUNT variants");
 
     pub(crate) fn as_str(self) -> &'static str {
-        match self {
-            Self::Answered => "answered",
-            Self::Unknown => "unknown",
-            Self::NotSent => "not_sent",
-            Self::Violation => "violation",
-        }
+        self.into()
     }
 
     fn of(outcome: &SendOutcome) -> Self {

@@ -6,6 +6,7 @@ mod objects;
 mod receipts;
 mod records;
 mod upgrade;
+mod words;
 
 use serde_json::Value;
 use std::path::Path;

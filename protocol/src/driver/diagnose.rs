@@ -27,23 +27,27 @@ const AGE_STEPS: [(u64, &str); 7] = [
 ];
 
 /// Why a member has not finished the entry; the surest first.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
 pub enum StuckCause {
     /// It does not answer.
+    #[strum(serialize = "MemberUnreachable")]
     Unreachable,
     /// Its own `system.clusters` does not have exactly its own row as local: it never takes the entry for its own (K07).
     HostNotLocal,
     /// It answers, but cannot read what lies in Keeper, where the entry is.
     KeeperUnreachable,
     /// Its replica of the target is read-only.
+    #[strum(serialize = "MemberReadOnly")]
     ReadOnly,
     /// Each host runs its entries in order, and this one comes first (K13).
     OlderEntry(Blocking),
     /// It has begun the entry and is not done.
+    #[strum(serialize = "StatementRunning")]
     Running,
     /// It has not begun the entry, nothing that it does comes first, and nothing else is wrong with it.
     WorkerStopped,
     /// The queue could not be read to tell, and nothing else is wrong with it.
+    #[strum(serialize = "NotProgressing")]
     Unexplained,
 }
 
@@ -79,16 +83,7 @@ impl StuckCause {
 
     /// CamelCase, as in `status.cause`.
     pub fn as_str(&self) -> &'static str {
-        match self {
-            Self::Unreachable => "MemberUnreachable",
-            Self::HostNotLocal => "HostNotLocal",
-            Self::KeeperUnreachable => "KeeperUnreachable",
-            Self::ReadOnly => "MemberReadOnly",
-            Self::OlderEntry(_) => "OlderEntry",
-            Self::Running => "StatementRunning",
-            Self::WorkerStopped => "WorkerStopped",
-            Self::Unexplained => "NotProgressing",
-        }
+        self.into()
     }
 
     /// The rule that speaks of it.

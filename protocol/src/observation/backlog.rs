@@ -16,13 +16,14 @@ pub struct Backlog {
 }
 
 /// What an unfinished entry is on one host.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
 pub enum EntryState {
     /// Begun.
     Active,
     /// Not begun, as far as the queue shows.
     Inactive,
     /// Anything else.
+    #[strum(serialize = "in an unclear state")]
     Unclear,
 }
 
@@ -38,10 +39,6 @@ impl EntryState {
 
     /// As in the queue.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Active => "Active",
-            Self::Inactive => "Inactive",
-            Self::Unclear => "in an unclear state",
-        }
+        self.into()
     }
 }

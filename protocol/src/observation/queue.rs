@@ -112,9 +112,10 @@ pub struct Binding {
 }
 
 /// Why the queue gives no answer (F-3: every unknown outcome carries a cause).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
 pub enum QueueDoubt {
     /// No entry has the token. Never proof that nothing was queued.
+    #[strum(serialize = "EntryNotFound")]
     NotFound,
     /// Several entries have the token.
     SeveralEntries,
@@ -125,10 +126,13 @@ pub enum QueueDoubt {
     /// The stored text is not the statement that was sent.
     ForeignStatement,
     /// Hosts are missing, duplicated, foreign or NULL (E-1).
+    #[strum(serialize = "QueueHosts")]
     Hosts,
     /// A host's status or exception evidence proves nothing (E).
+    #[strum(serialize = "QueueStatus")]
     Status,
     /// The queue could not be read.
+    #[strum(serialize = "QueueUnreadable")]
     Unreadable,
 }
 

@@ -1,97 +1,96 @@
 //! I: the stable error codes, one table.
 
 use std::fmt;
+use strum::{EnumDiscriminants, IntoStaticStr, VariantArray};
 
-macro_rules! codes {
-    ($($(#[$doc:meta])* $name:ident = $text:literal),+ $(,)?) => {
-        /// A public, stable error code.
-        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub enum ErrorCode { $($(#[$doc])* $name),+ }
-
-        impl ErrorCode {
-            /// All of them.
-            pub const ALL: &'static [Self] = &[$(Self::$name),+];
-
-            /// As in `status.error.code`.
-            pub fn as_str(self) -> &'static str {
-                match self { $(Self::$name => $text),+ }
-            }
-
-            /// As a condition's reason: the same code in CamelCase.
-            pub fn reason(self) -> &'static str {
-                match self { $(Self::$name => stringify!($name)),+ }
-            }
-        }
-    };
+/// A public, stable error code.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, EnumDiscriminants, IntoStaticStr, VariantArray,
+)]
+#[strum(serialize_all = "SCREAMING_SNAKE_CASE")]
+#[strum_discriminants(name(CamelCase), vis(pub(self)), derive(IntoStaticStr))]
+pub enum ErrorCode {
+    /// The manifest breaks a rule of A.
+    SpecInvalid,
+    /// A referenced object or key is not there.
+    ReferenceNotFound,
+    /// Secret or CA without keys, or malformed.
+    CredentialsInvalid,
+    /// More fenced names than a slot can carry (C-9).
+    FenceLimit,
+    /// B-1, B-3.
+    UnsupportedTopology,
+    /// B-1, B-2.
+    IncompleteInventory,
+    /// B-4.
+    CapabilityMissing,
+    /// An endpoint does not answer.
+    EndpointUnavailable,
+    /// ClickHouse refuses user or right.
+    AccessDenied,
+    /// The platform does not allow this namespace or database.
+    ReferenceDenied,
+    /// Facade or Keeper cannot be read.
+    AuthorityUnavailable,
+    /// Another operation holds the slot (C-8).
+    AuthorityConflict,
+    /// C-9.
+    AuthorityMalformed,
+    /// F-2, B-6.
+    AuthorityLost,
+    /// A race for the same version.
+    CasConflict,
+    /// C-5, C-7.
+    CasOutcomeUnknown,
+    /// B-3, B-7.
+    TargetInvalid,
+    /// B-7.
+    CandidateInvalid,
+    /// B-8.
+    CandidateNotConverged,
+    /// B-8.
+    RowCountMismatch,
+    /// B-7.
+    CandidateNameSpent,
+    /// A-8, K02.
+    NameTooLong,
+    /// B-9.
+    DependentsPresent,
+    /// H-2.
+    IdentityDrift,
+    /// A newer object was published there.
+    Superseded,
+    /// `admissionDeadlineSeconds` passed before dispatch.
+    AdmissionDeadline,
+    /// F.
+    PartialTerminal,
+    /// F.
+    FailedUnchanged,
+    /// F.
+    OutcomeUnknown,
+    /// F, G.
+    CleanupBlocked,
+    /// F, G-2.
+    UnsafeCleanupIdentity,
+    /// J-1.
+    VerdictStale,
+    /// H-1, C-4.
+    InternalInvariant,
 }
 
-codes! {
-    /// The manifest breaks a rule of A.
-    SpecInvalid = "SPEC_INVALID",
-    /// A referenced object or key is not there.
-    ReferenceNotFound = "REFERENCE_NOT_FOUND",
-    /// Secret or CA without keys, or malformed.
-    CredentialsInvalid = "CREDENTIALS_INVALID",
-    /// More fenced names than a slot can carry (C-9).
-    FenceLimit = "FENCE_LIMIT",
-    /// B-1, B-3.
-    UnsupportedTopology = "UNSUPPORTED_TOPOLOGY",
-    /// B-1, B-2.
-    IncompleteInventory = "INCOMPLETE_INVENTORY",
-    /// B-4.
-    CapabilityMissing = "CAPABILITY_MISSING",
-    /// An endpoint does not answer.
-    EndpointUnavailable = "ENDPOINT_UNAVAILABLE",
-    /// ClickHouse refuses user or right.
-    AccessDenied = "ACCESS_DENIED",
-    /// The platform does not allow this namespace or database.
-    ReferenceDenied = "REFERENCE_DENIED",
-    /// Facade or Keeper cannot be read.
-    AuthorityUnavailable = "AUTHORITY_UNAVAILABLE",
-    /// Another operation holds the slot (C-8).
-    AuthorityConflict = "AUTHORITY_CONFLICT",
-    /// C-9.
-    AuthorityMalformed = "AUTHORITY_MALFORMED",
-    /// F-2, B-6.
-    AuthorityLost = "AUTHORITY_LOST",
-    /// A race for the same version.
-    CasConflict = "CAS_CONFLICT",
-    /// C-5, C-7.
-    CasOutcomeUnknown = "CAS_OUTCOME_UNKNOWN",
-    /// B-3, B-7.
-    TargetInvalid = "TARGET_INVALID",
-    /// B-7.
-    CandidateInvalid = "CANDIDATE_INVALID",
-    /// B-8.
-    CandidateNotConverged = "CANDIDATE_NOT_CONVERGED",
-    /// B-8.
-    RowCountMismatch = "ROW_COUNT_MISMATCH",
-    /// B-7.
-    CandidateNameSpent = "CANDIDATE_NAME_SPENT",
-    /// A-8, K02.
-    NameTooLong = "NAME_TOO_LONG",
-    /// B-9.
-    DependentsPresent = "DEPENDENTS_PRESENT",
-    /// H-2.
-    IdentityDrift = "IDENTITY_DRIFT",
-    /// A newer object was published there.
-    Superseded = "SUPERSEDED",
-    /// `admissionDeadlineSeconds` passed before dispatch.
-    AdmissionDeadline = "ADMISSION_DEADLINE",
-    /// F.
-    PartialTerminal = "PARTIAL_TERMINAL",
-    /// F.
-    FailedUnchanged = "FAILED_UNCHANGED",
-    /// F.
-    OutcomeUnknown = "OUTCOME_UNKNOWN",
-    /// F, G.
-    CleanupBlocked = "CLEANUP_BLOCKED",
-    /// F, G-2.
-    UnsafeCleanupIdentity = "UNSAFE_CLEANUP_IDENTITY",
-    /// J-1.
-    VerdictStale = "VERDICT_STALE",
-    /// H-1, C-4.
-    InternalInvariant = "INTERNAL_INVARIANT",
+impl ErrorCode {
+    /// All of them.
+    pub const ALL: &'static [Self] = Self::VARIANTS;
+
+    /// As in `status.error.code`.
+    pub fn as_str(self) -> &'static str {
+        self.into()
+    }
+
+    /// As a condition's reason: the same code in CamelCase.
+    pub fn reason(self) -> &'static str {
+        CamelCase::from(self).into()
+    }
 }
 
 impl fmt::Display for ErrorCode {

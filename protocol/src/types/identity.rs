@@ -248,8 +248,11 @@ pub fn operation_id(
 }
 
 /// What a distributed statement does.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, strum::IntoStaticStr,
+)]
 #[serde(rename_all = "camelCase")]
+#[strum(serialize_all = "snake_case")]
 pub enum Action {
     /// Creates the facade (B-6); needs no permit, since repeating it is harmless.
     Bootstrap,
@@ -264,12 +267,7 @@ pub enum Action {
 impl Action {
     /// As written in tokens.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Bootstrap => "bootstrap",
-            Self::Publish => "publish",
-            Self::Retire => "retire",
-            Self::Drop => "drop",
-        }
+        self.into()
     }
 }
 

@@ -2,10 +2,27 @@
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use strum::{EnumCount, VariantArray};
 
 /// Phase of the authority record. Not a queue result, not a member state.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    strum::IntoStaticStr,
+    strum::EnumString,
+    EnumCount,
+    VariantArray,
+)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+#[strum(serialize_all = "SCREAMING_SNAKE_CASE")]
 pub enum Phase {
     /// Bound, nothing dispatched.
     Prepared,
@@ -33,40 +50,16 @@ pub enum Phase {
 
 impl Phase {
     /// All of them, in order.
-    pub const ALL: [Self; 11] = [
-        Self::Prepared,
-        Self::Dispatching,
-        Self::InProgress,
-        Self::Committed,
-        Self::RetireDispatching,
-        Self::RetirePending,
-        Self::DropDispatching,
-        Self::DropPending,
-        Self::Completed,
-        Self::Released,
-        Self::Abandoned,
-    ];
+    pub const ALL: [Self; Self::COUNT] = *Self::VARIANTS.first_chunk().expect("COUNT variants");
 
     /// As stored in the `phase` column.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Prepared => "PREPARED",
-            Self::Dispatching => "DISPATCHING",
-            Self::InProgress => "IN_PROGRESS",
-            Self::Committed => "COMMITTED",
-            Self::RetireDispatching => "RETIRE_DISPATCHING",
-            Self::RetirePending => "RETIRE_PENDING",
-            Self::DropDispatching => "DROP_DISPATCHING",
-            Self::DropPending => "DROP_PENDING",
-            Self::Completed => "COMPLETED",
-            Self::Released => "RELEASED",
-            Self::Abandoned => "ABANDONED",
-        }
+        self.into()
     }
 
     /// Reads the `phase` column.
     pub fn parse(text: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|phase| phase.as_str() == text)
+        text.parse().ok()
     }
 
     /// C-8: another operation may take the slot.

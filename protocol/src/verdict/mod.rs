@@ -22,7 +22,7 @@ use bound::{rebaselined, rebound};
 use ended::{cleared, ended};
 
 /// What a person decided.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, strum::IntoStaticStr)]
 pub enum Decision {
     /// J-2: every target is the desired generation.
     Committed,
@@ -39,13 +39,7 @@ pub enum Decision {
 impl Decision {
     /// As in the manifest.
     pub fn as_str(&self) -> &'static str {
-        match self {
-            Self::Committed => "Committed",
-            Self::NotApplied => "NotApplied",
-            Self::NameCleared(_) => "NameCleared",
-            Self::Rebound(_) => "Rebound",
-            Self::Rebaselined => "Rebaselined",
-        }
+        self.into()
     }
 }
 

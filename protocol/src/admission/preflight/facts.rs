@@ -29,7 +29,7 @@ pub struct PreflightAsk {
 }
 
 /// Kinds of objects that depend on a name (B-9), as the platform accepts them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
 pub enum DependentKind {
     /// Reads from, or writes to the name.
     MaterializedView,
@@ -46,13 +46,7 @@ pub enum DependentKind {
 impl DependentKind {
     /// As in `accept.dependents`.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::MaterializedView => "MaterializedView",
-            Self::View => "View",
-            Self::Dictionary => "Dictionary",
-            Self::RowPolicy => "RowPolicy",
-            Self::ColumnGrant => "ColumnGrant",
-        }
+        self.into()
     }
 }
 

@@ -4,9 +4,10 @@
 use crate::sql::parse::TableName;
 use crate::sql::quoting::identifier;
 use crate::types::rule::Rule;
+use strum::{EnumCount, VariantArray};
 
 /// One right on one kind of object, in the order of the statements that give them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, EnumCount, VariantArray)]
 pub enum Right {
     /// `CLUSTER`.
     Cluster,
@@ -72,25 +73,7 @@ pub enum Told {
 
 impl Right {
     /// Every one.
-    pub const ALL: [Self; 17] = [
-        Self::Cluster,
-        Self::ShowTables,
-        Self::ShowDictionaries,
-        Self::ShowRowPolicies,
-        Self::ShowUsers,
-        Self::ShowRoles,
-        Self::Remote,
-        Self::ReadSystem,
-        Self::KeeperMap,
-        Self::Select,
-        Self::Insert,
-        Self::CreateTable,
-        Self::DropTable,
-        Self::FacadeSelect,
-        Self::FacadeInsert,
-        Self::FacadeUpdate,
-        Self::FacadeCreate,
-    ];
+    pub const ALL: [Self; Self::COUNT] = *Self::VARIANTS.first_chunk().expect("COUNT variants");
 
     /// As ClickHouse spells it.
     pub fn access(self) -> &'static str {

@@ -37,9 +37,10 @@ impl QueueSummary {
 }
 
 /// F-3: why an outcome is unknown.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
 pub enum Cause {
     /// The queue proves nothing.
+    #[strum(transparent)]
     Queue(QueueDoubt),
     /// A member's identities fit no state.
     MemberUnknown,
@@ -73,21 +74,7 @@ impl Cause {
 
     /// CamelCase, as in `status.cause`.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Queue(QueueDoubt::NotFound) => "EntryNotFound",
-            Self::Queue(QueueDoubt::SeveralEntries) => "SeveralEntries",
-            Self::Queue(QueueDoubt::EntryChanged) => "EntryChanged",
-            Self::Queue(QueueDoubt::QueryChanged) => "QueryChanged",
-            Self::Queue(QueueDoubt::ForeignStatement) => "ForeignStatement",
-            Self::Queue(QueueDoubt::Hosts) => "QueueHosts",
-            Self::Queue(QueueDoubt::Status) => "QueueStatus",
-            Self::Queue(QueueDoubt::Unreadable) => "QueueUnreadable",
-            Self::MemberUnknown => "MemberUnknown",
-            Self::MemberAhead => "MemberAhead",
-            Self::MemberUnobserved => "MemberUnobserved",
-            Self::InventoryDrift => "InventoryDrift",
-            Self::PendingAfterSuccess => "PendingAfterSuccess",
-        }
+        self.into()
     }
 
     /// F-3, api: what may pass by itself is waited for within a grace before it counts as stalled.
@@ -97,9 +84,10 @@ impl Cause {
 }
 
 /// Why cleanup does not go on.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
 pub enum CleanupBlock {
     /// As for an unknown outcome.
+    #[strum(transparent)]
     Evidence(Cause),
     /// A member still has the pending mapping: it reverted or never applied.
     MemberPending,
@@ -126,18 +114,12 @@ impl CleanupBlock {
 
     /// CamelCase, as in `status.cause`.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Evidence(cause) => cause.as_str(),
-            Self::MemberPending => "MemberPending",
-            Self::UnsafeIdentity => "UnsafeIdentity",
-            Self::DropFailed => "DropFailed",
-            Self::EpochLimit => "EpochLimit",
-        }
+        self.into()
     }
 }
 
 /// F: one class for every combination.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
 pub enum Classification {
     /// PREPARED, all pending, nothing dispatched: dispatch after CAS.
     Ready,
@@ -184,20 +166,7 @@ impl Classification {
 
     /// CamelCase, as in `status.classification`.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Ready => "Ready",
-            Self::NotReady => "NotReady",
-            Self::Nothing => "Nothing",
-            Self::InProgress => "InProgress",
-            Self::PartialInProgress => "PartialInProgress",
-            Self::PartialTerminal => "PartialTerminal",
-            Self::CommittedPendingReceipt => "CommittedPendingReceipt",
-            Self::Committed => "Committed",
-            Self::FailedUnchanged => "FailedUnchanged",
-            Self::OutcomeUnknown(_) => "OutcomeUnknown",
-            Self::Cleanup => "Cleanup",
-            Self::CleanupBlocked(_) => "CleanupBlocked",
-        }
+        self.into()
     }
 
     /// The cause, where there is one.

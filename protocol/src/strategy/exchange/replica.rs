@@ -8,7 +8,7 @@ use crate::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 
 /// State of one member. Not a phase, not a queue result.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
 pub enum MemberState {
     /// Target is the predecessor (or absent), candidate is the desired generation.
     Pending,
@@ -56,14 +56,7 @@ impl MemberState {
 
     /// CamelCase, as in status.
     pub fn as_str(&self) -> &'static str {
-        match self {
-            Self::Pending => "Pending",
-            Self::Committed => "Committed",
-            Self::Retired(_) => "Retired",
-            Self::Cleaned => "Cleaned",
-            Self::Unobserved => "Unobserved",
-            Self::Unknown(_) => "Unknown",
-        }
+        self.into()
     }
 
     /// Whether the member serves the desired generation.
