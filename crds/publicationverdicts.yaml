@@ -41,7 +41,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: A person's decision on a publication that cannot go on by itself. It takes effect only if the evidence it quotes still holds, and sends no statement.
+        description: A person's decision that resolves a blocked publication. The operator applies it only if the evidence is unchanged. A verdict sends no DDL statement.
         properties:
           spec:
             description: A decision on the slot of one target. It names the slot, not the publication object. Immutable.
@@ -59,14 +59,15 @@ spec:
                 - name
                 type: object
               database:
-                description: Database of the target. With `target` and `operationId`, or none of them (Rebound of the cluster alone).
+                description: Database of the target table. Set it with `target` and `operationId`, or omit all three for a Rebound of the cluster.
                 maxLength: 200
                 minLength: 1
                 type: string
               decision:
                 description: |-
-                  `Committed`: the publication took place. `NotApplied`: it did not, and never will. `NameCleared`: no late statement
-                  can touch the fenced name any more. `Rebound`: members changed for good. `Rebaselined`: the tables only print differently.
+                  `Committed`: the publication took place. `NotApplied`: it did not, and never will. `NameCleared`: no delayed statement
+                  can rename the fenced table any more. `Rebound`: the replicas changed permanently. `Rebaselined`: the tables are
+                  unchanged, but ClickHouse prints their definitions differently.
                 enum:
                 - Committed
                 - NotApplied
@@ -75,7 +76,7 @@ spec:
                 - Rebaselined
                 type: string
               evidenceDigest:
-                description: Digest of the evidence the decision rests on. The verdict is refused as VERDICT_STALE when it no longer holds.
+                description: Digest of the evidence that you reviewed. If the evidence has changed, the verdict is refused with VERDICT_STALE.
                 maxLength: 128
                 minLength: 1
                 type: string
@@ -83,7 +84,7 @@ spec:
                 - message: 'evidenceDigest: must be 64 lower-case hexadecimal digits: copy it from the publication''s status or from `inspect`'
                   rule: self.matches('^[0-9a-f]{64}$')
               inventoryDigest:
-                description: Digest of the inventory that takes the old one's place (Rebound).
+                description: Digest of the new list of replicas (Rebound only).
                 maxLength: 128
                 minLength: 1
                 type: string
@@ -91,22 +92,22 @@ spec:
                 - message: 'inventoryDigest: must be 64 lower-case hexadecimal digits: copy it from the PublicationCluster''s status'
                   rule: self.matches('^[0-9a-f]{64}$')
               name:
-                description: The fenced table name that is clear again (NameCleared).
+                description: The fenced table name to clear (NameCleared only).
                 maxLength: 256
                 minLength: 1
                 type: string
               operationId:
-                description: Operation that holds the slot.
+                description: Id of the operation that holds the Keeper record.
                 maxLength: 128
                 minLength: 1
                 type: string
               reason:
-                description: Why, for those who read the receipt later.
+                description: Why you made this decision, for later audits.
                 maxLength: 1024
                 minLength: 1
                 type: string
               target:
-                description: Target whose slot is decided on.
+                description: Table whose Keeper record this verdict applies to.
                 maxLength: 200
                 minLength: 1
                 type: string
@@ -120,21 +121,21 @@ spec:
             - message: 'spec is immutable: create a new PublicationVerdict with the changed values'
               reason: FieldValueForbidden
               rule: self == oldSelf
-            - message: 'spec: database, target and operationId name the slot together: give all three, or none (Rebound only)'
+            - message: 'spec: database, target and operationId identify the Keeper record together: set all three, or none (Rebound only)'
               rule: has(self.database) == has(self.target) && has(self.target) == has(self.operationId)
-            - message: 'spec: every decision but Rebound needs database, target and operationId (J-1): copy them from the publication''s status'
+            - message: 'spec: every decision except Rebound needs database, target and operationId (J-1): copy them from the publication''s status'
               rule: self.decision == 'Rebound' || has(self.database) || has(self.target) || has(self.operationId)
             - fieldPath: .name
-              message: 'name: goes with decision NameCleared and with nothing else (J-3): give the fenced name, or remove it'
+              message: 'name: is required for decision NameCleared and not allowed otherwise (J-3): set it to the fenced name, or remove it'
               rule: (self.decision == 'NameCleared') == has(self.name)
             - fieldPath: .inventoryDigest
-              message: 'inventoryDigest: goes with decision Rebound and with nothing else (J-4): give the new inventory''s digest, or remove it'
+              message: 'inventoryDigest: is required for decision Rebound and not allowed otherwise (J-4): copy it from the PublicationCluster''s status, or remove it'
               rule: (self.decision == 'Rebound') == has(self.inventoryDigest)
           status:
-            description: What became of the verdict.
+            description: Whether the operator applied the verdict.
             properties:
               conditions:
-                description: '`Applied` or `Refused`, with why.'
+                description: '`Applied` or `Refused`, with the reason.'
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -171,7 +172,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               observedGeneration:
-                description: Generation of the spec this status speaks of.
+                description: The `metadata.generation` that this status describes.
                 format: int64
                 type: integer
             type: object

@@ -105,7 +105,7 @@ fn commands_in_answers_are_written_as_they_are_typed() {
     let page = out(&run(&plugin, &["explain", "PARTIAL_TERMINAL"]));
     assert!(page.contains("\nkubectl publication status NAME -n NAMESPACE\n"), "{page}");
     let hint = err(&run(&plugin, &["explain", "nonsense"]));
-    assert!(hint.contains("`kubectl publication explain` lists codes"), "{hint}");
+    assert!(hint.contains("`kubectl publication explain` lists the codes"), "{hint}");
     // What bears the operator's name and is no command of ours stays.
     let page = out(&run(&plugin, &["explain", "INTERNAL_INVARIANT"]));
     assert!(page.contains("deploy/publication-operator"), "{page}");
@@ -179,7 +179,7 @@ fn a_kubeconfig_or_context_that_is_not_there_is_named() {
         // Empty names nothing, as in scripts with a variable that is not set.
         let said =
             told(&["--context", "", "--kubeconfig", ""].iter().chain(command).copied().collect::<Vec<_>>());
-        assert!(said.contains("no kubeconfig could be used"), "{said}");
+        assert!(said.contains("cannot load the kubeconfig"), "{said}");
         // A broken one is no reason to go on to the cluster whose pod this may be.
         let broken = work.write("broken", "clusters: {").unwrap();
         let output = self::command(BINARY, command).env("KUBECONFIG", broken).output().unwrap();
@@ -290,6 +290,6 @@ fn kubectl_is_told_how_words_go_on() {
     }
     let work = WorkDir::temporary("called").unwrap();
     let asked = run(link(&work, "kubectl_complete-publication"), &["status", "--wa"]);
-    let shown = "--watch\tFollow it until it has Succeeded or Failed; what is Blocked may still change\n:4\n";
+    let shown = "--watch\tWatch until the outcome is Succeeded or Failed. Blocked is not final, so the watch continues\n:4\n";
     assert_eq!((out(&asked).as_str(), asked.status.code()), (shown, Some(0)));
 }

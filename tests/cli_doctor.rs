@@ -244,7 +244,10 @@ fn a_facade_that_could_not_be_created_says_why() {
     seen.entries[1] = row(2, None);
     let report = judged(&seen, Verdict::Waiting, 2);
     let said = report.checks.iter().find(|check| check.check == Some("facade")).unwrap();
-    assert!(said.message.ends_with("its statement is not finished on ch-2.ch:9000 (replica 2)"), "{said:?}");
+    assert!(
+        said.message.ends_with("Its CREATE TABLE has not finished on ch-2.ch:9000 (replica 2)"),
+        "{said:?}"
+    );
 }
 
 // proves: B-5, C-13, J-4
@@ -348,17 +351,21 @@ fn check(level: Level, check: &'static str, message: &str) -> Note {
 fn a_self_test_says_what_it_ran() {
     let mut seen = healthy();
     let checks = vec![
-        check(Level::Unknown, "self-test: EXCHANGE", "EXCHANGE: the answer was lost; no entry in the queue"),
-        check(Level::Ok, "self-test: clean-up", "the scratch tables are gone from every member"),
+        check(
+            Level::Unknown,
+            "self-test: EXCHANGE",
+            "EXCHANGE: the response was lost; no entry in the DDL queue",
+        ),
+        check(Level::Ok, "self-test: clean-up", "the scratch tables were dropped on every replica"),
     ];
     let name =
         |what: &str| format!("`publication`.`publication_selftest_0123456789abcdef0123456789abcdef_{what}`");
     let exchange = format!("EXCHANGE TABLES {} AND {} ON CLUSTER `main`", name("a"), name("b"));
     let steps = vec![
-        step(&exchange, "the answer was lost; no entry in the queue"),
+        step(&exchange, "the response was lost; no entry in the DDL queue"),
         step(
             &format!("DROP TABLE IF EXISTS {} ON CLUSTER `main`", name("a")),
-            "done on every member (query-0000000009)",
+            "finished on every replica (query-0000000009)",
         ),
     ];
     seen.self_test = Some(Done { steps, checks });

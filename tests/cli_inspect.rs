@@ -196,7 +196,7 @@ fn nothing_was_ever_published_there() {
         of(absent[..1].to_vec(), &["ch-2:8443"]),
     ]
     .map(|report| screen::table(&report));
-    assert!(screens[0].contains("no table on any member, no record in Keeper"), "{}", screens[0]);
+    assert!(screens[0].contains("no such table on any replica, and no Keeper record"), "{}", screens[0]);
     insta::assert_snapshot!(screens.join("----------\n"));
     insta::assert_snapshot!("no_slot_json", render(&of(partly, &[]), Format::Json, screen::table).unwrap());
 }
@@ -294,7 +294,7 @@ fn questions() {
     .concat();
     insta::assert_snapshot!(all);
     // H-3: what was only prepared is prepared again.
-    assert!(consequence(Decision::NotApplied, Some("PREPARED")).contains("takes it again"));
+    assert!(consequence(Decision::NotApplied, Some("PREPARED")).contains("will take the record again"));
 }
 
 /// A member more than the facade is bound to.

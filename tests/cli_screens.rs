@@ -41,9 +41,7 @@ fn plan_admissible() {
 fn plan_of_an_absent_target_is_one_rename() {
     let report = assemble(seen(&Slots::Over, answer(false)));
     assert_eq!((report.verdict, report.findings[0].level), (Verdict::Admissible, Level::Warn));
-    assert!(
-        report.findings[0].message.contains("does not exist on any member: it will be created by RENAME")
-    );
+    assert!(report.findings[0].message.contains("does not exist on any replica. RENAME will create it"));
     insta::assert_snapshot!(shown(&report));
 }
 
@@ -262,7 +260,9 @@ fn a_deletion_that_waits_is_told() {
     object.metadata.deletion_timestamp = object.status.as_ref().and_then(|status| status.start_time.clone());
     let shown = status_screen::table(&View::of(&object));
     assert!(
-        shown.contains("asked for at 2026-11-30T12:00:00Z; the object goes once it is resolved"),
+        shown.contains(
+            "requested at 2026-11-30T12:00:00Z; the object is removed when the publication is resolved"
+        ),
         "{shown}"
     );
 }

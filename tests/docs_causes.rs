@@ -31,7 +31,7 @@ fn each_is_explained_with_what_to_do() {
     for word in all() {
         let topic = explain(word.name).unwrap();
         let page = topic.page.unwrap();
-        assert!(topic.name == word.name && page.contains("\nWhat you do: "), "{page}");
+        assert!(topic.name == word.name && page.contains("\nWhat to do: "), "{page}");
         assert!(!page.contains("](") && !page.contains('`'), "{page}");
         assert!([word.stands_in, word.meaning, word.remedy].iter().all(|cell| cell.len() > 3), "{word:?}");
         assert!(list().iter().any(|topic| topic.name == word.name));

@@ -25,24 +25,24 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, namespace: publication-system}
             exp_annotations:
-              summary: A publication ended on some replicas and not on others.
-              description: Readers see old or new data depending on the replica. Nothing is sent again; a person decides.
+              summary: A table was replaced on some replicas, but the statement failed on others.
+              description: Readers see the old or the new table, depending on the replica. The operator will not retry. Follow the PARTIAL_TERMINAL runbook.
               runbook: docs/errors/PARTIAL_TERMINAL.md
       - eval_time: 31m
         alertname: PublicationPartialTerminal
         exp_alerts:
           - exp_labels: {severity: critical, namespace: publication-system}
             exp_annotations:
-              summary: A publication ended on some replicas and not on others.
-              description: Readers see old or new data depending on the replica. Nothing is sent again; a person decides.
+              summary: A table was replaced on some replicas, but the statement failed on others.
+              description: Readers see the old or the new table, depending on the replica. The operator will not retry. Follow the PARTIAL_TERMINAL runbook.
               runbook: docs/errors/PARTIAL_TERMINAL.md
       - eval_time: 61m
         alertname: PublicationPartialTerminal
         exp_alerts:
           - exp_labels: {severity: critical, namespace: publication-system}
             exp_annotations:
-              summary: A publication ended on some replicas and not on others.
-              description: Readers see old or new data depending on the replica. Nothing is sent again; a person decides.
+              summary: A table was replaced on some replicas, but the statement failed on others.
+              description: Readers see the old or the new table, depending on the replica. The operator will not retry. Follow the PARTIAL_TERMINAL runbook.
               runbook: docs/errors/PARTIAL_TERMINAL.md
       - eval_time: 63m
         alertname: PublicationPartialTerminal
@@ -78,8 +78,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, namespace: publication-system}
             exp_annotations:
-              summary: What became of a publication's statement cannot be proved.
-              description: Both generations stay. Nothing is sent again; a person decides.
+              summary: The operator cannot determine the result of a publication's statement.
+              description: The operator keeps the old and the new table and will not retry. Follow the OUTCOME_UNKNOWN runbook.
               runbook: docs/errors/OUTCOME_UNKNOWN.md
       - eval_time: 32m
         alertname: PublicationOutcomeUnknown
@@ -107,24 +107,24 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: publication-system, cause: AuthorityLost}
             exp_annotations:
-              summary: "A publication has not gone on by itself for 20 minutes: AuthorityLost."
-              description: "Find it with: kubectl get cpub -A; column Reason says why."
+              summary: "A publication has been stalled for 20 minutes: AuthorityLost."
+              description: "Run kubectl get cpub -A to find it. The Reason column shows why it is stalled."
               runbook: docs/alerts.md#publicationstalled
       - eval_time: 36m
         alertname: PublicationStalled
         exp_alerts:
           - exp_labels: {severity: warning, namespace: publication-system, cause: AuthorityLost}
             exp_annotations:
-              summary: "A publication has not gone on by itself for 20 minutes: AuthorityLost."
-              description: "Find it with: kubectl get cpub -A; column Reason says why."
+              summary: "A publication has been stalled for 20 minutes: AuthorityLost."
+              description: "Run kubectl get cpub -A to find it. The Reason column shows why it is stalled."
               runbook: docs/alerts.md#publicationstalled
       - eval_time: 70m
         alertname: PublicationStalled
         exp_alerts:
           - exp_labels: {severity: warning, namespace: publication-system, cause: AuthorityLost}
             exp_annotations:
-              summary: "A publication has not gone on by itself for 20 minutes: AuthorityLost."
-              description: "Find it with: kubectl get cpub -A; column Reason says why."
+              summary: "A publication has been stalled for 20 minutes: AuthorityLost."
+              description: "Run kubectl get cpub -A to find it. The Reason column shows why it is stalled."
               runbook: docs/alerts.md#publicationstalled
       - eval_time: 72m
         alertname: PublicationStalled
@@ -148,8 +148,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: publication-system, cause: CandidateNotConverged}
             exp_annotations:
-              summary: "A publication that waits was created too long ago: CandidateNotConverged."
-              description: "Find it with: kubectl get cpub -A; column Reason says what it waits for."
+              summary: "A publication has been waiting too long: CandidateNotConverged."
+              description: "Run kubectl get cpub -A to find it. The Reason column shows what it is waiting for."
               runbook: docs/alerts.md#publicationwaitingtoolong
       - eval_time: 77m
         alertname: PublicationWaitingTooLong
@@ -180,8 +180,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, namespace: publication-system}
             exp_annotations:
-              summary: No process of the publication operator leads.
-              description: Nothing is published. What was dispatched goes on inside ClickHouse and is judged when one leads again.
+              summary: No publication operator pod is the leader.
+              description: No tables are published without a leader. ClickHouse still runs the statements that were already sent, and the next leader checks their results. Check the operator's log and its Lease.
               runbook: docs/alerts.md#publicationnoleader
       - eval_time: 16m
         alertname: PublicationNoLeader
@@ -202,8 +202,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, namespace: publication-system}
             exp_annotations:
-              summary: No process of the publication operator leads.
-              description: Nothing is published. What was dispatched goes on inside ClickHouse and is judged when one leads again.
+              summary: No publication operator pod is the leader.
+              description: No tables are published without a leader. ClickHouse still runs the statements that were already sent, and the next leader checks their results. Check the operator's log and its Lease.
               runbook: docs/alerts.md#publicationnoleader
       - eval_time: 12m
         alertname: PublicationOperatorAbsent
@@ -228,7 +228,7 @@ tests:
           - exp_labels: {severity: critical, namespace: publication-system, pod: p}
             exp_annotations:
               summary: The publication operator halted after a failed correctness check.
-              description: This process dispatches nothing any more, for any publication.
+              description: This operator pod sends no more statements for any publication. Save its log before you restart it.
               runbook: docs/errors/INTERNAL_INVARIANT.md
       - eval_time: 5m
         alertname: PublicationOneShotViolation
@@ -236,7 +236,7 @@ tests:
           - exp_labels: {severity: critical, namespace: publication-system, pod: p}
             exp_annotations:
               summary: A statement was not sent exactly once.
-              description: This process has halted. Keep its log; the DDL queue tells what was executed.
+              description: This operator pod has halted. Save its log, and check system.distributed_ddl_queue to see what ran.
               runbook: docs/errors/INTERNAL_INVARIANT.md
       - eval_time: 20m
         alertname: PublicationOperatorAbsent
@@ -246,6 +246,6 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, namespace: publication-system, job: publication-operator-metrics}
             exp_annotations:
-              summary: The publication operator is not there, or is not scraped.
-              description: Nothing is published. What was dispatched goes on inside ClickHouse and is judged when the operator is back.
+              summary: The publication operator is down, or Prometheus does not scrape it.
+              description: No tables are published while the operator is down. ClickHouse still runs the statements that were already sent, and the operator checks their results when it is back. Check the operator's pods and its ServiceMonitor.
               runbook: docs/alerts.md#publicationoperatorabsent

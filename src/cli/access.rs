@@ -20,10 +20,10 @@ const AGENT: &str = concat!("publication-operator/", env!("CARGO_PKG_VERSION"));
 #[derive(Debug, Clone, Default, Args)]
 #[group(skip)]
 pub struct Access {
-    /// The kubeconfig; $KUBECONFIG or ~/.kube/config by default.
+    /// Path of the kubeconfig. Defaults to $KUBECONFIG or ~/.kube/config.
     #[arg(long, global = true, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = HEADING)]
     kubeconfig: Option<OsString>,
-    /// Context of the kubeconfig; its current one by default.
+    /// Kubeconfig context to use. Defaults to the current context.
     #[arg(long, global = true, value_name = "NAME", help_heading = HEADING)]
     context: Option<String>,
 }
@@ -55,7 +55,7 @@ impl Access {
         let context = stated(self.context.as_ref());
         let chosen = KubeConfigOptions { context, ..KubeConfigOptions::default() };
         let unusable =
-            |why: &dyn std::fmt::Display| Failure::from(format!("no kubeconfig could be used: {why}"));
+            |why: &dyn std::fmt::Display| Failure::from(format!("cannot load the kubeconfig: {why}"));
         let read = match file {
             Some(file) => Some(Kubeconfig::read_from(file).map_err(|e| unusable(&e))?),
             None if chosen.context.is_some() || has_kubeconfig() => {

@@ -22,28 +22,28 @@ use std::process::ExitCode;
 pub struct Args {
     #[command(flatten)]
     at: At,
-    /// Database of the target; only Rebound goes without.
+    /// Database of the target table. Required for every decision except Rebound.
     #[arg(long, requires = "target")]
     database: Option<String>,
-    /// The target's name.
+    /// Name of the target table.
     #[arg(long, requires = "database")]
     target: Option<String>,
-    /// The decision; docs/operations/recovery.md says what each needs.
+    /// The decision. See docs/operations/recovery.md for what each one requires.
     #[arg(long, value_enum)]
     decision: Word,
-    /// The fenced name (NameCleared).
+    /// The fenced table name to clear (NameCleared only).
     #[arg(long, required_if_eq("decision", "NameCleared"))]
     name: Option<String>,
-    /// Why, for those who read it later.
+    /// Why you made this decision. Stored in the PublicationVerdict.
     #[arg(long)]
     reason: String,
-    /// Do not ask; decides on the evidence as it is then.
+    /// Skip the confirmation and decide on the current evidence.
     #[arg(long)]
     yes: bool,
-    /// Do not ask, if the evidence still has this digest: that of what was looked at.
+    /// Skip the confirmation if the evidence still has this digest, as printed by `inspect`.
     #[arg(long)]
     evidence_digest: Option<String>,
-    /// Form of the answer; only a table asks.
+    /// Output format. json and yaml never prompt, and need --evidence-digest.
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
 }
@@ -52,15 +52,15 @@ pub struct Args {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 #[value(rename_all = "PascalCase")]
 pub enum Word {
-    /// Every target is the desired generation.
+    /// Every replica serves the new table.
     Committed,
-    /// No target is; on PREPARED: release the slot.
+    /// No replica serves the new table. In phase PREPARED, this releases the Keeper record.
     NotApplied,
-    /// No late statement can move the fenced name any more.
+    /// No delayed statement can rename the fenced table any more.
     NameCleared,
-    /// Members were replaced, added or removed for good.
+    /// Replicas were permanently replaced, added or removed.
     Rebound,
-    /// The same tables, printed differently.
+    /// The tables are unchanged, but ClickHouse prints their definitions differently.
     Rebaselined,
 }
 
@@ -136,9 +136,9 @@ pub enum Consent {
 pub fn consent(form: Format, yes: bool, seen: Option<&str>, now: &str) -> Consent {
     match seen {
         Some(seen) if seen == now => Consent::Given,
-        Some(_) => Consent::Withheld(format!("the evidence is another by now, its digest is {now}; look again")),
+        Some(_) => Consent::Withheld(format!("the evidence has changed, and its digest is now {now}. Review it again")),
         None if form != Format::Table => Consent::Withheld(
-            "with -o json or yaml nobody is asked; name the evidence that was looked at with --evidence-digest".to_owned(),
+            "-o json and -o yaml never prompt. Pass the digest of the evidence that you reviewed with --evidence-digest".to_owned(),
         ),
         None if yes => Consent::Given,
         None => Consent::Ask,
@@ -168,7 +168,7 @@ async fn adjudicate(args: &Args) -> Result<Option<String>, Failure> {
     let withheld = match consent(args.output, args.yes, args.evidence_digest.as_deref(), &basis.evidence) {
         Consent::Given => None,
         Consent::Withheld(why) => Some(format!(": {why}")),
-        Consent::Ask => (!confirmed(&question(&answer.spec, answer.consequence))?).then(String::new),
+        Consent::Ask => (!confirmed(&answer.spec, answer.consequence)?).then(String::new),
     };
     if withheld.is_none() {
         answer.verdict = Some(create(&cluster.client, &answer.namespace, answer.spec.clone()).await?);
@@ -177,7 +177,7 @@ async fn adjudicate(args: &Args) -> Result<Option<String>, Failure> {
         tell(&answer, args.output, shown)?;
     } else if let Some(made) = &answer.verdict {
         put(&format!(
-            "\npublicationverdict/{made} created. The operator reads the evidence again before it takes effect:\n  \
+            "\npublicationverdict/{made} created. The operator checks the evidence again before it applies the verdict:\n  \
              kubectl -n {} get publicationverdict {made}\n",
             answer.namespace
         ))?;
@@ -190,10 +190,10 @@ pub fn shown(answer: &Answer) -> String {
     let slot = answer.slot.as_ref().map(screen::table);
     let binding = answer.binding.as_ref().map(|binding| {
         let mut shown =
-            format!("{}: the facade's binding row at version {}\n", binding.cluster, binding.version);
-        shown.push_str(&format!("  bound   {}\n", binding.bound));
+            format!("{}: binding row of the control table, version {}\n", binding.cluster, binding.version);
+        shown.push_str(&format!("  bound    {}\n", binding.bound));
         for (member, server) in &binding.members {
-            shown.push_str(&format!("  member  {member} {server}\n"));
+            shown.push_str(&format!("  replica  {member} {server}\n"));
         }
         shown
     });
@@ -210,7 +210,7 @@ async fn look(args: &Args, cluster: &Cluster) -> Result<(Basis, Answer), Failure
     };
     let (Some(database), Some(target)) = (&args.database, &args.target) else {
         if args.decision != Word::Rebound {
-            return Err("--database and --target name the slot; only Rebound goes without".into());
+            return Err("--database and --target are required for every decision except Rebound".into());
         }
         let seen = cluster.binding().await?;
         let inventory = agreed(&seen.inventory)?;
@@ -222,7 +222,9 @@ async fn look(args: &Args, cluster: &Cluster) -> Result<(Basis, Answer), Failure
     let report = report::of(cluster.name(), database, target, &found);
     let Found::Slot(seen) = found else {
         let shown = screen::table(&report);
-        return Err(format!("there is nothing to decide.\n{shown}").into());
+        return Err(
+            format!("there is nothing to decide, because this table has no Keeper record.\n{shown}").into()
+        );
     };
     let inventory = match args.decision {
         Word::Rebound => Some(agreed(&seen.inventory)?.digest().to_string()),
@@ -239,7 +241,7 @@ fn agreed(inventory: &Result<Inventory, Finding>) -> Result<&Inventory, Failure>
 
 fn spec(args: &Args, basis: &Basis) -> Result<PublicationVerdictSpec, Failure> {
     if args.decision != Word::NameCleared && args.name.is_some() {
-        return Err("--name goes with NameCleared and with nothing else".into());
+        return Err("--name can only be used with --decision NameCleared".into());
     }
     let part = |at: fn(&(String, String, String)) -> &String| basis.slot.as_ref().map(|s| at(s).clone());
     Ok(PublicationVerdictSpec {
@@ -270,35 +272,41 @@ pub fn binding_view(cluster: &str, binding: &VersionedRow, inventory: &Inventory
 pub fn consequence(decision: Decision, phase: Option<&str>) -> &'static str {
     match decision {
         Decision::NotApplied if phase == Some(Phase::Prepared.as_str()) => {
-            "releases the slot, in which nothing was dispatched; its publication takes it again: delete that first, if it is to end"
+            "releases the Keeper record, for which no statement was sent. Its ClusterPublication will take the record again, so delete that object first if you want it to stop"
         }
         Decision::Committed => {
-            "ends the operation as published (COMPLETED); the renamed predecessor stays yours"
+            "ends the operation as published (COMPLETED). The operator does not drop the old table"
         }
-        Decision::NotApplied => "ends the operation as not applied (ABANDONED); it is never tried again",
-        Decision::NameCleared => "lets the fenced name go; nothing watches it any more",
-        Decision::Rebound => "makes the members of now the ones that count",
-        Decision::Rebaselined => "takes the definitions as they are printed now for the recorded ones",
+        Decision::NotApplied => {
+            "ends the operation as not applied (ABANDONED). The operator will not retry it"
+        }
+        Decision::NameCleared => {
+            "removes the fence from this table name. The operator stops watching the name"
+        }
+        Decision::Rebound => "records the current replicas in place of the earlier ones",
+        Decision::Rebaselined => "records the table definitions as ClickHouse prints them now",
     }
 }
 
 /// What is asked before anything is written.
 pub fn question(spec: &PublicationVerdictSpec, consequence: &str) -> String {
     let name = spec.name.as_deref().map(|name| format!(" {name}")).unwrap_or_default();
-    format!("\n{:?}{name} {consequence}.\nType the decision to go on: ", spec.decision)
+    format!(
+        "\n{}{name} {consequence}.\nType the name of the decision to confirm: ",
+        <&str>::from(spec.decision)
+    )
 }
 
 /// Only the decision's own word, typed at a terminal, is a yes.
-fn confirmed(question: &str) -> Result<bool, Failure> {
+fn confirmed(spec: &PublicationVerdictSpec, consequence: &str) -> Result<bool, Failure> {
     let input = std::io::stdin();
     if !input.is_terminal() {
-        return Err("nobody can be asked here; use --evidence-digest, or --yes".into());
+        return Err("cannot ask for confirmation, because standard input is not a terminal. Use --evidence-digest or --yes".into());
     }
-    put(question)?;
+    put(&question(spec, consequence))?;
     let mut typed = String::new();
     input.lock().read_line(&mut typed)?;
-    let word = question.split_whitespace().next().unwrap_or_default();
-    Ok(typed.trim() == word)
+    Ok(typed.trim() == <&str>::from(spec.decision))
 }
 
 async fn create(client: &Client, namespace: &str, spec: PublicationVerdictSpec) -> Result<String, Failure> {

@@ -10,7 +10,7 @@ use std::process::ExitCode;
 /// Arguments of `completion`.
 #[derive(Debug, ClapArgs)]
 pub struct Args {
-    /// The shell.
+    /// Shell to print the script for.
     #[arg(value_enum)]
     shell: Shell,
 }

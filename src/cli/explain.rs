@@ -13,10 +13,10 @@ use std::process::ExitCode;
 /// Arguments.
 #[derive(Debug, ClapArgs)]
 pub struct Args {
-    /// What a status says (`status.error.code`, `status.cause`, a condition's reason), or a rule such as B-7; without it
-    /// all codes and words are listed.
+    /// An error code (`status.error.code`), a cause (`status.cause`), a condition reason, or a rule such as B-7.
+    /// Omit it to list all codes, causes and reasons.
     code: Option<String>,
-    /// Form of the answer.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
 }
@@ -68,11 +68,11 @@ pub fn explain(name: &str) -> Result<Topic, String> {
     let known = ErrorCode::ALL.iter().map(|code| code.as_str()).chain(known);
     let near: Vec<&str> = rules::near(name).into_iter().chain(closest(name, known)).collect();
     let hint = if near.is_empty() {
-        "`publication-operator explain` lists codes and words, docs/reference/rules.md the rules".to_owned()
+        "`publication-operator explain` lists the codes, causes and reasons, and docs/reference/rules.md lists the rules".to_owned()
     } else {
         format!("did you mean {}?", near.join(", "))
     };
-    Err(format!("{name:?} is no error code, rule, cause or reason; {hint}"))
+    Err(format!("{name:?} is not an error code, rule, cause or reason; {hint}"))
 }
 
 /// All codes, then all words, with their meaning.

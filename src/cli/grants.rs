@@ -22,10 +22,10 @@ const WIDTH: usize = 110;
 pub struct Args {
     #[command(flatten)]
     at: At,
-    /// The ClickHouse user; without it, that of the Secret, which you must be allowed to read.
+    /// ClickHouse user to grant to. Defaults to the user in the cluster's Secret, which you must be allowed to read.
     #[arg(long)]
     user: Option<String>,
-    /// Form of the answer; the table is SQL.
+    /// Output format. `table` prints SQL.
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
 }
@@ -67,8 +67,7 @@ pub struct Report {
     pub statements: Vec<Statement>,
 }
 
-const NO_PREFIXES: &str =
-    "Servers of the 24.8 line know no grants on prefixes: there, run it for each database by its name.";
+const NO_PREFIXES: &str = "ClickHouse 24.8 does not support grants on a prefix. On 24.8, run this statement for each database by name.";
 
 /// From the object alone.
 pub fn report(name: String, object: &PublicationCluster, user: String) -> Report {
@@ -90,7 +89,7 @@ pub fn report(name: String, object: &PublicationCluster, user: String) -> Report
 /// SQL, with what each right is for as comments.
 pub fn table(report: &Report) -> String {
     let head = format!(
-        "{}: what the operator's user needs. Run it on every member, or once where users are replicated.",
+        "{}: grants for the operator's user. Run them on every replica, or once if users are replicated.",
         report.cluster
     );
     let mut out = wrapped("-- ", &head, WIDTH);
@@ -129,7 +128,7 @@ async fn gather(args: &Args) -> Result<Report, Failure> {
         Some(user) => user.clone(),
         None => user_as_caller(&client, &object)
             .await
-            .map_err(|finding| format!("{}; or name the user with --user", finding.message))?,
+            .map_err(|finding| format!("{} (or pass the user name with --user)", finding.message))?,
     };
     Ok(report(format!("{namespace}/{}", args.at.cluster), &object, user))
 }

@@ -9,6 +9,7 @@ pub mod doctor;
 pub mod explain;
 pub mod grants;
 pub mod inspect;
+mod label;
 pub mod note;
 pub mod output;
 pub mod pages;
@@ -31,7 +32,7 @@ use std::process::ExitCode;
 /// Exit code of a wrong command line; not clap's own 2, which is an answer of `plan`.
 pub const USAGE: u8 = 64;
 
-/// Makes replacing a replicated ClickHouse table safe.
+/// Replaces replicated ClickHouse tables safely.
 #[derive(Debug, Parser)]
 #[command(name = "publication-operator", version, about)]
 pub struct Cli {
@@ -48,49 +49,49 @@ pub struct Cli {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Run the operator until SIGTERM.
-    #[command(after_help = "Exit code: 0 ended by a signal, 1 it cannot run or lost leadership.")]
+    #[command(after_help = "Exit code: 0 stopped by a signal, 1 could not start or lost leadership.")]
     Run(run::Args),
-    /// Print the CRDs, or write one file for each into a directory.
-    #[command(after_help = "Exit code: 0 printed or written, 1 they could not be.")]
+    /// Print the CRDs, or write them to a directory, one file each.
+    #[command(after_help = "Exit code: 0 printed or written, 1 failed.")]
     Crds {
         /// Directory to write to.
         #[arg(long)]
         out: Option<PathBuf>,
     },
-    /// Say whether a publication would be admitted, and which statements would run. Writes nothing.
+    /// Check whether a publication would be admitted, and show the statements that would run. Read-only.
     #[command(after_help = "Exit code: 0 admissible, 1 blocked, 2 waiting, 3 could not tell.")]
     Plan(plan::Args),
-    /// Show what a publication's status says of each replica; ClickHouse is not asked.
-    #[command(after_help = "Exit code: 0 shown, 3 could not tell; with --watch 0 it Succeeded, 1 it Failed.")]
+    /// Show the status of a publication on each replica. Does not connect to ClickHouse.
+    #[command(after_help = "Exit code: 0 shown, 3 could not tell; with --watch 0 Succeeded, 1 Failed.")]
     Status(status::Args),
-    /// Print the page of an error code, or the line of a rule, a cause or a condition's reason, offline; all without one.
-    #[command(after_help = "Exit code: 0 printed, 64 there is no such code, rule or word.")]
+    /// Explain an error code, a rule, a cause or a condition reason. Works offline.
+    #[command(after_help = "Exit code: 0 printed, 64 unknown code, rule, cause or reason.")]
     Explain(explain::Args),
-    /// Show the slot of a target: record, fences, members, queue, and the evidence digest. Reads only.
+    /// Show a table's Keeper record, its replicas, its DDL queue entries and the evidence digest. Read-only.
     #[command(after_help = "Exit code: 0 shown, 3 could not tell.")]
     Inspect(inspect::Args),
-    /// Examine a PublicationCluster rule by rule, as the operator would. Reads only, unless a self-test is asked for.
+    /// Run the operator's checks on a PublicationCluster. Read-only without --self-test.
     #[command(after_help = "Exit code: 0 healthy, 1 blocked, 2 waiting, 3 could not tell.")]
     Doctor(doctor::Args),
-    /// Print the GRANT statements that the operator's ClickHouse user needs; ClickHouse is not asked.
+    /// Print the GRANT statements that the operator's ClickHouse user needs. Does not connect to ClickHouse.
     #[command(after_help = "Exit code: 0 printed, 3 could not tell.")]
     Grants(grants::Args),
-    /// Decide on a slot that cannot go on by itself: shows the evidence, asks, and creates a PublicationVerdict.
+    /// Resolve a blocked publication: show the evidence, ask for confirmation and create a PublicationVerdict.
     #[command(
-        after_help = "Exit code: 0 created, 1 not confirmed or other evidence, 3 could not tell. See docs/operations/recovery.md."
+        after_help = "Exit code: 0 created, 1 not confirmed or the evidence changed, 3 could not tell. See docs/operations/recovery.md."
     )]
     Adjudicate(adjudicate::Args),
-    /// Print the receipt of a publication that held its target's record and ended or is blocked, also when its object is gone.
+    /// Print the audit receipt of a finished or blocked publication, even after its object was deleted.
     #[command(after_help = "Exit code: 0 printed, 3 could not tell. See docs/operations/receipts.md.")]
     Receipt(receipt::Args),
-    /// Say whether a receipt holds: offline, from itself alone; with --live also against Keeper and every member.
+    /// Verify a receipt offline. With --live, also compare it with Keeper and every replica.
     #[command(
-        after_help = "Exit code: 0 holds, 1 refused, 2 holds but the cluster has gone on (--live), 3 could not tell. See docs/operations/receipts.md."
+        after_help = "Exit code: 0 valid, 1 refused, 2 valid but the cluster has changed (--live), 3 could not tell. See docs/operations/receipts.md."
     )]
     VerifyReceipt(receipt::VerifyArgs),
     /// Print a completion script for a shell.
     #[command(
-        after_help = "Exit code: 0 printed, 1 it could not be. See docs/reference/cli.md, also for `kubectl publication`."
+        after_help = "Exit code: 0 printed, 1 failed. See docs/reference/cli.md to set up `kubectl publication`."
     )]
     Completion(completion::Args),
 }
@@ -117,7 +118,9 @@ pub fn main(cli: Cli) -> ExitCode {
     let result = match cli.command {
         // Taken for a limit, it would be none: the operator would publish everywhere.
         Command::Run(_) if cli.namespace.is_some() => {
-            eprintln!("error: run has no --namespace; --namespaces a,b lets it work in these only");
+            eprintln!(
+                "error: run has no --namespace option. To limit the operator to some namespaces, use --namespaces a,b"
+            );
             return ExitCode::from(USAGE);
         }
         Command::Run(args) => return run::main(args),

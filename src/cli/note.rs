@@ -1,15 +1,20 @@
 //! What `plan` and `doctor` found: one shape, as programs read it and as people do.
 
 use super::output::wrapped;
-use super::pages;
+use super::{label, pages};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::preflight::Older;
 use serde::Serialize;
 
+/// The remedy for a read from the Kubernetes API that failed.
+pub(super) const CHECK_KUBECONFIG: &str =
+    "Check your kubeconfig, your permissions and that the API server is reachable.";
+
 /// Weight of a finding, heaviest first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, strum::IntoStaticStr)]
 #[serde(rename_all = "camelCase")]
+#[strum(serialize_all = "UPPERCASE")]
 pub enum Level {
     /// Somebody must change something.
     Block,
@@ -26,13 +31,7 @@ pub enum Level {
 impl Level {
     /// As people see it.
     pub fn word(self) -> &'static str {
-        match self {
-            Self::Block => "BLOCK",
-            Self::Unknown => "UNKNOWN",
-            Self::Wait => "WAIT",
-            Self::Warn => "WARN",
-            Self::Ok => "OK",
-        }
+        self.into()
     }
 }
 
@@ -84,8 +83,8 @@ impl Note {
 
     /// An older entry of the queue: nothing is wrong with a publication that waits behind it.
     pub fn older(older: &Older) -> Self {
-        let remedy = "See what holds that entry up there (system.distributed_ddl_queue, system.processes); \
-                      `publication-operator explain OlderEntry` says more.";
+        let remedy = "Check system.distributed_ddl_queue and system.processes on that replica to see what delays the entry. \
+                      For details, run `publication-operator explain OlderEntry`.";
         Self { remedy: Some(remedy.to_owned()), ..Self::plain(Level::Warn, Older::RULE, older.to_string()) }
     }
 
@@ -97,7 +96,7 @@ impl Note {
     /// For people.
     pub fn shown(&self, width: usize) -> String {
         let code = self.code.map(|code| format!(" {code}")).unwrap_or_default();
-        let check = self.check.map(|check| format!(" {check}")).unwrap_or_default();
+        let check = self.check.map(|check| format!(" {}", label::shown(check))).unwrap_or_default();
         let mut text = format!("  {}{code} ({}){check}\n", self.level.word(), self.rule);
         text.push_str(&wrapped("      ", &self.message, width));
         if let Some(remedy) = &self.remedy {
@@ -117,28 +116,48 @@ pub struct Named {
 }
 
 impl Named {
-    /// How a message names it, if it does.
-    fn spelling<'a>(&'a self, message: &str) -> Option<&'a str> {
-        let mut all = std::iter::once(&self.name).chain(&self.others);
-        all.find(|spelling| message.contains(spelling.as_str())).map(String::as_str)
+    /// The message split at each mention of this replica; none if the message does not name it.
+    fn split<'a>(&self, message: &'a str) -> Option<Vec<&'a str>> {
+        let spellings = std::iter::once(&self.name).chain(&self.others);
+        spellings.map(|name| split_at_name(message, name)).find(|parts| parts.len() > 1)
     }
 }
 
-/// What was found alike on several members is said once and names them all, in their order; the heaviest comes first.
+/// Only a whole name counts: `ch:812` is not named by `ch:8123`, nor `ch:9000` by `old-ch:9000`.
+fn split_at_name<'a>(message: &'a str, name: &str) -> Vec<&'a str> {
+    let mut parts = Vec::new();
+    let mut from = 0;
+    for (at, _) in message.match_indices(name) {
+        let (before, after) = (&message[..at], &message[at + name.len()..]);
+        let longer = before.ends_with(|c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.'))
+            || after.starts_with(char::is_alphanumeric);
+        if !longer {
+            parts.push(&message[from..at]);
+            from = at + name.len();
+        }
+    }
+    parts.push(&message[from..]);
+    parts
+}
+
+/// Merges notes that differ only in the replica that they name, and sorts the most severe first.
+///
+/// A [`Finding`] has no field for its replica, so the known replica names are looked up in the message. The wording
+/// around a name does not matter, and no level, code or remedy changes.
 pub fn grouped(notes: Vec<Note>, members: &[Named]) -> Vec<Note> {
     const MEMBER: &str = "\0";
     let mut groups: Vec<(Note, Vec<usize>)> = Vec::new();
     for note in notes {
-        let named: Vec<(usize, &str)> =
-            members.iter().enumerate().filter_map(|(at, m)| Some((at, m.spelling(&note.message)?))).collect();
-        let ([(at, spelling)], Level::Block | Level::Unknown | Level::Wait | Level::Warn) =
+        let named: Vec<(usize, Vec<&str>)> =
+            members.iter().enumerate().filter_map(|(at, m)| Some((at, m.split(&note.message)?))).collect();
+        let ([(at, parts)], Level::Block | Level::Unknown | Level::Wait | Level::Warn) =
             (named.as_slice(), note.level)
         else {
             let names = named.iter().map(|(at, _)| members[*at].name.clone()).collect();
             groups.push((Note { members: names, ..note }, Vec::new()));
             continue;
         };
-        let alike = Note { message: note.message.replace(spelling, MEMBER), members: Vec::new(), ..note };
+        let alike = Note { message: parts.join(MEMBER), members: Vec::new(), ..note.clone() };
         match groups.iter_mut().find(|(known, at)| !at.is_empty() && *known == alike) {
             Some((_, known)) => known.push(*at),
             None => groups.push((alike, vec![*at])),
@@ -184,6 +203,16 @@ mod tests {
         assert_eq!(notes[0].message, format!("candidate: t is missing on {one}, {three}"));
         assert_eq!(notes[0].members, [one, three]);
         assert_eq!((notes.len(), &notes[1].message), (2, &warn.message));
+    }
+
+    #[test]
+    fn a_replica_is_not_named_by_a_longer_name_that_holds_its_own() {
+        let names = ["ch:812", "ch:8123", "old-ch:812"];
+        let members = names.map(|name| Named { name: name.to_owned(), others: Vec::new() });
+        for name in names {
+            let notes = grouped(vec![on(Level::Wait, &format!("No response from {name}."))], &members);
+            assert_eq!(notes[0].members, [name]);
+        }
     }
 
     #[test]

@@ -15,7 +15,7 @@ const LINE_BYTES_MAX: usize = 8_192;
 /// Form of an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
 pub enum Format {
-    /// For people.
+    /// Human-readable text.
     #[default]
     Table,
     /// One JSON document.

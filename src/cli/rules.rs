@@ -55,7 +55,7 @@ pub fn shown(rule: &Rule) -> String {
     let mut text = format!("# {}\n\n{}\n", rule.id, rule.demands.replace('`', ""));
     text.push_str(&format!("\nEnforced in: {}\n", rule.enforced.join(", ")));
     if !rule.codes.is_empty() {
-        text.push_str("\nGiven as:\n");
+        text.push_str("\nError codes:\n");
         rule.codes.iter().for_each(|code| text.push_str(&format!("  publication-operator explain {code}\n")));
     }
     text

@@ -12,28 +12,28 @@ use std::process::ExitCode;
 /// Arguments of `run`.
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Address of /livez, /readyz and /metrics.
+    /// Address that serves /livez, /readyz and /metrics.
     #[arg(long, default_value = "0.0.0.0:8080")]
     listen: SocketAddr,
-    /// Work in these namespaces only, as in a,b; in all of them when left out.
+    /// Comma-separated namespaces to watch. Defaults to all namespaces.
     #[arg(long, env = "WATCH_NAMESPACES", value_delimiter = ',', value_name = "NAMESPACES", value_parser = namespace)]
     namespaces: Vec<String>,
     /// Format of the log on standard error.
     #[arg(long, env = "LOG_FORMAT", value_enum, default_value_t = LogFormat::Text)]
     log_format: LogFormat,
-    /// Work only while holding a Lease; several operators may run then, and one of them works.
+    /// Enable leader election: several operators can run, and only the holder of the Lease reconciles.
     #[arg(long, env = "LEADER_ELECT")]
     leader_elect: bool,
     /// Name of the Lease.
     #[arg(long, env = "LEASE_NAME", default_value = "publication-operator")]
     lease_name: String,
-    /// Namespace of the Lease; that of the pod or of the kubeconfig by default.
+    /// Namespace of the Lease. Defaults to the namespace of the pod or of the kubeconfig context.
     #[arg(long, env = "POD_NAMESPACE")]
     lease_namespace: Option<String>,
-    /// How long a leader that says nothing is waited for.
+    /// Seconds that other operators wait before they take over a Lease that is not renewed.
     #[arg(long, env = "LEASE_DURATION_SECONDS", default_value_t = 15, value_parser = clap::value_parser!(u32).range(5..=3600))]
     lease_duration_seconds: u32,
-    /// The beginning of this process's name in the Lease.
+    /// Prefix of this process's holder identity in the Lease.
     #[arg(long, env = "POD_NAME", default_value = "publication-operator")]
     pod_name: String,
     #[command(flatten)]

@@ -45,8 +45,8 @@ pub fn find(name: &str) -> Option<Word> {
 /// A word for people.
 pub fn shown(word: &Word) -> String {
     let mut text = format!("# {}\n\n{}\n", word.name, sentence(word.meaning));
-    text.push_str(&format!("\nStands in: {}\n", bare(word.stands_in)));
-    text.push_str(&format!("\nWhat you do: {}\n", sentence(word.remedy)));
+    text.push_str(&format!("\nAppears in: {}\n", bare(word.stands_in)));
+    text.push_str(&format!("\nWhat to do: {}\n", sentence(word.remedy)));
     let codes: Vec<ErrorCode> =
         word.stands_in.split('`').filter(|part| part.contains('_')).filter_map(code).collect();
     if !codes.is_empty() {

@@ -88,16 +88,33 @@ pub(crate) fn among_members(
     Err(Finding::block(ErrorCode::IncompleteInventory, "B-2", message))
 }
 
-/// B-3 for the control database, B-4.
+/// What every server must have: B-3 for the control database, B-4 for the others.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Capability {
+    ControlDatabase,
+    EntryFormat,
+    QueueSettings,
+    Version,
+}
+
+/// The findings of [`missing_capabilities`].
 pub(crate) fn capabilities(cluster: &PublicationCluster, servers: &[ServerProbe]) -> Vec<Finding> {
+    missing_capabilities(cluster, servers).into_iter().map(|(_, finding)| finding).collect()
+}
+
+/// What each server lacks.
+pub(crate) fn missing_capabilities(
+    cluster: &PublicationCluster,
+    servers: &[ServerProbe],
+) -> Vec<(Capability, Finding)> {
     let of = |server| {
         let found = [
-            control_database(cluster, server),
-            entry_format(server),
-            queue_settings(server),
-            version(cluster, server),
+            (Capability::ControlDatabase, control_database(cluster, server)),
+            (Capability::EntryFormat, entry_format(server)),
+            (Capability::QueueSettings, queue_settings(server)),
+            (Capability::Version, version(cluster, server)),
         ];
-        found.into_iter().flatten()
+        found.into_iter().filter_map(|(capability, finding)| Some((capability, finding?)))
     };
     servers.iter().flat_map(of).collect()
 }

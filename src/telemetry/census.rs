@@ -105,12 +105,7 @@ fn older(oldest: &mut Option<i64>, at: Option<i64>) {
 }
 
 fn outcome_word(outcome: Option<Outcome>) -> &'static str {
-    match outcome {
-        Some(Outcome::Succeeded) => "Succeeded",
-        Some(Outcome::Failed) => "Failed",
-        Some(Outcome::Blocked) => "Blocked",
-        None => NONE,
-    }
+    outcome.map_or(NONE, Into::into)
 }
 
 /// The words that may stand in a status: the only ones that become labels.

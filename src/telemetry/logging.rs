@@ -1,4 +1,4 @@
-//! The log on standard error: for people, or one JSON object a line. What a line is about (the operation) is in its span.
+//! The log on standard error: for people, or one JSON object per line. What a line is about (the operation) is in its span.
 
 use clap::ValueEnum;
 use std::io::IsTerminal;
@@ -11,9 +11,9 @@ type Subscriber = Box<dyn tracing::Subscriber + Send + Sync>;
 /// Format of the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum LogFormat {
-    /// For people.
+    /// Human-readable text.
     Text,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 

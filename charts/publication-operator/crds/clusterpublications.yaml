@@ -53,19 +53,19 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: 'One publication: replaces what a table name points to by a fully built and replicated candidate, on every replica of one ClickHouse cluster. Runs once, like a Job.'
+        description: Replaces a table with a fully built and replicated candidate table, on every replica of one ClickHouse cluster. Runs once, like a Job.
         properties:
           spec:
             description: 'One publication. Immutable: to try again, create another object.'
             properties:
               admissionDeadlineSeconds:
-                description: Seconds after creation after which a publication that was never dispatched fails instead of waiting on.
+                description: The publication fails if the operator has sent no statement this many seconds after the object was created.
                 format: int64
                 maximum: 2592000.0
                 minimum: 1.0
                 type: integer
               candidate:
-                description: 'Fully built table that takes the target''s place: `<target>__pub_<suffix>`, each name used once.'
+                description: Fully built table that replaces the target, named `<target>__pub_<suffix>`. Each name can be used only once.
                 maxLength: 200
                 minLength: 1
                 type: string
@@ -82,7 +82,7 @@ spec:
                     pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                     type: string
                   namespace:
-                    description: Its namespace; the namespace of this object when absent.
+                    description: Namespace of the PublicationCluster. Defaults to the namespace of this object.
                     maxLength: 63
                     minLength: 1
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
@@ -100,8 +100,8 @@ spec:
                   rule: '!self.matches(''\\p{Cc}'')'
               invocationId:
                 description: |-
-                  Identity of the run that asks, for example of a scheduler. Objects of a namespace with the same identity, candidate,
-                  rows and target are one operation, performed once. The object's UID when absent.
+                  Id of the run that requests the publication, such as a scheduler's run id. Objects in one namespace with the same id,
+                  candidate, rows and target are one operation, which runs once. Defaults to the object's UID.
                 maxLength: 256
                 minLength: 1
                 type: string
@@ -110,8 +110,8 @@ spec:
                   rule: '!self.matches(''\\p{Cc}'')'
               rows:
                 description: |-
-                  Number of rows the candidate must have on every replica: `exact`, or `min` and `max` of which one may be
-                  left out. `{exact: 0}` says that empty is meant.
+                  Number of rows the candidate must have on every replica: either `exact`, or one or both of `min` and
+                  `max`. Use `{exact: 0}` to publish an empty table.
                 properties:
                   exact:
                     description: Exactly this number.
@@ -130,19 +130,19 @@ spec:
                     type: integer
                 type: object
                 x-kubernetes-validations:
-                - message: 'rows: give either exact or bounds (min, max), not both and not nothing: use {exact: 0} if an empty table is meant'
+                - message: 'rows: set either exact or bounds (min, max), but not both: use {exact: 0} to publish an empty table'
                   rule: has(self.exact) != (has(self.min) || has(self.max))
                 - message: 'rows: min must not be greater than max: swap or correct the bounds'
                   rule: '!has(self.min) || !has(self.max) || self.min <= self.max'
               target:
-                description: Name under which the data is read. It need not exist yet.
+                description: Name of the table that readers query. The table does not have to exist yet.
                 maxLength: 200
                 minLength: 1
                 type: string
                 x-kubernetes-validations:
                 - message: 'target: must not contain control characters: remove them'
                   rule: '!self.matches(''\\p{Cc}'')'
-                - message: 'target: must contain neither ''__pub_'' nor ''__retired_'' (A-8), which mark candidates and retired tables: name the published table itself'
+                - message: 'target: must contain neither ''__pub_'' nor ''__retired_'' (A-8), which mark candidates and retired tables: use the name of the table that readers query'
                   rule: '!self.contains(''__pub_'') && !self.contains(''__retired_'')'
             required:
             - candidate
@@ -159,32 +159,32 @@ spec:
               message: 'candidate: must begin with the target''s name followed by ''__pub_'' (A-8): build the new table as TARGET__pub_SUFFIX'
               rule: self.candidate.startsWith(self.target + '__pub_')
             - fieldPath: .candidate
-              message: 'candidate: the suffix after ''__pub_'' must begin with a letter or a digit (A-8): use for example a date or a counter'
+              message: 'candidate: the suffix after ''__pub_'' must begin with a letter or a digit (A-8): use a date or a counter, for example'
               rule: '!self.candidate.startsWith(self.target + ''__pub_'') || self.candidate.substring(size(self.target) + 6).matches(''^[\\p{L}\\p{N}]'')'
           status:
-            description: What became of the publication.
+            description: Progress and result of the publication.
             properties:
               authorityVersion:
-                description: Newest `_version` of the record seen; with `facadeRoot` the witness against a lost authority.
+                description: Highest `_version` of the Keeper record seen so far. The operator uses it and `facadeRoot` to detect lost Keeper data.
                 format: int64
                 type: integer
               cause:
-                description: Why the classification is unknown or blocked, or a statement in progress does not progress.
+                description: Why the classification is unknown or blocked, or why a statement is stuck.
                 maxLength: 256
                 type: string
               classification:
-                description: What phase, replicas and DDL queue mean together, for example `PartialInProgress`.
+                description: Summary of the phase, the replicas and the DDL queue, for example `PartialInProgress`.
                 maxLength: 64
                 type: string
               cleanup:
-                description: Latest statement of the cleanup.
+                description: The latest cleanup statement.
                 properties:
                   action:
-                    description: 'What it does: `Publish`, `Retire` (rename the predecessor away) or `Drop`.'
+                    description: 'What it does: `Publish`, `Retire` (rename the old table) or `Drop`.'
                     maxLength: 64
                     type: string
                   entry:
-                    description: Its entry in the distributed DDL queue, once bound.
+                    description: The statement's entry in the distributed DDL queue, once the operator has found it.
                     maxLength: 128
                     type: string
                   queryDigest:
@@ -240,7 +240,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               desired:
-                description: 'Generation that the target is to name: first as the candidate was found, then as the record is bound to it.'
+                description: 'The new table: first as observed under the candidate''s name, then as stored in the Keeper record.'
                 properties:
                   digest:
                     description: Digest of its UUID, engine, schema and replication path.
@@ -255,7 +255,7 @@ spec:
                 - uuid
                 type: object
               dispatchEpoch:
-                description: Number of dispatches of this operation so far.
+                description: Number of statements dispatched for this operation so far.
                 format: int64
                 type: integer
               dispatchTime:
@@ -271,11 +271,11 @@ spec:
                     minLength: 1
                     type: string
                   message:
-                    description: What was found, for a person. Never holds credentials, queries, row values or server messages.
+                    description: What happened. Never contains credentials, queries, row values or server messages.
                     maxLength: 256
                     type: string
                   remedy:
-                    description: What a person does about it, where the code's documentation page does not say it of this.
+                    description: What to do, if this case needs other advice than the documentation page of the code gives.
                     maxLength: 256
                     type: string
                 required:
@@ -286,38 +286,38 @@ spec:
                 maxLength: 128
                 type: string
               facadeRoot:
-                description: Id of the Keeper root of the facade that holds the record.
+                description: Keeper root id of the control table that holds the record.
                 maxLength: 512
                 type: string
               inputsDigest:
-                description: 'After a failed drop: digest of the labels, annotations and PublicationCluster that were there. Others have it tried again.'
+                description: Digest of the labels, annotations and PublicationCluster when a DROP failed. The operator retries the DROP when they change.
                 maxLength: 128
                 type: string
               inventoryDigest:
-                description: Digest of the inventory the operation is bound to.
+                description: Digest of the list of replicas in the Keeper record.
                 maxLength: 128
                 type: string
               observedGeneration:
-                description: Generation of the spec this status speaks of.
+                description: The `metadata.generation` that this status describes.
                 format: int64
                 type: integer
               operationId:
-                description: Identity of the operation, stable across restarts and retries of the same intent.
+                description: Id of the operation. It stays the same across operator restarts and repeated requests for the same publication.
                 maxLength: 128
                 type: string
               outcome:
-                description: 'How it ended: `Succeeded` and `Failed` are final; `Blocked` is fail-closed and may still change. Absent while it runs or waits.'
+                description: Result of the publication. `Succeeded` and `Failed` are final. `Blocked` means that the operator stopped for safety, and can still change. Absent while the publication runs or waits.
                 enum:
                 - Succeeded
                 - Failed
                 - Blocked
                 type: string
               phase:
-                description: Phase of the operation's record in Keeper, from `Prepared` to `Completed`; `Released` and `Abandoned` are other ends.
+                description: Phase of the Keeper record, from `Prepared` to `Completed`. `Released` and `Abandoned` are also final.
                 maxLength: 64
                 type: string
               predecessor:
-                description: 'Generation that the target named before: first as it was found, then as the record is bound to it. Absent when the target did not exist.'
+                description: 'The old table: first as observed, then as stored in the Keeper record. Absent if the target did not exist.'
                 properties:
                   digest:
                     description: Digest of its UUID, engine, schema and replication path.
@@ -332,14 +332,14 @@ spec:
                 - uuid
                 type: object
               publication:
-                description: Statement that publishes.
+                description: The EXCHANGE or RENAME that publishes the new table.
                 properties:
                   action:
-                    description: 'What it does: `Publish`, `Retire` (rename the predecessor away) or `Drop`.'
+                    description: 'What it does: `Publish`, `Retire` (rename the old table) or `Drop`.'
                     maxLength: 64
                     type: string
                   entry:
-                    description: Its entry in the distributed DDL queue, once bound.
+                    description: The statement's entry in the distributed DDL queue, once the operator has found it.
                     maxLength: 128
                     type: string
                   queryDigest:
@@ -352,15 +352,15 @@ spec:
                     type: string
                 type: object
               replicas:
-                description: Evidence by replica, ordered by replica number.
+                description: State of each replica, ordered by replica number.
                 items:
                   description: Evidence on one replica.
                   properties:
                     cleanup:
-                      description: What became of the latest statement of the cleanup here.
+                      description: Result of the latest cleanup statement on this replica.
                       properties:
                         action:
-                          description: '`Retire` (rename the predecessor away) or `Drop`.'
+                          description: '`Retire` (rename the old table) or `Drop`.'
                           maxLength: 64
                           type: string
                         exceptionCode:
@@ -396,7 +396,7 @@ spec:
                       format: int64
                       type: integer
                     state:
-                      description: 'What target and candidate are on this replica: `Pending`, `Committed`, `Retired`, `Cleaned`, `Unobserved` or `Unknown`.'
+                      description: 'State of the target and candidate tables on this replica: `Pending`, `Committed`, `Retired`, `Cleaned`, `Unobserved` or `Unknown`.'
                       maxLength: 64
                       type: string
                     statement:
@@ -412,7 +412,7 @@ spec:
                 maxItems: 64
                 type: array
               replicasCommitted:
-                description: Replicas on which the publication is committed, of all, as `2/2`.
+                description: How many of the replicas serve the new table, for example `2/2`.
                 maxLength: 16
                 type: string
               startTime:

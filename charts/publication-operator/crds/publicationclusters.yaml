@@ -42,13 +42,13 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: How to reach one existing ClickHouse cluster, and who may publish what there. Written by the platform team.
+        description: How to reach one existing ClickHouse cluster, and which namespaces may publish to which databases. Written by the platform team.
         properties:
           spec:
             description: How to reach one existing ClickHouse cluster and who may publish there.
             properties:
               accept:
-                description: Risks the platform takes knowingly, by kind.
+                description: Risks that you accept, so that they do not block publications.
                 properties:
                   dependents:
                     description: Kinds of objects that may depend on a target or candidate without blocking its publication.
@@ -65,7 +65,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   untestedVersions:
-                    description: ClickHouse versions outside the tested range that are accepted all the same, as `MAJOR.MINOR`.
+                    description: ClickHouse versions outside the tested range that you accept, as `MAJOR.MINOR`.
                     items:
                       maxLength: 32
                       minLength: 3
@@ -77,43 +77,43 @@ spec:
                 type: object
               acceptAuthorityLoss:
                 description: |-
-                  Root id of a facade whose records are lost for good, as named by an AUTHORITY_LOST error. The
-                  unresolved publications that relied on it then end Failed.
+                  Keeper root id of a control table whose records are permanently lost. Copy it from the AUTHORITY_LOST error. The
+                  unresolved publications that used it then end as Failed.
                 maxLength: 256
                 type: string
               access:
-                description: 'Who may publish what: pairs of namespaces and databases. Empty: nobody may publish.'
+                description: Which namespaces may publish to which databases. If the list is empty, no namespace may publish.
                 items:
-                  description: These namespaces may publish these databases.
+                  description: Allows some namespaces to publish to some databases.
                   properties:
                     databases:
-                      description: Databases this rule opens to them.
+                      description: Databases that those namespaces may publish to.
                       items:
                         description: One database, or all whose name begins with a prefix.
                         properties:
                           name:
-                            description: The database of exactly this name.
+                            description: Exact name of a database.
                             maxLength: 200
                             minLength: 1
                             type: string
                           prefix:
-                            description: Every database whose name begins with this.
+                            description: Matches every database whose name starts with this prefix.
                             maxLength: 200
                             minLength: 1
                             type: string
                         type: object
                         x-kubernetes-validations:
-                        - message: 'databases: each item has exactly one of name and prefix: split it into two items, or remove one'
+                        - message: 'databases: each item must have exactly one of name and prefix: split it into two items, or remove one'
                           rule: has(self.name) != has(self.prefix)
                       maxItems: 64
                       minItems: 1
                       type: array
                     namespaces:
-                      description: Namespaces whose ClusterPublications this rule admits; only this PublicationCluster's own when absent.
+                      description: Namespaces that this rule allows to publish. Defaults to the namespace of this PublicationCluster.
                       properties:
                         from:
                           default: Same
-                          description: '`Same` admits the namespace of this PublicationCluster, `Selector` those whose labels match.'
+                          description: '`Same` allows the namespace of this PublicationCluster. `Selector` allows the namespaces whose labels match.'
                           enum:
                           - Same
                           - Selector
@@ -150,7 +150,7 @@ spec:
                           type: object
                       type: object
                       x-kubernetes-validations:
-                      - message: 'namespaces: selector goes with from: Selector and with nothing else: set both, or neither for the namespace of this PublicationCluster'
+                      - message: 'namespaces: selector and from: Selector must be used together: set both, or omit both to allow only the namespace of this PublicationCluster'
                         rule: (self.from == 'Selector') == has(self.selector)
                   required:
                   - databases
@@ -158,7 +158,7 @@ spec:
                 maxItems: 64
                 type: array
               auth:
-                description: Credentials of the operator on these servers.
+                description: Credentials that the operator uses on these replicas.
                 properties:
                   secretRef:
                     description: Secret in the same namespace with the keys `username` and `password`. Read when needed, never cached.
@@ -183,38 +183,38 @@ spec:
                 x-kubernetes-validations:
                 - message: 'clusterName: must not contain control characters: remove them'
                   rule: '!self.matches(''\\p{Cc}'')'
-                - message: 'clusterName is immutable: create another PublicationCluster for another cluster'
+                - message: 'clusterName is immutable: create a new PublicationCluster for a different cluster'
                   reason: FieldValueForbidden
                   rule: self == oldSelf
               controlDatabase:
-                description: Existing `Atomic` database that holds the operator's KeeperMap facade. Immutable.
+                description: Existing `Atomic` database that holds the operator's control table (a KeeperMap table). Immutable.
                 maxLength: 200
                 minLength: 1
                 type: string
                 x-kubernetes-validations:
                 - message: 'controlDatabase: must not contain control characters: remove them'
                   rule: '!self.matches(''\\p{Cc}'')'
-                - message: 'controlDatabase is immutable: the facade and its records stay where they are'
+                - message: 'controlDatabase is immutable: the control table cannot be moved, so restore the previous value'
                   reason: FieldValueForbidden
                   rule: self == oldSelf
               declare:
-                description: What the platform vouches for because no catalog can show it.
+                description: Facts that you declare because the operator cannot check them.
                 properties:
                   internalReplication:
                     default: false
-                    description: 'The cluster has `internal_replication` on. Without effect on the tested server versions: they show it themselves (B-1).'
+                    description: The cluster has `internal_replication` on. Has no effect on the tested ClickHouse versions, which report this setting (B-1).
                     type: boolean
                   noRetryingProxy:
                     default: false
-                    description: No proxy or service mesh between the operator and the servers repeats a request by itself.
+                    description: No proxy or service mesh between the operator and the servers retries requests.
                     type: boolean
                 type: object
               history:
-                description: How long what succeeded is kept. Other objects are kept in any case.
+                description: How long succeeded ClusterPublications are kept, and how many receipts.
                 properties:
                   publicationTTLSeconds:
                     default: 604800
-                    description: Seconds after which a ClusterPublication that succeeded is removed; 0 keeps them. Failed and blocked ones stay.
+                    description: Seconds after which a ClusterPublication that succeeded is deleted; 0 keeps it. Failed and blocked ones are always kept.
                     format: int64
                     maximum: 315360000.0
                     minimum: 0.0
@@ -228,23 +228,23 @@ spec:
                     type: integer
                 type: object
               members:
-                description: The servers of the cluster, one endpoint each. Clusters of fewer than two are answered UNSUPPORTED_TOPOLOGY.
+                description: The replicas of the cluster, one endpoint each. Fewer than two replicas give UNSUPPORTED_TOPOLOGY.
                 items:
-                  description: One server of the cluster.
+                  description: One replica of the cluster.
                   properties:
                     endpoint:
-                      description: URL of the server's HTTP interface, `https://HOST:PORT`. It reaches one server, always the same, never a load balancer.
+                      description: URL of the server's HTTP interface, `https://HOST:PORT`. It must always reach the same server, so do not use a load balancer.
                       maxLength: 512
                       minLength: 1
                       type: string
                       x-kubernetes-validations:
                       - message: 'endpoint: must begin with http:// or https:// (lower case): write it as https://HOST:PORT'
                         rule: self.matches('^https?://')
-                      - message: 'endpoint: must not contain user information: put user name and password into the Secret named by spec.auth.secretRef'
+                      - message: 'endpoint: must not contain user information: put the user name and password in the Secret named by spec.auth.secretRef'
                         rule: '!self.contains(''@'')'
-                      - message: 'endpoint: must not have a query or a fragment: the operator sets every ClickHouse setting itself, remove everything after the port'
+                      - message: 'endpoint: must not have a query or a fragment: remove everything after the port, because the operator sets all ClickHouse settings itself'
                         rule: '!self.contains(''?'') && !self.contains(''#'')'
-                      - message: 'endpoint: must be scheme, host and port only, without a path or a trailing slash (B-2, one endpoint reaches one server): write it as https://HOST:PORT'
+                      - message: 'endpoint: must be scheme, host and port only, without a path or a trailing slash (B-2): write it as https://HOST:PORT'
                         rule: '!self.matches(''^https?://'') || self.contains(''@'') || self.contains(''?'') || self.contains(''#'') || self.matches(''^https?://([A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?|\\[[0-9A-Fa-f:.]+\\])(:[1-9][0-9]{0,4})?$'')'
                   required:
                   - endpoint
@@ -258,21 +258,21 @@ spec:
               statementTimeoutSeconds:
                 default: 180
                 description: |-
-                  Seconds that a distributed statement is given. 45 seconds later, one that the DDL queue does not show counts as missing.
-                  What was dispatched keeps the value that it was sent under.
+                  Timeout of an ON CLUSTER statement, in seconds. A statement that is not in the DDL queue 45 seconds after the timeout
+                  counts as missing. A change does not affect statements that were already sent.
                 format: int64
                 maximum: 3600.0
                 minimum: 1.0
                 type: integer
               suspend:
                 default: false
-                description: 'True: nothing new is dispatched, for example during a ClickHouse upgrade. What is in flight is still resolved.'
+                description: If true, the operator starts no new publications, for example during a ClickHouse upgrade. Running ones continue.
                 type: boolean
               tls:
-                description: TLS towards the servers. Without `caRef` an https endpoint's certificate must come from a public authority.
+                description: TLS settings. Without `caRef`, the certificate of an https endpoint must be signed by a public CA.
                 properties:
                   caRef:
-                    description: Certificate authority that signed the servers' certificates; the only one that is trusted.
+                    description: CA that signed the servers' certificates. The operator trusts no other CA.
                     properties:
                       key:
                         default: ca.crt
@@ -319,10 +319,10 @@ spec:
             - message: 'members: every endpoint must use https:// when spec.tls is set: change the endpoints, or remove spec.tls'
               rule: '!has(self.tls) || self.members.all(m, m.endpoint.startsWith(''https://''))'
           status:
-            description: What the last probe of the cluster found.
+            description: Result of the operator's last check of the cluster.
             properties:
               conditions:
-                description: '`Ready` (a publication would be admitted; else the member and the rule it fails), `Reconciling` or `Stalled` (while not ready: it may pass by itself, or somebody must act), `FacadeReady`, and only while true `Suspended`, `DeletionBlocked`, `RepointingBlocked`.'
+                description: '`Ready` is true if the cluster can take publications; otherwise it names the replica and the failed rule, with `Reconciling` (the operator retries) or `Stalled` (you must fix something). `FacadeReady` describes the control table. `Suspended`, `DeletionBlocked` and `RepointingBlocked` appear only while true.'
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -359,17 +359,17 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               facadeRoot:
-                description: Id of the facade's Keeper root (`/publication/<id>`), drawn at its bootstrap. Another one is drawn only after `acceptAuthorityLoss`.
+                description: Id of the control table's Keeper root (`/publication/<id>`), chosen when the table is created. It changes only after `acceptAuthorityLoss`.
                 maxLength: 512
                 type: string
               inventoryDigest:
-                description: Digest of the inventory all members agree on.
+                description: Digest of the list of replicas that every replica reports.
                 maxLength: 128
                 type: string
               members:
-                description: The members as the cluster itself lists them, by replica number.
+                description: The replicas listed in `system.clusters`, ordered by replica number.
                 items:
-                  description: One member as observed.
+                  description: One replica as observed.
                   properties:
                     host:
                       description: Host name in `system.clusters`.
@@ -381,7 +381,7 @@ spec:
                       type: integer
                     reachable:
                       default: false
-                      description: Whether it answered the last probe.
+                      description: Whether the replica responded to the last check.
                       type: boolean
                     replica:
                       description: Replica number in `system.clusters`.
@@ -403,7 +403,7 @@ spec:
                 maxItems: 64
                 type: array
               observedGeneration:
-                description: Generation of the spec this status speaks of.
+                description: The `metadata.generation` that this status describes.
                 format: int64
                 type: integer
             type: object

@@ -102,12 +102,12 @@ rbac.authorization.k8s.io/aggregate-to-{{ . }}: "true"
 {{- if .Values.watchNamespaces }}
 {{- range $index, $namespace := .Values.secrets.namespaces }}
 {{- if not (has $namespace $.Values.watchNamespaces) }}
-{{- fail (printf "secrets.namespaces[%d]: a PublicationCluster in %s would not be seen: add %s to watchNamespaces, or take it out" $index $namespace $namespace) }}
+{{- fail (printf "secrets.namespaces[%d]: the operator does not watch namespace %s: add %s to watchNamespaces, or remove it from secrets.namespaces" $index $namespace $namespace) }}
 {{- end }}
 {{- end }}
 {{- end }}
 {{- if and (gt (int .Values.replicas) 1) (not .Values.leaderElection.enabled) }}
-{{- fail "replicas: more than one would all do the same work: set leaderElection.enabled, or one replica" }}
+{{- fail "replicas: more than one replica needs leader election: set leaderElection.enabled to true, or replicas to 1" }}
 {{- end }}
 {{- end }}
 

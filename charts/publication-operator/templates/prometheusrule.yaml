@@ -20,8 +20,8 @@ spec:
             namespace: {{ include "publication-operator.namespace" . | quote }}
             severity: critical
           annotations:
-            summary: The publication operator is not there, or is not scraped.
-            description: Nothing is published. What was dispatched goes on inside ClickHouse and is judged when the operator is back.
+            summary: The publication operator is down, or Prometheus does not scrape it.
+            description: No tables are published while the operator is down. ClickHouse still runs the statements that were already sent, and the operator checks their results when it is back. Check the operator's pods and its ServiceMonitor.
             {{- include "publication-operator.runbook" (list $docs "alerts.md#publicationoperatorabsent") | nindent 12 }}
         - alert: PublicationNoLeader
           expr: absent(publication_operator_leader{ {{- $selector -}} } == 1)
@@ -30,8 +30,8 @@ spec:
             namespace: {{ include "publication-operator.namespace" . | quote }}
             severity: critical
           annotations:
-            summary: No process of the publication operator leads.
-            description: Nothing is published. What was dispatched goes on inside ClickHouse and is judged when one leads again.
+            summary: No publication operator pod is the leader.
+            description: No tables are published without a leader. ClickHouse still runs the statements that were already sent, and the next leader checks their results. Check the operator's log and its Lease.
             {{- include "publication-operator.runbook" (list $docs "alerts.md#publicationnoleader") | nindent 12 }}
         - alert: PublicationOperatorHalted
           expr: max by (pod) (publication_halted{ {{- $selector -}} }) == 1
@@ -40,7 +40,7 @@ spec:
             severity: critical
           annotations:
             summary: The publication operator halted after a failed correctness check.
-            description: This process dispatches nothing any more, for any publication.
+            description: This operator pod sends no more statements for any publication. Save its log before you restart it.
             {{- include "publication-operator.runbook" (list $docs "errors/INTERNAL_INVARIANT.md") | nindent 12 }}
         - alert: PublicationOneShotViolation
           expr: max by (pod) (publication_one_shot_violations_total{ {{- $selector -}} }) > 0
@@ -49,7 +49,7 @@ spec:
             severity: critical
           annotations:
             summary: A statement was not sent exactly once.
-            description: This process has halted. Keep its log; the DDL queue tells what was executed.
+            description: This operator pod has halted. Save its log, and check system.distributed_ddl_queue to see what ran.
             {{- include "publication-operator.runbook" (list $docs "errors/INTERNAL_INVARIANT.md") | nindent 12 }}
         {{- /* The objects themselves are counted, by every process alike: neither a restart nor a standby changes a maximum. */}}
         - alert: PublicationPartialTerminal
@@ -58,8 +58,8 @@ spec:
             namespace: {{ include "publication-operator.namespace" . | quote }}
             severity: critical
           annotations:
-            summary: A publication ended on some replicas and not on others.
-            description: Readers see old or new data depending on the replica. Nothing is sent again; a person decides.
+            summary: A table was replaced on some replicas, but the statement failed on others.
+            description: Readers see the old or the new table, depending on the replica. The operator will not retry. Follow the PARTIAL_TERMINAL runbook.
             {{- include "publication-operator.runbook" (list $docs "errors/PARTIAL_TERMINAL.md") | nindent 12 }}
         - alert: PublicationOutcomeUnknown
           expr: max(publication_objects{ {{- $selector }}, outcome="Blocked", classification="OutcomeUnknown"}) > 0
@@ -67,8 +67,8 @@ spec:
             namespace: {{ include "publication-operator.namespace" . | quote }}
             severity: critical
           annotations:
-            summary: What became of a publication's statement cannot be proved.
-            description: Both generations stay. Nothing is sent again; a person decides.
+            summary: The operator cannot determine the result of a publication's statement.
+            description: The operator keeps the old and the new table and will not retry. Follow the OUTCOME_UNKNOWN runbook.
             {{- include "publication-operator.runbook" (list $docs "errors/OUTCOME_UNKNOWN.md") | nindent 12 }}
         - alert: PublicationStalled
           {{- /* By cause: one that nobody deletes does not hide the next. */}}
@@ -77,8 +77,8 @@ spec:
             namespace: {{ include "publication-operator.namespace" . | quote }}
             severity: warning
           annotations:
-            summary: "A publication has not gone on by itself for 20 minutes: {{ `{{ $labels.cause }}` }}."
-            description: "Find it with: kubectl get cpub -A; column Reason says why."
+            summary: "A publication has been stalled for 20 minutes: {{ `{{ $labels.cause }}` }}."
+            description: "Run kubectl get cpub -A to find it. The Reason column shows why it is stalled."
             {{- include "publication-operator.runbook" (list $docs "alerts.md#publicationstalled") | nindent 12 }}
         - alert: PublicationWaitingTooLong
           expr: time() - min by (cause) (publication_waiting_oldest_timestamp_seconds{ {{- $selector -}} }) > {{ int .Values.metrics.prometheusRule.waitingSecondsMax }}
@@ -87,7 +87,7 @@ spec:
             namespace: {{ include "publication-operator.namespace" . | quote }}
             severity: warning
           annotations:
-            summary: "A publication that waits was created too long ago: {{ `{{ $labels.cause }}` }}."
-            description: "Find it with: kubectl get cpub -A; column Reason says what it waits for."
+            summary: "A publication has been waiting too long: {{ `{{ $labels.cause }}` }}."
+            description: "Run kubectl get cpub -A to find it. The Reason column shows what it is waiting for."
             {{- include "publication-operator.runbook" (list $docs "alerts.md#publicationwaitingtoolong") | nindent 12 }}
 {{- end }}

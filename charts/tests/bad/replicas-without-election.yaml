@@ -1,3 +1,3 @@
-# expect: replicas: more than one would all do the same work: set leaderElection.enabled, or one replica
+# expect: replicas: more than one replica needs leader election: set leaderElection.enabled to true, or replicas to 1
 leaderElection:
   enabled: false

@@ -1,4 +1,4 @@
-# expect: secrets.namespaces[0]: a PublicationCluster in platform would not be seen: add platform to watchNamespaces, or take it out
+# expect: secrets.namespaces[0]: the operator does not watch namespace platform: add platform to watchNamespaces, or remove it from secrets.namespaces
 watchNamespaces: [shop]
 secrets:
   namespaces: [platform]

@@ -358,19 +358,19 @@ spec:
   validationActions: [Deny]
 
 ---
-# publication-operator 0.1.0 is in namespace publication-system. Next steps:
+# publication-operator 0.1.0 is installed in namespace publication-system. Next steps:
 #
-# 1. Wait until it runs.
+# 1. Wait for the operator to start.
 #
 #   kubectl -n publication-system rollout status deployment/publication-operator
 #
-# 2. Give people and schedulers what they need, in their namespaces.
+# 2. Grant access to people and schedulers in their namespaces.
 #
 #   kubectl -n PLATFORM create rolebinding platform --clusterrole=publication-platform --group=GROUP
 #   kubectl -n TEAM create rolebinding author --clusterrole=publication-author --serviceaccount=TEAM:SCHEDULER
 #
-#   Holders of the roles view, edit and admin have the viewer's, author's and platform's rights already. Verdicts are
-#   nobody's until you bind publication-verdict.
+#   The built-in roles view, edit and admin already include the viewer, author and platform permissions. To allow
+#   someone to create PublicationVerdicts, bind publication-verdict.
 #
 # 3. Create a Secret and a PublicationCluster (config/samples/platform.yaml), and wait until it is Ready.
 #
@@ -379,7 +379,7 @@ spec:
 #
 #   The operator may read Secrets and ConfigMaps by name in every namespace. Set secrets.namespaces to narrow this.
 #
-# 4. Publish (config/samples/author.yaml), and look.
+# 4. Publish a table (config/samples/author.yaml) and check the result.
 #
 #   publication-operator plan -f FILE
 #   kubectl get cpub -A

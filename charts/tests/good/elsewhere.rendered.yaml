@@ -257,8 +257,8 @@ spec:
             namespace: "publication-system"
             severity: critical
           annotations:
-            summary: The publication operator is not there, or is not scraped.
-            description: Nothing is published. What was dispatched goes on inside ClickHouse and is judged when the operator is back.
+            summary: The publication operator is down, or Prometheus does not scrape it.
+            description: No tables are published while the operator is down. ClickHouse still runs the statements that were already sent, and the operator checks their results when it is back. Check the operator's pods and its ServiceMonitor.
             runbook: docs/alerts.md#publicationoperatorabsent
         - alert: PublicationNoLeader
           expr: absent(publication_operator_leader{job="publication-operator-metrics", namespace="publication-system"} == 1)
@@ -267,8 +267,8 @@ spec:
             namespace: "publication-system"
             severity: critical
           annotations:
-            summary: No process of the publication operator leads.
-            description: Nothing is published. What was dispatched goes on inside ClickHouse and is judged when one leads again.
+            summary: No publication operator pod is the leader.
+            description: No tables are published without a leader. ClickHouse still runs the statements that were already sent, and the next leader checks their results. Check the operator's log and its Lease.
             runbook: docs/alerts.md#publicationnoleader
         - alert: PublicationOperatorHalted
           expr: max by (pod) (publication_halted{job="publication-operator-metrics", namespace="publication-system"}) == 1
@@ -277,7 +277,7 @@ spec:
             severity: critical
           annotations:
             summary: The publication operator halted after a failed correctness check.
-            description: This process dispatches nothing any more, for any publication.
+            description: This operator pod sends no more statements for any publication. Save its log before you restart it.
             runbook: docs/errors/INTERNAL_INVARIANT.md
         - alert: PublicationOneShotViolation
           expr: max by (pod) (publication_one_shot_violations_total{job="publication-operator-metrics", namespace="publication-system"}) > 0
@@ -286,7 +286,7 @@ spec:
             severity: critical
           annotations:
             summary: A statement was not sent exactly once.
-            description: This process has halted. Keep its log; the DDL queue tells what was executed.
+            description: This operator pod has halted. Save its log, and check system.distributed_ddl_queue to see what ran.
             runbook: docs/errors/INTERNAL_INVARIANT.md
         - alert: PublicationPartialTerminal
           expr: max(publication_objects{job="publication-operator-metrics", namespace="publication-system", outcome!~"Succeeded|Failed", classification="PartialTerminal"}) > 0
@@ -294,8 +294,8 @@ spec:
             namespace: "publication-system"
             severity: critical
           annotations:
-            summary: A publication ended on some replicas and not on others.
-            description: Readers see old or new data depending on the replica. Nothing is sent again; a person decides.
+            summary: A table was replaced on some replicas, but the statement failed on others.
+            description: Readers see the old or the new table, depending on the replica. The operator will not retry. Follow the PARTIAL_TERMINAL runbook.
             runbook: docs/errors/PARTIAL_TERMINAL.md
         - alert: PublicationOutcomeUnknown
           expr: max(publication_objects{job="publication-operator-metrics", namespace="publication-system", outcome="Blocked", classification="OutcomeUnknown"}) > 0
@@ -303,8 +303,8 @@ spec:
             namespace: "publication-system"
             severity: critical
           annotations:
-            summary: What became of a publication's statement cannot be proved.
-            description: Both generations stay. Nothing is sent again; a person decides.
+            summary: The operator cannot determine the result of a publication's statement.
+            description: The operator keeps the old and the new table and will not retry. Follow the OUTCOME_UNKNOWN runbook.
             runbook: docs/errors/OUTCOME_UNKNOWN.md
         - alert: PublicationStalled
           expr: time() - min by (cause) (publication_stalled_oldest_timestamp_seconds{job="publication-operator-metrics", namespace="publication-system"}) > 1200
@@ -312,8 +312,8 @@ spec:
             namespace: "publication-system"
             severity: warning
           annotations:
-            summary: "A publication has not gone on by itself for 20 minutes: {{ $labels.cause }}."
-            description: "Find it with: kubectl get cpub -A; column Reason says why."
+            summary: "A publication has been stalled for 20 minutes: {{ $labels.cause }}."
+            description: "Run kubectl get cpub -A to find it. The Reason column shows why it is stalled."
             runbook: docs/alerts.md#publicationstalled
         - alert: PublicationWaitingTooLong
           expr: time() - min by (cause) (publication_waiting_oldest_timestamp_seconds{job="publication-operator-metrics", namespace="publication-system"}) > 3600
@@ -322,8 +322,8 @@ spec:
             namespace: "publication-system"
             severity: warning
           annotations:
-            summary: "A publication that waits was created too long ago: {{ $labels.cause }}."
-            description: "Find it with: kubectl get cpub -A; column Reason says what it waits for."
+            summary: "A publication has been waiting too long: {{ $labels.cause }}."
+            description: "Run kubectl get cpub -A to find it. The Reason column shows what it is waiting for."
             runbook: docs/alerts.md#publicationwaitingtoolong
 
 ---
@@ -373,13 +373,13 @@ spec:
   validationActions: [Deny]
 
 ---
-# publication-operator 0.1.0 is in namespace publication-system. Next steps:
+# publication-operator 0.1.0 is installed in namespace publication-system. Next steps:
 #
-# 1. Wait until it runs.
+# 1. Wait for the operator to start.
 #
 #   kubectl -n publication-system rollout status deployment/publication-operator
 #
-# 2. Give people and schedulers what they need, in their namespaces.
+# 2. Grant access to people and schedulers in their namespaces.
 #
 #   kubectl -n PLATFORM create rolebinding platform --clusterrole=publication-platform --group=GROUP
 #   kubectl -n TEAM create rolebinding author --clusterrole=publication-author --serviceaccount=TEAM:SCHEDULER
@@ -390,12 +390,12 @@ spec:
 #   publication-operator doctor --cluster NAME -n PLATFORM
 #
 #
-# 4. Publish (config/samples/author.yaml), and look.
+# 4. Publish a table (config/samples/author.yaml) and check the result.
 #
 #   publication-operator plan -f FILE
 #   kubectl get cpub -A
 #
-# The pod reaches ClickHouse on these ports: 8123, 8443 (networkPolicy.clickhouse).
+# The NetworkPolicy lets the operator reach ClickHouse on these ports: 8123, 8443 (networkPolicy.clickhouse).
 #
 # Helm does not upgrade CRDs. Before the next upgrade:
 #

@@ -818,8 +818,8 @@ spec:
             namespace: "publication-system"
             severity: critical
           annotations:
-            summary: The publication operator is not there, or is not scraped.
-            description: Nothing is published. What was dispatched goes on inside ClickHouse and is judged when the operator is back.
+            summary: The publication operator is down, or Prometheus does not scrape it.
+            description: No tables are published while the operator is down. ClickHouse still runs the statements that were already sent, and the operator checks their results when it is back. Check the operator's pods and its ServiceMonitor.
             runbook_url: https://docs.example/publication-operator/docs/alerts.md#publicationoperatorabsent
         - alert: PublicationNoLeader
           expr: absent(publication_operator_leader{job="publication-operator-metrics", namespace="publication-system"} == 1)
@@ -828,8 +828,8 @@ spec:
             namespace: "publication-system"
             severity: critical
           annotations:
-            summary: No process of the publication operator leads.
-            description: Nothing is published. What was dispatched goes on inside ClickHouse and is judged when one leads again.
+            summary: No publication operator pod is the leader.
+            description: No tables are published without a leader. ClickHouse still runs the statements that were already sent, and the next leader checks their results. Check the operator's log and its Lease.
             runbook_url: https://docs.example/publication-operator/docs/alerts.md#publicationnoleader
         - alert: PublicationOperatorHalted
           expr: max by (pod) (publication_halted{job="publication-operator-metrics", namespace="publication-system"}) == 1
@@ -838,7 +838,7 @@ spec:
             severity: critical
           annotations:
             summary: The publication operator halted after a failed correctness check.
-            description: This process dispatches nothing any more, for any publication.
+            description: This operator pod sends no more statements for any publication. Save its log before you restart it.
             runbook_url: https://docs.example/publication-operator/docs/errors/INTERNAL_INVARIANT.md
         - alert: PublicationOneShotViolation
           expr: max by (pod) (publication_one_shot_violations_total{job="publication-operator-metrics", namespace="publication-system"}) > 0
@@ -847,7 +847,7 @@ spec:
             severity: critical
           annotations:
             summary: A statement was not sent exactly once.
-            description: This process has halted. Keep its log; the DDL queue tells what was executed.
+            description: This operator pod has halted. Save its log, and check system.distributed_ddl_queue to see what ran.
             runbook_url: https://docs.example/publication-operator/docs/errors/INTERNAL_INVARIANT.md
         - alert: PublicationPartialTerminal
           expr: max(publication_objects{job="publication-operator-metrics", namespace="publication-system", outcome!~"Succeeded|Failed", classification="PartialTerminal"}) > 0
@@ -855,8 +855,8 @@ spec:
             namespace: "publication-system"
             severity: critical
           annotations:
-            summary: A publication ended on some replicas and not on others.
-            description: Readers see old or new data depending on the replica. Nothing is sent again; a person decides.
+            summary: A table was replaced on some replicas, but the statement failed on others.
+            description: Readers see the old or the new table, depending on the replica. The operator will not retry. Follow the PARTIAL_TERMINAL runbook.
             runbook_url: https://docs.example/publication-operator/docs/errors/PARTIAL_TERMINAL.md
         - alert: PublicationOutcomeUnknown
           expr: max(publication_objects{job="publication-operator-metrics", namespace="publication-system", outcome="Blocked", classification="OutcomeUnknown"}) > 0
@@ -864,8 +864,8 @@ spec:
             namespace: "publication-system"
             severity: critical
           annotations:
-            summary: What became of a publication's statement cannot be proved.
-            description: Both generations stay. Nothing is sent again; a person decides.
+            summary: The operator cannot determine the result of a publication's statement.
+            description: The operator keeps the old and the new table and will not retry. Follow the OUTCOME_UNKNOWN runbook.
             runbook_url: https://docs.example/publication-operator/docs/errors/OUTCOME_UNKNOWN.md
         - alert: PublicationStalled
           expr: time() - min by (cause) (publication_stalled_oldest_timestamp_seconds{job="publication-operator-metrics", namespace="publication-system"}) > 1200
@@ -873,8 +873,8 @@ spec:
             namespace: "publication-system"
             severity: warning
           annotations:
-            summary: "A publication has not gone on by itself for 20 minutes: {{ $labels.cause }}."
-            description: "Find it with: kubectl get cpub -A; column Reason says why."
+            summary: "A publication has been stalled for 20 minutes: {{ $labels.cause }}."
+            description: "Run kubectl get cpub -A to find it. The Reason column shows why it is stalled."
             runbook_url: https://docs.example/publication-operator/docs/alerts.md#publicationstalled
         - alert: PublicationWaitingTooLong
           expr: time() - min by (cause) (publication_waiting_oldest_timestamp_seconds{job="publication-operator-metrics", namespace="publication-system"}) > 7200
@@ -883,8 +883,8 @@ spec:
             namespace: "publication-system"
             severity: warning
           annotations:
-            summary: "A publication that waits was created too long ago: {{ $labels.cause }}."
-            description: "Find it with: kubectl get cpub -A; column Reason says what it waits for."
+            summary: "A publication has been waiting too long: {{ $labels.cause }}."
+            description: "Run kubectl get cpub -A to find it. The Reason column shows what it is waiting for."
             runbook_url: https://docs.example/publication-operator/docs/alerts.md#publicationwaitingtoolong
 
 ---
@@ -959,19 +959,19 @@ spec:
   validationActions: [Deny]
 
 ---
-# publication-operator 0.1.0 is in namespace publication-system. Next steps:
+# publication-operator 0.1.0 is installed in namespace publication-system. Next steps:
 #
-# 1. Wait until it runs.
+# 1. Wait for the operator to start.
 #
 #   kubectl -n publication-system rollout status deployment/publication-operator
 #
-# 2. Give people and schedulers what they need, in their namespaces.
+# 2. Grant access to people and schedulers in their namespaces.
 #
 #   kubectl -n PLATFORM create rolebinding platform --clusterrole=publication-platform --group=GROUP
 #   kubectl -n TEAM create rolebinding author --clusterrole=publication-author --serviceaccount=TEAM:SCHEDULER
 #
-#   Holders of the roles view, edit and admin have the viewer's, author's and platform's rights already. Verdicts are
-#   nobody's until you bind publication-verdict.
+#   The built-in roles view, edit and admin already include the viewer, author and platform permissions. To allow
+#   someone to create PublicationVerdicts, bind publication-verdict.
 #
 # 3. Create a Secret and a PublicationCluster (config/samples/platform.yaml), and wait until it is Ready.
 #
@@ -980,12 +980,12 @@ spec:
 #
 #   The operator may read Secrets and ConfigMaps by name in every namespace. Set secrets.namespaces to narrow this.
 #
-# 4. Publish (config/samples/author.yaml), and look.
+# 4. Publish a table (config/samples/author.yaml) and check the result.
 #
 #   publication-operator plan -f FILE
 #   kubectl get cpub -A
 #
-# The pod reaches ClickHouse on these ports: 8443 (networkPolicy.clickhouse).
+# The NetworkPolicy lets the operator reach ClickHouse on these ports: 8443 (networkPolicy.clickhouse).
 #
 # Helm does not upgrade CRDs. Before the next upgrade:
 #

@@ -320,25 +320,25 @@ spec:
               memory: 64Mi
 
 ---
-# publication-operator 0.1.0 is in namespace data-system. Next steps:
+# publication-operator 0.1.0 is installed in namespace data-system. Next steps:
 #
-# 1. Wait until it runs.
+# 1. Wait for the operator to start.
 #
 #   kubectl -n data-system rollout status deployment/publisher
 #
-# 2. Give people and schedulers what they need, in their namespaces.
+# 2. Grant access to people and schedulers in their namespaces.
 #
-#   personas.create is false: roles for them are made elsewhere.
+#   personas.create is false, so you must create these roles yourself.
 #
 # 3. Create a Secret and a PublicationCluster (config/samples/platform.yaml), and wait until it is Ready.
 #
 #   kubectl -n PLATFORM wait pubc/NAME --for=condition=Ready --timeout=2m
 #   publication-operator doctor --cluster NAME -n PLATFORM
 #
-#   The operator reads Secrets and ConfigMaps in: platform, platform-test. A PublicationCluster elsewhere
-#   cannot be used.
+#   The operator reads Secrets and ConfigMaps in: platform, platform-test. A PublicationCluster in any
+#   other namespace will not work.
 #
-# 4. Publish (config/samples/author.yaml), and look.
+# 4. Publish a table (config/samples/author.yaml) and check the result.
 #
 #   publication-operator plan -f FILE
 #   kubectl get cpub -A

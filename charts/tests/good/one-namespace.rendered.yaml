@@ -264,15 +264,15 @@ spec:
   validationActions: [Deny]
 
 ---
-# publication-operator 0.1.0 is in namespace publication-system and watches shop. Next steps:
+# publication-operator 0.1.0 is installed in namespace publication-system and watches shop. Next steps:
 #
-# 1. Wait until it runs.
+# 1. Wait for the operator to start.
 #
 #   kubectl -n publication-system rollout status deployment/publication-operator
 #
-# 2. Give people and schedulers what they need, in their namespaces.
+# 2. Grant access to people and schedulers in their namespaces.
 #
-#   personas.create is false: roles for them are made elsewhere.
+#   personas.create is false, so you must create these roles yourself.
 #
 # 3. Create a Secret and a PublicationCluster (config/samples/platform.yaml), and wait until it is Ready.
 #
@@ -280,7 +280,7 @@ spec:
 #   publication-operator doctor --cluster NAME -n PLATFORM
 #
 #
-# 4. Publish (config/samples/author.yaml), and look.
+# 4. Publish a table (config/samples/author.yaml) and check the result.
 #
 #   publication-operator plan -f FILE
 #   kubectl get cpub -A

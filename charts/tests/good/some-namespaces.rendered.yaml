@@ -555,13 +555,13 @@ spec:
   validationActions: [Deny]
 
 ---
-# publication-operator 0.1.0 is in namespace publication-system and watches platform, shop, 2026. Next steps:
+# publication-operator 0.1.0 is installed in namespace publication-system and watches platform, shop, 2026. Next steps:
 #
-# 1. Wait until it runs.
+# 1. Wait for the operator to start.
 #
 #   kubectl -n publication-system rollout status deployment/publication-operator
 #
-# 2. Give people and schedulers what they need, in their namespaces.
+# 2. Grant access to people and schedulers in their namespaces.
 #
 #   kubectl -n PLATFORM create rolebinding platform --clusterrole=publication-platform --group=GROUP
 #   kubectl -n TEAM create rolebinding author --clusterrole=publication-author --serviceaccount=TEAM:SCHEDULER
@@ -571,10 +571,10 @@ spec:
 #   kubectl -n PLATFORM wait pubc/NAME --for=condition=Ready --timeout=2m
 #   publication-operator doctor --cluster NAME -n PLATFORM
 #
-#   The operator reads Secrets and ConfigMaps in: platform. A PublicationCluster elsewhere
-#   cannot be used.
+#   The operator reads Secrets and ConfigMaps in: platform. A PublicationCluster in any
+#   other namespace will not work.
 #
-# 4. Publish (config/samples/author.yaml), and look.
+# 4. Publish a table (config/samples/author.yaml) and check the result.
 #
 #   publication-operator plan -f FILE
 #   kubectl get cpub -A

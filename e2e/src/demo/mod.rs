@@ -45,10 +45,12 @@ impl Failure {
 
     fn remedy(&self, standing: bool) -> String {
         match &self.error {
-            Error::Missing { remedy, .. } => format!("{remedy}, then make demo again"),
-            _ if standing => "run it again; with KEEP=1 everything is left running where it fails".to_owned(),
-            Error::Timeout { .. } => "run it again, with less running beside it".to_owned(),
-            _ => "see the log above; make demo checks the tools and builds the operator anew".to_owned(),
+            Error::Missing { remedy, .. } => format!("{remedy}, then run make demo again"),
+            _ if standing => {
+                "run make demo KEEP=1, which leaves everything running after a failure".to_owned()
+            }
+            Error::Timeout { .. } => "run make demo again when the machine is less busy".to_owned(),
+            _ => "see the log above; make demo checks the tools and rebuilds the operator".to_owned(),
         }
     }
 
@@ -136,7 +138,7 @@ async fn run(ui: &Terminal) -> Result<ExitCode> {
     let code = match &outcome {
         Ok(Ok(())) => {
             let took = seconds(ui.elapsed());
-            ui.line(&ui.paint(GOOD, &format!("  Everything above was proved. {took} in all.")));
+            ui.line(&ui.paint(GOOD, &format!("  All checks passed in {took}.")));
             0
         }
         Ok(Err(failure)) => {
@@ -157,7 +159,7 @@ async fn run(ui: &Terminal) -> Result<ExitCode> {
     let ours = env.as_ref().is_none_or(|env| env.control_plane.is_ours());
     drop(env);
     if ours {
-        ui.line(&format!("nothing is left running ({} in all)", seconds(ui.elapsed())));
+        ui.line(&format!("nothing is left running (total time {})", seconds(ui.elapsed())));
     }
     Ok(ExitCode::from(code))
 }
@@ -210,19 +212,19 @@ fn keep_running(ui: &Terminal, env: &Environment) {
     ui.quote(&format!("export KUBECONFIG={}", env.control_plane.kubeconfig().display()));
     ui.quote(&format!("alias kubectl={}", shown(paths::tool("kubectl"), "kubectl")));
     ui.quote(&format!("alias publication-operator={}", shown(paths::operator(), "publication-operator")));
-    ui.text("The operator's view:");
+    ui.text("Commands to try:");
     ui.quote(
-        "publication-operator doctor --cluster analytics -n platform       # the cluster, rule by rule; reads only",
+        "publication-operator doctor --cluster analytics -n platform       # checks the cluster; read-only",
     );
-    ui.quote("publication-operator plan -f config/samples/author.yaml           # what was done already is not done again");
+    ui.quote("publication-operator plan -f config/samples/author.yaml           # this publication has already finished");
     ui.quote(
         "publication-operator status orders-20261130 -n shop               # what happened on each replica",
     );
     ui.quote("publication-operator inspect --cluster analytics -n platform --database shop --target orders");
     ui.quote("kubectl -n shop describe cpub orders-20261130                     # conditions, events");
-    ui.text("The same run asking twice: Succeeded, and nothing is sent:");
+    ui.text("Repeat a request with the same invocationId. It succeeds, and the operator sends no statement:");
     ui.quote("sed 's/name: customers-1/name: again/' config/samples/author-first.yaml | kubectl apply -f -");
-    ui.text("SQL on each member, past the operator (a user of the demo's own):");
+    ui.text("Query each replica directly, as the demo's ClickHouse user:");
     for member in &env.cluster.members {
         ui.quote(&format!(
             "{}  # {}",
@@ -233,5 +235,5 @@ fn keep_running(ui: &Terminal, env: &Environment) {
     table_of_your_own(ui, env);
     ui.text(&format!("Logs: {}", env.work.path().display()));
     ui.line("");
-    ui.line(&ui.paint(STRONG, "Ctrl-C here stops everything; nothing is left behind."));
+    ui.line(&ui.paint(STRONG, "Press Ctrl-C here to stop and remove everything."));
 }

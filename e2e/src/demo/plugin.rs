@@ -29,7 +29,7 @@ impl<'a> Plugin<'a> {
 
     /// Its lines, until the object is as wanted; one that is final is watched to the end.
     pub async fn follow(&mut self, ui: &Terminal, wanted: impl Fn(&Value) -> bool) -> Result<Value> {
-        let what = format!("{} is watched", self.name);
+        let what = format!("watching {}", self.name);
         let lines = self.lines(ui, &wanted);
         let read = ui.during(&what, tokio::time::timeout(WITHIN, lines)).await;
         read.map_err(|_| Error::Timeout { what, within: WITHIN, last: String::new() })?

@@ -79,8 +79,7 @@ pub fn show_tables(
     tables: &Tables,
     names: &[(Uuid, &str)],
 ) {
-    let mut rows =
-        vec![["member", "table", "      rows", "generation (UUID of the table)", ""].map(str::to_owned)];
+    let mut rows = vec![["replica", "table", "      rows", "table UUID", ""].map(str::to_owned)];
     for (member, found) in env.cluster.members.iter().zip(tables) {
         for (name, table) in found {
             let which = names.iter().find(|(uuid, _)| *uuid == table.generation).map_or("", |(_, w)| w);
@@ -103,7 +102,7 @@ pub fn generation(tables: &Tables, name: &str) -> Result<Uuid> {
     if all.all(|other| other == Some(first)) {
         return Ok(first);
     }
-    Err(Error::other(name, "the replicas have different generations"))
+    Err(Error::other(name, "the table has different UUIDs on the replicas"))
 }
 
 /// Every replica serves exactly this table under the target's name, and has no other of this target.
@@ -116,7 +115,7 @@ pub fn expect_only(tables: &Tables, sample: &Sample, wanted: &Table) -> Result<(
 pub async fn expect_dropped(env: &Environment, generation: Uuid) -> Result<()> {
     let statement = format!("SELECT database, name FROM system.tables WHERE uuid = '{generation}'");
     for member in &env.cluster.members {
-        expect("tables of the old generation", &member.rows(&statement).await?, &Vec::new())?;
+        expect("tables with the old table's UUID", &member.rows(&statement).await?, &Vec::new())?;
     }
     Ok(())
 }
@@ -154,7 +153,7 @@ fn hosts(env: &Environment, entry: &DdlEntry) -> String {
         let state = match entry.finished.get(&member.spec.ddl_host_id()) {
             Some((code, _)) => format!("finished, code {code}"),
             None if entry.active.contains(&member.spec.ddl_host_id()) => "active".to_owned(),
-            None => "not begun".to_owned(),
+            None => "not started".to_owned(),
         };
         said.push(format!("{}: {state}", called(&member.spec)));
     }
@@ -192,11 +191,11 @@ pub async fn exchanges(env: &Environment, sample: &Sample) -> Result<usize> {
 
 pub async fn slot(env: &Environment, operation: &str) -> Result<Slot> {
     let slots = env.slots().await?;
-    slots.into_iter().find(|slot| slot.operation_id == operation).context("the operation's slot in Keeper")
+    slots.into_iter().find(|slot| slot.operation_id == operation).context("the operation's Keeper record")
 }
 
 pub fn show_slot(ui: &Terminal, sample: &Sample, slot: &Slot) {
-    let heading = ["slot of", "phase", "version", "dispatches", "operation"].map(str::to_owned);
+    let heading = ["record of", "phase", "version", "dispatches", "operation"].map(str::to_owned);
     let row = [
         format!("{}.{}", sample.database, sample.target),
         slot.phase.clone(),

@@ -37,7 +37,7 @@ fn of_log<T>(result: Result<T>, log: impl AsRef<Path>) -> Result<T, Failure> {
 }
 
 pub async fn start(ui: &Terminal) -> Result<Environment, Failure> {
-    ui.title("1  Set-up: everything on this machine, nothing of it stays");
+    ui.title("1  Set-up: everything runs on this machine and is removed at the end");
     check_tools()?;
     let work = WorkDir::temporary("demo")?;
     let dir = work.path().to_owned();

@@ -47,7 +47,7 @@ async fn apply<'a>(ui: &Terminal, env: &'a Environment, file: &str, sample: &Sam
 pub async fn existing_target(ui: &Terminal, env: &Environment) -> Result<()> {
     let sample = Sample::load(samples::AUTHOR)?;
     let new_rows = sample.exact_rows()?;
-    ui.title("2  A live table, and the candidate that is to take its place");
+    ui.title("2  A live table, and the candidate table that will replace it");
     let fill = async {
         env.cluster.table_with_rows(&sample.database, &sample.target, OLD_ROWS, 0).await?;
         env.cluster.table_with_rows(&sample.database, &sample.candidate, new_rows, 0).await
@@ -60,30 +60,28 @@ pub async fn existing_target(ui: &Terminal, env: &Environment) -> Result<()> {
     let names = [(old, "old"), (new, "new")];
     proof::show_tables(ui, env, &sample, &before, &names);
 
-    ui.title("3  The author applies one manifest, the operator does the rest");
+    ui.title("3  You apply one manifest, and the operator does the rest");
     let mut watch = apply(ui, env, samples::AUTHOR, &sample).await?;
     let object = watch.follow(ui, succeeded).await?;
 
-    ui.title("4  The proof, read past the operator");
+    ui.title("4  Checking the result directly in ClickHouse and Keeper");
     let after = proof::tables(env, &sample).await?;
     ui.text("Tables on each replica now:");
     proof::show_tables(ui, env, &sample, &after, &names);
     proof::expect_only(&after, &sample, &Table { rows: new_rows, generation: new })?;
     proof::expect_dropped(env, old).await?;
-    ui.proved(
-        "every replica serves the new generation; the candidate's name and the old generation are gone",
-    );
+    ui.proved("every replica serves the new table; the old table and the candidate's name are gone");
 
     let operation = operation(&object)?;
     let entries = proof::entries(env, &operation).await?;
     ui.line("");
-    ui.text(
-        "What the operator sent to the cluster, as it lies in Keeper (entry, statement, log_comment, hosts):",
-    );
+    ui.text("The operator's statements in the DDL queue (entry, statement, log_comment, replicas):");
     proof::show_entries(ui, env, &entries);
     proof::expect_entries(env, &entries, &[("EXCHANGE", 1), ("RENAME", 1), ("DROP", 1)])?;
     expect("EXCHANGE entries in Keeper", &proof::exchanges(env, &sample).await?, &1)?;
-    ui.proved("exactly one EXCHANGE, finished with code 0 on both hosts; one RENAME and one DROP cleaned up");
+    ui.proved(
+        "exactly one EXCHANGE, finished with code 0 on both replicas; one RENAME and one DROP cleaned up",
+    );
 
     slot(ui, env, &sample, &operation).await?;
     kubectl(ui, env, &["-n", NAMESPACE, "get", "cpub"]).await?;
@@ -94,18 +92,18 @@ pub async fn existing_target(ui: &Terminal, env: &Environment) -> Result<()> {
 
 async fn slot(ui: &Terminal, env: &Environment, sample: &Sample, operation: &str) -> Result<()> {
     ui.line("");
-    ui.text("The target's slot in Keeper, the only authority on what may be sent:");
+    ui.text("The table's Keeper record, which decides whether the operator may send a statement:");
     let slot = proof::slot(env, operation).await?;
     proof::show_slot(ui, sample, &slot);
-    expect("phase of the slot", &slot.phase.as_str(), &"COMPLETED")?;
-    ui.proved("the slot is closed: nothing of this operation can be sent again");
+    expect("phase of the Keeper record", &slot.phase.as_str(), &"COMPLETED")?;
+    ui.proved("the Keeper record is COMPLETED, so no statement of this operation can be sent again");
     Ok(())
 }
 
 /// Chapter 5: the first publication of a name.
 pub async fn absent_target(ui: &Terminal, env: &Environment) -> Result<()> {
     let sample = Sample::load(samples::AUTHOR_FIRST)?;
-    ui.title("5  The same for a target that does not exist yet");
+    ui.title("5  Publishing a table that does not exist yet");
     let fill = env.cluster.table_with_rows(&sample.database, &sample.candidate, CUSTOMERS, 0);
     ui.step("create and fill", fill, |()| format!("{} rows on each replica", grouped(CUSTOMERS))).await?;
     let before = proof::tables(env, &sample).await?;
@@ -123,7 +121,7 @@ pub async fn absent_target(ui: &Terminal, env: &Environment) -> Result<()> {
     proof::show_entries(ui, env, &entries);
     proof::expect_entries(env, &entries, &[("EXCHANGE", 0), ("RENAME", 1), ("DROP", 0)])?;
     let slot = proof::slot(env, &operation).await?;
-    expect("phase of the slot", &slot.phase.as_str(), &"COMPLETED")?;
+    expect("phase of the Keeper record", &slot.phase.as_str(), &"COMPLETED")?;
     ui.proved("one RENAME and nothing else: there was nothing to exchange and nothing to clean up");
     Ok(())
 }
@@ -132,7 +130,7 @@ pub async fn absent_target(ui: &Terminal, env: &Environment) -> Result<()> {
 pub async fn paused_replica(ui: &Terminal, env: &Environment) -> Result<()> {
     let (sample, sed) = Sample::load(samples::AUTHOR)?.next_day(NEXT_ROWS)?;
     let (first, paused) = (called(&env.cluster.member(0)?.spec), called(&env.cluster.member(PAUSED)?.spec));
-    ui.title("6  A fault on purpose: replica 2 stops taking statements in the middle of the swap");
+    ui.title("6  A deliberate fault: replica 2 stops running DDL in the middle of the swap");
     let fill = env.cluster.table_with_rows(&sample.database, &sample.candidate, NEXT_ROWS, 0);
     let said = format!("{} with {} rows", sample.candidate, grouped(NEXT_ROWS));
     ui.step("the next day's candidate", fill, |()| said).await?;
@@ -143,7 +141,7 @@ pub async fn paused_replica(ui: &Terminal, env: &Environment) -> Result<()> {
     let member = env.cluster.member(PAUSED)?;
     member.ddl_pause().await?;
     ui.text(&format!("{paused}:"));
-    ui.text("a slow ON CLUSTER statement holds its DDL worker; the server still answers queries.");
+    ui.text("a slow ON CLUSTER statement blocks its DDL worker; the server still answers queries.");
 
     let mut watch = Watch::begin(env, NAMESPACE, &sample.name).await?;
     ui.command(&format!("sed '{sed}' {} \\\n    | kubectl apply -f -", samples::AUTHOR));
@@ -168,11 +166,11 @@ pub async fn paused_replica(ui: &Terminal, env: &Environment) -> Result<()> {
     expect("statements sent so far", &sent.len(), &1)?;
     expect_partial(&between, &sample, (old, new))?;
     expect("EXCHANGE entries in Keeper", &proof::exchanges(env, &sample).await?, &1)?;
-    ui.proved(&format!("{first} serves the new generation, {paused} the old one;"));
+    ui.proved(&format!("{first} serves the new table, {paused} the old one;"));
     ui.text("    the operator waits and sends nothing more");
 
     ui.line("");
-    ui.text(&format!("{paused}: the slow statement is killed."));
+    ui.text(&format!("{paused}: the demo kills the slow statement."));
     member.ddl_resume().await?;
     watch.follow(ui, succeeded).await?;
     let after = proof::tables(env, &sample).await?;
@@ -184,13 +182,15 @@ pub async fn paused_replica(ui: &Terminal, env: &Environment) -> Result<()> {
     proof::expect_entries(env, &entries, &[("EXCHANGE", 1), ("RENAME", 1), ("DROP", 1)])?;
     expect("EXCHANGE entries in Keeper", &proof::exchanges(env, &sample).await?, &1)?;
     proof::expect_dropped(env, old).await?;
-    ui.proved("converged; EXCHANGE entries for this candidate in Keeper: still 1");
+    ui.proved(
+        "both replicas serve the new table, and Keeper still has one EXCHANGE entry for this candidate",
+    );
     slot(ui, env, &sample, &operation).await
 }
 
 fn expect_partial(tables: &Tables, sample: &Sample, (old, new): (uuid::Uuid, uuid::Uuid)) -> Result<()> {
     let served: Vec<_> = tables.iter().map(|t| t.get(&sample.target).map(|t| t.generation)).collect();
-    expect("generations served by replicas 1 and 2", &served, &vec![Some(new), Some(old)])
+    expect("tables served by replicas 1 and 2", &served, &vec![Some(new), Some(old)])
 }
 
 pub async fn summary(ui: &Terminal, env: &Environment) -> Result<()> {
@@ -207,13 +207,13 @@ pub async fn summary(ui: &Terminal, env: &Environment) -> Result<()> {
         );
     }
     for line in [
-        "The second exchange came late on replica 2, because its DDL worker was held, and was not sent again.",
-        "Keeper holds 2 EXCHANGE entries, one for each publication of shop.orders, and not one more.",
-        "Old generations were dropped only after every replica was proved to serve the new one.",
+        "Replica 2 ran the second EXCHANGE late because its DDL worker was blocked. The operator did not resend it.",
+        "Keeper has exactly 2 EXCHANGE entries, one for each publication of shop.orders.",
+        "The operator dropped each old table only after it verified that every replica served the new table.",
     ] {
         ui.text(line);
     }
     ui.line("");
-    ui.text("Next: config/samples/ for the platform's and the author's side, charts/ to install, README.md for limits.");
+    ui.text("Next: config/samples/ has example manifests, charts/ has the Helm chart, and README.md lists the limits.");
     Ok(())
 }

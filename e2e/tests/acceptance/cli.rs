@@ -172,7 +172,7 @@ async fn absent_target(s: &mut Stage) -> Result<()> {
         publication_e2e::cluster::CLUSTER
     );
     expect("statements", &steps(&report), &vec![rename])?;
-    said(&report, "warn", "", "does not exist on any member: it will be created by RENAME")
+    said(&report, "warn", "", "does not exist on any replica. RENAME will create it")
 }
 
 // proves: B-7
@@ -326,7 +326,11 @@ async fn by_a_program(s: &mut Stage) -> Result<()> {
     let output = run(kubeconfig, &[&["inspect"][..], &at, &typo].concat(), "").await?;
     let shown = text(&output);
     expect(&shown, &output.status.code(), &Some(0))?;
-    expect(&shown, &shown.contains("no table on any member, no record in Keeper. Is it mistyped?"), &true)?;
+    expect(
+        &shown,
+        &shown.contains("no such table on any replica, and no Keeper record. Check the spelling"),
+        &true,
+    )?;
     let decide =
         [&["adjudicate"][..], &at, &["--decision", "Rebound", "--reason", "a test", "-o", "json"]].concat();
     let output = run(kubeconfig, &decide, "").await?;

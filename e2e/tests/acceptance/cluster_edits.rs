@@ -87,8 +87,11 @@ async fn edited(s: &mut Stage) -> Result<()> {
     s.expect_entries(1, 0, 0).await?;
     // Names of the cluster and of its control table are no edit at all.
     for (field, words) in [
-        ("clusterName", "clusterName is immutable: create another PublicationCluster for another cluster"),
-        ("controlDatabase", "controlDatabase is immutable: the facade and its records stay where they are"),
+        ("clusterName", "clusterName is immutable: create a new PublicationCluster for a different cluster"),
+        (
+            "controlDatabase",
+            "controlDatabase is immutable: the control table cannot be moved, so restore the previous value",
+        ),
     ] {
         let mut cluster = s.env.publication_cluster();
         cluster["spec"][field] = "another".into();

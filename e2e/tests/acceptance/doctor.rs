@@ -84,11 +84,11 @@ async fn healthy(s: &mut Stage) -> Result<()> {
     let report = doctor(s, 0).await?;
     expect("verdict", &report["verdict"], &json!("healthy"))?;
     for (check, part) in [
-        ("endpoints", "2 endpoints answer"),
-        ("topology", "one shard, 2 replicas"),
-        ("facade", "is the same on every member"),
-        ("binding", "bound to cluster main"),
-        ("grants", "what every publication takes"),
+        ("endpoints", "2 endpoints respond"),
+        ("topology", "one shard with the same 2 replicas"),
+        ("facade", "is the same on every replica"),
+        ("binding", "binding to cluster main"),
+        ("grants", "has the required grants"),
     ] {
         said(&report, "ok", check, part)?;
     }
@@ -160,7 +160,7 @@ async fn self_test(s: &mut Stage) -> Result<()> {
     let steps = report["selfTest"].as_array().map_or(0, Vec::len);
     expect("steps that are told", &steps, &11)?;
     let stale = &report["selfTest"][4]["outcome"];
-    expect("the stale swap", stale, &json!("acknowledged, and moved nothing, as it must"))?;
+    expect("the stale swap", stale, &json!("acknowledged, and changed nothing, as expected"))?;
     expect("scratch tables left", &scratch(s).await?, &Vec::<String>::new())?;
     expect("slots", &keeper(s).await?.0, &slots)
 }
@@ -174,7 +174,7 @@ async fn self_test_fails(s: &mut Stage) -> Result<()> {
     let before = s.env.ddl_entries().await?;
     let report = told(s, &["--self-test"], 1).await?;
     said(&report, "block", "self-test: EXCHANGE", &format!("{} code 60", s.member_name(1)))?;
-    said(&report, "ok", "self-test: clean-up", "gone from every member")?;
+    said(&report, "ok", "self-test: clean-up", "dropped on every replica")?;
     let entries = since(s, &before).await?;
     expect("EXCHANGE entries in Keeper", &count_kind(&entries, "EXCHANGE", None), &1)?;
     expect("scratch tables left", &scratch(s).await?, &Vec::<String>::new())?;
@@ -186,7 +186,7 @@ async fn self_test_fails(s: &mut Stage) -> Result<()> {
     let steps = report["selfTest"].as_array().cloned().unwrap_or_default();
     let said = steps.iter().any(|step| {
         let outcome = step["outcome"].as_str().unwrap_or_default();
-        outcome.starts_with("the answer was lost; done on every member")
+        outcome.starts_with("the response was lost; finished on every replica")
     });
     expect(&format!("a lost answer is told in {report:#}"), &said, &true)?;
     let entries = since(s, &before).await?;

@@ -253,7 +253,12 @@ async fn on_one_member(s: &mut Stage) -> Result<()> {
         expect(&format!("facades of member {member}"), &found.trim(), &wanted)?;
     }
     let report = beside.doctor(s, 2).await?;
-    expect(&format!("names who is waited for: {report:#}"), &report.to_string().contains(&waits), &true)?;
+    let unfinished = format!("Its CREATE TABLE has not finished on {}", second.spec.shown());
+    expect(
+        &format!("names who is waited for: {report:#}"),
+        &report.to_string().contains(&unfinished),
+        &true,
+    )?;
     // No look spans the change: it would see a member without the facade, and then a queue that is done with it.
     s.env.operator(0)?.kill9().await?;
     second.ddl_resume().await?;

@@ -8,14 +8,14 @@ use kube::core::{Selector, SelectorExt};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// These namespaces may publish these databases.
+/// Allows some namespaces to publish to some databases.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AccessRule {
-    /// Namespaces whose ClusterPublications this rule admits; only this PublicationCluster's own when absent.
+    /// Namespaces that this rule allows to publish. Defaults to the namespace of this PublicationCluster.
     #[serde(default, skip_serializing_if = "NamespacePolicy::is_default")]
     pub namespaces: NamespacePolicy,
-    /// Databases this rule opens to them.
+    /// Databases that those namespaces may publish to.
     #[schemars(length(min = 1, max = 64))]
     pub databases: Vec<DatabasePattern>,
 }
@@ -24,10 +24,10 @@ pub struct AccessRule {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = Rule::new("(self.from == 'Selector') == has(self.selector)").message(
-    "namespaces: selector goes with from: Selector and with nothing else: set both, or neither for the namespace of this PublicationCluster"
+    "namespaces: selector and from: Selector must be used together: set both, or omit both to allow only the namespace of this PublicationCluster"
 ))]
 pub struct NamespacePolicy {
-    /// `Same` admits the namespace of this PublicationCluster, `Selector` those whose labels match.
+    /// `Same` allows the namespace of this PublicationCluster. `Selector` allows the namespaces whose labels match.
     #[serde(default)]
     pub from: NamespaceFrom,
     /// Label selector on namespaces, with `from: Selector`. An empty selector matches every namespace.
@@ -49,14 +49,14 @@ pub enum NamespaceFrom {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = Rule::new("has(self.name) != has(self.prefix)").message(
-    "databases: each item has exactly one of name and prefix: split it into two items, or remove one"
+    "databases: each item must have exactly one of name and prefix: split it into two items, or remove one"
 ))]
 pub struct DatabasePattern {
-    /// The database of exactly this name.
+    /// Exact name of a database.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 200))]
     pub name: Option<String>,
-    /// Every database whose name begins with this.
+    /// Matches every database whose name starts with this prefix.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 200))]
     pub prefix: Option<String>,

@@ -25,7 +25,7 @@ use super::rules;
     namespaced,
     status = "PublicationClusterStatus",
     derive = "PartialEq",
-    doc = "How to reach one existing ClickHouse cluster, and who may publish what there. Written by the platform team.",
+    doc = "How to reach one existing ClickHouse cluster, and which namespaces may publish to which databases. Written by the platform team.",
     printcolumn(name = "Cluster", type_ = "string", json_path = ".spec.clusterName"),
     printcolumn(
         name = "Ready",
@@ -49,55 +49,55 @@ pub struct PublicationClusterSpec {
     /// Name of the cluster in `system.clusters`. Immutable.
     #[schemars(length(min = 1, max = 200))]
     #[x_kube(validation = rules::printable("clusterName"))]
-    #[x_kube(validation = rules::immutable("clusterName", "create another PublicationCluster for another cluster"))]
+    #[x_kube(validation = rules::immutable("clusterName", "create a new PublicationCluster for a different cluster"))]
     pub cluster_name: String,
-    /// Existing `Atomic` database that holds the operator's KeeperMap facade. Immutable.
+    /// Existing `Atomic` database that holds the operator's control table (a KeeperMap table). Immutable.
     #[schemars(length(min = 1, max = 200))]
     #[x_kube(validation = rules::printable("controlDatabase"))]
-    #[x_kube(validation = rules::immutable("controlDatabase", "the facade and its records stay where they are"))]
+    #[x_kube(validation = rules::immutable("controlDatabase", "the control table cannot be moved, so restore the previous value"))]
     pub control_database: String,
-    /// The servers of the cluster, one endpoint each. Clusters of fewer than two are answered UNSUPPORTED_TOPOLOGY.
+    /// The replicas of the cluster, one endpoint each. Fewer than two replicas give UNSUPPORTED_TOPOLOGY.
     #[schemars(length(min = 1, max = 64))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["endpoint".into()]))]
     pub members: Vec<Member>,
-    /// Credentials of the operator on these servers.
+    /// Credentials that the operator uses on these replicas.
     pub auth: Auth,
-    /// TLS towards the servers. Without `caRef` an https endpoint's certificate must come from a public authority.
+    /// TLS settings. Without `caRef`, the certificate of an https endpoint must be signed by a public CA.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<Tls>,
-    /// Who may publish what: pairs of namespaces and databases. Empty: nobody may publish.
+    /// Which namespaces may publish to which databases. If the list is empty, no namespace may publish.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub access: Vec<AccessRule>,
-    /// Risks the platform takes knowingly, by kind.
+    /// Risks that you accept, so that they do not block publications.
     #[serde(default, skip_serializing_if = "Accept::is_empty")]
     pub accept: Accept,
-    /// How long what succeeded is kept. Other objects are kept in any case.
+    /// How long succeeded ClusterPublications are kept, and how many receipts.
     #[serde(default, skip_serializing_if = "History::is_default")]
     pub history: History,
-    /// Seconds that a distributed statement is given. 45 seconds later, one that the DDL queue does not show counts as missing.
-    /// What was dispatched keeps the value that it was sent under.
+    /// Timeout of an ON CLUSTER statement, in seconds. A statement that is not in the DDL queue 45 seconds after the timeout
+    /// counts as missing. A change does not affect statements that were already sent.
     #[serde(default = "statement_timeout_seconds_default")]
     #[schemars(range(min = 1, max = 3600))]
     pub statement_timeout_seconds: i64,
-    /// What the platform vouches for because no catalog can show it.
+    /// Facts that you declare because the operator cannot check them.
     #[serde(default, skip_serializing_if = "Declare::is_empty")]
     pub declare: Declare,
-    /// Root id of a facade whose records are lost for good, as named by an AUTHORITY_LOST error. The
-    /// unresolved publications that relied on it then end Failed.
+    /// Keeper root id of a control table whose records are permanently lost. Copy it from the AUTHORITY_LOST error. The
+    /// unresolved publications that used it then end as Failed.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 256))]
     pub accept_authority_loss: String,
-    /// True: nothing new is dispatched, for example during a ClickHouse upgrade. What is in flight is still resolved.
+    /// If true, the operator starts no new publications, for example during a ClickHouse upgrade. Running ones continue.
     #[serde(default)]
     pub suspend: bool,
 }
 
-/// One server of the cluster.
+/// One replica of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Member {
-    /// URL of the server's HTTP interface, `https://HOST:PORT`. It reaches one server, always the same, never a load balancer.
+    /// URL of the server's HTTP interface, `https://HOST:PORT`. It must always reach the same server, so do not use a load balancer.
     #[schemars(length(min = 1, max = 512))]
     #[x_kube(validation = rules::endpoint::scheme())]
     #[x_kube(validation = rules::endpoint::userinfo())]
@@ -118,7 +118,7 @@ pub struct Auth {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Tls {
-    /// Certificate authority that signed the servers' certificates; the only one that is trusted.
+    /// CA that signed the servers' certificates. The operator trusts no other CA.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_ref: Option<CaRef>,
     /// Secret in the same namespace with the keys `tls.crt` and `tls.key`: the operator's client certificate.
@@ -152,7 +152,7 @@ pub enum CaRefKind {
     Secret,
 }
 
-/// Risks the platform takes knowingly.
+/// Risks that the platform team accepts.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Accept {
@@ -161,7 +161,7 @@ pub struct Accept {
     #[schemars(length(max = 16))]
     #[x_kube(merge_strategy = ListMerge::Set)]
     pub dependents: Vec<DependentKind>,
-    /// ClickHouse versions outside the tested range that are accepted all the same, as `MAJOR.MINOR`.
+    /// ClickHouse versions outside the tested range that you accept, as `MAJOR.MINOR`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(max = 16),
@@ -190,7 +190,7 @@ pub enum DependentKind {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct History {
-    /// Seconds after which a ClusterPublication that succeeded is removed; 0 keeps them. Failed and blocked ones stay.
+    /// Seconds after which a ClusterPublication that succeeded is deleted; 0 keeps it. Failed and blocked ones are always kept.
     #[serde(rename = "publicationTTLSeconds", default = "publication_ttl_seconds_default")]
     #[schemars(range(min = 0, max = 315_360_000))]
     pub publication_ttl_seconds: i64,
@@ -204,41 +204,41 @@ pub struct History {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Declare {
-    /// The cluster has `internal_replication` on. Without effect on the tested server versions: they show it themselves (B-1).
+    /// The cluster has `internal_replication` on. Has no effect on the tested ClickHouse versions, which report this setting (B-1).
     #[serde(default)]
     pub internal_replication: bool,
-    /// No proxy or service mesh between the operator and the servers repeats a request by itself.
+    /// No proxy or service mesh between the operator and the servers retries requests.
     #[serde(default)]
     pub no_retrying_proxy: bool,
 }
 
-/// What the last probe of the cluster found.
+/// Result of the operator's last check of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PublicationClusterStatus {
-    /// Generation of the spec this status speaks of.
+    /// The `metadata.generation` that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Id of the facade's Keeper root (`/publication/<id>`), drawn at its bootstrap. Another one is drawn only after `acceptAuthorityLoss`.
+    /// Id of the control table's Keeper root (`/publication/<id>`), chosen when the table is created. It changes only after `acceptAuthorityLoss`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub facade_root: Option<String>,
-    /// The members as the cluster itself lists them, by replica number.
+    /// The replicas listed in `system.clusters`, ordered by replica number.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub members: Vec<MemberStatus>,
-    /// Digest of the inventory all members agree on.
+    /// Digest of the list of replicas that every replica reports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 128))]
     pub inventory_digest: Option<String>,
-    /// `Ready` (a publication would be admitted; else the member and the rule it fails), `Reconciling` or `Stalled` (while not ready: it may pass by itself, or somebody must act), `FacadeReady`, and only while true `Suspended`, `DeletionBlocked`, `RepointingBlocked`.
+    /// `Ready` is true if the cluster can take publications; otherwise it names the replica and the failed rule, with `Reconciling` (the operator retries) or `Stalled` (you must fix something). `FacadeReady` describes the control table. `Suspended`, `DeletionBlocked` and `RepointingBlocked` appear only while true.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
 }
 
-/// One member as observed.
+/// One replica as observed.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberStatus {
@@ -257,7 +257,7 @@ pub struct MemberStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub server_version: Option<String>,
-    /// Whether it answered the last probe.
+    /// Whether the replica responded to the last check.
     #[serde(default)]
     pub reachable: bool,
 }

@@ -34,11 +34,11 @@ pub struct ErrorStatus {
     /// Stable error code in UPPER_SNAKE; each code has a documentation page.
     #[schemars(length(min = 1, max = 64))]
     pub code: String,
-    /// What was found, for a person. Never holds credentials, queries, row values or server messages.
+    /// What happened. Never contains credentials, queries, row values or server messages.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 256))]
     pub message: String,
-    /// What a person does about it, where the code's documentation page does not say it of this.
+    /// What to do, if this case needs other advice than the documentation page of the code gives.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]
     pub remedy: Option<String>,

@@ -25,7 +25,7 @@ use super::rules;
     status = "ClusterPublicationStatus",
     derive = "PartialEq",
     derive = "Default",
-    doc = "One publication: replaces what a table name points to by a fully built and replicated candidate, on every replica of one ClickHouse cluster. Runs once, like a Job.",
+    doc = "Replaces a table with a fully built and replicated candidate table, on every replica of one ClickHouse cluster. Runs once, like a Job.",
     printcolumn(name = "Target", type_ = "string", json_path = ".spec.target"),
     printcolumn(name = "Phase", type_ = "string", json_path = ".status.phase"),
     printcolumn(name = "Outcome", type_ = "string", json_path = ".status.outcome"),
@@ -53,7 +53,7 @@ use super::rules;
 #[x_kube(validation = Rule::new(
     "!self.candidate.startsWith(self.target + '__pub_') || self.candidate.substring(size(self.target) + 6).matches('^[\\\\p{L}\\\\p{N}]')"
 ).field_path(".candidate").message(
-    "candidate: the suffix after '__pub_' must begin with a letter or a digit (A-8): use for example a date or a counter"
+    "candidate: the suffix after '__pub_' must begin with a letter or a digit (A-8): use a date or a counter, for example"
 ))]
 pub struct ClusterPublicationSpec {
     /// The PublicationCluster to publish on.
@@ -62,27 +62,27 @@ pub struct ClusterPublicationSpec {
     #[schemars(length(min = 1, max = 200))]
     #[x_kube(validation = rules::printable("database"))]
     pub database: String,
-    /// Name under which the data is read. It need not exist yet.
+    /// Name of the table that readers query. The table does not have to exist yet.
     #[schemars(length(min = 1, max = 200))]
     #[x_kube(validation = rules::printable("target"))]
     #[x_kube(validation = Rule::new("!self.contains('__pub_') && !self.contains('__retired_')").message(
-        "target: must contain neither '__pub_' nor '__retired_' (A-8), which mark candidates and retired tables: name the published table itself"
+        "target: must contain neither '__pub_' nor '__retired_' (A-8), which mark candidates and retired tables: use the name of the table that readers query"
     ))]
     pub target: String,
-    /// Fully built table that takes the target's place: `<target>__pub_<suffix>`, each name used once.
+    /// Fully built table that replaces the target, named `<target>__pub_<suffix>`. Each name can be used only once.
     #[schemars(length(min = 1, max = 200))]
     #[x_kube(validation = rules::printable("candidate"))]
     pub candidate: String,
-    /// Number of rows the candidate must have on every replica: `exact`, or `min` and `max` of which one may be
-    /// left out. `{exact: 0}` says that empty is meant.
+    /// Number of rows the candidate must have on every replica: either `exact`, or one or both of `min` and
+    /// `max`. Use `{exact: 0}` to publish an empty table.
     pub rows: RowExpectation,
-    /// Identity of the run that asks, for example of a scheduler. Objects of a namespace with the same identity, candidate,
-    /// rows and target are one operation, performed once. The object's UID when absent.
+    /// Id of the run that requests the publication, such as a scheduler's run id. Objects in one namespace with the same id,
+    /// candidate, rows and target are one operation, which runs once. Defaults to the object's UID.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     #[x_kube(validation = rules::printable("invocationId"))]
     pub invocation_id: Option<String>,
-    /// Seconds after creation after which a publication that was never dispatched fails instead of waiting on.
+    /// The publication fails if the operator has sent no statement this many seconds after the object was created.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 2_592_000))]
     pub admission_deadline_seconds: Option<i64>,
@@ -95,7 +95,7 @@ pub struct ClusterRef {
     /// Name of the PublicationCluster.
     #[schemars(length(min = 1, max = 253), regex(pattern = OBJECT_NAME))]
     pub name: String,
-    /// Its namespace; the namespace of this object when absent.
+    /// Namespace of the PublicationCluster. Defaults to the namespace of this object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63), regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
     pub namespace: Option<String>,
@@ -105,7 +105,7 @@ pub struct ClusterRef {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = Rule::new("has(self.exact) != (has(self.min) || has(self.max))").message(
-    "rows: give either exact or bounds (min, max), not both and not nothing: use {exact: 0} if an empty table is meant"
+    "rows: set either exact or bounds (min, max), but not both: use {exact: 0} to publish an empty table"
 ))]
 #[x_kube(validation = Rule::new("!has(self.min) || !has(self.max) || self.min <= self.max").message(
     "rows: min must not be greater than max: swap or correct the bounds"

@@ -10,29 +10,29 @@ use serde::{Deserialize, Serialize};
 
 use super::common::ErrorStatus;
 
-/// What became of the publication.
+/// Progress and result of the publication.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterPublicationStatus {
-    /// Generation of the spec this status speaks of.
+    /// The `metadata.generation` that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
     /// The schema has the description of the type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<Outcome>,
-    /// Phase of the operation's record in Keeper, from `Prepared` to `Completed`; `Released` and `Abandoned` are other ends.
+    /// Phase of the Keeper record, from `Prepared` to `Completed`. `Released` and `Abandoned` are also final.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub phase: Option<String>,
-    /// What phase, replicas and DDL queue mean together, for example `PartialInProgress`.
+    /// Summary of the phase, the replicas and the DDL queue, for example `PartialInProgress`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub classification: Option<String>,
-    /// Why the classification is unknown or blocked, or a statement in progress does not progress.
+    /// Why the classification is unknown or blocked, or why a statement is stuck.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]
     pub cause: Option<String>,
-    /// Identity of the operation, stable across restarts and retries of the same intent.
+    /// Id of the operation. It stays the same across operator restarts and repeated requests for the same publication.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 128))]
     pub operation_id: Option<String>,
@@ -40,41 +40,41 @@ pub struct ClusterPublicationStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 128))]
     pub evidence_digest: Option<String>,
-    /// After a failed drop: digest of the labels, annotations and PublicationCluster that were there. Others have it tried again.
+    /// Digest of the labels, annotations and PublicationCluster when a DROP failed. The operator retries the DROP when they change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 128))]
     pub inputs_digest: Option<String>,
-    /// Digest of the inventory the operation is bound to.
+    /// Digest of the list of replicas in the Keeper record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 128))]
     pub inventory_digest: Option<String>,
-    /// Number of dispatches of this operation so far.
+    /// Number of statements dispatched for this operation so far.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dispatch_epoch: Option<i64>,
-    /// Id of the Keeper root of the facade that holds the record.
+    /// Keeper root id of the control table that holds the record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub facade_root: Option<String>,
-    /// Newest `_version` of the record seen; with `facadeRoot` the witness against a lost authority.
+    /// Highest `_version` of the Keeper record seen so far. The operator uses it and `facadeRoot` to detect lost Keeper data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub authority_version: Option<i64>,
-    /// Generation that the target named before: first as it was found, then as the record is bound to it. Absent when the target did not exist.
+    /// The old table: first as observed, then as stored in the Keeper record. Absent if the target did not exist.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub predecessor: Option<GenerationStatus>,
-    /// Generation that the target is to name: first as the candidate was found, then as the record is bound to it.
+    /// The new table: first as observed under the candidate's name, then as stored in the Keeper record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub desired: Option<GenerationStatus>,
-    /// Statement that publishes.
+    /// The EXCHANGE or RENAME that publishes the new table.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub publication: Option<StatementStatus>,
-    /// Latest statement of the cleanup.
+    /// The latest cleanup statement.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup: Option<StatementStatus>,
-    /// Replicas on which the publication is committed, of all, as `2/2`.
+    /// How many of the replicas serve the new table, for example `2/2`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16))]
     pub replicas_committed: Option<String>,
-    /// Evidence by replica, ordered by replica number.
+    /// State of each replica, ordered by replica number.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub replicas: Vec<ReplicaStatus>,
@@ -98,14 +98,14 @@ pub struct ClusterPublicationStatus {
     pub conditions: Vec<Condition>,
 }
 
-/// How it ended: `Succeeded` and `Failed` are final; `Blocked` is fail-closed and may still change. Absent while it runs or waits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+/// Result of the publication. `Succeeded` and `Failed` are final. `Blocked` means that the operator stopped for safety, and can still change. Absent while the publication runs or waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::IntoStaticStr)]
 pub enum Outcome {
-    /// The target names the desired generation on every replica and the predecessor is gone. Final.
+    /// Every replica serves the new table, and the old table is dropped. Final.
     Succeeded,
     /// The publication did not and will not take place. Final.
     Failed,
-    /// Fail-closed: nothing more is done until the evidence changes or a person decides.
+    /// The operator does nothing more until the evidence changes or a person decides.
     Blocked,
 }
 
@@ -125,11 +125,11 @@ pub struct GenerationStatus {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct StatementStatus {
-    /// What it does: `Publish`, `Retire` (rename the predecessor away) or `Drop`.
+    /// What it does: `Publish`, `Retire` (rename the old table) or `Drop`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub action: Option<String>,
-    /// Its entry in the distributed DDL queue, once bound.
+    /// The statement's entry in the distributed DDL queue, once the operator has found it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 128))]
     pub entry: Option<String>,
@@ -154,7 +154,7 @@ pub struct ReplicaStatus {
     pub host: String,
     /// Native port in `system.clusters`.
     pub port: i32,
-    /// What target and candidate are on this replica: `Pending`, `Committed`, `Retired`, `Cleaned`, `Unobserved` or `Unknown`.
+    /// State of the target and candidate tables on this replica: `Pending`, `Committed`, `Retired`, `Cleaned`, `Unobserved` or `Unknown`.
     #[schemars(length(max = 64))]
     pub state: String,
     /// Result of the publishing statement on this replica: `InProgress`, `TerminalSuccess`, `TerminalFailure` or `Unknown`.
@@ -164,7 +164,7 @@ pub struct ReplicaStatus {
     /// Error code of ClickHouse, when the publishing statement failed here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exception_code: Option<i32>,
-    /// What became of the latest statement of the cleanup here.
+    /// Result of the latest cleanup statement on this replica.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup: Option<ReplicaStatementStatus>,
     /// What is wrong on this replica, in one line.
@@ -177,7 +177,7 @@ pub struct ReplicaStatus {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReplicaStatementStatus {
-    /// `Retire` (rename the predecessor away) or `Drop`.
+    /// `Retire` (rename the old table) or `Drop`.
     #[schemars(length(max = 64))]
     pub action: String,
     /// Its result on this replica.

@@ -34,15 +34,15 @@ pub(super) mod endpoint {
 
     pub(in super::super) fn userinfo() -> Rule {
         Rule::new("!self.contains('@')").message(
-            "endpoint: must not contain user information: put user name and password into the Secret \
+            "endpoint: must not contain user information: put the user name and password in the Secret \
              named by spec.auth.secretRef",
         )
     }
 
     pub(in super::super) fn query_or_fragment() -> Rule {
         Rule::new("!self.contains('?') && !self.contains('#')").message(
-            "endpoint: must not have a query or a fragment: the operator sets every ClickHouse setting itself, \
-             remove everything after the port",
+            "endpoint: must not have a query or a fragment: remove everything after the port, because the operator \
+             sets all ClickHouse settings itself",
         )
     }
 
@@ -53,8 +53,8 @@ pub(super) mod endpoint {
             r"self.matches('^https?://([A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?|\\[[0-9A-Fa-f:.]+\\])(:[1-9][0-9]{0,4})?$')",
         ))
         .message(
-            "endpoint: must be scheme, host and port only, without a path or a trailing slash (B-2, one endpoint \
-             reaches one server): write it as https://HOST:PORT",
+            "endpoint: must be scheme, host and port only, without a path or a trailing slash (B-2): \
+             write it as https://HOST:PORT",
         )
     }
 }

@@ -24,7 +24,7 @@ use super::rules;
     namespaced,
     status = "PublicationVerdictStatus",
     derive = "PartialEq",
-    doc = "A person's decision on a publication that cannot go on by itself. It takes effect only if the evidence it quotes still holds, and sends no statement.",
+    doc = "A person's decision that resolves a blocked publication. The operator applies it only if the evidence is unchanged. A verdict sends no DDL statement.",
     printcolumn(name = "Decision", type_ = "string", json_path = ".spec.decision"),
     printcolumn(name = "Database", type_ = "string", json_path = ".spec.database"),
     printcolumn(name = "Target", type_ = "string", json_path = ".spec.target"),
@@ -45,76 +45,77 @@ use super::rules;
 #[x_kube(validation = Rule::new(
     "has(self.database) == has(self.target) && has(self.target) == has(self.operationId)"
 ).message(
-    "spec: database, target and operationId name the slot together: give all three, or none (Rebound only)"
+    "spec: database, target and operationId identify the Keeper record together: set all three, or none (Rebound only)"
 ))]
 #[x_kube(validation = Rule::new("self.decision == 'Rebound' || has(self.database) || has(self.target) || has(self.operationId)").message(
-    "spec: every decision but Rebound needs database, target and operationId (J-1): copy them from the publication's status"
+    "spec: every decision except Rebound needs database, target and operationId (J-1): copy them from the publication's status"
 ))]
 #[x_kube(validation = Rule::new("(self.decision == 'NameCleared') == has(self.name)").field_path(".name").message(
-    "name: goes with decision NameCleared and with nothing else (J-3): give the fenced name, or remove it"
+    "name: is required for decision NameCleared and not allowed otherwise (J-3): set it to the fenced name, or remove it"
 ))]
 #[x_kube(validation = Rule::new("(self.decision == 'Rebound') == has(self.inventoryDigest)").field_path(".inventoryDigest").message(
-    "inventoryDigest: goes with decision Rebound and with nothing else (J-4): give the new inventory's digest, or remove it"
+    "inventoryDigest: is required for decision Rebound and not allowed otherwise (J-4): copy it from the PublicationCluster's status, or remove it"
 ))]
 pub struct PublicationVerdictSpec {
     /// The PublicationCluster, in the same namespace.
     pub cluster_ref: LocalClusterRef,
-    /// Database of the target. With `target` and `operationId`, or none of them (Rebound of the cluster alone).
+    /// Database of the target table. Set it with `target` and `operationId`, or omit all three for a Rebound of the cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 200))]
     pub database: Option<String>,
-    /// Target whose slot is decided on.
+    /// Table whose Keeper record this verdict applies to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 200))]
     pub target: Option<String>,
-    /// Operation that holds the slot.
+    /// Id of the operation that holds the Keeper record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 128))]
     pub operation_id: Option<String>,
-    /// `Committed`: the publication took place. `NotApplied`: it did not, and never will. `NameCleared`: no late statement
-    /// can touch the fenced name any more. `Rebound`: members changed for good. `Rebaselined`: the tables only print differently.
+    /// `Committed`: the publication took place. `NotApplied`: it did not, and never will. `NameCleared`: no delayed statement
+    /// can rename the fenced table any more. `Rebound`: the replicas changed permanently. `Rebaselined`: the tables are
+    /// unchanged, but ClickHouse prints their definitions differently.
     pub decision: Decision,
-    /// The fenced table name that is clear again (NameCleared).
+    /// The fenced table name to clear (NameCleared only).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub name: Option<String>,
-    /// Digest of the inventory that takes the old one's place (Rebound).
+    /// Digest of the new list of replicas (Rebound only).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 128))]
     #[x_kube(validation = rules::digest("inventoryDigest", "the PublicationCluster's status"))]
     pub inventory_digest: Option<String>,
-    /// Digest of the evidence the decision rests on. The verdict is refused as VERDICT_STALE when it no longer holds.
+    /// Digest of the evidence that you reviewed. If the evidence has changed, the verdict is refused with VERDICT_STALE.
     #[schemars(length(min = 1, max = 128))]
     #[x_kube(validation = rules::digest("evidenceDigest", "the publication's status or from `inspect`"))]
     pub evidence_digest: String,
-    /// Why, for those who read the receipt later.
+    /// Why you made this decision, for later audits.
     #[schemars(length(min = 1, max = 1024))]
     pub reason: String,
 }
 
 /// What a person decides.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::IntoStaticStr)]
 pub enum Decision {
-    /// The publication took place: every target is the desired generation (J-2).
+    /// The publication took place: every replica serves the new table (J-2).
     Committed,
     /// The publication did not take place and never will (J-2).
     NotApplied,
-    /// No late statement can touch the fenced name any more (J-3).
+    /// No delayed statement can rename the fenced table any more (J-3).
     NameCleared,
-    /// Members were replaced, added or removed for good (J-4).
+    /// Replicas were permanently replaced, added or removed (J-4).
     Rebound,
     /// The tables are the same, only their textual digests differ (J-5).
     Rebaselined,
 }
 
-/// What became of the verdict.
+/// Whether the operator applied the verdict.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PublicationVerdictStatus {
-    /// Generation of the spec this status speaks of.
+    /// The `metadata.generation` that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// `Applied` or `Refused`, with why.
+    /// `Applied` or `Refused`, with the reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]

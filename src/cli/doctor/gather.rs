@@ -50,8 +50,10 @@ pub(super) async fn gather(at: &At, self_test: bool) -> Seen {
             }
         }
         Ok(None) => seen.notes.push(named("object", &no_cluster(&namespace, &at.cluster), false)),
-        Err(kube::Error::Api(status)) => seen.notes.push(unreadable("the object", &status.message)),
-        Err(error) => seen.notes.push(unreadable("the object", &causes(&error))),
+        Err(kube::Error::Api(status)) => {
+            seen.notes.push(unreadable("the PublicationCluster", &status.message));
+        }
+        Err(error) => seen.notes.push(unreadable("the PublicationCluster", &causes(&error))),
     }
     seen
 }
@@ -61,7 +63,9 @@ async fn tried(connection: &Arc<Connection>, object: &PublicationCluster, seen: 
     let servers = seen.servers();
     let agreed = seen.is_whole().then(|| inventory_of(object, &servers).ok()).flatten();
     let Some(inventory) = agreed.filter(|_| capabilities(object, &servers).is_empty()) else {
-        let evidence = "not run: topology, control database and versions must be in order first".to_owned();
+        let evidence =
+            "the self-test did not run. Fix the topology, control database and version findings first"
+                .to_owned();
         let check = plain(Level::Warn, "self-test", "B-4", evidence, None);
         return selftest::Done { steps: Vec::new(), checks: vec![check] };
     };

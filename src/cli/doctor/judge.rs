@@ -4,7 +4,7 @@ use super::report::{MemberView, Report, Verdict};
 use super::selftest::Done;
 use super::{cluster, servers};
 use crate::api::PublicationCluster;
-use crate::cli::note::{Level, Named, Note, grouped};
+use crate::cli::note::{CHECK_KUBECONFIG, Level, Named, Note, grouped};
 use crate::clickhouse::catalog::checkup::Checkup;
 use crate::clickhouse::catalog::probe::{EndpointProbe, ServerProbe};
 use crate::cluster_access::examination::member_of;
@@ -113,7 +113,7 @@ pub(super) fn plain(
 }
 
 pub(super) fn unreadable(what: &str, why: &str) -> Note {
-    plain(Level::Unknown, "object", "api", format!("{what} cannot be read: {why}"), None)
+    plain(Level::Unknown, "object", "api", format!("cannot read {what}: {why}"), Some(CHECK_KUBECONFIG))
 }
 
 fn members(seen: &Seen) -> Vec<MemberView> {

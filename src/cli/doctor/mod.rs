@@ -18,10 +18,10 @@ use std::process::ExitCode;
 pub struct Args {
     #[command(flatten)]
     at: At,
-    /// Form of the report.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
-    /// Try compare-and-swap and EXCHANGE on scratch tables in the control database; they are removed afterwards.
+    /// Test compare-and-swap and EXCHANGE on scratch tables in the control database, then drop those tables.
     #[arg(long)]
     self_test: bool,
 }

@@ -1,6 +1,7 @@
 //! The report for people.
 
 use super::report::{MemberView, Report, Step, Verdict};
+use crate::cli::label::shown;
 use crate::cli::note::{Level, Note};
 use crate::cli::output::{columns, wrapped};
 
@@ -15,7 +16,7 @@ pub fn table(report: &Report) -> String {
     }
     out.push('\n');
     if !report.members.is_empty() {
-        out.push_str("\nMembers\n");
+        out.push_str("\nReplicas\n");
         out.push_str(&columns("  ", &member_rows(&report.members)));
     }
     let (good, found): (Vec<&Note>, Vec<&Note>) =
@@ -26,19 +27,20 @@ pub fn table(report: &Report) -> String {
     }
     found.iter().for_each(|note| out.push_str(&note.shown(WIDTH)));
     if !good.is_empty() {
-        out.push_str("\nAs it must be\n");
+        out.push_str("\nPassed checks\n");
         let row = |note: &&Note| {
-            [note.rule.to_owned(), note.check.unwrap_or_default().to_owned(), note.message.clone()]
+            [note.rule.to_owned(), shown(note.check.unwrap_or_default()).to_owned(), note.message.clone()]
         };
         out.push_str(&columns("  ", &good.iter().map(row).collect::<Vec<_>>()));
     }
     if !report.unchecked.is_empty() {
-        let what = format!("Not looked at, because of the findings: {}.", report.unchecked.join(", "));
+        let skipped: Vec<&str> = report.unchecked.iter().map(|check| shown(check)).collect();
+        let what = format!("Skipped because of the findings: {}.", skipped.join(", "));
         out.push('\n');
         out.push_str(&wrapped("", &what, WIDTH));
     }
     if let Some(steps) = &report.self_test {
-        out.push_str("\nThe self-test ran, each statement once, in this order\n");
+        out.push_str("\nSelf-test statements, each sent once, in this order\n");
         steps.iter().for_each(|step| out.push_str(&ran(step)));
     }
     out.push_str(&format!("\n{}\n", closing(report)));
@@ -47,13 +49,13 @@ pub fn table(report: &Report) -> String {
 
 fn closing(report: &Report) -> String {
     let text = match report.verdict {
-        Verdict::Healthy => "Healthy: nothing here refuses a publication; what is marked WARN may delay one.",
-        Verdict::Blocked => "Blocked: somebody must change what is marked BLOCK.",
-        Verdict::Waiting => "Waiting: it may become healthy by itself.",
-        Verdict::Unknown => "Could not tell: what is marked UNKNOWN could not be read.",
+        Verdict::Healthy => "Healthy: nothing blocks publications. WARN findings may delay them.",
+        Verdict::Blocked => "Blocked: fix the BLOCK findings.",
+        Verdict::Waiting => "Waiting: the WAIT findings may clear without any action.",
+        Verdict::Unknown => "Could not tell: the UNKNOWN findings show what could not be read.",
     };
     let written = if report.self_test.as_ref().is_some_and(|steps| !steps.is_empty()) {
-        "Nothing was written but the self-test's scratch tables."
+        "Only the self-test's scratch tables were written."
     } else {
         "Nothing was written."
     };
@@ -62,12 +64,13 @@ fn closing(report: &Report) -> String {
 
 fn ran(step: &Step) -> String {
     let mut text = wrapped("  ", &step.sql, WIDTH);
-    text.push_str(&format!("      at {}: {}\n", step.sent_to, step.outcome));
+    text.push_str(&format!("      on {}: {}\n", step.sent_to, step.outcome));
     text
 }
 
 fn member_rows(members: &[MemberView]) -> Vec<[String; 6]> {
-    let heading = ["MEMBER", "ENDPOINT", "SERVER", "VERSION", "CONTROL DB", "FACADE"].map(str::to_owned);
+    let heading =
+        ["REPLICA", "ENDPOINT", "SERVER", "VERSION", "CONTROL DB", "KEEPER ROOT"].map(str::to_owned);
     let row = |member: &MemberView| {
         let or_dash = |text: &Option<String>| text.clone().unwrap_or_else(|| "-".to_owned());
         [

@@ -71,7 +71,7 @@ pub(super) async fn run(connection: &Arc<Connection>, inventory: &Inventory) -> 
         _ = tokio::signal::ctrl_c() => true,
     };
     if interrupted {
-        let evidence = "interrupted; the tables are removed".to_owned();
+        let evidence = "the self-test was interrupted and drops its scratch tables".to_owned();
         run.checks.push(plain(Level::Unknown, EXCHANGE, "D-3", evidence, None));
     }
     run.clean_up().await;
@@ -80,7 +80,7 @@ pub(super) async fn run(connection: &Arc<Connection>, inventory: &Inventory) -> 
 
 impl Run<'_> {
     async fn parts(&mut self) {
-        let well = "a strict INSERT is refused a second time, an UPDATE moves the row under its version only, all read alike";
+        let well = "a duplicate INSERT is refused, an UPDATE needs the current version, and every replica reads the same row";
         let map = self.map().await.map(|()| well.to_owned());
         self.told(MAP, "C-3", map);
         let exchanged = self.exchange().await;
@@ -92,11 +92,11 @@ impl Run<'_> {
         let remedy = match level {
             Level::Ok => None,
             Level::Block => Some(
-                "See what the self-test ran below; the user needs CREATE TABLE, DROP TABLE, SELECT, INSERT and \
-                 ALTER UPDATE in the control database, the servers keeper_map_path_prefix.",
+                "Check the self-test statements below. The user needs CREATE TABLE, DROP TABLE, SELECT, INSERT and \
+                 ALTER UPDATE in the control database, and every server needs keeper_map_path_prefix.",
             ),
             _ => Some(
-                "It was not sent again. Look at the queue (system.distributed_ddl_queue), then run it anew.",
+                "The statement was not retried. Check system.distributed_ddl_queue, then run the self-test again.",
             ),
         };
         self.checks.push(plain(level, check, rule, evidence, remedy));
@@ -124,7 +124,7 @@ impl Run<'_> {
         self.mutate(&stale, &[Acknowledged, Conflict]).await?;
         self.all_read("SECOND", 1).await?;
         if let Some(step) = self.steps.last_mut() {
-            step.outcome = format!("{}, and moved nothing, as it must", step.outcome);
+            step.outcome = format!("{}, and changed nothing, as expected", step.outcome);
         }
         Ok(())
     }
@@ -132,11 +132,13 @@ impl Run<'_> {
     async fn mutate(&mut self, mutation: &Mutation, wanted: &[MutationOutcome]) -> Result<(), Problem> {
         let answer = self.tables.mutate(&self.first.server_uuid, mutation).await;
         let result = match answer.outcome {
-            _ if answer.transport_calls != 1 => Err((Level::Block, "the transport did not call once")),
+            _ if answer.transport_calls != 1 => Err((Level::Block, "not sent in exactly one request")),
             found if wanted.contains(&found) => Ok(()),
-            MutationOutcome::Unknown => Err((Level::Unknown, "the answer was lost, or proves nothing")),
+            MutationOutcome::Unknown => Err((Level::Unknown, "sent, but got no usable response")),
             MutationOutcome::Refused => Err((Level::Block, "refused by the server")),
-            MutationOutcome::Conflict => Err((Level::Block, "refused as a conflict, which it is not")),
+            MutationOutcome::Conflict => {
+                Err((Level::Block, "refused as a conflict, although there was none"))
+            }
             MutationOutcome::Acknowledged => Err((
                 Level::Block,
                 "acknowledged, although the row exists: keeper_map_strict_mode has no effect",
@@ -144,7 +146,7 @@ impl Run<'_> {
         };
         let outcome = match (&result, wanted) {
             (Err((_, why)), _) => (*why).to_owned(),
-            (Ok(()), [MutationOutcome::Conflict]) => "refused as a conflict, as it must be".to_owned(),
+            (Ok(()), [MutationOutcome::Conflict]) => "refused as a conflict, as expected".to_owned(),
             (Ok(()), _) => "acknowledged".to_owned(),
         };
         let sql = self.tables.scratch().mutation(mutation).text().to_owned();
@@ -168,7 +170,7 @@ impl Run<'_> {
             Err(failure) => format!("{endpoint}: {failure:?}"),
         });
         let each = each.collect::<Vec<_>>().join(", ");
-        Err((Level::Block, format!("members do not read {phase} at version {version}: {each}")))
+        Err((Level::Block, format!("not every replica reads {phase} at version {version}: {each}")))
     }
 
     async fn exchange(&mut self) -> Result<String, Problem> {
@@ -181,7 +183,7 @@ impl Run<'_> {
         let swapped = |(was, is): (&Pair, &Pair)| was.0 == is.0 && (&was.1, &was.2) == (&is.2, &is.1);
         if before.len() == after.len() && before.iter().zip(&after).all(swapped) {
             return Ok(
-                "one entry with its token, finished on every member, which all have the tables swapped"
+                "one DDL queue entry finished on every replica, and every replica has the tables swapped"
                     .to_owned(),
             );
         }
@@ -189,7 +191,7 @@ impl Run<'_> {
         let not = not.collect::<Vec<_>>().join(", ");
         Err((
             Level::Block,
-            format!("the queue says that it finished, and the tables are not swapped once at {not}"),
+            format!("the DDL queue shows the EXCHANGE as finished, but the tables are not swapped on {not}"),
         ))
     }
 
@@ -202,7 +204,7 @@ impl Run<'_> {
                 (Some(a), Some(b)) if a != b => Ok((endpoint, a.clone(), b.clone())),
                 _ => Err((
                     Level::Block,
-                    format!("{endpoint} does not have both scratch tables with UUIDs of their own"),
+                    format!("{endpoint} does not have both scratch tables with different UUIDs"),
                 )),
             }
         };
@@ -215,13 +217,17 @@ impl Run<'_> {
         let token = CorrelationToken::draw(self.operation, Action::Bootstrap, epoch, &System.random());
         let sent = self.tables.send(&self.first.server_uuid, step, &token).await;
         let result = self.settled(step, &token, sent).await;
-        let lost = if sent == BootstrapOutcome::Unknown { "the answer was lost; " } else { "" };
+        let lost = if sent == BootstrapOutcome::Unknown { "the response was lost; " } else { "" };
         let said = match &result {
-            Ok(entry) => format!("{lost}done on every member ({entry})"),
+            Ok(entry) => format!("{lost}finished on every replica ({entry})"),
             Err((_, why)) => format!("{lost}{why}"),
         };
         let sql = self.tables.scratch().sql(step).text().to_owned();
-        let kind = sql.split(' ').next().unwrap_or_default().to_owned();
+        let kind = match step {
+            ScratchStep::CreateMap | ScratchStep::CreateFirst | ScratchStep::CreateSecond => "CREATE",
+            ScratchStep::Exchange => "EXCHANGE",
+            ScratchStep::DropMap | ScratchStep::DropFirst | ScratchStep::DropSecond => "DROP",
+        };
         self.steps.push(Step { sql, sent_to: self.first.name(), outcome: said.clone() });
         result.map(|_| ()).map_err(|(level, _)| (level, format!("{kind}: {said}")))
     }
@@ -236,7 +242,7 @@ impl Run<'_> {
         let refused = match sent {
             BootstrapOutcome::NotSent => return Err((Level::Unknown, "not sent: no connection".to_owned())),
             BootstrapOutcome::OneShotViolation => {
-                return Err((Level::Block, "the transport did not call once".to_owned()));
+                return Err((Level::Block, "not sent in exactly one request".to_owned()));
             }
             BootstrapOutcome::Answered(code) => code.filter(|code| *code != TIMEOUT_EXCEEDED),
             BootstrapOutcome::Unknown => None,
@@ -259,14 +265,14 @@ impl Run<'_> {
                         )
                     });
                     let codes = codes.collect::<Vec<_>>().join(", ");
-                    return Err((Level::Block, format!("ended with {codes}")));
+                    return Err((Level::Block, format!("failed: {codes}")));
                 }
-                Ok(QueueView::InProgress { .. }) => "not finished on every member".to_owned(),
-                Ok(QueueView::Unknown(QueueDoubt::NotFound)) => "no entry in the queue".to_owned(),
+                Ok(QueueView::InProgress { .. }) => "not finished on every replica".to_owned(),
+                Ok(QueueView::Unknown(QueueDoubt::NotFound)) => "no entry in the DDL queue".to_owned(),
                 Ok(QueueView::Unknown(doubt)) => {
-                    format!("the queue does not show it as it was sent ({doubt:?})")
+                    format!("the DDL queue does not show the statement as it was sent ({doubt:?})")
                 }
-                Err(failure) => format!("the queue cannot be read ({failure:?})"),
+                Err(failure) => format!("cannot read the DDL queue ({failure:?})"),
             };
             tokio::time::sleep(LOOK_EVERY).await;
         }
@@ -284,8 +290,8 @@ impl Run<'_> {
         }
         let found = self.tables.uuids().await;
         let left = found.iter().flat_map(|(endpoint, tables)| match tables {
-            Ok(tables) => tables.keys().map(|name| format!("{name} at {endpoint}")).collect::<Vec<_>>(),
-            Err(failure) => vec![format!("unknown at {endpoint} ({failure:?})")],
+            Ok(tables) => tables.keys().map(|name| format!("{name} on {endpoint}")).collect::<Vec<_>>(),
+            Err(failure) => vec![format!("cannot list the tables on {endpoint} ({failure:?})")],
         });
         let left: Vec<String> = left.collect();
         self.checks.push(if left.is_empty() {
@@ -293,12 +299,13 @@ impl Run<'_> {
                 Level::Ok,
                 CLEAN_UP,
                 "G-3",
-                "the scratch tables are gone from every member".to_owned(),
+                "the scratch tables were dropped on every replica".to_owned(),
                 None,
             )
         } else {
-            let remedy = "Drop what is left on those members by hand; the names are this self-test's own.";
-            let evidence = format!("scratch tables that may be left: {}", left.join(", "));
+            let remedy =
+                "Drop these tables on those replicas manually. Only this self-test uses their names.";
+            let evidence = format!("scratch tables may remain: {}", left.join(", "));
             plain(Level::Warn, CLEAN_UP, "G-3", evidence, Some(remedy))
         });
     }

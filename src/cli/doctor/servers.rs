@@ -2,11 +2,13 @@
 
 use super::judge::{Seen, Told, named, plain};
 use crate::api::PublicationCluster;
+use crate::cli::label::Label;
 use crate::cli::note::{Level, Note};
 use crate::clickhouse::catalog::checkup::Checkup;
 use crate::clickhouse::catalog::probe::ServerProbe;
 use crate::cluster_access::examination::{
-    among_members, capabilities, facade_facts, inventory_of, member_of, was_complete, was_proved,
+    Capability, among_members, facade_facts, inventory_of, member_of, missing_capabilities, was_complete,
+    was_proved,
 };
 use crate::cluster_access::scopes;
 use publication_protocol::admission::read_failure;
@@ -24,15 +26,18 @@ use publication_protocol::preflight::{self, FailedRead, versions};
 use publication_protocol::sqltext::TableName;
 use std::collections::BTreeSet;
 
+const CONNECTIONS: &str = Label::ReplicaConnections.into_str();
+const CONTROL_TABLE: &str = Label::ControlTable.into_str();
+
 pub(super) fn judge(seen: &Seen, object: &PublicationCluster, told: &mut Told) {
     const ALL: [&str; 10] = [
         "endpoints",
         "topology",
-        "members among themselves",
+        CONNECTIONS,
         "control database",
         "servers",
         "versions",
-        "facade",
+        CONTROL_TABLE,
         "binding",
         "grants",
         "DDL queue",
@@ -45,7 +50,7 @@ pub(super) fn judge(seen: &Seen, object: &PublicationCluster, told: &mut Told) {
         Level::Ok,
         "credentials",
         "api",
-        "the Secret, and the CA if there is one, can be used".into(),
+        "the Secret and the CA bundle, if any, are valid".into(),
         None,
     ));
     let servers = seen.servers();
@@ -81,7 +86,7 @@ fn endpoints(seen: &Seen, servers: &[ServerProbe], told: &mut Told) {
         told.checks.push(check);
     }
     if told.checks.len() == before {
-        let evidence = format!("{} endpoints answer, each as a server of its own", seen.probes.len());
+        let evidence = format!("{} endpoints respond, each from a different server", seen.probes.len());
         told.checks.push(plain(Level::Ok, "endpoints", "B-2", evidence, None));
     }
 }
@@ -93,44 +98,46 @@ fn topology(
     told: &mut Told,
 ) -> Option<Inventory> {
     if !seen.is_whole() {
-        told.unchecked.extend(["topology", "members among themselves"]);
+        told.unchecked.extend(["topology", CONNECTIONS]);
         return None;
     }
     let inventory = inventory_of(object, servers);
     let members = servers.len();
     told.judged("topology", "B-1", inventory.clone().err(), || {
-        format!("one shard, {members} replicas, the same in every member's own view, internal replication on")
+        format!(
+            "every replica reports one shard with the same {members} replicas and internal_replication on"
+        )
     });
     let direct = inventory.ok()?;
     match &seen.through {
         Some(through) => {
-            told.judged(
-                "members among themselves",
-                "B-2",
-                among_members(object, &direct, through).err(),
-                || "members reach each other as the endpoints reach them".to_owned(),
-            );
+            told.judged(CONNECTIONS, "B-2", among_members(object, &direct, through).err(), || {
+                "the replicas reach each other, and are the servers behind the endpoints".to_owned()
+            });
         }
-        None => told.unchecked.push("members among themselves"),
+        None => told.unchecked.push(CONNECTIONS),
     }
     Some(direct)
 }
 
 /// What each server shows of itself, whoever else answers.
 fn alone(object: &PublicationCluster, servers: &[ServerProbe], told: &mut Told) {
-    let (databases, able): (Vec<Finding>, Vec<Finding>) =
-        capabilities(object, servers).into_iter().partition(|finding| finding.rule == "B-3");
     let database = &object.spec.control_database;
-    let before = told.checks.len();
-    told.judged("control database", "B-3", databases, || {
-        format!("{database} is Atomic on every member that answers")
-    });
-    told.judged("servers", "B-4", able, || {
-        "DDL entries are written with settings, the queue shows them as a map; versions are of a tested or accepted line"
-            .to_owned()
-    });
-    for check in &mut told.checks[before..] {
-        check.remedy = remedy(check, database);
+    let missing = missing_capabilities(object, servers);
+    let (of_database, of_servers): (Vec<_>, Vec<_>) =
+        missing.iter().partition(|(capability, _)| *capability == Capability::ControlDatabase);
+    let atomic = format!("{database} is Atomic on every replica that responds");
+    let able = "DDL queue entries carry their settings, and every version is tested or accepted".to_owned();
+    for (check, rule, missing, passed) in
+        [("control database", "B-3", of_database, atomic), ("servers", "B-4", of_servers, able)]
+    {
+        if missing.is_empty() {
+            told.checks.push(plain(Level::Ok, check, rule, passed, None));
+        }
+        told.checks.extend(missing.into_iter().map(|(capability, finding)| Note {
+            remedy: Some(remedy(*capability, database)),
+            ..named(check, finding, false)
+        }));
     }
     let each: Vec<(String, &str)> = servers.iter().map(|s| (member_of(s), s.version.as_str())).collect();
     let mixed = versions::mixed(each.iter().map(|(member, version)| (member.as_str(), *version)));
@@ -138,31 +145,36 @@ fn alone(object: &PublicationCluster, servers: &[ServerProbe], told: &mut Told) 
         Some(finding) => {
             let mut check = named("versions", &finding, false);
             check.remedy =
-                Some("Finish the upgrade: two versions may print one table in two ways (J-5).".to_owned());
+                Some("Finish the ClickHouse upgrade. Different versions can print the same table definition differently (J-5).".to_owned());
             told.checks.push(check);
         }
         None => {
-            let evidence = servers.first().map(|s| format!("{} everywhere", s.version)).unwrap_or_default();
+            let evidence =
+                servers.first().map(|s| format!("{} on every replica", s.version)).unwrap_or_default();
             told.checks.push(plain(Level::Ok, "versions", "B-4", evidence, None));
         }
     }
 }
 
 /// More than the code's page can say.
-fn remedy(check: &Note, database: &str) -> Option<String> {
-    check.remedy.as_ref()?;
-    let about = |what: &str| check.message.starts_with(what);
-    Some(if check.rule == "B-3" {
-        format!(
-            "Have it on every member: CREATE DATABASE {database} ENGINE = Atomic, and let the user see it."
-        )
-    } else if about("server version") {
-        "Run a tested line (24.8 to 26.9), or name the version in spec.accept.untestedVersions.".to_owned()
-    } else if about("system.distributed_ddl_queue") {
-        "Let the user read system.distributed_ddl_queue, and run a tested line (24.8 to 26.9).".to_owned()
-    } else {
-        "Set distributed_ddl_entry_format_version to 2 or more for the operator's user there.".to_owned()
-    })
+fn remedy(missing: Capability, database: &str) -> String {
+    match missing {
+        Capability::ControlDatabase => format!(
+            "Run CREATE DATABASE {database} ENGINE = Atomic on every replica, and grant the user access to it."
+        ),
+        Capability::EntryFormat => {
+            "Set distributed_ddl_entry_format_version to 2 or higher for the operator's user on that replica."
+                .to_owned()
+        }
+        Capability::QueueSettings => {
+            "Grant the user SELECT on system.distributed_ddl_queue, and run a tested version (24.8 to 26.9)."
+                .to_owned()
+        }
+        Capability::Version => {
+            "Run a tested version (24.8 to 26.9), or add this version to spec.accept.untestedVersions."
+                .to_owned()
+        }
+    }
 }
 
 fn facade(
@@ -173,7 +185,7 @@ fn facade(
     told: &mut Told,
 ) {
     if !seen.is_whole() {
-        return told.unchecked.push("facade");
+        return told.unchecked.push(CONTROL_TABLE);
     }
     let status = object.status.clone().unwrap_or_default();
     let root = status.facade_root.clone().and_then(|root| RootId::try_from(root).ok());
@@ -184,45 +196,53 @@ fn facade(
     let (finding, root) = match decide(database, &facts, memory) {
         // As the operator has it: a new object waits until the statement came through (B-4).
         FacadeDecision::Ready(root) => match inventory.map(|of| bootstraps(root, &seen.entries, of)) {
-            Some(Bootstraps::Open(members)) if !was_proved(&status) => {
-                (wait(format!("its statement is not finished on {}", members.join(", "))), None)
-            }
+            Some(Bootstraps::Open(members)) if !was_proved(&status) => (
+                wait(format!(
+                    "the CREATE TABLE of the control table has not finished on {}",
+                    members.join(", ")
+                )),
+                None,
+            ),
             _ => (None, Some(root)),
         },
         FacadeDecision::Blocked(finding) => (Some(finding), None),
         FacadeDecision::Lost => {
             let lost = BTreeSet::from_iter(root);
             let accepted = accepted(&object.spec.accept_authority_loss, &lost);
-            let message = "the facade is gone and its loss accepted; the operator says on the object what stands against it";
+            let message = "the control table is lost and spec.acceptAuthorityLoss accepts the loss. The conditions of the PublicationCluster show what the operator is waiting for";
             (accepted.err().or_else(|| wait(message.to_owned())), None)
         }
-        FacadeDecision::Draw => {
-            (wait("there is no facade yet; the operator draws a root and creates it".to_owned()), None)
-        }
+        FacadeDecision::Draw => (
+            wait(
+                "the control table does not exist yet. The operator will choose a Keeper root and create it"
+                    .to_owned(),
+            ),
+            None,
+        ),
         FacadeDecision::Create(root) => {
             let without = facts.iter().filter(|fact| fact.tables.is_empty()).map(|fact| fact.member.as_str());
             let without = without.collect::<Vec<_>>().join(", ");
-            let missing = format!("the facade is missing on {without}");
+            let missing = format!("the control table is missing on {without}");
             let earlier = inventory.map(|inventory| bootstraps(root, &seen.entries, inventory));
             let finding = match earlier {
                 Some(Bootstraps::Failed(finding)) => Some(finding),
                 Some(Bootstraps::Open(members)) => {
-                    wait(format!("{missing}; its statement is not finished on {}", members.join(", ")))
+                    wait(format!("{missing}. Its CREATE TABLE has not finished on {}", members.join(", ")))
                 }
-                _ => wait(format!("{missing}; the operator creates it there, with root {root}")),
+                _ => wait(format!("{missing}. The operator will create it there with Keeper root {root}")),
             };
             (finding, None)
         }
     };
     if let Some(finding) = finding.as_ref().filter(|finding| finding.severity == Severity::Wait) {
-        let mut check = named("facade", finding, false);
-        let remedy = "The operator does so by itself; if it does not, see the object's conditions and the operator's log.";
+        let mut check = named(CONTROL_TABLE, finding, false);
+        let remedy = "Wait for the operator. If nothing changes, check the conditions of the PublicationCluster and the operator's log.";
         check.remedy = Some(remedy.to_owned());
         return told.checks.push(check);
     }
-    told.judged("facade", "B-5", finding, || {
+    told.judged(CONTROL_TABLE, "B-5", finding, || {
         let root = root.map(|root| root.to_string()).unwrap_or_default();
-        format!("{database}.{FACADE_TABLE} is the same on every member, root {root}")
+        format!("{database}.{FACADE_TABLE} is the same on every replica, Keeper root {root}")
     });
 }
 
@@ -239,17 +259,14 @@ fn binding(seen: &Seen, inventory: Option<&Inventory>, told: &mut Told) {
     let failures = read.failures.iter().map(|(endpoint, failure)| read_failure(endpoint, *failure));
     let findings: Vec<Finding> = failures.chain(bound(read, inventory)).collect();
     told.judged("binding", "B-5", findings, || {
-        format!(
-            "bound to cluster {} and these servers, read alike by all; so keeper_map_path_prefix is set",
-            inventory.cluster
-        )
+        format!("every replica reads the same binding to cluster {} and these servers", inventory.cluster)
     });
 }
 
 fn bound(read: &AuthorityRead, inventory: &Inventory) -> Vec<Finding> {
     let newest = read.rows.iter().filter_map(|(_, row)| row.as_ref()).max_by_key(|row| row.version);
     let Some(newest) = newest else {
-        let message = "the facade's binding row does not exist yet; the operator writes it".to_owned();
+        let message = "the control table has no binding row yet. The operator will write it".to_owned();
         return vec![Finding::wait(ErrorCode::AuthorityUnavailable, "B-5", message)];
     };
     let name =
@@ -257,7 +274,8 @@ fn bound(read: &AuthorityRead, inventory: &Inventory) -> Vec<Finding> {
     let stale = read.rows.iter().filter(|(_, row)| row.as_ref().map(|r| r.version) != Some(newest.version));
     let stale: Vec<String> = stale.map(|(server, _)| name(server)).collect();
     let stale = (!stale.is_empty()).then(|| {
-        let message = format!("the binding row is read in an older version on {}", stale.join(", "));
+        let message =
+            format!("an older version of the control table's binding row was read on {}", stale.join(", "));
         Finding::wait(ErrorCode::AuthorityUnavailable, "C-13", message)
     });
     FacadeBinding::of(inventory).matches(&newest.row).err().into_iter().chain(stale).collect()
@@ -276,7 +294,7 @@ fn grants(checkup: &Checkup, object: &PublicationCluster, servers: &[ServerProbe
         Err(failed) => unread(failed, &to).into_iter().collect(),
     });
     told.judged("grants", "B-4", findings.collect::<Vec<_>>(), || {
-        "the user holds on every member that answers what every publication takes".to_owned()
+        "the user has the required grants on every replica that responds".to_owned()
     });
 }
 
@@ -292,7 +310,7 @@ fn queue(checkup: &Checkup, inventory: Option<&Inventory>, told: &mut Told) {
         Ok(entries) => {
             let found = preflight::backlog(inventory, entries);
             if found.is_empty() {
-                let evidence = "no unfinished entry on any member".to_owned();
+                let evidence = "no replica has an unfinished entry".to_owned();
                 told.checks.push(plain(Level::Ok, "DDL queue", "D-2", evidence, None));
             }
             told.checks

@@ -69,7 +69,7 @@ impl Cluster {
     pub(in crate::cli) fn root(&self) -> Result<RootId, Failure> {
         let root = self.object.status.as_ref().and_then(|s| s.facade_root.clone());
         let root = root.and_then(|root| RootId::try_from(root).ok());
-        Ok(root.ok_or_else(|| format!("PublicationCluster {} shows no facade root yet", self.name()))?)
+        Ok(root.ok_or_else(|| format!("PublicationCluster {} has no control table yet (status.facadeRoot is empty). Run doctor to see why", self.name()))?)
     }
 }
 

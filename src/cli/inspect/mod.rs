@@ -20,7 +20,7 @@ pub struct At {
     /// Name of the PublicationCluster.
     #[arg(long)]
     pub(super) cluster: String,
-    /// Its namespace; the kubeconfig's own by default.
+    /// Namespace of the PublicationCluster. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long)]
     pub(super) namespace: Option<String>,
     #[command(flatten)]
@@ -32,13 +32,13 @@ pub struct At {
 pub struct Args {
     #[command(flatten)]
     at: At,
-    /// Database of the target.
+    /// Database of the target table.
     #[arg(long)]
     database: String,
-    /// The target's name.
+    /// Name of the target table.
     #[arg(long)]
     target: String,
-    /// Form of the report.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
 }

@@ -2,6 +2,7 @@
 
 use super::Found;
 use super::unknown::{WithoutSlot, bearers};
+use crate::cli::label::Label;
 use publication_protocol::generation::{NotAGeneration, TableFact};
 use publication_protocol::inventory::Member;
 use publication_protocol::ports::MemberAnswer;
@@ -186,7 +187,7 @@ fn sent(record: &Record, dispatch: &Dispatch, seen: &Afresh) -> Sent {
             let kind = if receipt.folded.is_some() { "terminal, digest only" } else { kind };
             (format!("receipt stored: {kind}"), codes(&receipt.codes))
         }
-        (None, _) if record.phase.is_final() => ("never accounted for".to_owned(), BTreeMap::new()),
+        (None, _) if record.phase.is_final() => (Label::NoResult.into(), BTreeMap::new()),
         (None, None) => ("the queue cannot be read".to_owned(), BTreeMap::new()),
         (None, Some(QueueView::Terminal { receipt, .. })) => {
             ("queue: terminal".to_owned(), codes(&receipt.codes))
@@ -260,7 +261,7 @@ fn members(
                 state: match states.get(&member.server_uuid).unwrap_or(&MemberState::Unobserved) {
                     // F: of an operation that is over the tables need not tell anything any more.
                     seen if record.phase.is_final() && *seen != MemberState::Unobserved => {
-                        "answers".to_owned()
+                        Label::Responds.into()
                     }
                     seen => state(seen),
                 },
@@ -271,7 +272,7 @@ fn members(
     let strangers = seen.members.members.iter().filter(|a| inventory.by_uuid(&a.server_uuid).is_none());
     all.extend(strangers.map(|answer| Seen {
         member: format!("server {}", answer.server_uuid),
-        state: "not a bound member".to_owned(),
+        state: Label::NotRecorded.into(),
         tables: tables(record, answer),
     }));
     all
@@ -295,16 +296,19 @@ fn tables(record: &Record, answer: &MemberAnswer) -> BTreeMap<String, String> {
 fn what(record: &Record, fact: Option<&TableFact>) -> String {
     let (old, desired) = (record.payload.predecessor.as_ref(), &record.payload.desired);
     match fact {
-        None => "not said".to_owned(),
+        None => Label::NotReported.into(),
         Some(TableFact::Absent) => "absent".to_owned(),
         Some(TableFact::Other(NotAGeneration::Engine(engine))) => format!("a {engine}"),
-        Some(TableFact::Other(_)) => "no replicated table".to_owned(),
+        Some(TableFact::Other(_)) => Label::NotReplicated.into(),
         Some(TableFact::Generation { identity, .. }) => {
-            let known = [(Some(desired), "desired"), (old, "predecessor")];
-            let found = known.into_iter().find(|(k, _)| k.is_some_and(|k| k.same_table(identity)));
+            let known = [
+                (Some(desired), Label::NewTable, Label::NewTableReprinted),
+                (old, Label::OldTable, Label::OldTableReprinted),
+            ];
+            let found = known.into_iter().find(|(k, ..)| k.is_some_and(|k| k.same_table(identity)));
             match found {
-                Some((known, word)) if known == Some(identity) => word.to_owned(),
-                Some((_, word)) => format!("{word}, printed differently"),
+                Some((known, same, _)) if known == Some(identity) => same.into(),
+                Some((.., reprinted)) => reprinted.into(),
                 None => format!("another table ({})", identity.uuid),
             }
         }

@@ -1,5 +1,6 @@
 //! A name without a slot: whether it is anything at all, or was mistyped.
 
+use crate::cli::label::Label;
 use publication_protocol::generation::{NotAGeneration, TableFact};
 use publication_protocol::inventory::member_name;
 use publication_protocol::ports::{MemberAnswer, MembersAnswer};
@@ -31,11 +32,11 @@ pub(super) fn bearers(target: &str, answer: &MembersAnswer) -> WithoutSlot {
     };
     let what = |member: &MemberAnswer| match member.tables.get(target) {
         _ if member.database_engine.is_none() => "no such database".to_owned(),
-        None => "not said".to_owned(),
+        None => Label::NotReported.into(),
         Some(TableFact::Absent) => "absent".to_owned(),
         Some(TableFact::Generation { identity, .. }) => format!("a replicated table ({})", identity.uuid),
         Some(TableFact::Other(NotAGeneration::Engine(engine))) => format!("a {engine}"),
-        Some(TableFact::Other(_)) => "no replicated table".to_owned(),
+        Some(TableFact::Other(_)) => Label::NotReplicated.into(),
     };
     let absent = |member: &MemberAnswer| {
         member.database_engine.is_none() || member.tables.get(target) == Some(&TableFact::Absent)

@@ -54,7 +54,7 @@ pub struct Seen {
 /// What there is to say of a file that no object can be read from.
 pub fn unreadable(file: String, findings: &[Finding]) -> Seen {
     let correct = |finding: &Finding| Note {
-        remedy: Some(format!("Correct {file} and run plan again; nothing was created.")),
+        remedy: Some(format!("Fix {file} and run plan again. Nothing was created.")),
         ..Note::of(finding, false)
     };
     let notes = findings.iter().map(correct).collect();
@@ -127,7 +127,7 @@ pub fn assemble(seen: Seen) -> Report {
 /// The trouble of the operation itself: it does not go on without somebody.
 fn own(error: &ErrorStatus) -> Note {
     let code = ErrorCode::ALL.iter().find(|code| code.as_str() == error.code);
-    let message = format!("this very operation is blocked: {}", error.message);
+    let message = format!("this publication is blocked: {}", error.message);
     Note {
         code: code.map(|code| code.as_str()),
         remedy: error.remedy.clone().or_else(|| code.map(|code| remedy(*code))),
@@ -198,11 +198,10 @@ fn older(subject: Option<&Subject>, facts: Option<&PreflightAnswer>) -> Vec<Note
 fn made_by(first: &StatementView, names: &Names) -> Note {
     let kind = first.sql.split(' ').next().unwrap_or_default();
     let message = format!(
-        "target: {}.{} does not exist on any member: it will be created by {kind}, and nothing is replaced",
+        "target: {}.{} does not exist on any replica. {kind} will create it, and no table is replaced",
         names.database, names.target
     );
-    let remedy =
-        "Nothing, if this is the first publication; if a table that exists was meant, correct spec.target.";
+    let remedy = "No action is needed if this is the first publication. To replace an existing table, fix spec.target.";
     Note { remedy: Some(remedy.to_owned()), ..Note::plain(Level::Warn, "B-7", message) }
 }
 

@@ -4,7 +4,7 @@
 use super::assemble::Seen;
 use super::manifest;
 use crate::api::{ClusterPublication, ConditionType, Outcome, PublicationCluster, is_true};
-use crate::cli::note::{Level, Note};
+use crate::cli::note::{CHECK_KUBECONFIG, Level, Note};
 use crate::cli::output::causes;
 use crate::clickhouse::{Authority, Connection, MemberCatalog};
 use crate::cluster_access::credentials::connect_as_caller;
@@ -73,7 +73,7 @@ async fn live(client: &Client, object: &mut ClusterPublication, seen: &mut Seen)
         Some(_) => {
             // What is planned is made after it, under another name.
             object.metadata.creation_timestamp = Some(Time(Timestamp::now()));
-            let message = "metadata.name: an object of this name exists with another spec, and specs are immutable; choose another name";
+            let message = "metadata.name: a ClusterPublication with this name already exists with a different spec, and specs are immutable. Choose another name";
             seen.notes.push(Note::of(&Finding::block(ErrorCode::SpecInvalid, "api", message), false));
         }
         // What is created later is newer than everything that was published.
@@ -97,7 +97,7 @@ async fn cluster(
             return None;
         }
         Err(error) => {
-            let what = format!("clusterRef: PublicationCluster {namespace}/{}", reference.name);
+            let what = format!("PublicationCluster {namespace}/{} (spec.clusterRef)", reference.name);
             seen.notes.push(unread(&what, &said(&error)));
             return None;
         }
@@ -230,8 +230,7 @@ async fn intent(
     let system = Api::<Namespace>::all(client.clone()).get_metadata("kube-system").await;
     let kube_uid = system.ok().and_then(|system| system.uid());
     if kube_uid.is_none() {
-        let message =
-            "the UID of kube-system cannot be read: whether a newer object was published is not checked";
+        let message = "cannot read the UID of the kube-system namespace, so plan did not check whether a newer publication already ran";
         seen.notes.push(plain(Level::Warn, message));
     }
     let now_ms = u64::try_from(Timestamp::now().as_millisecond()).unwrap_or(0);
@@ -266,7 +265,7 @@ async fn gone(client: &Client, owner: &Owner) -> Option<bool> {
 }
 
 fn suspended(cluster: &PublicationCluster) -> Option<Note> {
-    let message = "the PublicationCluster is suspended; nothing new is dispatched until the platform sets spec.suspend to false";
+    let message = "the PublicationCluster is suspended. The operator starts no new publications until its spec.suspend is set to false";
     cluster.spec.suspend.then(|| plain(Level::Wait, message))
 }
 
@@ -283,7 +282,10 @@ fn not_ready(cluster: &PublicationCluster) -> Option<Note> {
 }
 
 fn unread(what: &str, why: &str) -> Note {
-    plain(Level::Unknown, &format!("{what} cannot be read: {why}"))
+    Note {
+        remedy: Some(CHECK_KUBECONFIG.to_owned()),
+        ..plain(Level::Unknown, &format!("cannot read {what}: {why}"))
+    }
 }
 
 /// What has no public code.

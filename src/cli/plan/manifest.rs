@@ -19,13 +19,17 @@ const DEADLINE_SECONDS_MAX: i64 = 2_592_000;
 pub fn parse(text: &str) -> Result<ClusterPublication, Vec<Finding>> {
     let mut found = Vec::new();
     for document in serde_yaml::Deserializer::from_str(text) {
-        let value = Value::deserialize(document).map_err(|e| vec![invalid(format!("the file: {e}"))])?;
+        let value = Value::deserialize(document)
+            .map_err(|e| vec![invalid(format!("the file is not valid YAML: {e}"))])?;
         if value["kind"] == KIND {
             found.push(value);
         }
     }
     let [value] = found.as_slice() else {
-        return Err(vec![invalid(format!("the file: {} objects of kind {KIND}, one expected", found.len()))]);
+        return Err(vec![invalid(format!(
+            "the file has {} objects of kind {KIND}, but must have exactly one",
+            found.len()
+        ))]);
     };
     let version = format!("{}/{}", api::GROUP, api::VERSION);
     if value["apiVersion"] != version.as_str() {
@@ -33,11 +37,11 @@ pub fn parse(text: &str) -> Result<ClusterPublication, Vec<Finding>> {
     }
     let fields = value["spec"].as_object().into_iter().flatten().map(|(field, _)| field);
     if let Some(unknown) = fields.into_iter().find(|field| !SPEC_FIELDS.contains(&field.as_str())) {
-        return Err(vec![invalid(format!("spec.{unknown}: there is no such field"))]);
+        return Err(vec![invalid(format!("spec.{unknown}: unknown field"))]);
     }
     serde_json::from_value(value.clone()).map_err(|error| {
         let fields = wrong_fields(&value["spec"]);
-        if fields.is_empty() { vec![invalid(format!("the object: {error}"))] } else { fields }
+        if fields.is_empty() { vec![invalid(format!("the object is invalid: {error}"))] } else { fields }
     })
 }
 

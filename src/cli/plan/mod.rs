@@ -22,10 +22,10 @@ pub struct Args {
     /// File with a ClusterPublication; `-` reads standard input.
     #[arg(short, long, value_hint = ValueHint::FilePath)]
     filename: PathBuf,
-    /// Namespace, where the manifest names none; the kubeconfig's own by default.
+    /// Namespace to use if the manifest has none. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long)]
     namespace: Option<String>,
-    /// Form of the report.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
     #[command(flatten)]

@@ -20,19 +20,18 @@ pub fn table(report: &Report) -> String {
         let becomes = if report.verdict == Verdict::Done { "became" } else { "becomes" };
         line(format!("  {candidate} {becomes} {target}{rows}"));
     } else {
-        line(format!("{}: no ClusterPublication can be read from it", report.publication));
+        line(format!("{}: no valid ClusterPublication found", report.publication));
     }
     if let Some(operation) = &report.operation {
         line(format!("  operation {}", short(operation)));
     }
     if let Some(slot) = &report.slot {
-        let partial = if slot.partial { " (not every member could read it)" } else { "" };
-        line(format!("  slot {}{partial}", slot_line(slot)));
+        let partial = if slot.partial { " (not every replica could read it)" } else { "" };
+        line(format!("  Keeper record {}{partial}", slot_line(slot)));
     }
     if !report.members.is_empty() {
         line(
-            "\nMembers (tables by UUID and digest of their definition; rows and health of the candidate)"
-                .to_owned(),
+            "\nReplicas (tables as UUID / definition digest; rows and health are the candidate's)".to_owned(),
         );
         line(columns("  ", &member_rows(&report.members)));
     }
@@ -44,16 +43,13 @@ pub fn table(report: &Report) -> String {
         line(note.shown(WIDTH));
     }
     if !report.statements.is_empty() {
-        line(
-            "\nStatements that would run, in this order; the first is sent once, whatever comes back"
-                .to_owned(),
-        );
+        line("\nStatements that would run, in this order (the first is never retried)".to_owned());
         let rows: Vec<[String; 2]> =
             report.statements.iter().map(|s| [s.step.to_owned(), s.sql.clone()]).collect();
         line(columns("  ", &rows));
         if report.statements.iter().any(|statement| statement.step == "drop") {
             line(
-                "  The old table is dropped only when every member is proved to serve the new one."
+                "  The operator drops the old table only after it has verified that every replica serves the new table."
                     .to_owned(),
             );
         }
@@ -64,11 +60,11 @@ pub fn table(report: &Report) -> String {
 
 fn closing(verdict: Verdict) -> String {
     let text = match verdict {
-        Verdict::Admissible => "Admissible: nothing stands against it.",
-        Verdict::Done => "Done already: this operation was performed, and would not be performed again.",
-        Verdict::Blocked => "Blocked: nothing is published before somebody changes what is marked BLOCK.",
-        Verdict::Waiting => "Waiting: applied now, it goes on by itself when what is marked WAIT has passed.",
-        Verdict::Unknown => "Could not tell: what is marked UNKNOWN could not be read.",
+        Verdict::Admissible => "Admissible: nothing blocks this publication.",
+        Verdict::Done => "Done already: this publication has finished and would not run again.",
+        Verdict::Blocked => "Blocked: fix the BLOCK findings before you publish.",
+        Verdict::Waiting => "Waiting: if you apply it now, it starts when the WAIT findings clear.",
+        Verdict::Unknown => "Could not tell: the UNKNOWN findings show what could not be read.",
     };
     format!("{text} Nothing was written. (exit code {})", verdict.exit_code())
 }
@@ -87,13 +83,13 @@ fn slot_line(slot: &SlotView) -> String {
     match slot.standing {
         "free" => format!("free; last used by {whose}"),
         "held" => format!("held by {whose}"),
-        "underWay" => format!("held by this very operation: {whose}"),
+        "underWay" => format!("held by this publication: {whose}"),
         standing => format!("{standing}: {whose}"),
     }
 }
 
 fn member_rows(members: &[MemberView]) -> Vec<[String; 6]> {
-    let heading = ["MEMBER", "VERSION", "TARGET", "CANDIDATE", "ROWS", "HEALTH"];
+    let heading = ["REPLICA", "VERSION", "TARGET", "CANDIDATE", "ROWS", "HEALTH"];
     let row = |member: &MemberView| {
         [
             member.name(),

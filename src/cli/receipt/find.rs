@@ -25,7 +25,7 @@ pub(super) async fn receipt(args: &Args) -> Result<Document, Failure> {
             let shown = object.status.as_ref().and_then(|status| status.operation_id.clone());
             let operation = shown.and_then(|id| Digest::try_from(id).ok());
             let operation = operation.ok_or_else(|| {
-                format!("{namespace}/{} shows no operation yet, so there is no receipt", args.name)
+                format!("{namespace}/{} has no status.operationId yet, so it has no receipt", args.name)
             })?;
             let platform = object.spec.cluster_ref.namespace_or(&namespace);
             of_operation(&client, beside.unwrap_or(platform), operation).await
@@ -39,13 +39,13 @@ async fn of_operation(client: &Client, platform: &str, operation: Digest) -> Res
     let name = name(&operation);
     let found = maps.get_opt(&name).await?.ok_or_else(|| {
         format!(
-            "there is no ConfigMap {platform}/{name}: the operation {} is not over, never held its target's slot, or its \
-             receipt is gone (spec.history.receiptsMax)",
+            "there is no ConfigMap {platform}/{name}. Operation {} has not finished, never held the Keeper record, or its \
+             receipt was deleted (see spec.history.receiptsMax)",
             operation.short()
         )
     })?;
     let receipt = document(&found).ok_or_else(|| {
-        format!("the ConfigMap {platform}/{name} holds no receipt that this binary can read")
+        format!("the ConfigMap {platform}/{name} has no receipt that this version can read")
     })?;
     Ok(receipt)
 }
@@ -62,8 +62,8 @@ async fn of_nobody(client: &Client, platform: &str, publication: &str) -> Result
         .filter_map(document);
     own.max_by_key(|receipt| receipt.account.updated_ms).ok_or_else(|| {
         format!(
-            "there is no ClusterPublication {publication}, and no receipt of it in {platform}; -n names its namespace, \
-             --platform-namespace that of its PublicationCluster"
+            "there is no ClusterPublication {publication}, and no receipt for it in namespace {platform}. Use -n for its namespace, \
+             and --platform-namespace for the namespace of its PublicationCluster"
         )
         .into()
     })

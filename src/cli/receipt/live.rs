@@ -8,12 +8,12 @@ pub(super) async fn compared(document: &Document, access: &Access) -> Result<Liv
     let (namespace, cluster) = document
         .publication_cluster
         .split_once('/')
-        .ok_or("publicationCluster is not NAMESPACE/NAME; the receipt names no cluster to ask")?;
+        .ok_or("the receipt's publicationCluster is not NAMESPACE/NAME, so --live cannot find the cluster")?;
     let at =
         At { cluster: cluster.to_owned(), namespace: Some(namespace.to_owned()), access: access.clone() };
     let cluster = Cluster::open(&at).await?;
     if cluster.root()? != document.account.root {
-        let other = "has other records than those that this receipt is of: another cluster, or made anew after a loss";
+        let other = "has a different Keeper root than this receipt. It is another cluster, or its control table was recreated after a loss";
         return Err(format!("PublicationCluster {} {other}", document.publication_cluster).into());
     }
     let names = &document.account.names;

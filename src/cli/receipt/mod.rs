@@ -18,15 +18,15 @@ use std::process::ExitCode;
 /// Arguments of `receipt`.
 #[derive(Debug, ClapArgs)]
 pub struct Args {
-    /// Name of the ClusterPublication, or the 64 hex digits of an operation.
+    /// Name of the ClusterPublication, or an operation id (64 hex digits).
     name: String,
-    /// Namespace of the publication; the kubeconfig's own by default.
+    /// Namespace of the ClusterPublication. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long)]
     namespace: Option<String>,
-    /// Namespace of its PublicationCluster, where receipts are kept; for a publication whose object is gone.
+    /// Namespace of the PublicationCluster, which holds the receipts. Use it when the ClusterPublication was deleted.
     #[arg(long)]
     platform_namespace: Option<String>,
-    /// Form of the answer; `json` is the document that verify-receipt takes.
+    /// Output format. `json` prints the document that verify-receipt reads.
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
     #[command(flatten)]
@@ -39,11 +39,11 @@ pub struct VerifyArgs {
     /// The receipt as JSON; `-` reads standard input.
     #[arg(value_hint = ValueHint::FilePath)]
     file: PathBuf,
-    /// Ask Keeper and every member as well, with your kubeconfig: whether Keeper says the same, and whether every member
-    /// still serves what was published. Reads only.
+    /// Also check that the Keeper record matches and that every replica still serves the published table. Uses your
+    /// kubeconfig. Read-only.
     #[arg(long)]
     live: bool,
-    /// Form of the answer.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
     #[command(flatten)]
@@ -94,7 +94,7 @@ fn read(file: &Path) -> Result<String, Failure> {
     } else {
         std::fs::read_to_string(file)
     };
-    read.map_err(|error| format!("{shown} cannot be read: {error}").into())
+    read.map_err(|error| format!("cannot read {shown}: {error}").into())
 }
 
 impl Verdict {

@@ -17,7 +17,7 @@ pub fn document(document: &Document) -> String {
     out.push_str("\nStatements\n");
     out.push_str(&columns("  ", &statements(account)));
     if let Some(observed) = &document.observed {
-        out.push_str("\nMembers\n");
+        out.push_str("\nReplicas\n");
         out.push_str(&columns("  ", &members(document, observed)));
     }
     out.push_str("\nHistory\n");
@@ -34,7 +34,10 @@ fn heading(document: &Document) -> Vec<[String; 2]> {
         ("candidate", account.names.candidate.clone()),
         ("rows", account.row_count.to_string()),
         ("operation", account.operation.to_string()),
-        ("record", format!("version {}, account {}", document.record_version, document.account_digest)),
+        (
+            "Keeper record",
+            format!("version {}, account {}", document.record_version, document.account_digest),
+        ),
         ("digest", document.digest.to_string()),
         ("verdicts", verdicts.join(", ")),
         ("error", account.error.clone().unwrap_or_default()),
@@ -64,7 +67,7 @@ fn statements(account: &Account) -> Vec<[String; 6]> {
 }
 
 fn members(document: &Document, observed: &Observed) -> Vec<[String; 5]> {
-    let heading = ["MEMBER", "STATE", "BEFORE", "AFTER", "SERVER"];
+    let heading = ["REPLICA", "STATE", "BEFORE", "AFTER", "SERVER"];
     let uuid = |identity: &Option<Identity>| {
         identity.as_ref().map_or_else(|| "-".to_owned(), |identity| identity.uuid.to_string())
     };
@@ -102,23 +105,27 @@ fn time(ms: u64) -> String {
 pub fn report(report: &Report) -> String {
     let completed = report.receipt.as_ref().is_some_and(|told| told.phase == Phase::Completed.as_str());
     let mut out = match (report.verdict, report.live) {
-        (Verdict::Holds, false) => "HOLDS: digests, steps, order and identities fit together\n".to_owned(),
+        (Verdict::Holds, false) => {
+            "HOLDS: the receipt's digests, steps, order and table identities are consistent\n".to_owned()
+        }
         (Verdict::Holds, true) if completed => {
-            "HOLDS: Keeper says the same, and every member serves what was published\n".to_owned()
+            "HOLDS: the Keeper record matches, and every replica serves the published table\n".to_owned()
         }
-        (Verdict::Holds, true) => "HOLDS: Keeper says the same\n".to_owned(),
+        (Verdict::Holds, true) => "HOLDS: the Keeper record matches\n".to_owned(),
         (Verdict::Refused, _) if report.receipt.is_none() => {
-            "REFUSED: no receipt can be read from it\n".to_owned()
+            "REFUSED: the input is not a readable receipt\n".to_owned()
         }
-        (Verdict::Refused, _) => "REFUSED: this receipt is not to be trusted\n".to_owned(),
-        (Verdict::Drifted, _) => "DRIFTED: the receipt holds, and the cluster has gone on since\n".to_owned(),
+        (Verdict::Refused, _) => "REFUSED: do not trust this receipt\n".to_owned(),
+        (Verdict::Drifted, _) => {
+            "DRIFTED: the receipt is valid, but the cluster has changed since\n".to_owned()
+        }
     };
     if let Some(told) = &report.receipt {
         let rows = [
             ("target", told.target.clone()),
             ("ended", told.phase.clone()),
             ("operation", told.operation.clone()),
-            ("record", format!("version {}, account {}", told.record_version, told.account_digest)),
+            ("Keeper record", format!("version {}, account {}", told.record_version, told.account_digest)),
         ];
         out.push_str(&columns("  ", &rows.map(|(name, value)| [name.to_owned(), value])));
     }
@@ -126,7 +133,7 @@ pub fn report(report: &Report) -> String {
         out.push_str(&wrapped("  ", &format!("{}: {}", finding.name, finding.message), WIDTH));
     }
     if report.verdict == Verdict::Holds && !report.live {
-        out.push_str("  That Keeper says the same is seen with --live.\n");
+        out.push_str("  Use --live to compare it with the Keeper record.\n");
     }
     out
 }

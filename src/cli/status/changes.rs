@@ -13,7 +13,7 @@ const MEMBERS_SHOWN: usize = 4;
 
 /// Names of the columns.
 pub fn heading() -> String {
-    row(["AFTER", "PHASE", "CLASSIFICATION", "OUTCOME", "NEWS"].map(str::to_owned))
+    row(["AFTER", "PHASE", "CLASSIFICATION", "OUTCOME", "CHANGES"].map(str::to_owned))
 }
 
 /// What is new at a look.
@@ -28,7 +28,7 @@ pub struct Change {
 /// None if the look before it said the same.
 pub fn change(after: Duration, before: Option<&View>, now: &View) -> Option<Change> {
     let or_dash = |text: &Option<String>| text.clone().unwrap_or_else(|| "-".to_owned());
-    let outcome = now.outcome.map_or_else(|| "-".to_owned(), |outcome| format!("{outcome:?}"));
+    let outcome = now.outcome.map_or("-", Into::into).to_owned();
     let mut news = members(before.map_or(&[][..], |view| &view.replicas), &now.replicas);
     let mut notes = String::new();
     if let Some(error) = now.error.as_ref().filter(|_| before.is_none_or(|view| view.error != now.error)) {
@@ -36,7 +36,7 @@ pub fn change(after: Duration, before: Option<&View>, now: &View) -> Option<Chan
         notes.push_str(&error_part(now));
     }
     if let Some((cause, _)) = stuck(now).filter(|_| before.is_none_or(|view| stuck(view) != stuck(now))) {
-        news.push(format!("does not progress: {cause}"));
+        news.push(format!("stuck: {cause}"));
         notes.push_str(&stuck_part(now));
     }
     let seen = |view: &View| (view.phase.clone(), view.classification.clone(), view.outcome);

@@ -19,13 +19,13 @@ use view::View;
 pub struct Args {
     /// Name of the ClusterPublication.
     name: String,
-    /// Its namespace; the kubeconfig's own by default.
+    /// Namespace of the ClusterPublication. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long)]
     namespace: Option<String>,
-    /// Form of the answer.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
-    /// Follow it until it has Succeeded or Failed; what is Blocked may still change.
+    /// Watch until the outcome is Succeeded or Failed. Blocked is not final, so the watch continues.
     #[arg(short, long)]
     watch: bool,
     #[command(flatten)]
@@ -53,7 +53,7 @@ async fn show(args: &Args) -> Result<Option<Outcome>, Failure> {
     let api: Api<ClusterPublication> = Api::namespaced(Client::try_from(config)?, &namespace);
     let missing = || {
         Failure::from(format!(
-            "there is no ClusterPublication {namespace}/{}; -n names its namespace",
+            "there is no ClusterPublication {namespace}/{}. Use -n to choose the namespace",
             args.name
         ))
     };

@@ -1,7 +1,7 @@
 //! The status for people.
 
 use super::view::{ConditionView, View};
-use crate::api::{Outcome, ReplicaStatus, StatementStatus};
+use crate::api::{ConditionType, Outcome, ReplicaStatus, StatementStatus};
 use crate::cli::output::{columns, wrapped};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
@@ -42,7 +42,7 @@ pub(super) fn error_part(view: &View) -> String {
     }
     if view.outcome == Some(Outcome::Blocked) {
         out.push_str(
-            "  Looked at again within 10 minutes, and at once when a label of it or its PublicationCluster changes.\n",
+            "  The operator reconciles it again within 10 minutes, or at once when its labels or its PublicationCluster change.\n",
         );
     }
     out
@@ -51,12 +51,12 @@ pub(super) fn error_part(view: &View) -> String {
 /// Why a statement does not progress.
 pub(super) fn stuck_part(view: &View) -> String {
     let Some((cause, message)) = stuck(view) else { return String::new() };
-    format!("Does not progress: {cause}\n{}  More: docs/operations/stuck.md\n", wrapped("  ", message, WIDTH))
+    format!("Stuck: {cause}\n{}  More: docs/operations/stuck.md\n", wrapped("  ", message, WIDTH))
 }
 
 fn heading(view: &View) -> Vec<[String; 2]> {
     let statement = |statement: &StatementStatus| {
-        let entry = statement.entry.as_deref().unwrap_or("no entry bound");
+        let entry = statement.entry.as_deref().unwrap_or("no DDL queue entry recorded");
         let result = statement.result.as_deref().unwrap_or("-");
         format!("{entry}  {result}")
     };
@@ -64,7 +64,7 @@ fn heading(view: &View) -> Vec<[String; 2]> {
         Some(cause) => format!("{class} ({cause})"),
         None => class.clone(),
     });
-    let outcome = view.outcome.map_or_else(|| "-".to_owned(), |outcome| format!("{outcome:?}"));
+    let outcome = view.outcome.map_or("-", Into::into).to_owned();
     let rows = [
         ("outcome", Some(outcome)),
         ("phase", Some(view.phase.clone().unwrap_or_else(|| no_phase(view)))),
@@ -83,11 +83,12 @@ fn heading(view: &View) -> Vec<[String; 2]> {
 
 fn no_phase(view: &View) -> String {
     let unseen = view.started.is_none() && view.conditions.is_empty();
-    if unseen { "not seen by the operator yet" } else { "none: it holds no slot" }.to_owned()
+    if unseen { "not seen by the operator yet" } else { "none: it does not hold the Keeper record" }
+        .to_owned()
 }
 
 fn deletion(asked: &Time) -> String {
-    format!("asked for at {}; the object goes once it is resolved", asked.0)
+    format!("requested at {}; the object is removed when the publication is resolved", asked.0)
 }
 
 fn time(time: Option<&Time>) -> Option<String> {
@@ -95,7 +96,7 @@ fn time(time: Option<&Time>) -> Option<String> {
 }
 
 fn replica_rows(replicas: &[ReplicaStatus]) -> Vec<[String; 5]> {
-    let heading = ["MEMBER", "STATE", "STATEMENT", "CODE", "MESSAGE"];
+    let heading = ["REPLICA", "STATE", "STATEMENT", "CODE", "MESSAGE"];
     let row = |replica: &ReplicaStatus| {
         [
             format!("{}:{} (replica {})", replica.host, replica.port, replica.replica),
@@ -111,7 +112,10 @@ fn replica_rows(replicas: &[ReplicaStatus]) -> Vec<[String; 5]> {
 /// Cause and message of a statement that is waited for longer than it should take; an error is shown as such.
 pub(super) fn stuck(view: &View) -> Option<(&str, &str)> {
     let cause = view.cause.as_deref().filter(|_| view.error.is_none())?;
-    let said = view.conditions.iter().find(|c| c.kind == "Reconciling" && c.reason == cause)?;
+    let said = view
+        .conditions
+        .iter()
+        .find(|c| c.kind == ConditionType::Reconciling.as_str() && c.reason == cause)?;
     Some((cause, &said.message))
 }
 

@@ -54,7 +54,7 @@ pub(super) async fn follow(
                 Some(Err(Error::WatchError(_))) => {}
                 Some(Err(error)) if passes(&error) => {
                     if !std::mem::replace(&mut silent, true) && !live {
-                        eprintln!("the API server does not answer; it is asked again until it does");
+                        eprintln!("The API server is not responding. Retrying.");
                     }
                 }
                 Some(Err(error)) => return Err(error.into()),
@@ -117,9 +117,9 @@ impl Watch<'_> {
         let status = render(now, Format::Table, screen::table)?;
         let after = seconds(Duration::from_secs(self.begun.elapsed().as_secs()));
         let last = if silent {
-            format!("the API server does not answer; watching for {after}")
+            format!("the API server is not responding; watching for {after}")
         } else {
-            format!("watching for {after}; Ctrl-C ends the watching and nothing else")
+            format!("watching for {after}; Ctrl-C stops watching, and the publication continues")
         };
         Ok(put(&frame(&fitted(&status, &self.happened, &last, Size::now())))?)
     }
