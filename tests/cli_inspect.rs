@@ -302,7 +302,8 @@ fn questions() {
 fn rebound_without_a_slot() {
     let (now, mut before) = (inventory(), inventory());
     before.members.truncate(1);
-    let binding = VersionedRow { row: FacadeBinding::of(&before).encode(), version: 4 };
+    let row = FacadeBinding { schema: 1, ..FacadeBinding::of(&before) }.encode();
+    let binding = VersionedRow { row, version: 4 };
     let answer = Answer {
         slot: None,
         binding: Some(binding_view("platform/analytics", &binding, &now)),

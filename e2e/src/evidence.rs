@@ -109,6 +109,14 @@ impl Slot {
         };
         if bytes.is_empty() { Ok(slot) } else { Err(Error::other("slot row", "bytes left over")) }
     }
+
+    /// The generation that the first member is to serve, in either record format.
+    pub fn desired(&self) -> &Value {
+        match self.payload["desired"][0].as_u64() {
+            Some(index) => &self.payload["generations"][index as usize],
+            None => &self.payload["desired"],
+        }
+    }
 }
 
 fn take<'a>(bytes: &mut &'a [u8], count: usize) -> Result<&'a [u8]> {

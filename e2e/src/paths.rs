@@ -31,6 +31,15 @@ pub fn operator() -> Result<PathBuf> {
     existing(path, "cargo build, or PUBLICATION_OPERATOR_BIN=<path to the binary>")
 }
 
+/// The operator of the last release. `tools/released-operator` builds it and sets the variable.
+pub fn released_operator() -> Result<PathBuf> {
+    let remedy = "tools/test upgrade, or RELEASED_OPERATOR_BIN=<path to the binary>";
+    match std::env::var_os("RELEASED_OPERATOR_BIN") {
+        Some(path) => existing(path.into(), remedy),
+        None => Err(Error::Missing { what: "the released operator".to_owned(), remedy: remedy.to_owned() }),
+    }
+}
+
 pub fn existing(path: PathBuf, remedy: &str) -> Result<PathBuf> {
     if path.exists() {
         return Ok(path);

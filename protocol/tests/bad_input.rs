@@ -307,8 +307,8 @@ fn records() {
         ("a digest that is not the payload's", |row| row.payload_sha256 = "0".repeat(64)),
         ("a payload that was changed", |row| row.payload.push(' ')),
         ("no JSON", |row| resealed(row, "{", "")),
-        ("a newer schema", |row| resealed(row, "\"schema\":1", "\"schema\":2")),
-        ("no schema", |row| resealed(row, "\"schema\":1,", "")),
+        ("a newer schema", |row| resealed(row, "\"schema\":2", "\"schema\":3")),
+        ("no schema", |row| resealed(row, "\"schema\":2,", "")),
         ("a field too many", |row| resealed(row, "\"rowCount\":10", "\"rowCount\":10,\"more\":1")),
         ("rows below zero", |row| resealed(row, "\"rowCount\":10", "\"rowCount\":-1")),
         ("too long", |row| {

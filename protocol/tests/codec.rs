@@ -1,10 +1,10 @@
 //! C-9: the record's codec: strict, bounded, versioned.
 
-use crate::support::build::{CANDIDATE, account, dispatched, prepared, record_in};
+use crate::support::build::{CANDIDATE, account, dispatched, in_format, prepared, record_in};
 use publication_protocol::canonical::Digest;
 use publication_protocol::identity::Action;
 use publication_protocol::limits::{
-    CLEANUP_EPOCHS_MAX, FENCED_NAMES_MAX, RECENT_OPERATIONS_MAX, RECORD_BYTES_MAX,
+    CLEANUP_EPOCHS_MAX, FENCED_NAMES_MAX, RECENT_OPERATIONS_MAX, RECORD_BYTES_MAX, RECORD_V2_BYTES_MAX,
 };
 use publication_protocol::phase::Phase;
 use publication_protocol::queue::Receipt;
@@ -14,8 +14,8 @@ use publication_protocol::record::{RawRow, Recent, Record, RecordError};
 #[test]
 fn a_record_of_every_phase_is_read_as_it_was_written() {
     for phase in Phase::ALL {
-        for members in [2, 64] {
-            let record = record_in(phase, members);
+        for (format, members) in [(1, 2), (1, 64), (2, 2), (2, 64)] {
+            let record = in_format(format, record_in(phase, members));
             assert_eq!(Record::decode(&record.encode()), Ok(record));
         }
     }
@@ -31,12 +31,13 @@ fn with_payload(payload: String) -> RawRow {
 // proves: C-9, O03
 #[test]
 fn payloads_that_are_not_ours_are_refused() {
-    let row = record_in(Phase::Committed, 2).encode();
+    let row = in_format(1, record_in(Phase::Committed, 2)).encode();
     let edited = |from: &str, to: &str| {
         assert!(row.payload.contains(from), "{from}");
         Record::decode(&with_payload(row.payload.replacen(from, to, 1)))
     };
-    assert_eq!(edited("\"schema\":1", "\"schema\":2"), Err(RecordError::UnknownVersion(2)));
+    assert_eq!(edited("\"schema\":1", "\"schema\":3"), Err(RecordError::UnknownVersion(3)));
+    assert_eq!(edited("\"schema\":1", "\"schema\":2"), Err(RecordError::Malformed("payload")));
     assert_eq!(edited("\"schema\":1,", ""), Err(RecordError::Malformed("schema")));
     assert_eq!(edited("\"rowCount\":10", "\"rowCount\":-1"), Err(RecordError::Malformed("payload")));
     assert_eq!(
@@ -59,7 +60,12 @@ fn payloads_that_are_not_ours_are_refused() {
 // proves: C-9
 #[test]
 fn a_payload_in_another_spelling_is_refused() {
-    let row = record_in(Phase::Completed, 2).encode();
+    for format in [1, 2] {
+        other_spellings_are_refused(in_format(format, record_in(Phase::Completed, 2)).encode());
+    }
+}
+
+fn other_spellings_are_refused(row: RawRow) {
     let spelt = |from: &str, to: &str| {
         assert!(row.payload.contains(from), "{from}");
         Record::decode(&RawRow {
@@ -168,11 +174,12 @@ fn full(members: u32) -> Record {
 #[test]
 fn the_worst_case_of_64_members_fits_and_bounds_a_full_record() {
     // A change of these changes which clusters are admitted.
-    for (members, bytes) in [(2, 49_000), (64, 64_610)] {
-        let worst = prepared(members, true).worst_case_bytes();
-        assert!(worst <= RECORD_BYTES_MAX, "{members} members: {worst} bytes");
+    for (format, members, bytes) in [(1, 2, 49_000), (1, 64, 64_610), (2, 2, 51_562), (2, 64, 67_916)] {
+        let worst = in_format(format, prepared(members, true)).worst_case_bytes();
+        let limit = if format == 1 { RECORD_BYTES_MAX } else { RECORD_V2_BYTES_MAX };
+        assert!(worst <= limit, "{members} members: {worst} bytes");
         assert_eq!(worst, bytes, "{members} members");
-        let full = full(members).encode().payload.len();
+        let full = in_format(format, full(members)).encode().payload.len();
         assert!(full <= worst, "{members} members: {full} of {worst} bytes");
     }
 }
@@ -182,12 +189,18 @@ fn the_worst_case_of_64_members_fits_and_bounds_a_full_record() {
 fn what_could_outgrow_the_limit_is_refused_at_admission() {
     use publication_protocol::code::ErrorCode;
     use publication_protocol::driver::Memory;
-    let world = crate::support::world::World::new(64, true);
-    world.lock().host_prefix = "a-very-long-host-name.".repeat(10);
-    let report = crate::support::run::one(&world, &crate::support::build::intent(), Memory::default())
-        .expect("no crash");
-    assert_eq!((report.findings[0].code, report.findings[0].rule), (ErrorCode::UnsupportedTopology, "C-9"));
-    assert_eq!(world.counts().mutations, 0);
+    for (format, repeats) in [(1, 10), (2, 120)] {
+        let world = crate::support::world::World::new(64, true);
+        world.lock().host_prefix = "a-very-long-host-name.".repeat(repeats);
+        world.lock().binding[0].row = crate::support::build::binding_in_format(format, 64).encode();
+        let report = crate::support::run::one(&world, &crate::support::build::intent(), Memory::default())
+            .expect("no crash");
+        assert_eq!(
+            (report.findings[0].code, report.findings[0].rule),
+            (ErrorCode::UnsupportedTopology, "C-9")
+        );
+        assert_eq!(world.counts().mutations, 0);
+    }
 }
 
 // proves: C-9, D-6

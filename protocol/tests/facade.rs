@@ -133,8 +133,8 @@ fn a_binding_row_that_cannot_be_read_is_malformed_and_nobody_elses() {
         (sealed(payload.replace("\"schema\":1", "\"more\":1,\"schema\":1")), "payload is malformed"),
         (sealed(payload.replace("\"schema\":1,", "")), "schema is malformed"),
         (
-            sealed(payload.replace("\"schema\":1", "\"more\":1,\"schema\":2")),
-            "schema version 2 is not known to this operator (it knows 1); upgrade the operator",
+            sealed(payload.replace("\"schema\":1", "\"more\":1,\"schema\":3")),
+            "schema version 3 is not known to this operator (it knows 1 and 2); upgrade the operator",
         ),
         (sealed(" ".repeat(RECORD_BYTES_MAX)), "payload is malformed"),
         (sealed(" ".repeat(RECORD_BYTES_MAX + 1)), "the payload has 65537 bytes, at most 65536 allowed"),

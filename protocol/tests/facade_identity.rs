@@ -53,7 +53,7 @@ const SPOILT: [(Spoil, ErrorCode); 8] = [
         ErrorCode::AuthorityMalformed,
     ),
     (
-        |w| bind(w, FacadeBinding { schema: 2, ..FacadeBinding::of(&inventory(2)) }.encode()),
+        |w| bind(w, FacadeBinding { schema: 3, ..FacadeBinding::of(&inventory(2)) }.encode()),
         ErrorCode::AuthorityMalformed,
     ),
 ];

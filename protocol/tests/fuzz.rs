@@ -81,7 +81,7 @@ fn committed_records_are_read() {
     if std::env::var_os("UPDATE_CORPUS").is_some() {
         for phase in Phase::ALL {
             let row = record_in(phase, 2 + phase as u32 % 2).encode();
-            Corpus::add("record", &format!("1-{phase}"), &record_text(&row));
+            Corpus::add("record", &format!("format2-{phase}"), &record_text(&row));
         }
     }
     for text in Corpus::read("record").seeds {

@@ -11,6 +11,7 @@ mod codec;
 mod explained;
 mod facade;
 mod facade_identity;
+mod formats;
 mod happy;
 mod identity;
 mod interleave;

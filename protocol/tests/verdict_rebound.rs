@@ -247,6 +247,17 @@ fn cluster_digest(world: &World) -> Digest {
 
 // proves: J-4, B-5
 #[test]
+fn a_rebound_leaves_the_upgrade_fence_in_place() {
+    for format in [1, 2] {
+        let world = World::new(3, true);
+        world.lock().binding[0].row = crate::support::build::binding_in_format(format, 2).encode();
+        assert_eq!(pass_cluster(&world, inventory(3).digest(), cluster_digest(&world)), Outcome::Bound);
+        assert!(FacadeBinding::is_current_format(&world.lock().binding[1].row), "from format {format}");
+    }
+}
+
+// proves: J-4, B-5
+#[test]
 fn without_a_slot_only_the_binding_row_changes() {
     let world = World::new(3, true);
     bound_to(&world, 2);

@@ -9,6 +9,7 @@ use publication_protocol::canonical::Digest;
 use publication_protocol::facade::{FacadeSeen, FacadeTable};
 use publication_protocol::identity::{Action, RootId, ServerUuid};
 use publication_protocol::inventory::{Inventory, MemberView};
+use publication_protocol::limits::RECORD_V2_BYTES_MAX;
 use publication_protocol::ports::{ControlTable, Ddl, ReadFailure};
 use publication_protocol::queue::{HostResult, QueueView, Sought, host_result, view};
 use publication_protocol::record::RawRow;
@@ -121,6 +122,20 @@ pub async fn compare_and_swap(live: &Live) {
     assert_eq!(found.unwrap().version, 1);
     one_wrong_column(&authority, &servers[0], &second, 1).await;
     race(&authority, &servers, &second).await;
+    largest_record(&authority, last).await;
+}
+
+/// Both statements fit the default `max_query_size` with a payload of the largest size.
+async fn largest_record(authority: &Authority, server: &ServerUuid) {
+    let [first, second] =
+        ["x", "y"].map(|fill| row("large", "PREPARED", 0, &fill.repeat(RECORD_V2_BYTES_MAX)));
+    for (mutation, written) in
+        [(Mutation::Insert(first.clone()), &first), (update(&second, 0, &first), &second)]
+    {
+        assert_eq!(authority.mutate(server, &mutation).await, one(MutationOutcome::Acknowledged));
+        let found = authority.read_exact(server, "large").await.unwrap().1.unwrap();
+        assert!(found.row == *written, "the row is read back as it was written");
+    }
 }
 
 /// Each column of the predicate counts by itself: the version alone lets nobody in.

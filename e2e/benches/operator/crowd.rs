@@ -61,7 +61,7 @@ async fn lost(env: &Environment) -> Result<usize> {
         let tables = env.cluster.uuid_map(DATABASE, &[&target]).await?;
         let slot = slots.iter().find(|slot| slot.payload.to_string().contains(&format!("\"{target}\"")));
         Ok::<_, Error>(slot.is_some_and(|slot| {
-            let desired = slot.payload["desired"]["uuid"].as_str().unwrap_or_default();
+            let desired = slot.desired()["uuid"].as_str().unwrap_or_default();
             slot.phase == "COMPLETED"
                 && tables.iter().all(|t| t.get(&target).is_some_and(|u| u.to_string() == desired))
         }))

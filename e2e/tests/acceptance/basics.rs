@@ -31,7 +31,7 @@ pub async fn completed(s: &Stage, desired: Uuid, epoch: u64) -> Result<()> {
     let live = BTreeMap::from([(TARGET.to_owned(), desired)]);
     s.expect_tables(&vec![live; s.env.cluster.members.len()]).await?;
     let slot = s.slot().await?;
-    let (phase, bound) = (slot.phase.as_str(), slot.payload["desired"].to_string());
+    let (phase, bound) = (slot.phase.as_str(), slot.desired().to_string());
     expect("phase and epoch in Keeper", &(phase, slot.dispatch_epoch), &("COMPLETED", epoch))?;
     let writes = s.requests(StatementKind::Insert).len() + s.requests(StatementKind::Update).len();
     expect("_version in Keeper, from 0", &usize::try_from(slot.version + 1).unwrap_or_default(), &writes)?;

@@ -205,7 +205,7 @@ async fn one_member_fails(s: &mut Stage) -> Result<()> {
     s.expect_tables(&tables).await?;
     let slot = s.slot().await?;
     expect("phase in Keeper", &slot.phase.as_str(), &"IN_PROGRESS")?;
-    expect("receipt in Keeper", &slot.payload["dispatches"][0]["receipt"].is_object(), &true)
+    expect("receipt in Keeper", &slot.payload["steps"][0]["receipt"].is_object(), &true)
 }
 
 // proves: F, G-5

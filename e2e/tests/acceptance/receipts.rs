@@ -112,7 +112,7 @@ async fn of_a_publication(s: &mut Stage) -> Result<()> {
         words(&receipt_before, "phase").into_iter().filter(|p| phases.contains(&p.as_str())).collect();
     expect("history", &passed.iter().map(String::as_str).collect::<Vec<_>>(), &phases.to_vec())?;
     let whole = receipt_before.to_string();
-    for dispatch in slot.payload["dispatches"].as_array().into_iter().flatten() {
+    for dispatch in slot.payload["steps"].as_array().into_iter().flatten() {
         expect("tokens told", &whole.contains(text(&dispatch["token"])), &false)?;
     }
     expect("password told", &whole.contains(s.env.cluster.publisher_password()), &false)?;

@@ -223,7 +223,7 @@ async fn every_doubt(s: &mut Stage) -> Result<()> {
     s.env.cluster.member(1)?.ddl_pause().await?;
     s.env.publish(&s.publication(5)).await?;
     s.status("PartialInProgress", |o| o["status"]["classification"] == "PartialInProgress").await?;
-    let token = text(&s.slot().await?.payload["dispatches"][0]["token"]).to_owned();
+    let token = text(&s.slot().await?.payload["steps"][0]["token"]).to_owned();
     queue_shows(s, &DOUBTS[0], &token)?;
     s.env.cluster.member(1)?.ddl_resume().await?;
     s.exchange_ends().await?;
@@ -255,7 +255,7 @@ async fn every_doubt_of_the_retirement(s: &mut Stage) -> Result<()> {
     s.env.pause_before(StatementKind::Rename, 1)?;
     s.env.publish(&s.publication(5)).await?;
     s.status("its entry is bound", |o| o["status"]["cleanup"]["entry"].is_string()).await?;
-    let token = text(&s.slot().await?.payload["dispatches"][1]["token"]).to_owned();
+    let token = text(&s.slot().await?.payload["steps"][1]["token"]).to_owned();
     queue_shows(s, &DOUBTS[0], &token)?;
     s.env.cluster.member(1)?.ddl_resume().await?;
     s.ends("RENAME").await?;
@@ -269,7 +269,7 @@ async fn every_doubt_of_the_retirement(s: &mut Stage) -> Result<()> {
         };
         s.status(&what, shown).await?;
         let slot = s.slot().await?;
-        let stored = slot.payload["dispatches"][1]["receipt"].is_object();
+        let stored = slot.payload["steps"][1]["receipt"].is_object();
         expect(&format!("{what}: epoch and receipt"), &(slot.dispatch_epoch, stored), &(2, false))?;
         s.expect_entries(1, 1, 0).await?;
         expect("DROP requests", &s.requests(StatementKind::Drop).len(), &0)?;
@@ -299,7 +299,7 @@ async fn unproved(s: &Stage, what: &str, cause: &str) -> Result<()> {
     expect(what, &text(&shown["status"]["error"]["code"]), &"OUTCOME_UNKNOWN")?;
     expect(&format!("{what}: statements with an effect"), &s.effects(), &effects)?;
     let slot = s.slot().await?;
-    let stored = slot.payload["dispatches"][0]["receipt"].is_object();
+    let stored = slot.payload["steps"][0]["receipt"].is_object();
     expect(&format!("{what}: phase and receipt"), &(slot.phase.as_str(), stored), &("IN_PROGRESS", false))?;
     s.expect_entries(1, 0, 0).await
 }

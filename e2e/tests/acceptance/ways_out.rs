@@ -150,7 +150,7 @@ async fn member_ahead(s: &mut Stage) -> Result<()> {
     s.exchange_ends().await?;
     eventually(SOON, "the receipt", || async {
         let slot = s.slot().await?;
-        Ok(Seen::when(slot.payload["dispatches"][0]["receipt"].is_object(), slot.payload))
+        Ok(Seen::when(slot.payload["steps"][0]["receipt"].is_object(), slot.payload))
     })
     .await?;
     // The first member has nothing to rename, and says so.

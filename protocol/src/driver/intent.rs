@@ -4,7 +4,7 @@ use crate::admission::Bound;
 use crate::admission::preflight::Accepted;
 use crate::authority::Now;
 use crate::observation::generation::GenerationIdentity;
-use crate::record::{Ending, Owner, Payload, Recent, Record, SCHEMA_VERSION, Slot};
+use crate::record::{Ending, Owner, Payload, Recent, Record, Slot};
 use crate::strategy::exchange::step::with_dispatch;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -12,7 +12,7 @@ use crate::types::finding::Finding;
 use crate::types::identity::{
     Action, FenceToken, Names, Random, RootId, RowExpectation, TableUuid, target_key,
 };
-use crate::types::limits::{Deadlines, FENCED_NAMES_MAX, RECORD_BYTES_MAX};
+use crate::types::limits::{Deadlines, FENCED_NAMES_MAX};
 use crate::types::phase::{Actor, Edge, Phase, edge};
 use crate::types::remedies;
 use crate::types::rule::Rule;
@@ -64,7 +64,7 @@ impl Intent {
         target_key(self.root, &self.names.cluster, &self.names.database, &self.names.target)
     }
 
-    /// PREPARED, for a free slot or over a final one (C-2, C-8, H-3).
+    /// PREPARED in this record format, for a free slot or over a final one (C-2, C-8, H-3).
     ///
     /// # Errors
     /// A finding of B-7 or C-9, or `INTERNAL_INVARIANT`.
@@ -72,6 +72,7 @@ impl Intent {
         &self,
         over: Option<&Slot>,
         bound: Bound,
+        format: u32,
         now: Now,
         random: &Random,
     ) -> Result<Record, Finding> {
@@ -89,7 +90,7 @@ impl Intent {
             phase: Phase::Prepared,
             epoch: 0,
             payload: Payload {
-                schema: SCHEMA_VERSION,
+                schema: format,
                 owner: self.owner.clone(),
                 root: self.root,
                 names: self.names.clone(),
@@ -111,10 +112,10 @@ impl Intent {
                 receipt: None,
             },
         };
-        let bytes = record.worst_case_bytes();
-        if bytes > RECORD_BYTES_MAX {
+        let (bytes, limit) = (record.worst_case_bytes(), record.bytes_max());
+        if bytes > limit {
             let message = format!(
-                "the record could grow to {bytes} bytes, {RECORD_BYTES_MAX} allowed; use shorter host names or fewer members"
+                "the record could grow to {bytes} bytes, {limit} allowed; use shorter host names or fewer members"
             );
             return Err(Rule::C9.blocks(ErrorCode::UnsupportedTopology, message));
         }

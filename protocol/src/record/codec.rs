@@ -1,18 +1,18 @@
-//! C-9: the record's versioned codec: canonical JSON, strict reading, bounded size.
+//! C-9: converts between a record and its row in the control table: canonical JSON, strict reading, bounded size.
+//! The layouts are in `v1.rs` and `v2.rs`. `payload.schema` says which one a record is written in.
 
-use crate::observation::queue::{Binding, Receipt};
-use crate::record::{Dispatch, Ending, ErrorNote, Fence, RawRow, Recent, Record, VerdictNote};
+use super::{Payload, RawRow, Record, v1, v2};
 use crate::types::canonical::Digest;
-use crate::types::identity::{Action, CorrelationToken, FenceToken, Names, Random};
+use crate::types::identity::{Action, FenceToken, Names};
 use crate::types::limits::{
-    CLEANUP_EPOCHS_MAX, ENTRY_BYTES_MAX, ESCAPED_NAME_BYTES_MAX, FENCED_NAMES_MAX, RECENT_OPERATIONS_MAX,
-    RECENT_RECEIPTS_MAX, RECORD_BYTES_MAX, VERDICTS_MAX,
+    FENCED_NAMES_MAX, RECENT_OPERATIONS_MAX, RECORD_BYTES_MAX, RECORD_V2_BYTES_MAX, VERDICTS_MAX,
 };
 use crate::types::phase::Phase;
-use serde::Deserialize;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// Version of the payload's schema; a reader refuses a newer one, unharmed.
-pub const SCHEMA_VERSION: u32 = 1;
+/// The newest record format that this operator reads and writes. It refuses a newer one and leaves the row as it is.
+pub const SCHEMA_VERSION: u32 = v2::SCHEMA;
 
 /// C-9: `AUTHORITY_MALFORMED`; never overwritten by the operator.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, thiserror::Error)]
@@ -21,22 +21,71 @@ pub enum RecordError {
     #[error("payload_sha256 does not match the payload")]
     DigestMismatch,
     /// Over the limit.
-    #[error("the payload has {0} bytes, at most {RECORD_BYTES_MAX} allowed")]
+    #[error("the payload has {0} bytes, at most {limit} allowed", limit = exceeded_limit(*.0))]
     Oversized(usize),
-    /// Not this schema.
-    #[error(
-        "schema version {0} is not known to this operator (it knows {SCHEMA_VERSION}); upgrade the operator"
-    )]
+    /// A newer operator wrote it: in a newer format, or with a part of this one that this operator cannot act on.
+    #[error("{}; upgrade the operator", newer_content(*.0))]
     UnknownVersion(u64),
     /// Some column or field is not of its form.
     #[error("{0} is malformed")]
     Malformed(&'static str),
 }
 
-#[derive(Deserialize)]
-struct Version {
-    #[serde(default)]
-    schema: serde_json::Value,
+fn exceeded_limit(bytes: usize) -> usize {
+    if bytes > RECORD_V2_BYTES_MAX { RECORD_V2_BYTES_MAX } else { RECORD_BYTES_MAX }
+}
+
+fn newer_content(schema: u64) -> String {
+    if schema == u64::from(SCHEMA_VERSION) {
+        "the record uses a feature that this operator does not have, such as retained generations or tables that differ by replica".to_owned()
+    } else {
+        format!("schema version {schema} is not known to this operator (it knows 1 and {SCHEMA_VERSION})")
+    }
+}
+
+/// Reads the format alone, because a newer one may have any layout.
+fn schema_of(payload: &str) -> Result<u64, RecordError> {
+    #[derive(Deserialize)]
+    struct Version {
+        #[serde(default)]
+        schema: serde_json::Value,
+    }
+    let Version { schema } = serde_json::from_str(payload).map_err(|_| RecordError::Malformed("payload"))?;
+    schema.as_u64().ok_or(RecordError::Malformed("schema"))
+}
+
+fn read_payload(text: &str) -> Result<Payload, RecordError> {
+    let malformed = |_| RecordError::Malformed("payload");
+    let schema = schema_of(text)?;
+    match u32::try_from(schema) {
+        Ok(v1::SCHEMA) => v1::read(text).map_err(malformed),
+        Ok(v2::SCHEMA) => serde_json::from_str::<v2::Stored>(text).map_err(malformed)?.try_into(),
+        _ => Err(RecordError::UnknownVersion(schema)),
+    }
+}
+
+/// Only a format after the first may be longer than the first one's limit.
+fn is_oversized(payload: &str) -> bool {
+    payload.len() > RECORD_V2_BYTES_MAX
+        || (payload.len() > RECORD_BYTES_MAX
+            && !schema_of(payload).is_ok_and(|schema| schema > v1::SCHEMA.into()))
+}
+
+impl Serialize for Payload {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if self.schema == v2::SCHEMA {
+            v2::Stored::from(self.clone()).serialize(serializer)
+        } else {
+            v1::Stored::serialize(self, serializer)
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for Payload {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let json = serde_json::Value::deserialize(deserializer)?;
+        read_payload(&json.to_string()).map_err(D::Error::custom)
+    }
 }
 
 impl Record {
@@ -64,20 +113,14 @@ impl Record {
     /// # Errors
     /// [`RecordError`] (C-9).
     pub fn decode(row: &RawRow) -> Result<Self, RecordError> {
-        if row.payload.len() > RECORD_BYTES_MAX {
+        if is_oversized(&row.payload) {
             return Err(RecordError::Oversized(row.payload.len()));
         }
         let digest = Digest::of_bytes(row.payload.as_bytes()).to_string();
         if digest != row.payload_sha256 {
             return Err(RecordError::DigestMismatch);
         }
-        // First and alone: a newer schema may have a payload of any form.
-        let Version { schema } =
-            serde_json::from_str(&row.payload).map_err(|_| RecordError::Malformed("payload"))?;
-        let schema = schema.as_u64().ok_or(RecordError::Malformed("schema"))?;
-        if schema != u64::from(SCHEMA_VERSION) {
-            return Err(RecordError::UnknownVersion(schema));
-        }
+        let payload = read_payload(&row.payload)?;
         let record = Self {
             operation: Digest::try_from(row.operation_id.clone())
                 .map_err(|_| RecordError::Malformed("operation_id"))?,
@@ -85,7 +128,7 @@ impl Record {
                 .map_err(|_| RecordError::Malformed("fence_token"))?,
             phase: Phase::parse(&row.phase).ok_or(RecordError::Malformed("phase"))?,
             epoch: row.dispatch_epoch,
-            payload: serde_json::from_str(&row.payload).map_err(|_| RecordError::Malformed("payload"))?,
+            payload,
         };
         record.check(row)?;
         // C: canonical JSON. What another writer spells differently may hold what this one would drop.
@@ -129,70 +172,5 @@ impl Record {
             return Err(RecordError::Malformed("earlierVerdicts"));
         }
         Ok(())
-    }
-
-    /// C-9: the payload's size when every list is full, for admission.
-    pub fn worst_case_bytes(&self) -> usize {
-        let mut full = self.clone();
-        let codes =
-            self.payload.inventory.members.iter().map(|m| (m.server_uuid.clone(), u32::MAX)).collect();
-        let receipt = Receipt::of(codes);
-        // As JSON a name is never longer than its escaped form, which a retired name may fill.
-        let widest = "c".repeat(ESCAPED_NAME_BYTES_MAX);
-        let token = CorrelationToken::draw(self.operation, Action::Bootstrap, u64::MAX, &Random([0; 32]));
-        let dispatch = |at: u64| {
-            let mut receipt = Some(receipt.clone());
-            if at > 1 && at < CLEANUP_EPOCHS_MAX {
-                receipt.iter_mut().for_each(Receipt::fold);
-            }
-            Dispatch {
-                epoch: u64::MAX,
-                action: Action::Publish,
-                token: token.clone(),
-                from: widest.clone(),
-                to: Some(widest.clone()),
-                at_ms: u64::MAX,
-                timeout_ms: Some(u64::MAX),
-                entry: Some(Binding { entry: "0".repeat(ENTRY_BYTES_MAX), query_digest: self.operation }),
-                receipt,
-                cleared: true,
-                hosts: None,
-            }
-        };
-        full.payload.dispatches = (1..=CLEANUP_EPOCHS_MAX + 1).map(dispatch).collect();
-        full.payload.fenced = (0..FENCED_NAMES_MAX)
-            .map(|_| Fence {
-                name: widest.clone(),
-                operation: self.operation,
-                epoch: u64::MAX,
-                token: token.clone(),
-                timeout_ms: Some(u64::MAX),
-            })
-            .collect();
-        let widest_recent = Recent {
-            operation: self.operation,
-            candidate: widest.clone(),
-            ending: Ending::Completed,
-            desired: self.operation,
-            kube_uid: self.payload.owner.kube_uid.clone(),
-            created_ms: u64::MAX,
-            final_version: u64::MAX,
-            receipt: None,
-        };
-        full.payload.recent = vec![widest_recent; RECENT_OPERATIONS_MAX];
-        let with_receipt = full.payload.recent.iter_mut().rev().take(RECENT_RECEIPTS_MAX);
-        with_receipt.for_each(|recent| recent.receipt = Some(self.operation));
-        let uid = "0".repeat(36);
-        let verdict = VerdictNote {
-            uid: uid.clone(),
-            decision: "Rebaselined".into(),
-            evidence: self.operation,
-            at_ms: u64::MAX,
-        };
-        full.payload.verdicts = vec![verdict; VERDICTS_MAX];
-        full.payload.earlier_verdicts = vec![uid; VERDICTS_MAX];
-        full.payload.error = Some(ErrorNote { code: widest });
-        full.payload.receipt = Some(self.operation);
-        full.encode().payload.len()
     }
 }

@@ -1,7 +1,10 @@
-//! C: the authority record and its versioned codec.
+//! C: the record of one target in Keeper, as the protocol works with it. `codec` stores it in the format `v1` or `v2`.
 
 pub(crate) mod account;
 mod codec;
+mod size;
+pub(crate) mod v1;
+pub(crate) mod v2;
 
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Inventory;
@@ -173,11 +176,10 @@ pub struct ErrorNote {
     pub code: String,
 }
 
-/// What the payload column holds, as canonical JSON.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
+/// What the payload column holds. It serialises as the canonical JSON of its format.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Payload {
-    /// [`SCHEMA_VERSION`].
+    /// The stored format, from 1 to [`SCHEMA_VERSION`]. It is chosen when PREPARED is written, and later phases keep it.
     pub schema: u32,
     /// Who asked.
     pub owner: Owner,
@@ -208,7 +210,6 @@ pub struct Payload {
     /// Verdicts on this operation.
     pub verdicts: Vec<VerdictNote>,
     /// J-1: UIDs of the last verdicts that took effect before this operation took the slot, oldest first.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub earlier_verdicts: Vec<String>,
     /// When PREPARED was written.
     pub prepared_ms: u64,
@@ -217,7 +218,6 @@ pub struct Payload {
     /// Last error.
     pub error: Option<ErrorNote>,
     /// Digest of the receipt's account of this record ([`crate::receipt`]); none = written before there were receipts.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub receipt: Option<Digest>,
 }
 

@@ -22,8 +22,13 @@ pub const STALLED_REOBSERVE_MS: u64 = 600_000;
 pub const CLEANUP_EPOCHS_MAX: u64 = 8;
 /// F-3: a cleanup step that failed on a member is sent again after this, doubled each time: all epochs last ten minutes.
 pub const RETIRE_AGAIN_MS: u64 = 5_000;
-/// C-9: a payload above this is refused.
+/// C-9: the size limit of a record in format 1, and of the binding row.
 pub const RECORD_BYTES_MAX: usize = 65_536;
+/// C-9: the size limit of a record in format 2. The statement that writes it must fit ClickHouse's default
+/// `max_query_size` of 256 KiB.
+pub const RECORD_V2_BYTES_MAX: usize = 224 * 1024;
+/// O-1: replaced generations that a record can retain.
+pub(crate) const RETAINED_MAX: usize = 4;
 /// C: operations remembered by a slot.
 pub const RECENT_OPERATIONS_MAX: usize = 64;
 /// Of these, the last ones keep the digest of their receipt.

@@ -9,7 +9,6 @@ use crate::strategy::exchange::replica::{MemberState, observe};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
-use crate::types::limits::RECORD_BYTES_MAX;
 use crate::types::rule::Rule;
 
 /// J-4: whether the members as they are now are exactly the inventory that the verdict names.
@@ -55,7 +54,7 @@ pub(super) fn rebound(afresh: &Afresh, wanted: &Digest) -> Result<Record, Findin
         .flat_map(|d| d.hosts.iter().flatten())
         .map(|host| host.len() + 3)
         .sum();
-    if next.worst_case_bytes() + host_bytes > RECORD_BYTES_MAX {
+    if next.worst_case_bytes() + host_bytes > next.bytes_max() {
         return Err(refuse(
             Rule::C9,
             "with this set of replicas the Keeper record could exceed its size limit",

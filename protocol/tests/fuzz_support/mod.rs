@@ -78,6 +78,7 @@ const PIECES: &[&str] = &[
     "COMMENT 'x'",
     "\"schema\":1",
     "\"schema\":2",
+    "\"schema\":3",
     "1e3",
     "1.0",
 ];

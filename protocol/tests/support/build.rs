@@ -2,6 +2,7 @@
 
 use publication_protocol::authority::Now;
 use publication_protocol::canonical::{Canonical, Digest};
+use publication_protocol::facade::FacadeBinding;
 use publication_protocol::generation::{GenerationIdentity, TableFact};
 use publication_protocol::identity::{
     Action, CorrelationToken, FenceToken, Invocation, Names, Random, RootId, RowExpectation, ServerUuid,
@@ -184,6 +185,15 @@ pub fn dispatched(mut record: Record, phase: Phase, action: Action, from: &str, 
         hosts: None,
     });
     record
+}
+
+pub fn in_format(schema: u32, mut record: Record) -> Record {
+    record.payload.schema = schema;
+    record
+}
+
+pub fn binding_in_format(schema: u32, members: u32) -> FacadeBinding {
+    FacadeBinding { schema, ..FacadeBinding::of(&inventory(members)) }
 }
 
 pub const RETIRED: &str = "t__retired_0000000000000001";

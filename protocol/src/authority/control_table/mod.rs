@@ -1,9 +1,11 @@
 //! B-5, B-6: the KeeperMap facade: where it is, whether it is one, and when it may be created.
 
 mod bootstrap;
+mod fence;
 mod seen;
 
 pub use bootstrap::{Bootstraps, bootstrap_operation, bootstraps, last_bootstrap, refused};
+pub(crate) use fence::record_format;
 pub use seen::{FacadeSeen, is_of_root, unbound};
 pub(crate) use seen::{bound_to, still_there, under_root};
 
@@ -138,8 +140,8 @@ fn check(control_database: &str, member: &str, table: &FacadeTable) -> Result<Ro
     Ok(root)
 }
 
-/// Version of the reserved row's payload.
-const BINDING_SCHEMA: u64 = 1;
+/// The format in which this operator writes the binding row. Format 1 has the same fields; see `fence.rs`.
+const BINDING_SCHEMA: u32 = 2;
 
 /// Payload of the reserved row.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -154,11 +156,11 @@ pub struct FacadeBinding {
 }
 
 impl FacadeBinding {
-    /// The binding of an inventory.
+    /// The binding of an inventory, in the current format.
     pub fn of(inventory: &Inventory) -> Self {
         let mut servers: Vec<ServerUuid> = inventory.members.iter().map(|m| m.server_uuid.clone()).collect();
         servers.sort();
-        Self { schema: 1, cluster: inventory.cluster.clone(), servers }
+        Self { schema: BINDING_SCHEMA, cluster: inventory.cluster.clone(), servers }
     }
 
     /// The reserved row (C-2 creates it; J-4 changes it).
@@ -200,13 +202,13 @@ impl FacadeBinding {
             serde_json::from_str(&row.payload).map_err(|_| RecordError::Malformed("payload"))?;
         match json.get("schema").and_then(serde_json::Value::as_u64) {
             None => return Err(RecordError::Malformed("schema")),
-            Some(BINDING_SCHEMA) => {}
+            Some(known) if (1..=BINDING_SCHEMA.into()).contains(&known) => {}
             Some(other) => return Err(RecordError::UnknownVersion(other)),
         }
         serde_json::from_value(json).map_err(|_| RecordError::Malformed("payload"))
     }
 
-    /// Whether a row that was read binds exactly this.
+    /// Whether a row that was read binds exactly this cluster name and these servers, in any format.
     ///
     /// # Errors
     /// The finding that stands against it.
@@ -215,7 +217,7 @@ impl FacadeBinding {
             Err(Rule::B5.blocks(code, message).remedied(remedy))
         };
         match Self::decode(row) {
-            Ok(found) if found == *self => Ok(()),
+            Ok(found) if found.cluster == self.cluster && found.servers == self.servers => Ok(()),
             Ok(found) if found.cluster != self.cluster => block(
                 ErrorCode::AuthorityConflict,
                 format!(

@@ -6,7 +6,7 @@ use crate::admission::preflight::{self, PreflightAnswer};
 use crate::admission::revalidation::{Revalidation, revalidate};
 use crate::admission::{Bound, admit};
 use crate::authority::PendingCas;
-use crate::authority::control_table::bound_to;
+use crate::authority::control_table::{bound_to, record_format};
 use crate::authority::read::AuthorityRead;
 use crate::driver::intent::{publish, release};
 use crate::observation::members::{MembersAnswer, MembersAsk, Scope};
@@ -194,7 +194,8 @@ impl Driver {
         if tick.stopping {
             return self.held_back(tick);
         }
-        let record = match self.intent.prepare(slot.as_ref(), bound, tick.now, &tick.random) {
+        let format = record_format(&self.facades);
+        let record = match self.intent.prepare(slot.as_ref(), bound, format, tick.now, &tick.random) {
             Ok(record) => record,
             Err(finding) => return self.give_up(finding, tick),
         };

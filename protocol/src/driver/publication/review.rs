@@ -9,7 +9,7 @@ use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
 use crate::driver::intent::Intent;
 use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
-use crate::record::{Ending, Slot};
+use crate::record::{Ending, SCHEMA_VERSION, Slot};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, Random};
@@ -211,7 +211,7 @@ fn refused(intent: &Intent, slot: Option<&Slot>, bound: Option<Bound>) -> Option
         // A slot that is taken over by C-11 is PREPARED; the next record is as long over a final one.
         Some(bound) => intent.check_slot(slot).err().or_else(|| {
             let over = slot.filter(|slot| slot.record.phase.is_final());
-            intent.prepare(over, bound, now, &random).err()
+            intent.prepare(over, bound, SCHEMA_VERSION, now, &random).err()
         }),
     }
 }

@@ -1,0 +1,41 @@
+//! O-2: the upgrade fence.
+//!
+//! Release 0.1.0 ignores spec fields that it does not know, so it must stop publishing once a newer operator has run. It reads
+//! the binding row at each probe, at each admission and before each EXCHANGE, and refuses any format but 1. The first probe of
+//! this operator therefore moves the row to format 2. Nothing moves it back.
+
+use super::{BINDING_SCHEMA, FacadeBinding, FacadeSeen};
+use crate::authority::{Mutation, Predicate};
+use crate::record::{RawRow, VersionedRow, v1, v2};
+use crate::types::identity::ServerUuid;
+
+impl FacadeBinding {
+    /// Whether this is a binding row in the format that older operators refuse.
+    pub fn is_current_format(row: &RawRow) -> bool {
+        Self::decode(row).is_ok_and(|found| found.schema == BINDING_SCHEMA)
+    }
+
+    /// The compare-and-swap that moves `found` to the current format. There is none if the row is in that format already, or
+    /// if it binds anything else than `self`: a `Rebound` verdict may be waiting that quotes the row's digest.
+    pub fn upgrade(&self, found: &VersionedRow) -> Option<Mutation> {
+        if Self::is_current_format(&found.row) || self.matches(&found.row).is_err() {
+            return None;
+        }
+        let expected = Predicate {
+            version: found.version,
+            operation_id: found.row.operation_id.clone(),
+            fence_token: found.row.fence_token.clone(),
+            phase: found.row.phase.clone(),
+        };
+        Some(Mutation::Update { row: Self { schema: BINDING_SCHEMA, ..self.clone() }.encode(), expected })
+    }
+}
+
+/// The record format of a new operation. A publication can be admitted before the first probe has ended, on the status that the
+/// older operator wrote. It then uses format 1, so that nothing is written in format 2 before the fence.
+pub(crate) fn record_format(seen: &[(ServerUuid, FacadeSeen)]) -> u32 {
+    let is_fenced = |(_, seen): &(ServerUuid, FacadeSeen)| {
+        seen.binding.as_ref().is_some_and(|binding| FacadeBinding::is_current_format(&binding.row))
+    };
+    if !seen.is_empty() && seen.iter().all(is_fenced) { v2::SCHEMA } else { v1::SCHEMA }
+}

@@ -1,0 +1,47 @@
+//! Record format 1, which release 0.1.0 writes. It is read for ever, and an operation that began in it stays in it.
+//!
+//! Do not change the fields or their order: a stored payload must be written back byte for byte.
+
+use super::{Dispatch, ErrorNote, Fence, Owner, Payload, Recent, VerdictNote};
+use crate::observation::generation::GenerationIdentity;
+use crate::observation::inventory::Inventory;
+use crate::types::canonical::Digest;
+use crate::types::identity::{Names, RootId, RowExpectation};
+use serde::{Deserialize, Serialize};
+
+/// The value of `schema` in this format.
+pub(crate) const SCHEMA: u32 = 1;
+
+/// The JSON layout. It has one old and one new generation for all members.
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "Payload", rename_all = "camelCase", deny_unknown_fields)]
+pub(super) struct Stored {
+    schema: u32,
+    owner: Owner,
+    root: RootId,
+    names: Names,
+    rows: RowExpectation,
+    row_count: u64,
+    plan_digest: Digest,
+    inventory_digest: Digest,
+    inventory: Inventory,
+    predecessor: Option<GenerationIdentity>,
+    desired: GenerationIdentity,
+    dispatches: Vec<Dispatch>,
+    fenced: Vec<Fence>,
+    recent: Vec<Recent>,
+    verdicts: Vec<VerdictNote>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    earlier_verdicts: Vec<String>,
+    prepared_ms: u64,
+    updated_ms: u64,
+    error: Option<ErrorNote>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    receipt: Option<Digest>,
+}
+
+pub(super) fn read(text: &str) -> serde_json::Result<Payload> {
+    let mut json = serde_json::Deserializer::from_str(text);
+    let payload = Stored::deserialize(&mut json)?;
+    json.end().map(|()| payload)
+}

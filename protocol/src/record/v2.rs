@@ -1,0 +1,293 @@
+//! O-1: record format 2. It stores identities per member, a list of steps, and retained generations.
+//!
+//! The format can hold more than a [`Payload`]: identities that differ by member, retained generations, and the actions and
+//! fields of later versions. A compare-and-swap from a `Payload` would lose those, so such a row is not converted. The reader
+//! gets [`RecordError::UnknownVersion`], and the row stays as it is.
+
+use super::{Dispatch, ErrorNote, Fence, Owner, Payload, Recent, RecordError, VerdictNote};
+use crate::observation::generation::GenerationIdentity;
+use crate::observation::inventory::Inventory;
+use crate::observation::queue::{Binding, Receipt};
+use crate::types::canonical::Digest;
+use crate::types::identity::{Action, CorrelationToken, Names, RootId, RowExpectation};
+use crate::types::limits::RETAINED_MAX;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The value of `schema` in this format.
+pub(crate) const SCHEMA: u32 = 2;
+
+const NEEDS_NEWER_OPERATOR: RecordError = RecordError::UnknownVersion(SCHEMA as u64);
+
+/// A position in [`Stored::generations`].
+type GenerationIndex = usize;
+
+/// Fields that a later version of the operator added.
+type UnknownFields = BTreeMap<String, serde_json::Value>;
+
+/// The JSON layout. Fields without a comment are those of [`Payload`]. Lists by member follow the order of the inventory.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Stored {
+    schema: u32,
+    owner: Owner,
+    root: RootId,
+    names: Names,
+    rows: RowExpectation,
+    row_count: u64,
+    plan_digest: Digest,
+    inventory_digest: Digest,
+    inventory: Inventory,
+    /// Each distinct generation once, in the order of its first use below.
+    generations: Vec<GenerationIdentity>,
+    /// By member: what the target was; null where it was absent.
+    predecessor: Vec<Option<GenerationIndex>>,
+    /// By member: what the target is to be.
+    desired: Vec<GenerationIndex>,
+    /// Every statement that was permitted, oldest first.
+    steps: Vec<Step>,
+    /// Replaced generations that are kept for a rollback, oldest first.
+    retained: Vec<Retained>,
+    fenced: Vec<Fence>,
+    recent: Vec<Recent>,
+    verdicts: Vec<VerdictNote>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    earlier_verdicts: Vec<String>,
+    prepared_ms: u64,
+    updated_ms: u64,
+    error: Option<ErrorNote>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    receipt: Option<Digest>,
+    #[serde(flatten)]
+    unknown: UnknownFields,
+}
+
+/// A [`Dispatch`], or a step of a strategy that this operator does not have.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Step {
+    epoch: u64,
+    action: StepAction,
+    token: CorrelationToken,
+    from: String,
+    to: Option<String>,
+    at_ms: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    timeout_ms: Option<u64>,
+    entry: Option<Binding>,
+    receipt: Option<Receipt>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    cleared: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    hosts: Option<Vec<String>>,
+    #[serde(flatten)]
+    unknown: UnknownFields,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(untagged)]
+enum StepAction {
+    Known(Action),
+    Unknown(String),
+}
+
+/// A replaced generation that stays under its retired name.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Retained {
+    /// The operation that replaced it.
+    operation: Digest,
+    name: String,
+    /// Wall clock after which it is dropped.
+    until_ms: u64,
+    /// By member; null where the member does not have it.
+    identities: Vec<Option<GenerationIndex>>,
+}
+
+impl From<Payload> for Stored {
+    fn from(payload: Payload) -> Self {
+        let mut generations = Vec::new();
+        let predecessor = payload.predecessor.map(|old| intern(&mut generations, old));
+        let desired = intern(&mut generations, payload.desired);
+        let members = payload.inventory.members.len();
+        Self {
+            schema: payload.schema,
+            owner: payload.owner,
+            root: payload.root,
+            names: payload.names,
+            rows: payload.rows,
+            row_count: payload.row_count,
+            plan_digest: payload.plan_digest,
+            inventory_digest: payload.inventory_digest,
+            inventory: payload.inventory,
+            generations,
+            predecessor: vec![predecessor; members],
+            desired: vec![desired; members],
+            steps: payload.dispatches.into_iter().map(Step::from).collect(),
+            retained: Vec::new(),
+            fenced: payload.fenced,
+            recent: payload.recent,
+            verdicts: payload.verdicts,
+            earlier_verdicts: payload.earlier_verdicts,
+            prepared_ms: payload.prepared_ms,
+            updated_ms: payload.updated_ms,
+            error: payload.error,
+            receipt: payload.receipt,
+            unknown: UnknownFields::new(),
+        }
+    }
+}
+
+impl TryFrom<Stored> for Payload {
+    type Error = RecordError;
+
+    fn try_from(stored: Stored) -> Result<Self, RecordError> {
+        stored.check()?;
+        if !stored.retained.is_empty() || !stored.unknown.is_empty() {
+            return Err(NEEDS_NEWER_OPERATOR);
+        }
+        let generation = |index: GenerationIndex| stored.generations[index].clone();
+        Ok(Self {
+            schema: stored.schema,
+            owner: stored.owner,
+            root: stored.root,
+            names: stored.names,
+            rows: stored.rows,
+            row_count: stored.row_count,
+            plan_digest: stored.plan_digest,
+            inventory_digest: stored.inventory_digest,
+            inventory: stored.inventory,
+            predecessor: same_on_all_members(&stored.predecessor)?.map(generation),
+            desired: generation(same_on_all_members(&stored.desired)?),
+            dispatches: stored.steps.into_iter().map(Dispatch::try_from).collect::<Result<_, _>>()?,
+            fenced: stored.fenced,
+            recent: stored.recent,
+            verdicts: stored.verdicts,
+            earlier_verdicts: stored.earlier_verdicts,
+            prepared_ms: stored.prepared_ms,
+            updated_ms: stored.updated_ms,
+            error: stored.error,
+            receipt: stored.receipt,
+        })
+    }
+}
+
+impl Stored {
+    /// Every list by member has one entry for each member, and every index names a generation.
+    fn check(&self) -> Result<(), RecordError> {
+        if self.retained.len() > RETAINED_MAX {
+            return Err(RecordError::Malformed("retained"));
+        }
+        let desired: Vec<_> = self.desired.iter().copied().map(Some).collect();
+        let retained = self.retained.iter().map(|kept| &kept.identities);
+        let is_valid = |by_member: &Vec<Option<GenerationIndex>>| {
+            by_member.len() == self.inventory.members.len()
+                && by_member.iter().flatten().all(|index| *index < self.generations.len())
+        };
+        if [&self.predecessor, &desired].into_iter().chain(retained).all(is_valid) {
+            Ok(())
+        } else {
+            Err(RecordError::Malformed("generations"))
+        }
+    }
+
+    /// Fills the list of retained generations, for the size check. Each takes as much room as the desired one.
+    pub(super) fn with_most_retained(mut self, name: &str) -> Self {
+        let distinct: BTreeSet<GenerationIndex> = self.desired.iter().copied().collect();
+        while self.retained.len() < RETAINED_MAX {
+            for index in &distinct {
+                self.generations.push(self.generations[*index].clone());
+            }
+            self.retained.push(Retained {
+                operation: self.plan_digest,
+                name: name.to_owned(),
+                until_ms: u64::MAX,
+                identities: vec![self.generations.len().checked_sub(1); self.desired.len()],
+            });
+        }
+        self
+    }
+}
+
+impl From<Dispatch> for Step {
+    fn from(dispatch: Dispatch) -> Self {
+        let Dispatch { epoch, action, token, from, to, at_ms, timeout_ms, entry, receipt, cleared, hosts } =
+            dispatch;
+        let (action, unknown) = (StepAction::Known(action), UnknownFields::new());
+        Self { epoch, action, token, from, to, at_ms, timeout_ms, entry, receipt, cleared, hosts, unknown }
+    }
+}
+
+impl TryFrom<Step> for Dispatch {
+    type Error = RecordError;
+
+    fn try_from(step: Step) -> Result<Self, RecordError> {
+        let Step {
+            epoch,
+            action,
+            token,
+            from,
+            to,
+            at_ms,
+            timeout_ms,
+            entry,
+            receipt,
+            cleared,
+            hosts,
+            unknown,
+        } = step;
+        match action {
+            StepAction::Known(action) if unknown.is_empty() => {
+                Ok(Self { epoch, action, token, from, to, at_ms, timeout_ms, entry, receipt, cleared, hosts })
+            }
+            StepAction::Known(_) | StepAction::Unknown(_) => Err(NEEDS_NEWER_OPERATOR),
+        }
+    }
+}
+
+fn intern(generations: &mut Vec<GenerationIdentity>, generation: GenerationIdentity) -> GenerationIndex {
+    generations.iter().position(|known| *known == generation).unwrap_or_else(|| {
+        generations.push(generation);
+        generations.len() - 1
+    })
+}
+
+fn same_on_all_members<T: Copy + PartialEq>(by_member: &[T]) -> Result<T, RecordError> {
+    match by_member {
+        [] => Err(RecordError::Malformed("inventory")),
+        [first, others @ ..] if others.iter().all(|other| other == first) => Ok(*first),
+        _ => Err(NEEDS_NEWER_OPERATOR),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::record::size::{statement_bytes, widest_name, with_full_lists};
+    use crate::types::identity::ServerUuid;
+    use crate::types::limits::{MEMBERS_MAX, RECORD_V2_BYTES_MAX};
+
+    // proves: C-9
+    #[test]
+    fn a_generation_of_its_own_on_each_of_64_members_fits_the_limit() {
+        let (_, text) = include_str!("../../tests/corpus/record/1-PREPARED").split_once('\n').unwrap();
+        let mut payload: Payload = serde_json::from_str(text).unwrap();
+        let member = |n: usize| {
+            let mut member = payload.inventory.members[0].clone();
+            member.host = format!("chi-analytics-main-{n}-0.clickhouse.svc.cluster.local");
+            member.server_uuid = ServerUuid::parse(&format!("00000000-0000-0000-0001-{n:012}")).unwrap();
+            member
+        };
+        payload.inventory.members = (0..MEMBERS_MAX).map(member).collect();
+        payload.desired.zookeeper_path = format!("/clickhouse/tables/{}", "p".repeat(100));
+        let mut stored = Stored::from(with_full_lists(&payload, payload.plan_digest));
+        stored.generations = vec![payload.desired; 2 * MEMBERS_MAX];
+        stored.predecessor = (0..MEMBERS_MAX).map(Some).collect();
+        stored.desired = (MEMBERS_MAX..2 * MEMBERS_MAX).collect();
+
+        let full = stored.with_most_retained(&widest_name());
+        assert_eq!((full.check(), full.generations.len()), (Ok(()), (2 + RETAINED_MAX) * MEMBERS_MAX));
+        let bytes = statement_bytes(&serde_json::to_string(&full).unwrap());
+        assert!(bytes <= RECORD_V2_BYTES_MAX, "{bytes} bytes");
+    }
+}
