@@ -30,4 +30,5 @@ mod model;
 mod released;
 
 pub use released::*;
+pub use strategy::planned_statements;
 pub use types::rule;

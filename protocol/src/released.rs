@@ -5,7 +5,7 @@ pub use crate::authority::{control_table as facade, refusal};
 pub use crate::driver::{diagnose, intent, loss, publisher, verdict as adjudicate};
 pub use crate::observation::{generation, inventory, queue};
 pub use crate::sql::quoting;
-pub use crate::strategy::exchange::{classify, replica, step};
+pub use crate::strategy::exchange::{classify, replica};
 pub use crate::types::{canonical, code, finding, identity, limits, phase};
 pub use crate::verdict::evidence;
 
@@ -15,6 +15,12 @@ pub mod ports {
     pub use crate::driver::ports::*;
     pub use crate::observation::failure::{ReadFailure, Silence};
     pub use crate::observation::members::*;
+}
+
+/// The next step of a publication, decided from its record and the evidence.
+pub mod step {
+    pub use crate::strategy::decision::*;
+    pub use crate::strategy::exchange::step::step;
 }
 
 /// What a person does about a finding.

@@ -13,6 +13,7 @@ use publication_protocol::identity::{Action, ServerUuid};
 use publication_protocol::intent::Intent;
 use publication_protocol::ports::{ControlTable, SendOutcome};
 use publication_protocol::record::VersionedRow;
+use publication_protocol::sqltext::{Ddl, Statement, TableName};
 
 fn acknowledged() -> Input {
     answered(MutationOutcome::Acknowledged, 1)
@@ -156,6 +157,34 @@ fn permit() -> (DispatchPermit, Now) {
     let call = stepper.until(acknowledged(), |call| matches!(call, Call::Send(..)));
     let Call::Send(permit, _) = call else { panic!("{call:?}") };
     (permit, begun)
+}
+
+// proves: C-6
+#[test]
+fn a_permit_allows_only_the_statement_that_it_was_issued_for() {
+    let (permit, _) = permit();
+    let names = intent().names;
+    let exchange = |cluster: &str, database: &str, target: &str, candidate: &str| {
+        let table = |table: &str| TableName { database: database.into(), table: table.into() };
+        let ddl = Ddl::Exchange { target: table(target), candidate: table(candidate) };
+        Statement { ddl, cluster: cluster.into() }
+    };
+    let (cluster, database, target, candidate) =
+        (&names.cluster, &names.database, &names.target, &names.candidate);
+    let issued = exchange(cluster, database, target, candidate);
+    assert_eq!(permit.statement(), &issued);
+    assert!(permit.allows(&issued));
+    let Ddl::Exchange { target: to, candidate: from } = issued.ddl else { panic!("an EXCHANGE") };
+    for other in [
+        exchange("other", database, target, candidate),
+        exchange(cluster, "other", target, candidate),
+        exchange(cluster, database, "other", candidate),
+        exchange(cluster, database, target, "other"),
+        Statement { ddl: Ddl::Rename { from, to: to.clone() }, cluster: cluster.clone() },
+        Statement { ddl: Ddl::DropIfExists { table: to }, cluster: cluster.clone() },
+    ] {
+        assert!(!permit.allows(&other), "{other:?}");
+    }
 }
 
 // proves: C-12, C-6

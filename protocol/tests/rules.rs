@@ -35,6 +35,7 @@ mod revalidation;
 mod review;
 mod slot;
 mod slot_reads;
+mod statements;
 mod states;
 mod step;
 mod stuck;

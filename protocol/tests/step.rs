@@ -55,6 +55,22 @@ fn a_final_record_is_reported_and_nothing_else() {
     }
 }
 
+// proves: G-3
+#[test]
+fn a_name_that_no_retire_of_the_record_gave_is_not_dropped() {
+    let record = account(record_in(Phase::RetirePending, 2));
+    let dropped = stepped(&record, &MemberState::Retired(RETIRED.into()), vec![]);
+    let Decision::Dispatch(next) = dropped.decision else { panic!("{dropped:?}") };
+    assert_eq!(
+        next.last_dispatch().map(|last| (last.action, last.from.as_str())),
+        Some((Action::Drop, RETIRED))
+    );
+    for name in ["t", CANDIDATE, "t__retired_00000000000000ff", ""] {
+        let refused = stepped(&record, &MemberState::Retired(name.into()), vec![]);
+        assert_eq!(refused.decision, Decision::FailClosed, "{name}");
+    }
+}
+
 // proves: D-6
 #[test]
 fn a_stored_receipt_stands_whatever_the_queue_says_later() {

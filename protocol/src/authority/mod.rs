@@ -5,6 +5,7 @@ pub(crate) mod read;
 pub mod refusal;
 
 use crate::record::{RawRow, Record, Slot, VersionedRow};
+use crate::sql::parse::Statement;
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, CorrelationToken, ServerUuid};
 use crate::types::limits::DISPATCH_PERMIT_MS_MAX;
@@ -74,7 +75,7 @@ pub struct PendingCas {
     written: RawRow,
     version: u64,
     server: ServerUuid,
-    dispatch: Option<(Action, CorrelationToken)>,
+    dispatch: Option<(Action, CorrelationToken, Box<Statement>)>,
     begun: Now,
 }
 
@@ -102,11 +103,11 @@ impl PendingCas {
         (Self { record, written, version: 0, server, dispatch: None, begun }, mutation)
     }
 
-    /// C-3. `dispatch` is set by the transition table alone: see [`crate::types::phase::Edge::Dispatch`].
+    /// C-3. `statement` is what the permit will allow. Only a dispatching edge of the transition table has one.
     pub(crate) fn swap(
         from: &Slot,
         record: Record,
-        dispatches: bool,
+        statement: Option<Statement>,
         server: ServerUuid,
         begun: Now,
     ) -> (Self, Mutation) {
@@ -119,8 +120,9 @@ impl PendingCas {
             phase: from.record.phase.as_str().to_owned(),
         };
         let mutation = Mutation::Update { row: written.clone(), expected };
-        let last = record.last_dispatch().filter(|_| dispatches);
-        let dispatch = last.map(|d| (d.action, d.token.clone()));
+        let dispatch = record.last_dispatch().zip(statement);
+        let dispatch =
+            dispatch.map(|(last, statement)| (last.action, last.token.clone(), Box::new(statement)));
         (Self { record, written, version: from.version + 1, server, dispatch, begun }, mutation)
     }
 
@@ -156,11 +158,12 @@ impl PendingCas {
     }
 
     fn verified(self) -> CasResult {
-        let permit = self.dispatch.map(|(action, token)| DispatchPermit {
+        let permit = self.dispatch.map(|(action, token, statement)| DispatchPermit {
             operation: self.record.operation,
             epoch: self.record.epoch,
             action,
             token,
+            statement,
             server: self.server,
             begun: self.begun,
         });
@@ -173,8 +176,8 @@ impl PendingCas {
     }
 }
 
-/// C-6: the right to send one statement once. It exists only in memory, comes only from an acknowledged CAS into
-/// a dispatching phase plus its exact read, and is used by value.
+/// C-6: the right to send one particular statement to one particular server, once. It exists only in memory, comes only
+/// from an acknowledged CAS into a dispatching phase plus its exact read, and is used by value.
 ///
 /// ```compile_fail
 /// fn twice(permit: publication_protocol::authority::DispatchPermit) {
@@ -189,6 +192,7 @@ pub struct DispatchPermit {
     epoch: u64,
     action: Action,
     token: CorrelationToken,
+    statement: Box<Statement>,
     server: ServerUuid,
     begun: Now,
 }
@@ -212,6 +216,16 @@ impl DispatchPermit {
     /// The token that the statement must carry.
     pub fn token(&self) -> &CorrelationToken {
         &self.token
+    }
+
+    /// The statement it was issued for. A transport renders the SQL from this.
+    pub fn statement(&self) -> &Statement {
+        &self.statement
+    }
+
+    /// Whether it was issued for exactly this statement: the same kind, tables and cluster.
+    pub fn allows(&self, statement: &Statement) -> bool {
+        *self.statement == *statement
     }
 
     /// The server that was written to, the one to send to.

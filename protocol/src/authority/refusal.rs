@@ -51,6 +51,7 @@ pub enum ErrorResponse {
 pub struct Refusal {
     pub(crate) token: CorrelationToken,
     pub(crate) server: ServerUuid,
+    verb: &'static str,
     error: Listed,
 }
 
@@ -63,7 +64,13 @@ impl Refusal {
         };
         let error = BEFORE_ENQUEUEING.into_iter().find(|(listed, ..)| *listed == code)?;
         let permit = sent.not_sent();
-        Some(Self { token: permit.token().clone(), server: permit.server().clone(), error })
+        let verb = match permit.statement().ddl {
+            Ddl::Exchange { .. } => "EXCHANGE",
+            Ddl::Rename { .. } => "RENAME",
+            Ddl::DropIfExists { .. } => "DROP",
+            Ddl::CreateIfNotExists { .. } => "CREATE",
+        };
+        Some(Self { token: permit.token().clone(), server: permit.server().clone(), verb, error })
     }
 
     /// Whether the record still waits for the refused statement, and the initiator is still a member.
@@ -78,11 +85,7 @@ impl Refusal {
     pub(crate) fn finding(&self, record: &Record) -> Finding {
         let (number, code, remedy) = self.error;
         let replica = record.payload.inventory.by_uuid(&self.server).map(Member::name).unwrap_or_default();
-        let verb = match record.last_dispatch().map(|last| record.statement(last).ddl) {
-            Some(Ddl::Exchange { .. }) => "EXCHANGE",
-            Some(Ddl::Rename { .. }) => "RENAME",
-            _ => "DROP",
-        };
+        let verb = self.verb;
         let target = &record.payload.names.target;
         let message = format!(
             "{}: {replica} refused the {verb} for {target}. The operator will retry",

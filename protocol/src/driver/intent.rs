@@ -5,13 +5,10 @@ use crate::admission::preflight::Accepted;
 use crate::authority::Now;
 use crate::observation::generation::GenerationIdentity;
 use crate::record::{Ending, Owner, Payload, Recent, Record, Slot};
-use crate::strategy::exchange::step::with_dispatch;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
-use crate::types::identity::{
-    Action, FenceToken, Names, Random, RootId, RowExpectation, TableUuid, target_key,
-};
+use crate::types::identity::{FenceToken, Names, Random, RootId, RowExpectation, TableUuid, target_key};
 use crate::types::limits::{Deadlines, FENCED_NAMES_MAX};
 use crate::types::phase::{Actor, Edge, Phase, edge};
 use crate::types::remedies;
@@ -196,14 +193,6 @@ fn check_path(over: Option<&Slot>, bound: &Bound) -> Result<(), Finding> {
     }
     let message = "candidate: its replication path lies below that of a table which was replaced before, and can still go with it";
     Err(Rule::G3.blocks(ErrorCode::CandidateInvalid, message).remedied(remedies::PATH_BELOW))
-}
-
-/// PREPARED -> DISPATCHING, with the publication's dispatch.
-pub(crate) fn publish(slot: &Slot, deadlines: Deadlines, now: Now, random: &Random) -> Record {
-    let mut next = slot.record.clone();
-    next.phase = Phase::Dispatching;
-    let names = next.payload.names.clone();
-    with_dispatch(next, (Action::Publish, names.candidate, Some(names.target)), deadlines, now, random)
 }
 
 /// PREPARED -> RELEASED (C-10) or DISPATCHING -> RELEASED (C-12).

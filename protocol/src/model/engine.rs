@@ -180,7 +180,10 @@ impl Engine {
         };
         let permit = self.permit(&origin)?;
         let stmt = self.stmts.get(stmt);
-        if permit.token().as_str() != stmt.token || permit.action() != stmt.action {
+        if permit.token().as_str() != stmt.token
+            || permit.action() != stmt.action
+            || !permit.allows(&stmt.statement)
+        {
             return Err("a permit for another statement than the one ordered".into());
         }
         let begun = origin.tick.real().now;

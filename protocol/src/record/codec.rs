@@ -165,6 +165,9 @@ impl Record {
         if !epochs_match || !publish_first || !phase_matches {
             return Err(RecordError::Malformed("dispatches"));
         }
+        if p.dispatches.iter().any(|dispatch| self.effect(dispatch).is_none()) {
+            return Err(RecordError::Malformed("dispatches"));
+        }
         if p.fenced.len() > FENCED_NAMES_MAX || p.recent.len() > RECENT_OPERATIONS_MAX {
             return Err(RecordError::Malformed("fenced or recent"));
         }

@@ -2,14 +2,14 @@
 
 pub(crate) mod account;
 mod codec;
+pub(crate) mod effect;
 mod size;
 pub(crate) mod v1;
 pub(crate) mod v2;
 
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Inventory;
-use crate::observation::queue::{Binding, QueueRow, QueueView, Receipt, Sought, view, view_of_survivors};
-use crate::sql::parse::{Ddl, Statement, TableName};
+use crate::observation::queue::{Binding, Receipt};
 use crate::types::canonical::Digest;
 use crate::types::identity::{
     Action, CorrelationToken, FenceToken, Names, RootId, RowExpectation, target_key,
@@ -280,37 +280,6 @@ impl Record {
         let mut all = vec![names.target.clone(), names.candidate.clone()];
         all.extend(self.retired_names().map(|(name, _)| name.to_owned()));
         all
-    }
-
-    /// The statement of a dispatch, rebuilt from the record: what its entry must parse to.
-    pub fn statement(&self, dispatch: &Dispatch) -> Statement {
-        let names = &self.payload.names;
-        let table = |table: &str| TableName { database: names.database.clone(), table: table.to_owned() };
-        let ddl = match (dispatch.action, &dispatch.to, &self.payload.predecessor) {
-            (Action::Publish, _, Some(_)) => {
-                Ddl::Exchange { target: table(&names.target), candidate: table(&names.candidate) }
-            }
-            (Action::Publish, ..) => Ddl::Rename { from: table(&names.candidate), to: table(&names.target) },
-            (Action::Retire, Some(to), _) => Ddl::Rename { from: table(&dispatch.from), to: table(to) },
-            (Action::Retire | Action::Drop | Action::Bootstrap, ..) => {
-                Ddl::DropIfExists { table: table(&dispatch.from) }
-            }
-        };
-        Statement { ddl, cluster: names.cluster.clone() }
-    }
-
-    /// D-3..D-6: what the rows of a scan say of one dispatch; after a Rebound, of its own hosts that survive.
-    pub fn queue_view(&self, dispatch: &Dispatch, rows: &[QueueRow]) -> QueueView {
-        let sought = Sought {
-            token: &dispatch.token,
-            statement: &self.statement(dispatch),
-            bound: dispatch.entry.as_ref(),
-            inventory: &self.payload.inventory,
-        };
-        match &dispatch.hosts {
-            Some(hosts) => view_of_survivors(rows, sought, hosts),
-            None => view(rows, sought),
-        }
     }
 
     /// G-4, G-5: fences that this operation leaves behind, inherited ones first.

@@ -2,14 +2,15 @@
 use publication_protocol::authority::{Now, PendingCas};
 use publication_protocol::identity::{Action, CorrelationToken, ServerUuid};
 use publication_protocol::record::{Record, Slot};
+use publication_protocol::sqltext::Statement;
 
 fn begin(from: &Slot, record: Record, server: ServerUuid, now: Now) {
-    let _ = PendingCas::swap(from, record.clone(), true, server.clone(), now);
+    let _ = PendingCas::swap(from, record.clone(), None, server.clone(), now);
     let _ = PendingCas::create(record, server, now);
 }
 
-fn turn(mut cas: PendingCas, token: CorrelationToken) {
-    cas.dispatch = Some((Action::Publish, token));
+fn turn(mut cas: PendingCas, token: CorrelationToken, statement: Box<Statement>) {
+    cas.dispatch = Some((Action::Publish, token, statement));
 }
 
 fn main() {}

@@ -2,9 +2,10 @@
 use publication_protocol::authority::{DispatchPermit, Now};
 use publication_protocol::canonical::Digest;
 use publication_protocol::identity::{Action, CorrelationToken, ServerUuid};
+use publication_protocol::sqltext::Statement;
 
-fn forge(operation: Digest, token: CorrelationToken, server: ServerUuid, begun: Now) -> DispatchPermit {
-    DispatchPermit { operation, epoch: 1, action: Action::Publish, token, server, begun }
+fn forge(operation: Digest, token: CorrelationToken, statement: Box<Statement>, server: ServerUuid, begun: Now) -> DispatchPermit {
+    DispatchPermit { operation, epoch: 1, action: Action::Publish, token, statement, server, begun }
 }
 
 fn main() {}

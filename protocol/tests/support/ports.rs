@@ -293,7 +293,7 @@ impl Ddl for Worker {
         // The permit is redeemed when the first byte is written, which is when the call is let through.
         let effect = |inner: &mut Inner| {
             let error = inner.send_error.take().or(inner.send_errors.get(permit.action().as_str()).copied());
-            if inner.unsendable {
+            if inner.unsendable || !permit.allows(&order.statement) {
                 return (SendOutcome::NotSent(permit), None);
             }
             match permit.redeem(inner.now) {

@@ -12,10 +12,10 @@ use crate::observation::failure::ReadFailure;
 use crate::observation::members::{MembersAnswer, Scope};
 use crate::observation::queue::{HostResult, QueueDoubt, QueueRow, QueueView};
 use crate::record::{Record, Slot};
+use crate::strategy;
+use crate::strategy::decision::{Allowance, Decision, Evidence};
 use crate::strategy::exchange::classify::{Cause, Classification, CleanupBlock};
-use crate::strategy::exchange::cleanup_health::{healthy, unfit};
-use crate::strategy::exchange::replica::{MemberState, observe};
-use crate::strategy::exchange::step::{Allowance, Decision, Evidence, step};
+use crate::strategy::exchange::replica::MemberState;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::Action;
 use crate::types::limits::{STALLED_REOBSERVE_MS, UNOBSERVED_GRACE_MS};
@@ -100,9 +100,8 @@ impl Driver {
             _ => return self.finish(End::Waiting, vec![], Requeue::Now),
         }
         self.evidence = self.queue_evidence.map(|queue| evidence::digest(&slot, queue, answer));
-        let (states, drift) = observe(&slot.record, answer);
-        let healthy = healthy(&slot.record, answer);
-        let evidence = Evidence { states, drift, queues, healthy };
+        let strategy = strategy::of(&slot.record);
+        let evidence = strategy.evidence(&slot.record, answer, queues);
         let today = self.intent.deadlines;
         // A missing entry is the last one's: what was dispatched before it is settled (G-4).
         let sent = slot.record.last_dispatch().map_or(today, |last| today.of_sent(last.timeout_ms));
@@ -116,7 +115,7 @@ impl Driver {
                 || self.dispatched >= DISPATCHES_PER_PASS_MAX,
             deadlines: today,
         };
-        let decided = step(&slot.record, &evidence, allowance, tick.now, &tick.random);
+        let decided = strategy.decide(&slot.record, &evidence, allowance, tick.now, &tick.random);
         // One observation is several queries: a statement that ran between two of them shows identities that
         // never were. Before that stalls the operation it is looked at once more.
         if decided.decision == Decision::FailClosed && may_be_torn(decided.class) && !self.doubted {
@@ -126,7 +125,7 @@ impl Driver {
         self.class = Some(decided.class);
         self.looked_at_version = Some(slot.version);
         let mut findings = explain(&slot.record, decided.class, &evidence);
-        findings.extend(unfit(&slot.record, decided.class, answer));
+        findings.extend(strategy.cleanup_findings(&slot.record, decided.class, answer));
         let taken_back = self.without_refused(&slot, decided.class, &evidence, allowance, tick);
         self.states = evidence.states;
         self.queues = evidence.queues;

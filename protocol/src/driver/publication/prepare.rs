@@ -8,9 +8,10 @@ use crate::admission::{Bound, admit};
 use crate::authority::PendingCas;
 use crate::authority::control_table::{bound_to, record_format};
 use crate::authority::read::AuthorityRead;
-use crate::driver::intent::{publish, release};
+use crate::driver::intent::release;
 use crate::observation::members::{MembersAnswer, MembersAsk, Scope};
 use crate::record::{Ending, Record, Slot};
+use crate::strategy;
 use crate::strategy::exchange::replica::observe;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
@@ -309,7 +310,8 @@ impl Driver {
         if tick.stopping {
             return self.held_back(tick);
         }
-        let next = publish(slot, self.intent.deadlines, tick.now, &tick.random);
+        let next =
+            strategy::of(&slot.record).begin(&slot.record, self.intent.deadlines, tick.now, &tick.random);
         self.swap(slot, next, After::Dispatch, tick)
     }
 

@@ -10,9 +10,10 @@ use crate::driver::intent::release;
 use crate::observation::failure::ReadFailure;
 use crate::observation::queue::{QueueDoubt, QueueRow, QueueView};
 use crate::record::{Record, Slot};
+use crate::strategy;
+use crate::strategy::decision::{Allowance, Decision, Evidence};
 use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::strategy::exchange::replica::MemberState;
-use crate::strategy::exchange::step::{Allowance, Decision, Evidence, step};
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::ServerUuid;
 use crate::types::phase::Phase;
@@ -72,7 +73,7 @@ impl Driver {
         before.epoch -= 1;
         // Both were true of the previous statement, or did not matter, when the refused one was dispatched.
         let allowance = Allowance { visibility_over: true, retry_failed_drop: true, ..allowance };
-        match step(&before, evidence, allowance, tick.now, &tick.random).decision {
+        match strategy::of(&before).decide(&before, evidence, allowance, tick.now, &tick.random).decision {
             Decision::Dispatch(next) if next.phase == slot.record.phase => Some(*next),
             _ => None,
         }

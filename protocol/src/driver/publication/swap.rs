@@ -5,6 +5,7 @@ use crate::authority::{CasResult, DispatchPermit, MutationAnswer, PendingCas};
 use crate::driver::ports::{Order, SendOutcome};
 use crate::receipt::Look;
 use crate::record::{Record, Slot};
+use crate::strategy;
 use crate::strategy::exchange::classify::Classification;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -38,7 +39,12 @@ impl Driver {
             return self.halt();
         }
         let Some(server) = self.server.clone() else { return self.halt() };
-        let (cas, mutation) = PendingCas::swap(from, record, dispatches, server.clone(), tick.now);
+        let last = record.last_dispatch().filter(|_| dispatches);
+        let statement = last.and_then(|last| strategy::of(&record).statement(&record, last));
+        if dispatches && statement.is_none() {
+            return self.halt();
+        }
+        let (cas, mutation) = PendingCas::swap(from, record, statement, server.clone(), tick.now);
         self.state = State::Swapping(cas, after);
         Call::Mutate(server, mutation)
     }
@@ -110,8 +116,7 @@ impl Driver {
     }
 
     fn send(&mut self, slot: Slot, permit: DispatchPermit) -> Call {
-        let Some(dispatch) = slot.record.last_dispatch() else { return self.halt() };
-        let order = Order { statement: slot.record.statement(dispatch) };
+        let order = Order { statement: permit.statement().clone() };
         self.dispatched += 1;
         self.state = State::Sending(slot);
         Call::Send(permit, order)

@@ -175,7 +175,7 @@ where
     let Some(server) = afresh.members.members.first().map(|m| m.server_uuid.clone()) else {
         return wait(Rule::B2.waits(ErrorCode::EndpointUnavailable, "no member answered"), memory);
     };
-    let (cas, mutation) = PendingCas::swap(&afresh.slot, record, false, server.clone(), now);
+    let (cas, mutation) = PendingCas::swap(&afresh.slot, record, None, server.clone(), now);
     let answer: MutationAnswer = ports.control.mutate(&server, &mutation).await;
     let result = match cas.after_answer(answer) {
         Some(result) => result,

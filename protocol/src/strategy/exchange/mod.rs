@@ -1,6 +1,78 @@
 //! Publishes a whole table with one EXCHANGE, then renames the old table and drops it.
+//!
+//! - Statements: `statements.rs`.
+//! - Proof: `replica.rs` finds the state of each replica, and `classify.rs` combines the states with the DDL queue.
+//! - Cleanup: `cleanup.rs` decides which table is renamed or dropped, and when.
+//! - `step.rs` turns these into the next record.
 
 pub mod classify;
-pub(crate) mod cleanup_health;
+mod cleanup;
+mod cleanup_health;
 pub mod replica;
-pub mod step;
+mod statements;
+pub(crate) mod step;
+
+use crate::authority::Now;
+use crate::observation::members::MembersAnswer;
+use crate::observation::queue::QueueView;
+use crate::record::{Dispatch, Record};
+use crate::sql::parse::Statement;
+use crate::strategy::Strategy;
+use crate::strategy::decision::{Allowance, Evidence, Step};
+use crate::strategy::dispatches::with_dispatch;
+use crate::types::finding::Finding;
+use crate::types::identity::{Action, Names, Random};
+use crate::types::limits::Deadlines;
+use crate::types::phase::Phase;
+use classify::Classification;
+use std::collections::BTreeMap;
+
+#[derive(Debug)]
+pub(crate) struct Exchange;
+
+impl Strategy for Exchange {
+    fn plan(&self, names: &Names, target_exists: bool) -> Vec<(Action, Statement)> {
+        statements::plan(names, target_exists)
+    }
+
+    fn begin(&self, prepared: &Record, deadlines: Deadlines, now: Now, random: &Random) -> Record {
+        let next = Record { phase: Phase::Dispatching, ..prepared.clone() };
+        let Names { candidate, target, .. } = prepared.payload.names.clone();
+        with_dispatch(next, (Action::Publish, candidate, Some(target)), deadlines, now, random)
+    }
+
+    fn statement(&self, record: &Record, dispatch: &Dispatch) -> Option<Statement> {
+        let target_exists = record.payload.predecessor.is_some();
+        Some(statements::of(&record.payload.names, target_exists, &record.effect(dispatch)?))
+    }
+
+    fn evidence(
+        &self,
+        record: &Record,
+        answer: &MembersAnswer,
+        queues: BTreeMap<u64, QueueView>,
+    ) -> Evidence {
+        let (states, drift) = replica::observe(record, answer);
+        Evidence { states, drift, queues, healthy: cleanup_health::healthy(record, answer) }
+    }
+
+    fn decide(
+        &self,
+        record: &Record,
+        evidence: &Evidence,
+        allowance: Allowance,
+        now: Now,
+        random: &Random,
+    ) -> Step {
+        step::step(record, evidence, allowance, now, random)
+    }
+
+    fn cleanup_findings(
+        &self,
+        record: &Record,
+        class: Classification,
+        answer: &MembersAnswer,
+    ) -> Vec<Finding> {
+        cleanup_health::unfit(record, class, answer)
+    }
+}

@@ -1,0 +1,132 @@
+//! G: decides when the old table is renamed, and when it is dropped.
+//!
+//! This code runs only after `classify.rs` has found that every replica answers, serves the new table, and has nothing
+//! but the old table under the operation's other names (G-1, G-2).
+
+use crate::observation::queue::{QueueDoubt, QueueView, Receipt};
+use crate::record::effect::RetiredName;
+use crate::record::{Dispatch, Record};
+use crate::strategy::decision::{Allowance, Evidence};
+use crate::strategy::exchange::classify::{Cause, Classification, CleanupBlock};
+use crate::strategy::exchange::replica::MemberState;
+use crate::types::identity::Action;
+use crate::types::limits::CLEANUP_EPOCHS_MAX;
+
+/// G-4: errors of a busy host (timeout, query limit, memory limit, lock timeout, Keeper). A DROP that got one is retried.
+const TRANSIENT_ERRORS: [u32; 5] = [159, 202, 241, 473, 999];
+/// Cleanup epochs that those retries leave unused, so that a person can still ask for another DROP.
+const EPOCHS_RESERVED: u64 = 2;
+
+/// The next step of the cleanup.
+pub(super) enum CleanupStep {
+    /// No replica has the old table any more.
+    Complete,
+    /// Rename the old table from this name to a new retired name.
+    Retire(String),
+    /// Drop the old table.
+    Drop(RetiredName),
+}
+
+/// What the decision is made from.
+pub(super) struct Cleanup<'a> {
+    /// The record as it is stored.
+    pub(super) record: &'a Record,
+    /// The same record with the receipts that the DDL queue shows now.
+    pub(super) absorbed: &'a Record,
+    pub(super) evidence: &'a Evidence,
+    pub(super) allowance: Allowance,
+}
+
+impl Cleanup<'_> {
+    /// The next step, or why none may be taken now. `Err(Classification::Cleanup)` means: wait and look again.
+    pub(super) fn next(&self) -> Result<CleanupStep, Classification> {
+        self.last_is_settled()?;
+        if self.evidence.states.values().all(|state| *state == MemberState::Cleaned) {
+            return Ok(CleanupStep::Complete);
+        }
+        self.drop_has_not_failed()?;
+        let cleanups = self.record.payload.dispatches.iter().filter(|d| d.action != Action::Publish).count();
+        if cleanups as u64 >= CLEANUP_EPOCHS_MAX {
+            return Err(Classification::CleanupBlocked(CleanupBlock::EpochLimit));
+        }
+        // N-4: asked before each statement, because a retry may come hours after the first.
+        if self.evidence.healthy != Some(true) {
+            return Err(Classification::Cleanup);
+        }
+        let step =
+            self.retire_or_drop().ok_or(Classification::CleanupBlocked(CleanupBlock::UnsafeIdentity))?;
+        if self.allowance.suspended || self.repeats_before_receipt_is_stored(&step) {
+            return Err(Classification::Cleanup);
+        }
+        Ok(step)
+    }
+
+    /// G-3: the old table is dropped only under a retired name, and only after the RENAME that gave this name has
+    /// finished on every replica. Under any other name it is renamed first.
+    fn retire_or_drop(&self) -> Option<CleanupStep> {
+        let states = self.evidence.states.values();
+        if states.clone().any(|state| *state == MemberState::Committed) {
+            return Some(CleanupStep::Retire(self.record.payload.names.candidate.clone()));
+        }
+        let in_use: Vec<&str> = states
+            .filter_map(
+                |state| if let MemberState::Retired(name) = state { Some(name.as_str()) } else { None },
+            )
+            .collect();
+        let unaccounted: Vec<&str> =
+            self.absorbed.retired_names().filter(|(_, accounted)| !accounted).map(|(name, _)| name).collect();
+        if let Some(name) = in_use.iter().find(|name| unaccounted.contains(name)) {
+            return Some(CleanupStep::Retire((*name).to_owned()));
+        }
+        self.record.retired_before(self.record.epoch + 1, in_use.first()?).map(CleanupStep::Drop)
+    }
+
+    /// F-3: a statement is repeated only in a later pass than the one that stores the receipt of the previous attempt.
+    fn repeats_before_receipt_is_stored(&self, step: &CleanupStep) -> bool {
+        let last = self.record.last_dispatch();
+        let repeats = matches!(
+            (step, last.map(|last| last.action)),
+            (CleanupStep::Retire(_), Some(Action::Retire)) | (CleanupStep::Drop(_), Some(Action::Drop))
+        );
+        repeats && last != self.absorbed.last_dispatch()
+    }
+
+    /// G-4: the earlier entry is terminal on every member, or was not found for longer than the visibility wait.
+    fn last_is_settled(&self) -> Result<(), Classification> {
+        let Some(last) = self.absorbed.last_dispatch() else { return Err(Classification::Cleanup) };
+        if last.is_accounted() {
+            return Ok(());
+        }
+        match self.evidence.queues.get(&last.epoch) {
+            Some(QueueView::Unknown(QueueDoubt::NotFound)) if self.allowance.visibility_over => Ok(()),
+            Some(QueueView::InProgress { .. } | QueueView::Unknown(QueueDoubt::NotFound)) => {
+                Err(Classification::Cleanup)
+            }
+            Some(QueueView::Unknown(doubt)) => {
+                Err(Classification::CleanupBlocked(CleanupBlock::Evidence(Cause::Queue(*doubt))))
+            }
+            Some(QueueView::Terminal { .. }) | None => Err(Classification::CleanupBlocked(
+                CleanupBlock::Evidence(Cause::Queue(QueueDoubt::Unreadable)),
+            )),
+        }
+    }
+
+    /// G-4: a drop that failed on a member still bearing the name.
+    fn drop_has_not_failed(&self) -> Result<(), Classification> {
+        let Some(Dispatch { action: Action::Drop, from, receipt: Some(Receipt { codes, .. }), .. }) =
+            self.absorbed.last_dispatch()
+        else {
+            return Ok(());
+        };
+        // Epoch 1 is the publication, so the next cleanup statement has the number of the present epoch.
+        let may_retry = self.record.epoch <= CLEANUP_EPOCHS_MAX - EPOCHS_RESERVED;
+        let blocks = |code: &u32| *code != 0 && !(may_retry && TRANSIENT_ERRORS.contains(code));
+        let failed = self.evidence.states.iter().any(|(server, state)| {
+            *state == MemberState::Retired(from.clone()) && codes.get(server).is_some_and(blocks)
+        });
+        if failed && !self.allowance.retry_failed_drop {
+            return Err(Classification::CleanupBlocked(CleanupBlock::DropFailed));
+        }
+        Ok(())
+    }
+}
