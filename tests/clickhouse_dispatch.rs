@@ -1,4 +1,4 @@
-//! D-2, C-12: a dispatch permit is spent right before the first byte, on its own kind of statement, or given back.
+//! D-2, C-12: a dispatch permit is spent right before the first byte, on its own statement, or given back.
 
 #![allow(clippy::unwrap_used, clippy::panic)]
 
@@ -285,4 +285,32 @@ async fn a_permit_sends_no_other_kind_of_statement() {
         assert!(matches!(outcome, SendOutcome::NotSent(_)), "{outcome:?}");
     }
     assert_eq!(server.counts(), (0, 0));
+}
+
+// proves: C-6
+#[tokio::test]
+async fn a_permit_sends_no_statement_of_the_same_kind_for_other_tables_or_another_cluster() {
+    let server = Server::start(Script::KeepAlive(answer("200 OK", "", ""))).await;
+    let changes: [fn(&mut String, &mut TableName, &mut TableName); 5] = [
+        |cluster, _, _| cluster.push('x'),
+        |_, first, _| first.table.push('x'),
+        |_, _, second| second.table.push('x'),
+        |_, _, second| second.database.push('x'),
+        |_, first, second| std::mem::swap(first, second),
+    ];
+    for change in changes {
+        let (_, mut order) = permit();
+        let Statement { ddl, cluster } = &mut order.statement;
+        let (Kind::Exchange { target: first, candidate: second } | Kind::Rename { from: first, to: second }) =
+            ddl
+        else {
+            panic!("not a publication: {ddl:?}");
+        };
+        change(cluster, first, second);
+        let outcome = send(server.port, clock(BEGUN_MS, BEGUN_MS), Some(order)).await;
+        assert!(matches!(outcome, SendOutcome::NotSent(_)), "{outcome:?}");
+    }
+    assert_eq!(server.counts(), (0, 0));
+    let outcome = send(server.port, clock(BEGUN_MS, BEGUN_MS), None).await;
+    assert!(matches!(outcome, SendOutcome::Answered), "{outcome:?}");
 }

@@ -10,13 +10,13 @@ use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{Review, Standing};
 use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::generation::{NotAGeneration, TableFact};
-use publication_protocol::identity::{Names, RETIRED_INFIX, RowExpectation};
+use publication_protocol::identity::{Names, RowExpectation};
 use publication_protocol::inventory::ClusterRow;
+use publication_protocol::planned_statements;
 use publication_protocol::ports::{AuthorityRead, MemberAnswer, MembersAnswer, ReadFailure};
 use publication_protocol::preflight::{PreflightAnswer, Subject, backlog};
 use publication_protocol::record::{Ending, Slot};
 use publication_protocol::remedies;
-use publication_protocol::sqltext::{Ddl, Statement, TableName};
 
 /// What was read.
 #[derive(Debug, Default)]
@@ -285,27 +285,15 @@ fn rows(rows: RowExpectation) -> String {
 /// Statements, when every member says the same of the target; the random part of the retired name is drawn at its dispatch.
 fn statements(names: &Names, answer: &MembersAnswer) -> Vec<StatementView> {
     let absent = |member: &MemberAnswer| member.tables.get(&names.target) == Some(&TableFact::Absent);
-    let all = answer.members.iter().filter(|member| absent(member)).count();
-    if !answer.failures.is_empty() || answer.members.is_empty() {
+    let target_exists = !answer.members.iter().any(absent);
+    let replicas_agree = target_exists || answer.members.iter().all(absent);
+    if !answer.failures.is_empty() || answer.members.is_empty() || !replicas_agree {
         return Vec::new();
     }
-    let table = |name: &str| TableName { database: names.database.clone(), table: name.to_owned() };
-    let (target, candidate) = (table(&names.target), table(&names.candidate));
-    let retired = table(&format!("{}{RETIRED_INFIX}<random>", names.target));
-    let steps = if all == answer.members.len() {
-        vec![("publish", Ddl::Rename { from: candidate, to: target })]
-    } else if all == 0 {
-        vec![
-            ("publish", Ddl::Exchange { target, candidate: candidate.clone() }),
-            ("retire", Ddl::Rename { from: candidate, to: retired.clone() }),
-            ("drop", Ddl::DropIfExists { table: retired }),
-        ]
-    } else {
-        Vec::new()
-    };
-    let render = |(step, ddl)| {
-        let sql = sql::statement(&Statement { ddl, cluster: names.cluster.clone() })?;
-        Some(StatementView { step, sql: sql.text().to_owned() })
-    };
-    steps.into_iter().filter_map(render).collect()
+    let steps = planned_statements(names, target_exists).into_iter();
+    steps
+        .filter_map(|(action, statement)| {
+            Some(StatementView { step: action.as_str(), sql: sql::statement(&statement)?.text().to_owned() })
+        })
+        .collect()
 }

@@ -3,7 +3,7 @@
 use super::ask::From;
 use super::preflight::{SELECT_SYSTEM, SHOW_GRANTS, failed, grant};
 use crate::clickhouse::Connection;
-use crate::clickhouse::ddl::backlog;
+use crate::clickhouse::ddl::evidence::EvidenceReader;
 use crate::clickhouse::rows::{ColumnRow, GrantRow};
 use crate::clickhouse::sql;
 use crate::clickhouse::transport::Endpoint;
@@ -24,7 +24,8 @@ pub struct Checkup {
 /// Reads only.
 pub async fn checkup(connection: &Connection) -> Checkup {
     let grants = join_all(connection.endpoints().iter().map(|endpoint| own_grants(connection, endpoint)));
-    let (grants, backlog) = join!(grants, backlog::read(connection, connection.cluster()));
+    let evidence = EvidenceReader::new(connection);
+    let (grants, backlog) = join!(grants, evidence.backlog(connection.cluster()));
     let needs = SELECT_SYSTEM;
     let backlog = backlog.map_err(|(endpoint, failure)| FailedRead { endpoint, failure, needs });
     Checkup { grants, backlog }

@@ -4,7 +4,7 @@
 use super::MemberCatalog;
 use super::ask::From;
 use crate::clickhouse::Connection;
-use crate::clickhouse::ddl::backlog;
+use crate::clickhouse::ddl::evidence::EvidenceReader;
 use crate::clickhouse::rows::{
     Attributed, CatalogsRow, ColumnRow, ConfiguredRow, DefinitionRow, GrantRow, LimitRow, PathRow, PolicyRow,
     Read, ReplicaSetRow, UseRow,
@@ -39,7 +39,11 @@ impl MemberCatalog {
         let connection = self.connection();
         let looks = join_all(connection.endpoints().iter().map(|endpoint| one(connection, endpoint, ask)));
         let backlog = async {
-            if ask.backlog { backlog::read(connection, &ask.cluster).await } else { Ok(Vec::new()) }
+            if ask.backlog {
+                EvidenceReader::new(connection).backlog(&ask.cluster).await
+            } else {
+                Ok(Vec::new())
+            }
         };
         let (looks, backlog) = join!(looks, backlog);
         let facade =

@@ -1,0 +1,127 @@
+//! D-3: reads what became of distributed statements. Every read of the DDL queue goes through [`EvidenceReader`].
+//!
+//! The reader chooses the server to ask. An [`EvidenceSource`] knows where that server keeps the evidence.
+
+mod queue_table;
+
+use crate::clickhouse::transport::Endpoint;
+use crate::clickhouse::transport::connection::Connection;
+use futures::future::BoxFuture;
+use publication_protocol::identity::{CorrelationToken, ServerUuid};
+use publication_protocol::ports::ReadFailure;
+use publication_protocol::preflight::Backlog;
+use publication_protocol::queue::QueueRow;
+use queue_table::QueueTable;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// ClickHouse before 25.6 fails with this code when it cannot parse somebody else's entry.
+const SYNTAX_ERROR: u32 = 62;
+
+/// Which of the operator's entries to read.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Entries<'a> {
+    /// The entries that have one of these tokens.
+    WithTokens(&'a [CorrelationToken]),
+    /// The entries that create a control table.
+    Bootstraps,
+    /// Every entry that has a token of the operator.
+    All,
+}
+
+/// One place where a server shows its DDL queue.
+///
+/// A source returns every matching entry or fails: the protocol takes a missing row to mean a missing entry.
+trait EvidenceSource: Sync {
+    /// One row for each entry and host.
+    fn entries<'a>(
+        &self,
+        connection: &'a Connection,
+        endpoint: &'a Endpoint,
+        cluster: &'a str,
+        which: Entries<'a>,
+    ) -> BoxFuture<'a, Result<Vec<QueueRow>, ReadFailure>>;
+
+    /// The entries that the cluster's hosts have not finished, whoever sent them, without their statements.
+    fn backlog<'a>(
+        &self,
+        connection: &'a Connection,
+        endpoint: &'a Endpoint,
+        cluster: &'a str,
+    ) -> BoxFuture<'a, Result<Vec<Backlog>, ReadFailure>>;
+}
+
+/// Reads DDL evidence through the endpoints of one connection.
+pub(in crate::clickhouse) struct EvidenceReader<'a> {
+    connection: &'a Connection,
+    source: &'static dyn EvidenceSource,
+    scans: Option<&'a AtomicU64>,
+}
+
+impl<'a> EvidenceReader<'a> {
+    /// Chooses the source for this connection.
+    pub(in crate::clickhouse) fn new(connection: &'a Connection) -> Self {
+        Self { connection, source: &QueueTable, scans: None }
+    }
+
+    /// Adds each scan of the queue to `scans`.
+    pub(super) fn counted(self, scans: &'a AtomicU64) -> Self {
+        Self { scans: Some(scans), ..self }
+    }
+
+    /// Reads from the first endpoint that can answer.
+    pub(super) async fn entries(
+        &self,
+        cluster: &str,
+        which: Entries<'_>,
+    ) -> Result<Vec<QueueRow>, ReadFailure> {
+        let mut last = ReadFailure::Unavailable;
+        for endpoint in self.connection.endpoints() {
+            self.count_scan();
+            match self.source.entries(self.connection, endpoint, cluster, which).await {
+                Err(failure) if another_server_may_answer(failure) => last = failure,
+                answer => return answer,
+            }
+        }
+        Err(last)
+    }
+
+    /// N-6: reads from exactly this server.
+    pub(super) async fn entries_on(
+        &self,
+        server: &ServerUuid,
+        cluster: &str,
+        which: Entries<'_>,
+    ) -> Result<Vec<QueueRow>, ReadFailure> {
+        let endpoint = self.connection.endpoint_of(server).await.ok_or(ReadFailure::Unavailable)?;
+        self.count_scan();
+        self.source.entries(self.connection, endpoint, cluster, which).await
+    }
+
+    /// Reads from the first endpoint that answers. The error has the label and the failure of the last endpoint.
+    pub(in crate::clickhouse) async fn backlog(
+        &self,
+        cluster: &str,
+    ) -> Result<Vec<Backlog>, (String, ReadFailure)> {
+        self.count_scan();
+        let mut last = None;
+        for endpoint in self.connection.endpoints() {
+            match self.source.backlog(self.connection, endpoint, cluster).await {
+                Ok(backlog) => return Ok(backlog),
+                Err(failure) => last = Some((endpoint.label().to_owned(), failure)),
+            }
+        }
+        last.map_or_else(|| Ok(Vec::new()), Err)
+    }
+
+    fn count_scan(&self) {
+        if let Some(scans) = self.scans {
+            scans.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+}
+
+/// Any other failure would be the same on every server.
+fn another_server_may_answer(failure: ReadFailure) -> bool {
+    failure.is_silence()
+        || matches!(failure, ReadFailure::KeeperUnavailable | ReadFailure::Lacks(SYNTAX_ERROR))
+}

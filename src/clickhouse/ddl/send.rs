@@ -1,0 +1,114 @@
+//! D-2: sends distributed statements, each at most once.
+
+use super::DistributedDdl;
+use crate::clickhouse::sql::{self, Scratch, ScratchStep};
+use crate::clickhouse::transport::permit::{Held, PermitGate};
+use crate::clickhouse::transport::wire::Gate;
+use crate::clickhouse::transport::{Answer, Endpoint, OneShot, settings};
+use publication_protocol::authority::DispatchPermit;
+use publication_protocol::identity::{CorrelationToken, RootId, ServerUuid};
+use publication_protocol::ports::SendOutcome;
+use publication_protocol::refusal::{ErrorResponse, Refusal};
+use std::sync::Arc;
+
+/// What became of a statement that needs no permit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BootstrapOutcome {
+    /// An answer arrived; the server's code if it was an exception. Queue and catalogs tell.
+    Answered(Option<u32>),
+    /// No answer: queue and catalogs tell.
+    Unknown,
+    /// No byte was written.
+    NotSent,
+    /// C-4 was broken.
+    OneShotViolation,
+}
+
+impl DistributedDdl {
+    /// C-6: the SQL, the token and the server all come from the permit.
+    pub(super) async fn send_permitted(&self, permit: DispatchPermit) -> (SendOutcome, Option<Refusal>) {
+        let Some(statement) = sql::statement(permit.statement()) else {
+            return (SendOutcome::NotSent(permit), None);
+        };
+        let Some(endpoint) = self.connection.endpoint_of(permit.server()).await else {
+            return (SendOutcome::NotSent(permit), None);
+        };
+        let token = permit.token().clone();
+        let permit = match permit.redeem((self.clock)()) {
+            // Too old already: not even a connection is made.
+            Err(late) => return (SendOutcome::NotSent(late), None),
+            Ok(in_time) => in_time.not_sent(),
+        };
+        let gate = PermitGate::new(permit, Arc::clone(&self.clock));
+        let (sent, response) = self.submit(endpoint, &statement, &token, Some(gate.ask())).await;
+        let held = gate.take();
+        let outcome = match (sent.calls, sent.answer, held) {
+            (1, Answer::Exception(_), Held::Redeemed(redeemed)) => {
+                return (
+                    SendOutcome::Answered,
+                    response.and_then(|response| Refusal::new(redeemed, response)),
+                );
+            }
+            (1, Answer::NotSent, Held::Kept(permit)) => SendOutcome::NotSent(permit),
+            (1, Answer::NotSent, Held::Redeemed(redeemed)) => SendOutcome::NotSent(redeemed.not_sent()),
+            (1, Answer::Done { .. } | Answer::Exception(_), _) => SendOutcome::Answered,
+            (1, Answer::Broken | Answer::NotSent, _) => SendOutcome::Unknown,
+            _ => SendOutcome::OneShotViolation,
+        };
+        (outcome, None)
+    }
+
+    /// B-6: the facade's CREATE, once. Repeating it with the same root is harmless, so there is no permit.
+    pub async fn bootstrap(
+        &self,
+        server: &ServerUuid,
+        root: RootId,
+        token: &CorrelationToken,
+    ) -> BootstrapOutcome {
+        let statement =
+            sql::create_facade(self.connection.control_database(), self.connection.cluster(), root);
+        self.without_permit(server, &statement, token).await
+    }
+
+    /// A step of a self-test, once: it touches tables of its own and nothing else, so there is no permit.
+    pub async fn scratch(
+        &self,
+        server: &ServerUuid,
+        scratch: &Scratch,
+        step: ScratchStep,
+        token: &CorrelationToken,
+    ) -> BootstrapOutcome {
+        self.without_permit(server, &scratch.sql(step), token).await
+    }
+
+    async fn without_permit(
+        &self,
+        server: &ServerUuid,
+        statement: &sql::Sql,
+        token: &CorrelationToken,
+    ) -> BootstrapOutcome {
+        let Some(endpoint) = self.connection.endpoint_of(server).await else {
+            return BootstrapOutcome::NotSent;
+        };
+        let (sent, _) = self.submit(endpoint, statement, token, None).await;
+        match (sent.calls, sent.answer) {
+            (1, Answer::Done { .. }) => BootstrapOutcome::Answered(None),
+            (1, Answer::Exception(error)) => BootstrapOutcome::Answered(Some(error.code)),
+            (1, Answer::Broken) => BootstrapOutcome::Unknown,
+            (1, Answer::NotSent) => BootstrapOutcome::NotSent,
+            _ => BootstrapOutcome::OneShotViolation,
+        }
+    }
+
+    async fn submit(
+        &self,
+        endpoint: &Endpoint,
+        statement: &sql::Sql,
+        token: &CorrelationToken,
+        gate: Option<Gate>,
+    ) -> (OneShot, Option<ErrorResponse>) {
+        let timeouts = self.connection.timeouts();
+        let settings = settings::distributed(token, timeouts.ddl_wait);
+        self.connection.one_shot(endpoint, statement, settings, timeouts.ddl_send, gate).await
+    }
+}
