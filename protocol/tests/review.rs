@@ -289,6 +289,7 @@ fn a_candidate_below_the_path_of_what_was_replaced_last_is_refused() {
     };
     let mut last = record_in(Phase::Completed, 2);
     last.payload.names = Names::new("c", "db", TARGET, "t__pub_0").unwrap();
+    last.payload.dispatches[..2].iter_mut().for_each(|dispatch| dispatch.from = "t__pub_0".into());
     let old = generation(OLD).zookeeper_path;
     assert_eq!(found(&format!("{old}/next"), Some(&last)), Some((ErrorCode::CandidateInvalid, "G-3")));
     assert_eq!(found(&format!("{old}0"), Some(&last)), None, "beside it");

@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from planting.bugs import REQUIRED_RULES, ROOT, Bug, PlantingError, load
 from planting.build import build_tests, copy_tree
 from planting.patch import patched_files
-from planting.trial import LAYERS, Failure, Tests, satisfied
+from planting.trial import CRASH_POINTS, LAYERS, Failure, Tests, satisfied
 
 REPORT = ROOT / "target" / "proof-report.json"
 
@@ -30,7 +30,7 @@ def show(bug: Bug, failures: list[Failure]) -> None:
     elif not satisfied(bug, failures):
         print("       The model checker does not find this bug.")
     elif all(failure.test != bug.caught_by for failure in failures):
-        print(f'       To make the next run faster, set caught_by = "{failures[-1].test}" in {bug.file.relative_to(ROOT)}')
+        print(f'       To make the next run faster, set caught_by = "{failures[0].test}" in {bug.file.relative_to(ROOT)}')
     sys.stdout.flush()
 
 
@@ -43,7 +43,8 @@ def write_report(bugs: list[Bug]) -> None:
 
 def count_missed(bugs: list[Bug], every_layer: bool) -> int:
     started = time.monotonic()
-    tests = Tests(build_tests({layer.binary for layer in LAYERS}))
+    layers = [*LAYERS, CRASH_POINTS] if every_layer else LAYERS
+    tests = Tests(build_tests({layer.binary for layer in layers}))
     print(f"built in {time.monotonic() - started:.0f} s", flush=True)
     missed = 0
     with ThreadPoolExecutor(max_workers=2) as pool:

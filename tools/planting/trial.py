@@ -3,6 +3,7 @@
 import os
 import re
 import subprocess
+import threading
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -32,7 +33,9 @@ class Failure:
 
 MODEL = Selection("lib", ("model::",))
 # Cheapest first.
-LAYERS = [Selection("lib", ("--skip", "model::")), Selection("rules"), Selection("crash"), MODEL]
+LAYERS = [Selection("lib", ("--skip", "model::")), Selection("rules"), MODEL]
+# Built and run only with --every-layer: no bug needs it.
+CRASH_POINTS = Selection("crash")
 
 
 class Tests:
@@ -45,6 +48,7 @@ class Tests:
             if line.endswith(": test")
         }
         self.passing: set[str] = set()
+        self.control_lock = threading.Lock()
 
     def execute(self, selection: Selection, bug: str) -> subprocess.CompletedProcess[str]:
         command = [str(self.executables[selection.binary]), *selection.arguments, "--test-threads", "2"]
@@ -64,12 +68,21 @@ class Tests:
     def catch(self, selection: Selection, bug: Bug) -> Failure | None:
         """The first test that fails with the bug. That test must pass without it."""
         failure = next(iter(self.failures(selection, bug.name)), None)
-        if failure and failure.test not in self.passing:
-            control = self.execute(Selection(failure.binary, (failure.test, "--exact")), "")
+        if failure:
+            self.require_pass_without_bug(failure)
+        return failure
+
+    def require_pass_without_bug(self, failure: Failure) -> None:
+        with self.control_lock:
+            if failure.test in self.passing:
+                return
+            try:
+                control = self.execute(Selection(failure.binary, (failure.test, "--exact")), "")
+            except subprocess.TimeoutExpired as error:
+                raise PlantingError(f"{failure.test} does not end within {SECONDS_MAX} s without any bug") from error
             if control.returncode != 0:
                 raise PlantingError(f"{failure.test} fails without any bug:\n{control.stdout}")
             self.passing.add(failure.test)
-        return failure
 
     def recorded(self, bug: Bug) -> list[Selection]:
         """The tests whose names begin with `caught_by`."""
@@ -80,7 +93,7 @@ class Tests:
     def try_bug(self, bug: Bug, every_layer: bool) -> list[Failure]:
         """Tries the recorded test, then each layer, until a test fails. With `model = true`, a test of the model must fail too."""
         caught: list[Failure] = []
-        for selection in LAYERS if every_layer else [*self.recorded(bug), *LAYERS]:
+        for selection in [*LAYERS, CRASH_POINTS] if every_layer else [*self.recorded(bug), *LAYERS]:
             needed = every_layer or not caught or (selection == MODEL and not satisfied(bug, caught))
             if needed and (failure := self.catch(selection, bug)):
                 caught.append(failure)
