@@ -15,6 +15,7 @@ use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{End, Report};
 use publication_protocol::identity::Action;
 use publication_protocol::phase::Phase;
+use strum::VariantArray;
 
 /// From a catalog change on one member to a person's decision after days.
 const PHASE_BUCKETS_SECONDS: [f64; 14] =
@@ -134,8 +135,8 @@ impl Metrics {
 
     /// Every series at 0.
     fn begin(&self) {
-        for end in ENDS {
-            self.passes.get_or_create(&EndLabel { end: end_word(end) }).inc_by(0);
+        for end in End::VARIANTS {
+            self.passes.get_or_create(&EndLabel { end: end.into() }).inc_by(0);
         }
         for code in ErrorCode::ALL {
             self.findings.get_or_create(&CodeLabel { code: code.as_str() }).inc_by(0);
@@ -159,7 +160,7 @@ impl Metrics {
 
     /// One pass over a publication.
     pub(crate) fn record(&self, report: &Report) {
-        self.passes.get_or_create(&EndLabel { end: end_word(report.end) }).inc();
+        self.passes.get_or_create(&EndLabel { end: report.end.into() }).inc();
         for finding in &report.findings {
             self.findings.get_or_create(&CodeLabel { code: finding.code.as_str() }).inc();
         }
@@ -209,19 +210,6 @@ impl Metrics {
         // Writing to a String cannot fail.
         let _ = encode(&mut text, &self.registry);
         text
-    }
-}
-
-const ENDS: [End; 6] = [End::Succeeded, End::Failed, End::Gone, End::Waiting, End::Stalled, End::Halted];
-
-fn end_word(end: End) -> &'static str {
-    match end {
-        End::Succeeded => "succeeded",
-        End::Failed => "failed",
-        End::Gone => "gone",
-        End::Waiting => "waiting",
-        End::Stalled => "stalled",
-        End::Halted => "halted",
     }
 }
 

@@ -100,8 +100,8 @@ pub fn assemble(seen: Seen) -> Report {
         (_, Some(names), Some(answer)) => statements(names, answer),
         _ => Vec::new(),
     };
-    if let ([first], Some(names)) = (statements.as_slice(), &seen.names) {
-        findings.push(made_by(first, names));
+    if let ([_], Some(names)) = (statements.as_slice(), &seen.names) {
+        findings.push(first_publication(names));
     }
     let named: Vec<Named> = members.iter().map(named).collect();
     let findings = grouped(findings, &named);
@@ -195,10 +195,9 @@ fn older(subject: Option<&Subject>, facts: Option<&PreflightAnswer>) -> Vec<Note
 }
 
 /// One statement is a first publication; a target that was mistyped looks the same.
-fn made_by(first: &StatementView, names: &Names) -> Note {
-    let kind = first.sql.split(' ').next().unwrap_or_default();
+fn first_publication(names: &Names) -> Note {
     let message = format!(
-        "target: {}.{} does not exist on any replica. {kind} will create it, and no table is replaced",
+        "target: {}.{} does not exist on any replica. RENAME will create it, and no table is replaced",
         names.database, names.target
     );
     let remedy = "No action is needed if this is the first publication. To replace an existing table, fix spec.target.";

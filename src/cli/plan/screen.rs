@@ -2,6 +2,7 @@
 
 use super::report::{Generation, MemberView, Report, SlotView, Verdict};
 use crate::cli::output::columns;
+use publication_protocol::identity::Action;
 
 const WIDTH: usize = 110;
 const UUID_SHOWN: usize = 8;
@@ -47,7 +48,7 @@ pub fn table(report: &Report) -> String {
         let rows: Vec<[String; 2]> =
             report.statements.iter().map(|s| [s.step.to_owned(), s.sql.clone()]).collect();
         line(columns("  ", &rows));
-        if report.statements.iter().any(|statement| statement.step == "drop") {
+        if report.statements.iter().any(|statement| statement.step == Action::Drop.as_str()) {
             line(
                 "  The operator drops the old table only after it has verified that every replica serves the new table."
                     .to_owned(),

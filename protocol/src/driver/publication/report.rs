@@ -14,7 +14,10 @@ use crate::types::phase::Phase;
 use std::collections::BTreeMap;
 
 /// How a pass ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr, strum::VariantArray,
+)]
+#[strum(serialize_all = "snake_case")]
 pub enum End {
     /// COMPLETED.
     Succeeded,
