@@ -1,4 +1,4 @@
-//! Scenarios of the design's "Docker multi-node acceptance" that no other topic has: what changes between PREPARED and
+//! Scenarios of tools/cases.required that no other topic has: what changes between PREPARED and
 //! the dispatch (S11), and every evidence of the queue that proves nothing (S13).
 
 use crate::Case;
