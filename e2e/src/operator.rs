@@ -40,14 +40,19 @@ impl OperatorLaunch {
         self
     }
 
-    /// Logs to `<dir>/<name>.log`, all lives in one file.
+    /// Starts it, and waits until it is ready.
     pub async fn start(self, dir: &Path) -> Result<Operator> {
+        let mut operator = self.spawn(dir).await?;
+        operator.ready().await?;
+        Ok(operator)
+    }
+
+    /// Logs to `<dir>/<name>.log`, all lives in one file.
+    pub async fn spawn(self, dir: &Path) -> Result<Operator> {
         let listen = ports::loopback(ports::free()?);
         let log = dir.join(format!("{}.log", self.name));
         let process = spawn(&self, listen, &log).await?;
-        let mut operator = Operator { launch: self, listen, log, process };
-        operator.ready().await?;
-        Ok(operator)
+        Ok(Operator { launch: self, listen, log, process })
     }
 }
 

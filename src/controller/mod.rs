@@ -14,6 +14,7 @@ mod verdict;
 
 use crate::api::{ClusterPublication, PublicationCluster, PublicationVerdict};
 use crate::environment::now;
+use crate::kubernetes::crds;
 use crate::kubernetes::leader::{Candidacy, Candidate, Term};
 use crate::kubernetes::refused::Refused;
 use crate::kubernetes::scope::Scope;
@@ -95,6 +96,11 @@ pub async fn run(settings: Settings) -> Result<(), RunError> {
         () = signal.clone() => return Ok(()),
         uid = kube_uid(&client) => uid?,
     };
+    // Before the election: a standby counts as ready, and a rollout would then stop the operator that still works.
+    tokio::select! {
+        () = signal.clone() => return Ok(()),
+        () = crds::wait_until_current(&client) => {}
+    }
     let scope = settings.scope;
 
     let Some(candidacy) = settings.candidacy else {

@@ -2,7 +2,6 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Resource;
-use kube::runtime::watcher::Event;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
@@ -15,6 +14,8 @@ pub(crate) struct Listed<K> {
     meta: ObjectMeta,
     /// None: it does not decode all the same.
     pub(crate) object: Option<K>,
+    /// The path of the first field that does not decode.
+    pub(super) bad_field: Option<String>,
 }
 
 impl<'de, K: DeserializeOwned> Deserialize<'de> for Listed<K> {
@@ -31,11 +32,9 @@ impl<'de, K: DeserializeOwned> Deserialize<'de> for Listed<K> {
             resource_version: text("resourceVersion"),
             ..ObjectMeta::default()
         };
-        let object = K::deserialize(json).ok();
-        if object.is_none() {
-            tracing::warn!(name = ?meta.name, namespace = ?meta.namespace, "an object cannot be read, and is passed over");
-        }
-        Ok(Self { meta, object })
+        let object = serde_path_to_error::deserialize(json);
+        let bad_field = object.as_ref().err().map(|error| error.path().to_string());
+        Ok(Self { meta, object: object.ok(), bad_field })
     }
 }
 
@@ -66,17 +65,6 @@ impl<K: Resource> Resource for Listed<K> {
     fn meta_mut(&mut self) -> &mut ObjectMeta {
         &mut self.meta
     }
-}
-
-/// The event of the object itself; none = it does not decode.
-pub(crate) fn event<K>(event: Event<Listed<K>>) -> Option<Event<K>> {
-    Some(match event {
-        Event::Apply(listed) => Event::Apply(listed.object?),
-        Event::Delete(listed) => Event::Delete(listed.object?),
-        Event::Init => Event::Init,
-        Event::InitApply(listed) => Event::InitApply(listed.object?),
-        Event::InitDone => Event::InitDone,
-    })
 }
 
 #[cfg(test)]
@@ -113,6 +101,7 @@ mod tests {
         assert!(serde_json::from_value::<ObjectList<ClusterPublication>>(list.clone()).is_err());
         let list: ObjectList<Listed<ClusterPublication>> = serde_json::from_value(list).unwrap();
         assert!(list.items.iter().all(|listed| listed.resource_version().is_some()));
+        assert_eq!(list.items[1].bad_field.as_deref(), Some("spec.rows"));
         let read = list.items.into_iter().map(|listed| listed.object.map(|o| o.name_any()));
         assert_eq!(read.collect::<Vec<_>>(), [Some("a".to_owned()), None, Some("c".to_owned())]);
     }

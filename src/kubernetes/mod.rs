@@ -1,6 +1,7 @@
 //! What every controller needs from Kubernetes: watches, writes, conditions and leader election.
 
 pub(crate) mod conditions;
+pub(crate) mod crds;
 pub(crate) mod findings;
 pub(crate) mod leader;
 pub(crate) mod listed;
@@ -8,6 +9,7 @@ mod merged;
 pub(crate) mod refused;
 pub(crate) mod room;
 pub(crate) mod scope;
+mod undecodable;
 pub(crate) mod watch;
 mod watch_backoff;
 pub(crate) mod writes;

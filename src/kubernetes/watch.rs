@@ -1,8 +1,9 @@
 //! Watches of our kinds: pruned stores, and which changes start a pass.
 
-use super::listed::{self, Listed};
+use super::listed::Listed;
 use super::merged::merged;
 use super::scope::Scope;
+use super::undecodable::Undecodable;
 use super::watch_backoff::with_backoff;
 use crate::api::{ClusterPublication, ClusterPublicationStatus, PublicationCluster, PublicationVerdict};
 use futures::stream::BoxStream;
@@ -66,7 +67,14 @@ where
         + 'static,
 {
     let store = writer.as_reader();
-    events(client, scope, &store)
+    let undecodable = Undecodable::new(client);
+    let events = events(client, scope, &store, &undecodable);
+    let hash = move |object: &K| {
+        let mut hasher = DefaultHasher::new();
+        (hash(object)?, undecodable.last_version(object)).hash(&mut hasher);
+        Some(hasher.finish())
+    };
+    events
         .reflect(writer)
         .inspect_ok(move |event| {
             if matches!(event, watcher::Event::InitDone) {
@@ -92,6 +100,7 @@ fn events<K>(
     client: &Client,
     scope: &Scope,
     store: &Store<K>,
+    undecodable: &Undecodable,
 ) -> BoxStream<'static, Result<watcher::Event<K>, watcher::Error>>
 where
     K: Pruned
@@ -104,8 +113,9 @@ where
         + 'static,
 {
     let watched = |api: Api<Listed<K>>| {
+        let (undecodable, store) = (undecodable.clone(), store.clone());
         with_backoff(watcher(api, watcher::Config::default().page_size(PAGE_SIZE).timeout(WATCH_SECONDS)))
-            .try_filter_map(|event| std::future::ready(Ok(listed::event(event))))
+            .try_filter_map(move |event| std::future::ready(Ok(undecodable.decode(event, &store))))
             .modify(|object| {
                 object.managed_fields_mut().clear();
                 object.prune();

@@ -100,7 +100,11 @@ fn respond(path: &str, ready: &Readiness, metrics: &Metrics) -> Response<String>
         "/readyz" if ready.standby.load(Ordering::SeqCst) => {
             (StatusCode::OK, TEXT, "standing by\n".to_owned())
         }
-        "/readyz" => (StatusCode::SERVICE_UNAVAILABLE, TEXT, "caches are not filled yet\n".to_owned()),
+        "/readyz" => (
+            StatusCode::SERVICE_UNAVAILABLE,
+            TEXT,
+            "waiting for current CRDs or for the caches; see the log\n".to_owned(),
+        ),
         "/metrics" => (StatusCode::OK, OPENMETRICS, metrics.render()),
         _ => (StatusCode::NOT_FOUND, TEXT, "not found\n".to_owned()),
     };

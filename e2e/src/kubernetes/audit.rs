@@ -7,11 +7,14 @@ use serde::Deserialize;
 
 use crate::error::{Context, Result};
 
-/// Metadata of every request of a ServiceAccount, and of anybody's on our group, events and leases; nothing else.
+/// Metadata of every request of a ServiceAccount, and of anybody's on our group, events and leases; nothing else. The OpenAPI
+/// document is left out: Kubernetes lets every authenticated client read it.
 pub(super) const POLICY: &str = "apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]
 rules:
+- level: None
+  nonResourceURLs: ['/openapi/v3*']
 - level: Metadata
   userGroups: ['system:serviceaccounts']
 - level: Metadata

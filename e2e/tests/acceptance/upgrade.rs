@@ -1,16 +1,22 @@
-//! The operator is upgraded and rolled back while a publication is under way.
+//! The operator is upgraded and rolled back while a publication is under way, and meets an object that it cannot decode.
 
 use crate::Case;
 use crate::looks::truth;
 use crate::stage::{SOON, SPACE, Stage, expect};
+use kube::api::{Patch, PatchParams};
 use publication_e2e::Result;
+use publication_e2e::error::Context;
 use publication_e2e::evidence::check_one_shot;
-use publication_e2e::kubernetes::chart_as;
+use publication_e2e::kubernetes::{Kind, chart_as};
+use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
+use publication_e2e::poll::{Seen, eventually};
 use serde_json::{Value, json};
 use std::time::Duration;
 
-pub const CASES: &[(&str, usize, Case)] =
-    &[("upgrade_and_rollback_under_way", 2, |s| Box::pin(upgrade_and_rollback_under_way(s)))];
+pub const CASES: &[(&str, usize, Case)] = &[
+    ("upgrade_and_rollback_under_way", 2, |s| Box::pin(upgrade_and_rollback_under_way(s))),
+    ("undecodable_cluster_authorises_nothing", 2, |s| Box::pin(undecodable_cluster(s))),
+];
 
 /// Well below `terminationGracePeriodSeconds` of the chart.
 const GRACE: Duration = Duration::from_secs(15);
@@ -56,4 +62,35 @@ async fn upgrade_and_rollback_under_way(s: &mut Stage) -> Result<()> {
     expect("EXCHANGE entries in Keeper", &s.entries("EXCHANGE").await?, &2)?;
     check_one_shot(&s.env.records())?;
     expect("the finished publication", &version_of(s, &done.name).await?, &untouched)
+}
+
+async fn set_cluster_conditions(s: &Stage, conditions: &Value) -> Result<()> {
+    let patch = Patch::Merge(json!({"status": {"conditions": conditions}}));
+    let clusters = s.env.control_plane.api(Kind::Cluster, PLATFORM);
+    clusters.patch_status(CLUSTER_OBJECT, &PatchParams::default(), &patch).await.context("status").map(drop)
+}
+
+/// The cache has a Ready PublicationCluster when a version arrives that does not decode.
+async fn undecodable_cluster(s: &mut Stage) -> Result<()> {
+    s.tables(true, 5).await?;
+    let conditions = s.env.wait_cluster_ready(SOON).await?["status"]["conditions"].take();
+    let mut undecodable = conditions.clone();
+    // The API server accepts this time, and the operator's time library does not.
+    undecodable[0]["lastTransitionTime"] = "9999-12-31T23:59:59Z".into();
+    set_cluster_conditions(s, &undecodable).await?;
+    let events = ["get", "events", "-n", PLATFORM, "--field-selector=reason=Undecodable,type=Warning"];
+    eventually(SOON, "an event that names the field", || async {
+        let listed = s.env.control_plane.kubectl(events).await?;
+        Ok(Seen::when(listed.contains("status.conditions[0].lastTransitionTime"), listed))
+    })
+    .await?;
+
+    s.env.publish(&s.publication(5)).await?;
+    s.status("without a cluster", |object| object["status"]["error"]["code"] == "REFERENCE_NOT_FOUND")
+        .await?;
+    expect("statements with an effect", &s.effects(), &0)?;
+
+    set_cluster_conditions(s, &conditions).await?;
+    s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
+    s.published(5).await
 }
