@@ -2,9 +2,12 @@
 
 #![allow(clippy::unwrap_used, clippy::panic)] // the whole target is tests
 
+mod crds;
 mod objects;
 mod receipts;
 mod records;
+mod resume;
+mod servers;
 mod upgrade;
 mod words;
 

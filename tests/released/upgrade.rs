@@ -6,10 +6,14 @@ use publication_e2e::cluster::{Lane, PUBLISHER, literal};
 use publication_e2e::environment::{Environment, Options};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, namespace};
+use publication_e2e::poll::{Seen, eventually};
 use serde_json::{Value, json};
 use std::time::Duration;
 
 const WITHIN: Duration = Duration::from_secs(120);
+/// The format and the version of the binding row.
+const BINDING: &str = "SELECT JSONExtractUInt(payload, 'schema'), _version FROM publication.publication_authority \
+                       WHERE target_key = 'facade'";
 
 /// Gives the servers the UUIDs, user and control table that the release worked with, and the last record of `shop.lost`.
 async fn restore_servers(env: &mut Environment, members: &[Value]) {
@@ -60,6 +64,11 @@ async fn upgrade(lane: Lane) {
     restore_platform(&env, cluster).await;
     env.cluster.table_with_rows("shop", "lost", 10, 0).await.unwrap();
     env.start_operator().await.unwrap();
+    let fenced = eventually(WITHIN, "the first probe upgrades the binding row", || async {
+        let row = env.cluster.rows(0, BINDING).await?;
+        Ok(Seen::when(row == [["2", "1"]], format!("{row:?}")))
+    });
+    fenced.await.unwrap();
 
     publish(&env, 3, "Succeeded").await;
     assert_eq!(env.cluster.counts("shop", "lost").await.unwrap(), [7, 7]);
@@ -67,7 +76,7 @@ async fn upgrade(lane: Lane) {
         assert_eq!(member.rows("SHOW TABLES FROM shop").await.unwrap(), [["lost"]]);
     }
     let slots = env.slots().await.unwrap();
-    assert_eq!(slots.len(), 1);
+    assert_eq!((slots.len(), &slots[0].payload["schema"]), (1, &json!(2)));
     let recent = slots[0].payload["recent"].as_array().unwrap();
     let candidates: Vec<&str> = recent.iter().map(|operation| text(&operation["candidate"])).collect();
     assert_eq!(candidates, ["lost__pub_1", "lost__pub_2"]);
@@ -75,6 +84,7 @@ async fn upgrade(lane: Lane) {
 
     let fenced = publish(&env, 1, "Blocked").await;
     assert_eq!(fenced["status"]["error"]["code"], "CANDIDATE_NAME_SPENT");
+    assert_eq!(env.cluster.rows(0, BINDING).await.unwrap(), [["2", "1"]], "the row is written once");
 }
 
 #[tokio::test(flavor = "multi_thread")]

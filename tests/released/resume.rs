@@ -1,0 +1,100 @@
+//! Today's driver takes over every stored version of every record.
+
+use super::records::slots;
+use super::servers::{Servers, Tables};
+use publication_protocol::driver::{End, Memory, Report};
+use publication_protocol::intent::Intent;
+use publication_protocol::limits::Deadlines;
+use publication_protocol::phase::Phase;
+use publication_protocol::preflight::Accepted;
+use publication_protocol::publisher::{Ports, pass};
+use publication_protocol::record::{Record, Slot};
+use publication_protocol::sqltext::Ddl;
+
+const PASSES_MAX: usize = 10;
+
+fn intent(slot: &Slot) -> Intent {
+    let stored = slot.record.payload.clone();
+    Intent {
+        operation: slot.record.operation,
+        root: stored.root,
+        names: stored.names,
+        rows: stored.rows,
+        plan: stored.plan_digest,
+        owner: stored.owner,
+        declared_internal_replication: false,
+        accepted: Accepted::default(),
+        deadlines: Deadlines { statement_timeout_ms: 10_000 },
+        deleted: false,
+        deadline_passed: false,
+        suspended: false,
+        behind: None,
+        witnessed: Some((stored.root, slot.version)),
+        changed: false,
+        replaces: None,
+        publishes: None,
+        denied: None,
+    }
+}
+
+async fn resume(slot: &Slot, servers: &Servers) -> Report {
+    let ports =
+        Ports { control: servers, catalog: servers, ddl: servers, owners: servers, environment: servers };
+    let mut report = pass(intent(slot), Memory::default(), &ports, || false).await;
+    for _ in 0..PASSES_MAX {
+        if report.end == End::Waiting {
+            report = pass(intent(slot), report.memory, &ports, || false).await;
+        }
+    }
+    report
+}
+
+// proves: C-9, D-2
+#[tokio::test]
+async fn every_phase_is_finished_without_a_second_exchange() {
+    let mut ends = Vec::new();
+    for slot in slots() {
+        let (phase, stored) = (slot.record.phase, &slot.record.payload);
+        let what = format!("{} in {phase} at version {}", stored.names.candidate, slot.version);
+        let servers = Servers::of(&slot);
+        let report = resume(&slot, &servers).await;
+        let state = servers.state();
+
+        let publishes = |ddl: &&Ddl| match ddl {
+            Ddl::Rename { to, .. } => to.table == stored.names.target,
+            other => matches!(other, Ddl::Exchange { .. }),
+        };
+        assert_eq!(
+            state.sent.iter().filter(publishes).count(),
+            usize::from(stored.dispatches.is_empty()),
+            "{what}"
+        );
+        // Only a new PREPARED, which follows RELEASED, moves a record to format 2.
+        let format = if phase == Phase::Released { 2 } else { 1 };
+        for written in &state.rows[1..] {
+            let Record { operation, payload, .. } = Record::decode(&written.row).unwrap();
+            let kept = (operation, payload.plan_digest, payload.schema);
+            assert_eq!(kept, (slot.record.operation, stored.plan_digest, format), "{what}");
+        }
+
+        let is_partial =
+            stored.dispatches.iter().flat_map(|d| &d.receipt).any(|receipt| !receipt.is_success());
+        let end = match phase {
+            Phase::Completed => End::Succeeded,
+            Phase::Abandoned => End::Failed,
+            _ if is_partial => End::Stalled,
+            _ => End::Succeeded,
+        };
+        assert_eq!(report.end, end, "{what}: {:?}", report.findings);
+        if matches!(phase, Phase::Completed | Phase::Abandoned) || is_partial {
+            assert_eq!((state.sent.len(), state.rows.len()), (0, 1), "{what}");
+        } else {
+            let published = Tables::from([(stored.names.target.clone(), stored.desired.clone())]);
+            assert!(state.tables.iter().all(|tables| *tables == published), "{what}: {:?}", state.tables);
+            assert_eq!(state.rows.last().unwrap().row.phase, "COMPLETED", "{what}");
+        }
+        ends.push(end);
+    }
+    let count = |end: End| ends.iter().filter(|found| **found == end).count();
+    assert_eq!([End::Succeeded, End::Failed, End::Stalled].map(count), [50, 3, 1]);
+}

@@ -1,0 +1,293 @@
+//! Servers in memory, in the state that a stored record describes. Real servers cannot take the record's hosts, ports and DDL
+//! entries; the suite `upgrade` covers them with records that the released operator writes on the spot.
+
+use publication_protocol::authority::{DispatchPermit, Mutation, MutationAnswer, MutationOutcome, Now};
+use publication_protocol::facade::FacadeSeen;
+use publication_protocol::generation::{GenerationIdentity, TableFact};
+use publication_protocol::identity::{CorrelationToken, Random, RootId, ServerUuid};
+use publication_protocol::inventory::{ClusterRow, Member};
+use publication_protocol::ports::{
+    AuthorityRead, Catalog, ControlTable, Ddl, Environment, Health, MemberAnswer, MembersAnswer, MembersAsk,
+    Order, Owners, ReadFailure, SendOutcome,
+};
+use publication_protocol::preflight::{
+    Backlog, Grant, Limits, MemberFacts, PreflightAnswer, PreflightAsk, ReplicaSet, TableUse,
+};
+use publication_protocol::queue::{ExceptionText, QueueRow};
+use publication_protocol::record::{Owner, Payload, Slot, VersionedRow};
+use publication_protocol::sqltext::{Ddl as Kind, Statement, TableName};
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard};
+
+pub type Tables = BTreeMap<String, GenerationIdentity>;
+
+pub struct State {
+    /// By member, in the order of the inventory.
+    pub tables: Vec<Tables>,
+    /// The stored record, and each version that was written after it.
+    pub rows: Vec<VersionedRow>,
+    /// What today's driver sent.
+    pub sent: Vec<Kind>,
+    queue: Vec<QueueRow>,
+    ticks: u64,
+}
+
+pub struct Servers {
+    stored: Payload,
+    state: Mutex<State>,
+}
+
+impl Servers {
+    /// Every statement of the record has run, except on a member where its stored result is an error.
+    pub fn of(slot: &Slot) -> Self {
+        let stored = slot.record.payload.clone();
+        let old = stored.predecessor.clone().map(|old| (stored.names.target.clone(), old));
+        let tables =
+            old.into_iter().chain([(stored.names.candidate.clone(), stored.desired.clone())]).collect();
+        let state = State {
+            tables: vec![tables; stored.inventory.members.len()],
+            rows: vec![VersionedRow { row: slot.record.encode(), version: slot.version }],
+            sent: Vec::new(),
+            queue: Vec::new(),
+            ticks: 0,
+        };
+        let servers = Self { stored, state: Mutex::new(state) };
+        for dispatch in &slot.record.payload.dispatches {
+            let entry = dispatch.entry.as_ref().map(|bound| bound.entry.clone());
+            let codes = dispatch.receipt.as_ref().map(|receipt| receipt.codes.clone()).unwrap_or_default();
+            servers.run(&dispatch.token, &slot.record.statement(dispatch), entry, &codes);
+            // The entry also names the replicas that a Rebound has removed since.
+            let is_gone = |host: &&String| servers.members().iter().all(|member| member.endpoint() != **host);
+            for gone in dispatch.hosts.iter().flatten().filter(is_gone) {
+                let (host, port) = gone.split_once(':').unwrap();
+                let mut state = servers.state();
+                let row = state.queue.last().unwrap().clone();
+                state.queue.push(QueueRow { host: Some(host.into()), port: port.parse().ok(), ..row });
+            }
+        }
+        servers
+    }
+
+    pub fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap()
+    }
+
+    fn members(&self) -> &[Member] {
+        &self.stored.inventory.members
+    }
+
+    fn run(
+        &self,
+        token: &CorrelationToken,
+        statement: &Statement,
+        entry: Option<String>,
+        codes: &BTreeMap<ServerUuid, u32>,
+    ) {
+        let mut state = self.state();
+        let entry = entry.unwrap_or_else(|| format!("query-9{:09}", state.queue.len()));
+        for (at, member) in self.members().iter().enumerate() {
+            let code = codes.get(&member.server_uuid).copied().unwrap_or(0);
+            if code == 0 {
+                apply(&mut state.tables[at], &statement.ddl);
+            }
+            state.queue.push(QueueRow {
+                entry: entry.clone(),
+                token: token.as_str().to_owned(),
+                cluster: statement.cluster.clone(),
+                query: printed(statement),
+                host: Some(member.host.clone()),
+                port: Some(member.port),
+                status: Some("Finished".into()),
+                exception_code: Some(code.into()),
+                exception_text: if code == 0 { ExceptionText::Empty } else { ExceptionText::Some },
+            });
+        }
+    }
+}
+
+fn apply(tables: &mut Tables, ddl: &Kind) {
+    let mut take = |name: &TableName| tables.remove(&name.table).unwrap();
+    let moved = match ddl {
+        Kind::Exchange { target, candidate } => vec![(candidate, take(target)), (target, take(candidate))],
+        Kind::Rename { from, to } => vec![(to, take(from))],
+        Kind::DropIfExists { table } => {
+            take(table);
+            Vec::new()
+        }
+        Kind::CreateIfNotExists { .. } => panic!("a publication creates nothing"),
+    };
+    tables.extend(moved.into_iter().map(|(name, generation)| (name.table.clone(), generation)));
+}
+
+/// The text that the server stored. The record holds its digest.
+fn printed(statement: &Statement) -> String {
+    let name = |name: &TableName| match name.table.is_ascii() {
+        true => format!("{}.{}", name.database, name.table),
+        false => format!("{}.`{}`", name.database, name.table),
+    };
+    let text = match &statement.ddl {
+        Kind::Exchange { target, candidate } => {
+            format!("EXCHANGE TABLES {} AND {}", name(target), name(candidate))
+        }
+        Kind::Rename { from, to } => format!("RENAME TABLE {} TO {}", name(from), name(to)),
+        Kind::DropIfExists { table } => format!("DROP TABLE IF EXISTS {}", name(table)),
+        Kind::CreateIfNotExists { .. } => panic!("a publication creates nothing"),
+    };
+    format!("{text} ON CLUSTER {}", statement.cluster)
+}
+
+impl ControlTable for Servers {
+    async fn read_all(&self, key: &str) -> AuthorityRead {
+        let row = self.state().rows.last().filter(|last| last.row.target_key == key).cloned();
+        let seen = FacadeSeen::of("publication", self.stored.root, &self.stored.inventory);
+        let servers = || self.members().iter().map(|member| member.server_uuid.clone());
+        AuthorityRead {
+            rows: servers().map(|server| (server, row.clone())).collect(),
+            facades: servers().map(|server| (server, seen.clone())).collect(),
+            failures: Vec::new(),
+        }
+    }
+
+    async fn read_exact(&self, server: &ServerUuid, _: &str) -> Option<(ServerUuid, Option<VersionedRow>)> {
+        Some((server.clone(), self.state().rows.last().cloned()))
+    }
+
+    async fn mutate(&self, _: &ServerUuid, mutation: &Mutation) -> MutationAnswer {
+        let Mutation::Update { row, expected } = mutation else { panic!("the record exists") };
+        let mut state = self.state();
+        assert_eq!(Some(expected.version), state.rows.last().map(|last| last.version));
+        state.rows.push(VersionedRow { row: row.clone(), version: expected.version + 1 });
+        MutationAnswer { outcome: MutationOutcome::Acknowledged, transport_calls: 1 }
+    }
+}
+
+impl Catalog for Servers {
+    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
+        let replicas = self.members().len() as u64;
+        let healthy = Health {
+            active_replicas: replicas,
+            total_replicas: replicas,
+            log_pointer: 1,
+            ..Health::default()
+        };
+        let answer = |(member, tables): (&Member, &Tables)| {
+            let row = |other: &Member| ClusterRow {
+                shard: other.shard,
+                replica: other.replica,
+                host: other.host.clone(),
+                port: other.port,
+                is_local: other == member,
+                internal_replication: Some(true),
+            };
+            let fact = |name: &String| match tables.get(name).cloned() {
+                Some(identity) => TableFact::Generation {
+                    identity,
+                    replica_name: member.endpoint(),
+                    path_macros: Vec::new(),
+                },
+                None => TableFact::Absent,
+            };
+            let has = |name: &Option<String>| name.as_ref().is_some_and(|name| tables.contains_key(name));
+            MemberAnswer {
+                server_uuid: member.server_uuid.clone(),
+                server_version: "25.8".into(),
+                view: self.members().iter().map(row).collect(),
+                database_engine: Some("Atomic".into()),
+                tables: ask.names.iter().map(|name| (name.clone(), fact(name))).collect(),
+                health: has(&ask.health_of).then(|| healthy.clone()),
+                count: has(&ask.count_of).then_some(self.stored.row_count),
+            }
+        };
+        let members = self.members().iter().zip(&self.state().tables).map(answer).collect();
+        MembersAnswer { members, failures: Vec::new() }
+    }
+
+    async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
+        let names = [&ask.target, &ask.candidate];
+        let replicas = |member: &Member, table: &String| ReplicaSet {
+            table: table.clone(),
+            own: member.endpoint(),
+            total: self.members().len() as u64,
+            names: self.members().iter().map(Member::endpoint).collect(),
+        };
+        let all = Grant {
+            grantee: "publisher".into(),
+            own: true,
+            access: "ALL".into(),
+            database: None,
+            table: None,
+            column: None,
+            revoked: false,
+            wildcard: false,
+        };
+        let facts = |member: &Member| MemberFacts {
+            server_uuid: member.server_uuid.clone(),
+            server_version: "25.8".into(),
+            definitions: Vec::new(),
+            configured: Vec::new(),
+            tables: names
+                .map(|name| TableUse { name: name.clone(), bytes: 1, loading_dependents: vec![] })
+                .into(),
+            policies: Vec::new(),
+            grants: vec![all.clone()],
+            same_path: vec![TableName {
+                database: self.stored.names.database.clone(),
+                table: ask.candidate.clone(),
+            }],
+            below_target: Vec::new(),
+            replicas: names.map(|name| replicas(member, name)).into(),
+            limits: Limits {
+                drop_bytes_max: 50_000,
+                checks_loading: true,
+                checks_references: false,
+                entry_format: Some(5),
+            },
+        };
+        PreflightAnswer {
+            members: self.members().iter().map(facts).collect(),
+            failures: Vec::new(),
+            facade: TableName { database: "publication".into(), table: "publication_authority".into() },
+            backlog: Vec::new(),
+        }
+    }
+}
+
+impl Ddl for Servers {
+    async fn send(&self, permit: DispatchPermit, order: &Order) -> SendOutcome {
+        self.run(permit.token(), &order.statement, None, &BTreeMap::new());
+        self.state().sent.push(order.statement.ddl.clone());
+        SendOutcome::Answered
+    }
+
+    async fn scan(&self, _: &str, tokens: &[CorrelationToken]) -> Result<Vec<QueueRow>, ReadFailure> {
+        let is_asked = |row: &&QueueRow| tokens.iter().any(|token| token.as_str() == row.token);
+        Ok(self.state().queue.iter().filter(is_asked).cloned().collect())
+    }
+
+    async fn backlog(&self, _: &str) -> Result<Vec<Backlog>, ReadFailure> {
+        Ok(Vec::new())
+    }
+}
+
+impl Owners for Servers {
+    async fn witness(&self, _: RootId, _: u64) -> bool {
+        true
+    }
+
+    async fn owner_gone(&self, _: &Owner) -> Option<bool> {
+        Some(false)
+    }
+}
+
+impl Environment for Servers {
+    fn now(&self) -> Now {
+        let ticks = self.state().ticks;
+        Now { boot_ms: ticks, wall_ms: self.stored.updated_ms + ticks }
+    }
+
+    fn random(&self) -> Random {
+        let mut state = self.state();
+        state.ticks += 1;
+        Random([state.ticks as u8; 32])
+    }
+}
