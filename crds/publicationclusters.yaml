@@ -358,6 +358,27 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              error:
+                description: Why the cluster is not ready. Absent while it is ready.
+                properties:
+                  code:
+                    description: Stable error code in UPPER_SNAKE; each code has a documentation page.
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                  message:
+                    description: What the operator found. Never holds credentials, queries, row values or server messages.
+                    maxLength: 1024
+                    type: string
+                  rule:
+                    description: The protocol rule that is not met, such as `B-2`.
+                    maxLength: 16
+                    minLength: 1
+                    type: string
+                required:
+                - code
+                - rule
+                type: object
               facadeRoot:
                 description: Id of the control table's Keeper root (`/publication/<id>`), chosen when the table is created. It changes only after `acceptAuthorityLoss`.
                 maxLength: 512

@@ -40,15 +40,15 @@ fn a_control_table_that_differs_on_one_member_is_refused_with_the_member() {
     let inputs: [(Change, &str); 5] = [
         (
             |facts| facts[1].tables[0].schema_matches = false,
-            "CAPABILITY_MISSING (B-5) m2: publication_authority has another schema than this operator's; run the operator version that made it",
+            "CAPABILITY_MISSING (B-5) m2: publication_authority has a different schema than this operator expects; run the operator version that created it",
         ),
         (
             |facts| facts[1].tables[0].root = Some(root(2)),
-            "CAPABILITY_MISSING (B-5) m2: publication_authority has the Keeper root 02020202020202020202020202020202, {known} 01010101010101010101010101010101; one of them is not this cluster's",
+            "CAPABILITY_MISSING (B-5) m2: publication_authority has the Keeper root 02020202020202020202020202020202, but {known} 01010101010101010101010101010101; one of them belongs to another cluster",
         ),
         (
             |facts| (facts[1].tables[0].root, facts[1].tables[0].schema_matches) = (None, false),
-            "CAPABILITY_MISSING (B-5) m2: publication_authority has a Keeper root that no operator drew; rename it",
+            "CAPABILITY_MISSING (B-5) m2: publication_authority has a Keeper root that the operator did not create; rename the table",
         ),
         (
             |facts| facts[1].tables[0].database = "elsewhere".into(),
@@ -59,14 +59,14 @@ fn a_control_table_that_differs_on_one_member_is_refused_with_the_member() {
                 let again = facts[1].tables[0].clone();
                 facts[1].tables.push(again);
             },
-            "CAPABILITY_MISSING (B-5) m2 has 2 tables publication_authority; only the one in controlDatabase p may be there",
+            "CAPABILITY_MISSING (B-5) m2 has 2 tables named publication_authority; only the one in controlDatabase p is allowed",
         ),
     ];
     for (change, expected) in inputs {
         let mut facts = whole();
         change(&mut facts);
         for known in [memory(Some(root(1)), true), memory(Some(root(1)), false), memory(None, false)] {
-            let of = if known.root.is_some() { "the status shows" } else { "another member has" };
+            let of = if known.root.is_some() { "the status shows" } else { "another replica has" };
             assert_eq!(refused(decide("p", &facts, known)), expected.replace("{known}", of));
         }
     }
@@ -98,12 +98,12 @@ fn a_partial_facade_with_a_mismatch_is_filled_nowhere() {
     let has = |member: &str, tables: Vec<FacadeTable>| FacadeFact { member: member.into(), tables };
     let facts = [has("m1", vec![table(root(1))]), has("m2", vec![]), has("m3", vec![table(root(2))])];
     for (known, whose) in [
-        (memory(None, false), "another member has"),
+        (memory(None, false), "another replica has"),
         (memory(Some(root(1)), false), "the status shows"),
         (memory(Some(root(1)), true), "the status shows"),
     ] {
         let expected = format!(
-            "CAPABILITY_MISSING (B-5) m3: publication_authority has the Keeper root {}, {whose} {}; one of them is not this cluster's",
+            "CAPABILITY_MISSING (B-5) m3: publication_authority has the Keeper root {}, but {whose} {}; one of them belongs to another cluster",
             root(2),
             root(1)
         );
@@ -142,7 +142,7 @@ fn a_binding_row_that_cannot_be_read_is_malformed_and_nobody_elses() {
     for (row, why) in inputs {
         let finding = binding.matches(&row).expect_err(why);
         let message = format!(
-            "the facade's binding row (target_key facade): {why}; it is never overwritten, see docs/operations/recovery.md"
+            "the control table's binding row (target_key facade): {why}; the operator never overwrites it, see docs/operations/recovery.md"
         );
         assert_eq!((finding.code, finding.message), (ErrorCode::AuthorityMalformed, message));
     }

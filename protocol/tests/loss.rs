@@ -111,7 +111,7 @@ fn nothing_ends_while_a_statement_of_ours_may_still_run() {
 fn nothing_ends_while_a_late_statement_could_move_a_table() {
     for name in ["orders__pub_1", "orders__retired_0123456789abcdef", "orders__retired_"] {
         let message = refused(may_end(&[relying()], &[], &[borne("db", name)]));
-        for part in [&format!("db.{name}")[..], "shop/orders", "replica 2", "private names"] {
+        for part in [&format!("db.{name}")[..], "shop/orders", "replica 2", "unused names"] {
             assert!(message.contains(part), "{part} in {message}");
         }
     }

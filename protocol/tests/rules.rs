@@ -5,6 +5,7 @@ mod support;
 mod admission;
 mod authority;
 mod bad_input;
+mod bootstrap;
 mod classification;
 mod cleanup;
 mod codec;

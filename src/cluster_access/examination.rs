@@ -1,7 +1,7 @@
 //! What the examination of a PublicationCluster judges (B-1..B-4), pure: the controller stops at the first finding,
 //! `doctor` shows them all.
 
-use crate::api::{ConditionType, PublicationCluster, PublicationClusterStatus, Word};
+use crate::api::PublicationCluster;
 use crate::clickhouse::catalog::probe::ServerProbe;
 use publication_protocol::admission::inventory;
 use publication_protocol::code::ErrorCode;
@@ -12,27 +12,12 @@ use publication_protocol::ports::{MemberAnswer, MembersAnswer, MembersAsk, Scope
 use publication_protocol::preflight::{ENTRY_FORMAT_MIN, old_entries, versions};
 use std::collections::BTreeMap;
 
-/// B-6 (m): the object's own status says that the facade was complete once.
-pub(crate) fn was_complete(status: &PublicationClusterStatus) -> bool {
-    facade_reason(status).is_some_and(|reason| reason != Word::Bootstrapping.as_str())
-}
-
-/// B-4: and that a statement was seen to come through the queue.
-pub(crate) fn was_proved(status: &PublicationClusterStatus) -> bool {
-    was_complete(status) && facade_reason(status) != Some(Word::Unproven.as_str())
-}
-
-fn facade_reason(status: &PublicationClusterStatus) -> Option<&str> {
-    let facade = status.conditions.iter().find(|c| c.type_ == ConditionType::FacadeReady.as_str());
-    facade.map(|condition| condition.reason.as_str())
-}
-
 /// How a server is named to people: by the row of the cluster that it takes for its own.
 pub(crate) fn member_of(server: &ServerProbe) -> String {
     let mut own = server.view.iter().filter(|row| row.is_local);
     match (own.next(), own.next()) {
         (Some(row), None) => member_name(&row.host, row.port, row.replica),
-        _ => format!("{}:{} (no member by its own view)", server.host_name, server.tcp_port),
+        _ => format!("{}:{} (no is_local row in system.clusters)", server.host_name, server.tcp_port),
     }
 }
 
@@ -84,7 +69,7 @@ pub(crate) fn among_members(
     if seen.digest() == direct.digest() {
         return Ok(());
     }
-    let message = "members: the endpoints reach other servers than the cluster's own definition; list one URL for each member";
+    let message = "members: the endpoints reach different servers than system.clusters lists; list one URL for each replica";
     Err(Finding::block(ErrorCode::IncompleteInventory, "B-2", message))
 }
 
@@ -236,7 +221,7 @@ mod tests {
             assert_eq!(
                 judged(&others),
                 [
-                    "INCOMPLETE_INVENTORY (B-2) members: the endpoints reach other servers than the cluster's own definition; list one URL for each member"
+                    "INCOMPLETE_INVENTORY (B-2) members: the endpoints reach different servers than system.clusters lists; list one URL for each replica"
                 ]
             );
         }

@@ -5,7 +5,7 @@ pub(crate) mod credentials;
 pub(crate) mod examination;
 #[cfg(test)]
 mod released_tests;
-pub(crate) mod told;
+pub(crate) mod status;
 
 use crate::api::{self, ClusterPublication, ConditionType, PublicationCluster, is_true};
 use credentials::deadlines;
@@ -20,7 +20,7 @@ use publication_protocol::intent::Intent;
 use publication_protocol::preflight::rights::DatabaseScope;
 use publication_protocol::preflight::{Accepted, DependentKind};
 use publication_protocol::record::Owner;
-use publication_protocol::remedies::{KEEPER_OUTAGE, SEE_CLUSTER};
+use publication_protocol::remedies::SEE_CLUSTER;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Longest `spec.invocationId`: in characters as the schema counts them, and in bytes.
@@ -64,7 +64,7 @@ pub(crate) fn not_going(object: &ClusterPublication, cluster: &PublicationCluste
         return Ok(());
     }
     let message = format!(
-        "clusterRef: PublicationCluster {}/{} is being deleted and takes nothing new",
+        "clusterRef: PublicationCluster {}/{} is being deleted and takes no new publications",
         cluster.namespace().unwrap_or_default(),
         cluster.name_any()
     );
@@ -109,8 +109,7 @@ pub(crate) fn root(cluster: &PublicationCluster) -> Result<RootId, Finding> {
 
 /// The cluster's own trouble is the publication's: same code, rule and words, and it is waited for alike.
 fn not_ready(cluster: &PublicationCluster) -> Finding {
-    let conditions = cluster.status.as_ref().map(|s| s.conditions.as_slice()).unwrap_or_default();
-    match told::finding(conditions) {
+    match cluster.status.as_ref().and_then(status::finding) {
         Some(Finding { severity, code, rule, message, .. }) => {
             let words = format!("PublicationCluster {}: {message}", cluster.name_any());
             Finding::new(severity, code, rule, words).remedied(SEE_CLUSTER)
@@ -119,13 +118,9 @@ fn not_ready(cluster: &PublicationCluster) -> Finding {
     }
 }
 
-/// A server answers, but cannot reach Keeper.
-pub(crate) fn is_keeper_outage(finding: &Finding) -> bool {
-    finding.remedy == Some(KEEPER_OUTAGE)
-}
-
 fn unprobed(cluster: &PublicationCluster) -> Finding {
-    let message = format!("PublicationCluster {} has not been probed yet as it is now", cluster.name_any());
+    let message =
+        format!("PublicationCluster {} has not been probed yet with its current spec", cluster.name_any());
     Finding::wait(ErrorCode::AuthorityUnavailable, "B-5", message)
 }
 

@@ -1,7 +1,7 @@
 //! Objects as they are in the API server in each state, for the health checks of examples/gitops: written by the code that
 //! writes the real ones.
 
-use super::cluster::reconcile::{self as cluster, Examined};
+use super::cluster::status::{self as cluster, Examined};
 use super::publication::status::{self, Facts};
 use super::verdict::reconcile as verdict;
 use crate::api::{ClusterPublication, PublicationCluster, PublicationVerdict};
@@ -9,6 +9,7 @@ use crate::build::{CANDIDATE, TARGET, record_in};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use publication_protocol::adjudicate::Outcome;
 use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::bootstrap::Progress;
 use publication_protocol::driver::{End, Held, Report, Requeue};
 use publication_protocol::finding::Finding;
 use publication_protocol::phase::Phase;
@@ -110,7 +111,8 @@ fn clusters() {
         ("cluster-blocked", false, Some(shards)),
     ] {
         let cluster: PublicationCluster = typed("PublicationCluster", &spec(suspend));
-        let examined = Examined { facade_ready: finding.is_none(), ..Examined::default() };
+        let progress = Progress { ready: finding.is_none(), ..Progress::default() };
+        let examined = Examined { progress, ..Examined::default() };
         let status = cluster::project(&cluster, &examined, finding.as_ref());
         keep(name, "PublicationCluster", &spec(suspend), status);
     }

@@ -205,7 +205,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
     let of_clusters = Arc::new(cluster::Context::new(Arc::clone(&shared), Arc::clone(&of_publications)));
     let at = (&client, &scope);
     let cluster_stream = changes(at, cluster_writer, ready.caches(), |c: &PublicationCluster| {
-        spec_hash(c, cluster::reconcile::lost_its_guard(c).then_some("unguarded"))
+        spec_hash(c, cluster::lost_its_finalizer(c).then_some("unguarded"))
     });
     let publication_stream =
         changes(at, publication_writer, ready.caches(), |p: &ClusterPublication| intent_hash(p, None));

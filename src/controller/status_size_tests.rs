@@ -3,13 +3,14 @@
 use crate::api::MESSAGE_BYTES_MAX;
 use crate::api::{ClusterPublicationStatus, MemberStatus, PublicationCluster};
 use crate::build::{self, RETIRED, account, dispatched, prepared};
-use crate::controller::cluster::reconcile::{self as cluster, Examined};
+use crate::controller::cluster::status::{self as cluster, Examined, Observed};
 use crate::controller::publication::status::{Facts, project};
 use crate::kubernetes::room::{STATUS_BYTES_MAX, bytes};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use publication_protocol::classify::Classification;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::diagnose::{Blocking, Stuck, StuckCause, Waited};
+use publication_protocol::driver::bootstrap::Progress;
 use publication_protocol::driver::{End, Report};
 use publication_protocol::finding::Finding;
 use publication_protocol::identity::Action;
@@ -201,9 +202,11 @@ fn a_cluster_of_sixty_four_members_fits() {
     }))
     .unwrap();
     let examined = Examined {
-        members: (1..=ALL).map(member).collect(),
-        inventory_digest: Some(build::inventory(ALL).digest().to_string()),
-        root: Some(build::root()),
+        observed: Observed {
+            members: (1..=ALL).map(member).collect(),
+            inventory_digest: Some(build::inventory(ALL).digest().to_string()),
+        },
+        progress: Progress { root: Some(build::root()), ..Progress::default() },
         ..Examined::default()
     };
     let finding = Finding::block(ErrorCode::IncompleteInventory, "B-5", "at length ".repeat(400));

@@ -279,20 +279,22 @@ async fn errors_of_control_tables(s: &mut Stage) -> Result<()> {
             "other-schema",
             "replaceOne(create_table_query, 'dispatch_epoch', 'epoch')".to_owned(),
             format!(
-                "{second}: publication_authority has another schema than this operator's; run the operator version that made it"
+                "{second}: publication_authority has a different schema than this operator expects; run the operator version that created it"
             ),
         ),
         (
             "other-root",
             format!("replaceOne(create_table_query, '{root}', '{other}')"),
             format!(
-                "{second}: publication_authority has the Keeper root {other}, another member has {root}; one of them is not this cluster's"
+                "{second}: publication_authority has the Keeper root {other}, but another replica has {root}; one of them belongs to another cluster"
             ),
         ),
         (
             "no-root-of-ours",
             format!("replaceOne(create_table_query, '/publication/{root}', '/elsewhere')"),
-            format!("{second}: publication_authority has a Keeper root that no operator drew; rename it"),
+            format!(
+                "{second}: publication_authority has a Keeper root that the operator did not create; rename the table"
+            ),
         ),
     ];
     let tables = tables.map(|(name, shown, message)| {

@@ -100,7 +100,7 @@ async fn nothing_dispatched(s: &Stage, story: &Story) -> Result<()> {
     // The facade is bound to the server that is gone.
     let object = s.blocked("INCOMPLETE_INVENTORY").await?;
     let message = text(&object["status"]["error"]["message"]);
-    expect(message, &message.contains("the facade is bound to other servers"), &true)?;
+    expect(message, &message.contains("the control table is bound to other servers"), &true)?;
     expect("phase in Keeper", &s.slot().await?.phase.as_str(), &"RELEASED")?;
     expect("dispatching CAS requests", &s.cas_requests("DISPATCHING").len(), &0)?;
     expect("epoch in Keeper", &s.slot().await?.dispatch_epoch, &0)?;

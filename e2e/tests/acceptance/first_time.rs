@@ -181,7 +181,7 @@ async fn refused_by_the_servers(s: &mut Stage) -> Result<()> {
         beside.cluster.members.iter().map(|m| format!("{} code 36", m.spec.shown())).collect();
     failed.sort();
     let message = format!(
-        "the facade could not be created: {}; is keeper_map_path_prefix set, and may the user create tables there? Tried again when the spec is edited or a member restarts, else within an hour",
+        "the control table could not be created: {}. Check keeper_map_path_prefix and the user's grants. The operator retries after a spec edit or a replica restart, or within an hour",
         failed.join(", ")
     );
     beside.stays(s, "CapabilityMissing", &format!("{message} (B-4)"), 1).await?;
@@ -235,8 +235,7 @@ async fn on_one_member(s: &mut Stage) -> Result<()> {
         .sql_everywhere(&format!("REVOKE CREATE TABLE ON {CONTROL_DATABASE}.* FROM {PUBLISHER}"))
         .await?;
     beside.apply(s).await?;
-    let refused =
-        "the facade could not be created: the server refuses the statement for want of a right (B-6)";
+    let refused = "ClickHouse refused to create the control table: the user lacks a grant (B-6)";
     beside.says(s, "AccessDenied", refused).await?;
     beside.sent(0).await?;
     s.env.operator(0)?.kill9().await?;
@@ -244,8 +243,8 @@ async fn on_one_member(s: &mut Stage) -> Result<()> {
     let second = beside.cluster.member(1)?;
     second.ddl_pause().await?;
     s.env.operator(0)?.restart().await?;
-    let waits = format!("its statement is not finished on {}", second.spec.shown());
-    let message = format!("the facade is not ready: {waits} (B-6)");
+    let waits = format!("has not finished on {}", second.spec.shown());
+    let message = format!("the control table is not ready: its CREATE {waits} (B-6)");
     beside.stays(s, "AuthorityUnavailable", &message, 1).await?;
     for (member, wanted) in [(0, "1"), (1, "0")] {
         let count = "SELECT count() FROM system.tables WHERE name = 'publication_authority'";
@@ -300,8 +299,10 @@ async fn over_a_facade(s: &mut Stage) -> Result<()> {
     let second = beside.cluster.member(1)?;
     second.ddl_pause().await?;
     beside.apply(s).await?;
-    let message =
-        format!("the facade is not ready: its statement is not finished on {} (B-6)", second.spec.shown());
+    let message = format!(
+        "the control table is not ready: its CREATE has not finished on {} (B-6)",
+        second.spec.shown()
+    );
     beside.stays_with("Unproven", s, ("AuthorityUnavailable", &message), 1).await?;
     second.ddl_resume().await?;
     expect("the root", &beside.ready(s).await?, &root)?;

@@ -214,7 +214,7 @@ async fn replaced(s: &mut Stage) -> Result<()> {
     s.second_server_becomes(Uuid::new_v4()).await?;
     s.run_sh("look-at-all", &[]).await?;
     let said = s.cluster_says("FacadeReady", "False", "IncompleteInventory").await?;
-    expect(&said, &said.contains("the facade is bound to other servers"), &true)?;
+    expect(&said, &said.contains("the control table is bound to other servers"), &true)?;
     applied(s, "rebound-cluster").await?;
     s.run_sh("look-at-all", &[]).await?;
     s.cluster_says("FacadeReady", "True", "Agreed").await?;

@@ -1,5 +1,5 @@
-//! B-6 (m), F-2: when the platform may accept that records in Keeper are lost. Pure: what is read for it, and what comes
-//! of it, is the controller's.
+//! B-6 (m), F-2: when the platform may accept that records in Keeper are lost. The bootstrap state machine reads
+//! what these rules need and acts on them.
 //!
 //! Without its record nobody knows which statements of an operation may still run, nor which names it has used. So what
 //! a late statement could move must be gone first: nothing of ours is unfinished in the queue, and no table bears the
@@ -46,14 +46,13 @@ pub struct Borne {
 /// Nothing was accepted, or another root; the finding says which ones are lost.
 pub fn accepted(field: &str, lost: &BTreeSet<RootId>) -> Result<RootId, Finding> {
     let shown: Vec<String> = lost.iter().map(ToString::to_string).collect();
-    let gone =
-        format!("the facade of root {} is gone from every member; no new root is drawn", shown.join(", "));
+    let gone = format!("the control table with root {} is gone from every replica", shown.join(", "));
     if let Some(root) = lost.iter().find(|root| root.to_string() == field) {
         return Ok(*root);
     }
     let message = if field.is_empty() {
         format!(
-            "{gone}: bring Keeper back, list the members that had it, or accept the loss in acceptAuthorityLoss, see docs/operations/recovery.md"
+            "{gone}. Restore Keeper, list the replicas that had it, or set acceptAuthorityLoss, see docs/operations/recovery.md"
         )
     } else {
         format!("{gone}: acceptAuthorityLoss names another root")
@@ -68,13 +67,15 @@ pub fn accepted(field: &str, lost: &BTreeSet<RootId>) -> Result<RootId, Finding>
 /// It names the next one.
 pub fn all_given_up(root: RootId, known: Option<RootId>, others: &[(String, RootId)]) -> Result<(), Finding> {
     let next = match others.first() {
-        Some((object, shown)) => format!("{object} is unresolved and has shown another root, {shown}"),
+        Some((object, shown)) => format!("{object} is unfinished and used another root, {shown}"),
         None => match known.filter(|known| *known != root) {
-            Some(known) => format!("what had shown root {root} is over; the cluster's own root is {known}"),
+            Some(known) => format!(
+                "the publications under root {root} have ended, but the cluster's own root is {known}"
+            ),
             None => return Ok(()),
         },
     };
-    let message = format!("acceptAuthorityLoss: {next}; name that one now");
+    let message = format!("acceptAuthorityLoss: {next}; set the field to that root now");
     Err(Rule::B6.blocks(ErrorCode::AuthorityLost, message))
 }
 
@@ -95,16 +96,18 @@ pub fn may_end(relying: &[Relying], queue: &[QueueRow], tables: &[Borne]) -> Res
         .collect();
     let mut against = Vec::new();
     if !unfinished.is_empty() {
-        against
-            .push(format!("unfinished in the queue: {}", some(unfinished.iter().map(ToString::to_string))));
+        against.push(format!(
+            "wait for these DDL queue entries: {}",
+            some(unfinished.iter().map(ToString::to_string))
+        ));
     }
     if !left.is_empty() {
-        against.push(format!("rename to private names: {}", some(left.into_iter())));
+        against.push(format!("rename these tables to unused names: {}", some(left.into_iter())));
     }
     if against.is_empty() {
         return Ok(());
     }
-    let message = format!("acceptAuthorityLoss: not honoured yet; {}", against.join("; "));
+    let message = format!("acceptAuthorityLoss: the loss cannot be accepted yet; {}", against.join("; "));
     Err(Rule::B6.blocks(ErrorCode::AuthorityLost, message))
 }
 
@@ -158,7 +161,7 @@ pub fn is_lost(
 /// What an object says that ended so.
 pub fn ended(root: RootId) -> Finding {
     let message = format!(
-        "the platform accepted the loss of the records under root {root}; the tables are as a person left them"
+        "the platform accepted the loss of the Keeper records under root {root}; the operator leaves the tables as they are"
     );
     Rule::B6.blocks(ErrorCode::AuthorityLost, message)
 }

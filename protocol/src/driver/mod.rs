@@ -1,5 +1,6 @@
 //! State machines without I/O. Each says which call to make next and takes its result.
 
+pub mod bootstrap;
 pub mod diagnose;
 pub mod intent;
 pub mod loss;

@@ -231,11 +231,30 @@ pub struct PublicationClusterStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 128))]
     pub inventory_digest: Option<String>,
+    /// Why the cluster is not ready. Absent while it is ready.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<ClusterError>,
     /// `Ready` is true if the cluster can take publications; otherwise it names the replica and the failed rule, with `Reconciling` (the operator retries) or `Stalled` (you must fix something). `FacadeReady` describes the control table. `Suspended`, `DeletionBlocked` and `RepointingBlocked` appear only while true.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
+}
+
+/// Why a PublicationCluster is not ready.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ClusterError {
+    /// Stable error code in UPPER_SNAKE; each code has a documentation page.
+    #[schemars(length(min = 1, max = 64))]
+    pub code: String,
+    /// The protocol rule that is not met, such as `B-2`.
+    #[schemars(length(min = 1, max = 16))]
+    pub rule: String,
+    /// What the operator found. Never holds credentials, queries, row values or server messages.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[schemars(length(max = 1024))]
+    pub message: String,
 }
 
 /// One replica as observed.

@@ -10,7 +10,7 @@ mod verdict;
 
 pub use access::{AccessRule, DatabasePattern, NamespaceFrom, NamespacePolicy};
 pub use cluster::{
-    Accept, Auth, CaRef, CaRefKind, Declare, DependentKind, History, Member, MemberStatus,
+    Accept, Auth, CaRef, CaRefKind, ClusterError, Declare, DependentKind, History, Member, MemberStatus,
     PublicationCluster, PublicationClusterSpec, PublicationClusterStatus, Tls,
 };
 pub use common::{ErrorStatus, LocalClusterRef, MESSAGE_BYTES_MAX, SecretRef};

@@ -7,12 +7,13 @@ use crate::cli::note::{Level, Note};
 use crate::clickhouse::catalog::checkup::Checkup;
 use crate::clickhouse::catalog::probe::ServerProbe;
 use crate::cluster_access::examination::{
-    Capability, among_members, facade_facts, inventory_of, member_of, missing_capabilities, was_complete,
-    was_proved,
+    Capability, among_members, facade_facts, inventory_of, member_of, missing_capabilities,
 };
 use crate::cluster_access::scopes;
+use crate::cluster_access::status::stage;
 use publication_protocol::admission::read_failure;
 use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::bootstrap::Stage;
 use publication_protocol::facade::{
     Bootstraps, FACADE_TABLE, FacadeBinding, FacadeDecision, FacadeMemory, bootstraps, decide,
 };
@@ -189,14 +190,14 @@ fn facade(
     }
     let status = object.status.clone().unwrap_or_default();
     let root = status.facade_root.clone().and_then(|root| RootId::try_from(root).ok());
-    let memory = FacadeMemory { root, was_ready: was_complete(&status) };
+    let memory = FacadeMemory { root, was_ready: stage(&status) != Stage::Creating };
     let database = &object.spec.control_database;
     let facts = facade_facts(database, servers);
     let wait = |message: String| Some(Finding::wait(ErrorCode::AuthorityUnavailable, "B-6", message));
     let (finding, root) = match decide(database, &facts, memory) {
         // As the operator has it: a new object waits until the statement came through (B-4).
         FacadeDecision::Ready(root) => match inventory.map(|of| bootstraps(root, &seen.entries, of)) {
-            Some(Bootstraps::Open(members)) if !was_proved(&status) => (
+            Some(Bootstraps::Open(members)) if stage(&status) != Stage::Proven => (
                 wait(format!(
                     "the CREATE TABLE of the control table has not finished on {}",
                     members.join(", ")

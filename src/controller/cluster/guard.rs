@@ -51,10 +51,15 @@ impl InUse {
         self.users.is_empty()
     }
 
-    /// What holds a deletion back; none = nothing does, or nobody asked.
-    pub(crate) fn deletion(&self) -> Option<String> {
-        let held = self.deleted && !self.users.is_empty();
-        held.then(|| format!("unresolved publications use it: {}", listed(self.users.iter())))
+    /// The cluster is being deleted, and publications still use it.
+    pub(crate) fn blocks_deletion(&self) -> bool {
+        self.deleted && !self.is_free()
+    }
+
+    /// The message of `DeletionBlocked`.
+    fn deletion(&self) -> Option<String> {
+        self.blocks_deletion()
+            .then(|| format!("unfinished publications still use this cluster: {}", listed(self.users.iter())))
     }
 
     /// What is bound to other members than those that the endpoints reach now.
@@ -67,7 +72,7 @@ impl InUse {
             .peekable();
         strangers.peek()?;
         Some(format!(
-            "the endpoints reach other members than these are bound to: {}; nothing is dispatched for them; list the former members, or bind them to the new ones by verdict (Rebound)",
+            "these publications started on other replicas than the endpoints reach now: {}. The operator sends no statements for them. List the former replicas again, or apply a Rebound verdict",
             listed(strangers)
         ))
     }
@@ -152,7 +157,10 @@ mod tests {
             ),
         ];
         let held = InUse::of(&deleted(), &all).deletion().unwrap();
-        assert_eq!(held, "unresolved publications use it: shop/b, shop/blocked, shop/prepared");
+        assert_eq!(
+            held,
+            "unfinished publications still use this cluster: shop/b, shop/blocked, shop/prepared"
+        );
         assert_eq!(InUse::of(&cluster(), &all).deletion(), None, "nobody asked");
         assert!(InUse::of(&deleted(), &all[3..]).is_free());
         // The platform gave it up.

@@ -1,11 +1,14 @@
 //! The controller of `PublicationCluster`. Start reading at `reconcile`.
 
-pub(crate) mod attempts;
-mod bootstrap;
 mod context;
-mod creation;
-pub(crate) mod guard;
-mod loss;
+mod deletion;
+mod guard;
+mod observe;
+mod perform;
 pub(crate) mod reconcile;
+mod requeue;
+mod resolve;
+pub(crate) mod status;
 
 pub(crate) use context::Context;
+pub(crate) use deletion::lost_its_finalizer;

@@ -3,11 +3,11 @@
 use super::Context;
 use super::status::stuck;
 use crate::api::{ClusterPublication, ConditionType};
-use crate::cluster_access::is_keeper_outage;
 use crate::kubernetes::conditions::is_true;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::diagnose::StuckCause;
 use publication_protocol::driver::Report;
+use publication_protocol::driver::bootstrap::is_keeper_outage;
 use publication_protocol::finding::{Finding, Severity};
 
 /// B-5: the cluster's status says of its members and its facade what the last probe saw. A pass that saw otherwise has it

@@ -76,7 +76,7 @@ pub fn refused(mut codes: Vec<(String, u32)>) -> Finding {
     codes.sort();
     let failed: Vec<String> = codes.iter().map(|(member, code)| format!("{member} code {code}")).collect();
     let message = format!(
-        "the facade could not be created: {}; is keeper_map_path_prefix set, and may the user create tables there? Tried again when the spec is edited or a member restarts, else within an hour",
+        "the control table could not be created: {}. Check keeper_map_path_prefix and the user's grants. The operator retries after a spec edit or a replica restart, or within an hour",
         failed.join(", ")
     );
     Rule::B4.blocks(ErrorCode::CapabilityMissing, message)
@@ -150,7 +150,11 @@ mod tests {
         let failed = [row(7, root(1), "h2", Some(36)), row(7, root(1), "h1", Some(0))];
         let Bootstraps::Failed(finding) = of(&failed) else { panic!("failed") };
         assert_eq!((finding.code, finding.rule), (ErrorCode::CapabilityMissing, "B-4"));
-        assert!(finding.message.contains("created: h2:9000 (replica 2) code 36; is"), "{}", finding.message);
+        assert!(
+            finding.message.contains("created: h2:9000 (replica 2) code 36. Check"),
+            "{}",
+            finding.message
+        );
         let mended = [row(12, root(1), "h1", Some(0)), row(12, root(1), "h2", Some(0))];
         assert_eq!(of(&[&failed[..], &mended].concat()), Bootstraps::Over);
         let last = |rows: &[QueueRow]| last_bootstrap(root(1), rows).map(String::from);

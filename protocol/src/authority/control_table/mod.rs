@@ -82,7 +82,7 @@ pub fn decide(control_database: &str, facts: &[FacadeFact], memory: FacadeMemory
             },
             several => {
                 let message = format!(
-                    "{} has {} tables {FACADE_TABLE}; only the one in controlDatabase {control_database} may be there",
+                    "{} has {} tables named {FACADE_TABLE}; only the one in controlDatabase {control_database} is allowed",
                     fact.member,
                     several.len()
                 );
@@ -100,11 +100,11 @@ pub fn decide(control_database: &str, facts: &[FacadeFact], memory: FacadeMemory
     };
     let (root, known) = match memory.root {
         Some(root) => (root, "the status shows"),
-        None => (first, "another member has"),
+        None => (first, "another replica has"),
     };
     if let Some((member, other)) = roots.iter().find(|(_, other)| *other != root) {
         let message = format!(
-            "{member}: {FACADE_TABLE} has the Keeper root {other}, {known} {root}; one of them is not this cluster's"
+            "{member}: {FACADE_TABLE} has the Keeper root {other}, but {known} {root}; one of them belongs to another cluster"
         );
         let finding = Rule::B5.blocks(ErrorCode::CapabilityMissing, message);
         // The records are certain to be elsewhere only where a member has the root that the status shows.
@@ -128,12 +128,12 @@ fn check(control_database: &str, member: &str, table: &FacadeTable) -> Result<Ro
         return Err(block(&what, remedies::FACADE_KEPT));
     }
     // The root first: what a schema must be follows from it.
-    let root = table
-        .root
-        .ok_or_else(|| block("has a Keeper root that no operator drew; rename it", remedies::FACADE_KEPT))?;
+    let root = table.root.ok_or_else(|| {
+        block("has a Keeper root that the operator did not create; rename the table", remedies::FACADE_KEPT)
+    })?;
     if !table.schema_matches {
         return Err(block(
-            "has another schema than this operator's; run the operator version that made it",
+            "has a different schema than this operator expects; run the operator version that created it",
             remedies::FACADE_SCHEMA,
         ));
     }
@@ -221,19 +221,19 @@ impl FacadeBinding {
             Ok(found) if found.cluster != self.cluster => block(
                 ErrorCode::AuthorityConflict,
                 format!(
-                    "clusterName: the facade serves these servers under the cluster name {}, not {}; publish under that name",
+                    "clusterName: the control table on these servers is bound to the cluster name {}, not {}; publish under that name",
                     found.cluster, self.cluster
                 ),
                 Some(remedies::CLUSTER_NAME),
             ),
             Ok(_) => block(
                 ErrorCode::IncompleteInventory,
-                "members: the facade is bound to other servers; a member was replaced or added: see docs/operations/recovery.md (Rebound)".into(),
+                "members: the control table is bound to other servers. If a replica was replaced or added, apply a Rebound verdict, see docs/operations/recovery.md".into(),
                 Some(remedies::REBOUND),
             ),
             Err(error) => block(
                 ErrorCode::AuthorityMalformed,
-                format!("the facade's binding row (target_key {BINDING_KEY}): {error}; it is never overwritten, see docs/operations/recovery.md"),
+                format!("the control table's binding row (target_key {BINDING_KEY}): {error}; the operator never overwrites it, see docs/operations/recovery.md"),
                 None,
             ),
         }

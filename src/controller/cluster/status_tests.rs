@@ -1,10 +1,15 @@
 use super::*;
+use crate::api::is_true;
 use crate::cluster_access::root;
 use publication_protocol::authority::Now;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{End, Memory, troubled};
-use publication_protocol::identity::Random;
+use publication_protocol::identity::{Random, RootId};
 use publication_protocol::remedies::SEE_CLUSTER;
+
+fn got_to(progress: Progress) -> Examined {
+    Examined { progress, ..Examined::default() }
+}
 
 /// A cluster whose examination ended so.
 fn examined(finding: Option<&Finding>) -> PublicationCluster {
@@ -15,8 +20,7 @@ fn examined(finding: Option<&Finding>) -> PublicationCluster {
     let mut cluster = PublicationCluster::new("analytics", serde_json::from_value(spec).unwrap());
     cluster.metadata.generation = Some(1);
     let root = finding.is_none().then(|| RootId::draw(&Random([1; 32])));
-    let facade_ready = root.is_some();
-    let examined = Examined { root, facade_ready, ..Examined::default() };
+    let examined = got_to(Progress { root, ready: root.is_some(), ..Progress::default() });
     cluster.status = Some(project(&cluster, &examined, finding));
     cluster
 }
@@ -77,7 +81,10 @@ fn the_rule_stays_the_clusters_own() {
         assert_eq!(said, Finding::block(code, rule, words).remedied(SEE_CLUSTER));
     }
     let long = Finding::block(ErrorCode::UnsupportedTopology, "B-1", "x".repeat(3_000));
-    assert_eq!(told(&long).rule, "B-1", "a long text is cut before its rule");
+    assert_eq!(told(&long).rule, "B-1");
+    let conditions = examined(Some(&long)).status.unwrap_or_default().conditions;
+    let ready = conditions.iter().find(|c| c.type_ == "Ready").unwrap();
+    assert!(ready.message.ends_with("… (B-1)"), "a long text is cut before its rule");
 }
 
 /// The queue was not shown yet; but the facade has its records, and is never made anew over their loss.
@@ -85,24 +92,21 @@ fn the_rule_stays_the_clusters_own() {
 #[test]
 fn a_complete_facade_is_known_before_the_queue_is_proved() {
     let mut cluster = examined(Some(&Finding::wait(ErrorCode::AuthorityUnavailable, "B-6", "absent")));
-    let known = |cluster: &PublicationCluster| {
-        let status = cluster.status.clone().unwrap_or_default();
-        (was_complete(&status), was_proved(&status))
-    };
-    assert_eq!(known(&cluster), (false, false));
+    let known = |cluster: &PublicationCluster| stage(&cluster.status.clone().unwrap_or_default());
+    assert_eq!(known(&cluster), Stage::Creating);
     let waits = Finding::wait(ErrorCode::AuthorityUnavailable, "B-6", "its statement is not finished on h2");
-    let complete = Examined { complete: true, ..Examined::default() };
+    let complete = got_to(Progress { bound: true, ..Progress::default() });
     cluster.status = Some(project(&cluster, &complete, Some(&waits)));
-    assert_eq!(known(&cluster), (true, false));
+    assert_eq!(known(&cluster), Stage::Bound);
     // Whatever comes between: nobody answers, or Keeper does not.
     for (code, rule) in [(ErrorCode::EndpointUnavailable, "B-2"), (ErrorCode::AuthorityUnavailable, "B-5")] {
         let trouble = Finding::wait(code, rule, "no usable answer");
         cluster.status = Some(project(&cluster, &Examined::default(), Some(&trouble)));
-        assert_eq!(known(&cluster), (true, false), "{rule}");
+        assert_eq!(known(&cluster), Stage::Bound, "{rule}");
     }
-    let ready = Examined { complete: true, facade_ready: true, ..Examined::default() };
+    let ready = got_to(Progress { bound: true, ready: true, ..Progress::default() });
     cluster.status = Some(project(&cluster, &ready, None));
-    assert_eq!(known(&cluster), (true, true));
+    assert_eq!(known(&cluster), Stage::Proven);
 }
 
 /// kstatus: one of the two while something stands against it, neither afterwards.
@@ -120,13 +124,5 @@ fn the_status_says_whether_it_may_pass() {
     assert_eq!(shown(Some(&block)), [false, false, true]);
     let ready = examined(None);
     assert!(root(&ready).is_ok());
-}
-
-/// What the publications that hold it need may be missing since: the facade of a member, for example.
-// proves: B-6
-#[test]
-fn a_cluster_that_is_held_back_is_examined_by_each_process_and_again() {
-    assert!(!is_fresh(None, 5));
-    assert!(is_fresh(Some(5), 4 + STALLED_REOBSERVE_MS));
-    assert!(!is_fresh(Some(5), 5 + STALLED_REOBSERVE_MS));
+    assert_eq!(ready.status.unwrap_or_default().error, None);
 }

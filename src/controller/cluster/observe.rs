@@ -1,0 +1,97 @@
+//! Observe: connects to the replicas and probes them (B-1 to B-4). Nothing is written here.
+
+use super::Context;
+use super::resolve::Resolved;
+use super::status::Observed;
+use crate::api::{MemberStatus, PublicationCluster};
+use crate::clickhouse::catalog::probe::{EndpointProbe, ServerProbe, probe};
+use crate::clickhouse::{Connection, MemberCatalog};
+use crate::cluster_access::credentials::connect;
+use crate::cluster_access::examination::{among_members, capabilities, inventory_of, reach};
+use crate::environment::now;
+use crate::kubernetes::conditions::cut;
+use kube::Client;
+use publication_protocol::admission::read_failures;
+use publication_protocol::driver::bootstrap::StartTime;
+use publication_protocol::finding::Finding;
+use publication_protocol::identity::ServerUuid;
+use publication_protocol::inventory::Inventory;
+use publication_protocol::ports::Catalog;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The limits of the status schema. A server may report longer values.
+const HOST_BYTES_MAX: usize = 256;
+const VERSION_BYTES_MAX: usize = 64;
+
+/// Replicas that have all answered, agree on the topology, and have what the operator needs.
+pub(super) struct Replicas {
+    pub(super) connection: Arc<Connection>,
+    pub(super) inventory: Inventory,
+    pub(super) servers: Vec<ServerProbe>,
+    pub(super) started: BTreeMap<ServerUuid, StartTime>,
+}
+
+/// Returns what the status shows in any case, and the replicas or the first finding against them.
+pub(super) async fn replicas(cluster: &Resolved<'_>, ctx: &Context) -> (Observed, Result<Replicas, Finding>) {
+    let mut observed = Observed::default();
+    let replicas = probe_all(cluster.object, &ctx.shared.client, &mut observed).await;
+    (observed, replicas)
+}
+
+async fn probe_all(
+    cluster: &PublicationCluster,
+    client: &Client,
+    observed: &mut Observed,
+) -> Result<Replicas, Finding> {
+    let connection = Arc::new(connect(client, cluster).await?);
+    let asked_ms = now().boot_ms;
+    let probes = probe(&connection).await;
+    let answered_ms = now().boot_ms;
+    observed.members = probes.iter().map(member).collect();
+    observed.members.sort_by(|a, b| (a.replica, &a.host, a.port).cmp(&(b.replica, &b.host, b.port)));
+    let servers = answers(probes)?;
+    let inventory = inventory_of(cluster, &servers)?;
+    let through_a_replica = MemberCatalog::new(Arc::clone(&connection)).members(&reach(cluster)).await;
+    among_members(cluster, &inventory, &through_a_replica)?;
+    observed.inventory_digest = Some(inventory.digest().to_string());
+    if let Some(finding) = capabilities(cluster, &servers).into_iter().next() {
+        return Err(finding);
+    }
+    let start =
+        |s: &ServerProbe| (s.server_uuid.clone(), StartTime::from_uptime(s.uptime_s, asked_ms, answered_ms));
+    let started = servers.iter().map(start).collect();
+    Ok(Replicas { connection, inventory, servers, started })
+}
+
+/// B-2: a partial answer is no evidence.
+fn answers(probes: Vec<EndpointProbe>) -> Result<Vec<ServerProbe>, Finding> {
+    let (mut servers, mut failures) = (Vec::new(), Vec::new());
+    for probe in probes {
+        match probe.answer {
+            Ok(server) => servers.push(server),
+            Err(failure) => failures.push((probe.label, failure)),
+        }
+    }
+    read_failures(&failures).map_or(Ok(servers), Err)
+}
+
+fn member(probe: &EndpointProbe) -> MemberStatus {
+    let Ok(server) = &probe.answer else {
+        let (host, port) = probe.label.rsplit_once(':').unwrap_or((&probe.label, "0"));
+        return MemberStatus {
+            host: host.to_owned(),
+            port: port.parse().unwrap_or(0),
+            ..MemberStatus::default()
+        };
+    };
+    let own = server.view.iter().find(|row| row.is_local);
+    MemberStatus {
+        replica: own.map_or(0, |row| row.replica.into()),
+        host: cut(own.map_or(probe.label.as_str(), |row| &row.host), HOST_BYTES_MAX),
+        port: own.map_or_else(|| server.tcp_port.into(), |row| row.port.into()),
+        server_uuid: Some(server.server_uuid.to_string()),
+        server_version: Some(cut(&server.version, VERSION_BYTES_MAX)),
+        reachable: true,
+    }
+}
