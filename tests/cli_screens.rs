@@ -91,7 +91,7 @@ fn plan_of_what_is_under_way() {
 fn plan_of_what_is_blocked_itself_does_not_say_that_it_goes_on() {
     let mut found = seen(&Slots::Own(Phase::InProgress), answer(true));
     let message = "member 1 runs the new generation, member 2 the old one".to_owned();
-    found.stopped = Some(ErrorStatus { code: "PARTIAL_TERMINAL".into(), message, remedy: None });
+    found.stopped = Some(ErrorStatus { code: "PARTIAL_TERMINAL".into(), message, ..ErrorStatus::default() });
     let report = assemble(found);
     assert_eq!((report.verdict, report.verdict.exit_code()), (Verdict::Blocked, 1));
     let found: Vec<_> = report.findings.iter().map(|note| (note.level, note.code)).collect();

@@ -34,6 +34,10 @@ pub const IN_USE_FINALIZER: &str = "clickhouse.dpone.dev/in-use";
 /// they are unresolved. The Keeper record stays in any case.
 pub const ORPHAN_ANNOTATION: &str = "clickhouse.dpone.dev/orphan";
 
+/// Annotation on a `ClusterPublication`: a new value asks for a reconcile now, and for one retry of a failed DROP.
+/// `status.lastHandledRequestedAt` acknowledges it.
+pub const REQUESTED_AT_ANNOTATION: &str = "clickhouse.dpone.dev/requestedAt";
+
 /// The three CRDs as they are installed; use these rather than `T::crd()`.
 ///
 /// # Errors

@@ -8,17 +8,18 @@ use publication_protocol::finding::Finding;
 use tracing::{Span, error_span, info, warn};
 
 // Spans are of the highest level: no filter that shows a line hides what the line is about. In JSON `name` is the span's.
+// They have no parent, because the span that kube puts around a reconcile would name the object a second time.
 
 /// Around a pass over a verdict.
 pub(crate) fn verdict(object: &PublicationVerdict) -> Span {
     let (namespace, name) = (object.namespace(), object.name_any());
-    error_span!("verdict", namespace, object = name, operation = object.spec.operation_id.as_deref())
+    error_span!(parent: None, "verdict", namespace, object = name, operation = object.spec.operation_id.as_deref())
 }
 
 /// Around a pass over a cluster.
 pub(crate) fn cluster(object: &PublicationCluster) -> Span {
     let (namespace, name) = (object.namespace(), object.name_any());
-    error_span!("cluster", namespace, object = name)
+    error_span!(parent: None, "cluster", namespace, object = name)
 }
 
 /// Of an object whose status is written anew: what stands against it, or nothing.

@@ -164,6 +164,21 @@ spec:
           status:
             description: Progress and result of the publication.
             properties:
+              acceptedRetry:
+                description: A requested retry of a failed cleanup statement that the operator has accepted and not yet sent.
+                properties:
+                  dispatchEpoch:
+                    description: The `dispatchEpoch` of the failed statement.
+                    format: int64
+                    type: integer
+                  requestedAt:
+                    description: Value of the annotation `clickhouse.dpone.dev/requestedAt`.
+                    maxLength: 256
+                    type: string
+                required:
+                - dispatchEpoch
+                - requestedAt
+                type: object
               authorityVersion:
                 description: Highest `_version` of the Keeper record seen so far. The operator uses it and `facadeRoot` to detect lost Keeper data.
                 format: int64
@@ -278,6 +293,10 @@ spec:
                     description: What to do, if this case needs other advice than the documentation page of the code gives.
                     maxLength: 256
                     type: string
+                  rule:
+                    description: Id of the rule that is not met, such as `B-2`. `publication-operator explain` describes it.
+                    maxLength: 16
+                    type: string
                 required:
                 - code
                 type: object
@@ -296,6 +315,10 @@ spec:
               inventoryDigest:
                 description: Digest of the list of replicas in the Keeper record.
                 maxLength: 128
+                type: string
+              lastHandledRequestedAt:
+                description: Last value of the annotation `clickhouse.dpone.dev/requestedAt` that the operator has handled.
+                maxLength: 256
                 type: string
               observedGeneration:
                 description: The `metadata.generation` that this status describes.
@@ -419,6 +442,20 @@ spec:
                 description: When the operator first saw the object.
                 format: date-time
                 type: string
+              waitedFor:
+                description: What the publication was waiting for when `admissionDeadlineSeconds` passed.
+                properties:
+                  code:
+                    description: Error code. Absent if nothing was wrong, for example while another publication went first.
+                    maxLength: 64
+                    type: string
+                  message:
+                    description: The reason, for a person.
+                    maxLength: 256
+                    type: string
+                required:
+                - message
+                type: object
             type: object
         required:
         - spec

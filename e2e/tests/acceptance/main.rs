@@ -36,6 +36,7 @@ mod page;
 mod profiles;
 mod receipts;
 mod refusals;
+mod requested;
 mod retention;
 mod scenarios;
 mod selection;
@@ -71,6 +72,7 @@ fn main() {
         basics::CASES,
         answers::CASES,
         faults::CASES,
+        requested::CASES,
         stuck::CASES,
         drift::CASES,
         busy::CASES,

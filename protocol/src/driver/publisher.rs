@@ -2,7 +2,9 @@
 
 use crate::driver::intent::Intent;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
-use crate::driver::{Call, Driver, Input, Memory, Report, Retries, Tick};
+use crate::driver::{
+    Call, Conclusion, Driver, Held, Input, Memory, ObjectState, Report, Retries, Tick, Tracker,
+};
 use crate::types::phase::Phase;
 
 /// The ports of one pass.
@@ -18,6 +20,45 @@ pub struct Ports<'a, C, K, D, O, E> {
     pub owners: &'a O,
     /// Time and randomness.
     pub environment: &'a E,
+}
+
+/// What [`reconcile`] is asked to do.
+#[derive(Debug)]
+pub struct Request<'a> {
+    /// The object.
+    pub object: &'a ObjectState,
+    /// Its operation. [`Intent::changed`] is ignored: the [`Tracker`] decides it.
+    pub intent: Intent,
+    /// G-4: a digest of what a person can change to have a failed DROP retried.
+    pub inputs_digest: String,
+}
+
+/// Runs one pass for an object, as the operator does. `hold` is asked at each step: once it gives a reason, nothing new is
+/// dispatched. `written` is as in [`resume`].
+pub async fn reconcile<C, K, D, O, E>(
+    request: Request<'_>,
+    tracker: &mut Tracker,
+    ports: &Ports<'_, C, K, D, O, E>,
+    hold: impl Fn() -> Option<Held>,
+    written: impl Fn(Phase),
+) -> Conclusion
+where
+    C: ControlTable,
+    K: Catalog,
+    D: Ddl,
+    O: Owners,
+    E: Environment,
+{
+    let Request { object, mut intent, inputs_digest } = request;
+    let operation = intent.operation;
+    tracker.before_pass(object, &mut intent, &inputs_digest);
+    let memory = tracker.memory.clone();
+    let mut report = resume(intent, memory, &mut tracker.retries, ports, || hold().is_some(), written).await;
+    if report.held == Some(Held::Stopping) {
+        // The driver knows only that it was held. A stopping process stays so, but a suspension may be over by now.
+        report.held = hold().or(Some(Held::Suspended));
+    }
+    tracker.after_pass(object, operation, inputs_digest, report, ports.environment.now())
 }
 
 /// Runs one pass to its report. `stopping` is asked at each step: once true, nothing new is dispatched.

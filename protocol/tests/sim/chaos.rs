@@ -4,6 +4,7 @@ use crate::sim::hands::{Hand, Object, Stage};
 use crate::sim::judge::Operation;
 use crate::sim::mix::pick;
 use crate::sim::run::Simulation;
+use crate::sim::status::Status;
 use crate::support::build::{intent_of, root};
 use crate::support::run::Receipts;
 use crate::support::world::Late;
@@ -80,7 +81,14 @@ impl Simulation {
         self.judged(|ghost| ghost.operations.insert(intent.operation, operation));
         let hands = (0..self.rng.random_range(1..=2)).map(|_| Hand::new()).collect();
         self.note(|| format!("object {number} asks for {candidate}, generation {desired}"));
-        self.objects.push(Object { target, intent, shown: None, receipts: Receipts::default(), hands });
+        self.objects.push(Object {
+            target,
+            intent,
+            shown: None,
+            status: Status::default(),
+            receipts: Receipts::default(),
+            hands,
+        });
     }
 
     /// A statement about this name is still in some network (K: then nobody rebuilds it by hand).

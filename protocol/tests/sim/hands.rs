@@ -2,13 +2,16 @@
 
 use crate::sim::mix::{chance, pick};
 use crate::sim::run::Simulation;
+use crate::sim::status::{Status, View};
 use crate::support::ports::Worker;
 use crate::support::run::{Pass, Receipts, begin_with, poll};
 use publication_protocol::classify::Classification;
 use publication_protocol::code::ErrorCode;
-use publication_protocol::driver::{End, Memory, Report, Requeue, Retries};
+use publication_protocol::driver::{Conclusion, End, Memory, Report, Requeue, Retries, Tracker};
+use publication_protocol::identity::Random;
 use publication_protocol::identity::RootId;
 use publication_protocol::intent::Intent;
+use publication_protocol::rule::Rule;
 use rand::Rng;
 use std::cell::Cell;
 use std::rc::Rc;
@@ -24,6 +27,8 @@ pub enum Stage {
 pub struct Hand {
     pub memory: Memory,
     retries: Rc<Cell<Retries>>,
+    /// The object as the present pass read it.
+    view: View,
     pub stage: Stage,
     pub worker: u32,
     pub stopping: Rc<Cell<bool>>,
@@ -38,6 +43,7 @@ impl Hand {
         Self {
             memory: Memory::default(),
             retries: Rc::default(),
+            view: View::default(),
             stage: Stage::Asleep(0),
             worker: 0,
             stopping: Rc::new(Cell::new(false)),
@@ -64,6 +70,7 @@ pub struct Object {
     pub intent: Intent,
     /// Its status as an informer showed it last.
     pub shown: Option<(RootId, u64)>,
+    pub status: Status,
     /// As the operator keeps them.
     pub receipts: Receipts,
     pub hands: Vec<Hand>,
@@ -80,6 +87,9 @@ impl Simulation {
     pub fn turn(&mut self, object: usize, hand: usize) {
         if matches!(self.objects[object].hands[hand].stage, Stage::Asleep(_)) {
             self.start(object, hand);
+            if let Some(conclusion) = self.cannot_connect(object, hand) {
+                return self.reported(object, hand, conclusion);
+            }
         }
         let now = self.now();
         let cut = self.judged(|ghost| ghost.faults && chance(&mut ghost.rng, ghost.mix.cut));
@@ -95,7 +105,10 @@ impl Simulation {
         }
         let polled = if cut { None } else { poll(pass) };
         match polled {
-            Some(report) => self.reported(object, hand, report),
+            Some(report) => {
+                let conclusion = Conclusion::of(&at.view.object, report);
+                self.reported(object, hand, conclusion);
+            }
             None if cut || self.world.lock().crashed.remove(&at.worker) => self.died(object, hand),
             None => {}
         }
@@ -117,6 +130,7 @@ impl Simulation {
         let mut worker = Worker::simulated(&self.world, id);
         worker.uid = uid;
         let hand = &mut object.hands[hand];
+        hand.view = object.status.view(&intent);
         hand.worker = id;
         hand.stopping = Rc::new(Cell::new(false));
         let stopping = hand.stopping.clone();
@@ -125,6 +139,19 @@ impl Simulation {
                 stopping.get()
             });
         hand.stage = Stage::Busy(pass, 0);
+    }
+
+    /// C-14: now and then nothing at all can be read for an object that is deleted or past its deadline.
+    fn cannot_connect(&mut self, object: usize, hand: usize) -> Option<Conclusion> {
+        let state = &self.objects[object].hands[hand].view.object;
+        if !(self.chaos && (state.deleted || state.deadline_passed) && chance(&mut self.rng, 300)) {
+            return None;
+        }
+        let why = Rule::B2.waits(ErrorCode::EndpointUnavailable, "the Secret cannot be read");
+        let conclusion =
+            Tracker::default().not_connected(state, why, self.world.lock().now, &Random([0; 32]));
+        *self.stats.reached.entry(format!("not connected, {:?}", conclusion.report.end)).or_default() += 1;
+        Some(conclusion)
     }
 
     /// The future is dropped where it stands; a new process knows nothing.
@@ -138,12 +165,15 @@ impl Simulation {
         self.note(|| format!("{object} dies"));
     }
 
-    fn reported(&mut self, object: usize, hand: usize, report: Report) {
+    fn reported(&mut self, object: usize, hand: usize, conclusion: Conclusion) {
+        let view = self.objects[object].hands[hand].view.clone();
+        self.write_status(object, &view, &conclusion);
+        let (is_final, report) = (conclusion.is_final(), conclusion.report);
         self.note(|| format!("{object} {:?} {:?} {:?}", report.end, report.class, report.findings));
         self.judge_report(object, hand, &report);
         let now = self.now();
         let over = match report.end {
-            End::Succeeded | End::Failed => self.objects[object].intent.deleted,
+            End::Succeeded | End::Failed => is_final && self.objects[object].intent.deleted,
             End::Gone => true,
             _ => false,
         };

@@ -51,6 +51,8 @@ pub struct Ghost {
     pub faults: bool,
     pub operations: BTreeMap<Digest, Operation>,
     pub gone: BTreeSet<String>,
+    /// Objects whose status says that they ended without a dispatch.
+    pub ended: BTreeSet<String>,
     /// Targets where a server went back on its word (K).
     pub residue: BTreeSet<String>,
     /// Workers that sent something since they last looked at members.
@@ -74,6 +76,7 @@ impl Judge {
             faults: true,
             operations: BTreeMap::new(),
             gone: BTreeSet::new(),
+            ended: BTreeSet::new(),
             residue: BTreeSet::new(),
             prepared_at: BTreeMap::new(),
             sent_since_look: BTreeSet::new(),
@@ -96,6 +99,10 @@ impl Watch for Judge {
 
     fn gone(&self, uid: &str) -> bool {
         self.lock().gone.contains(uid)
+    }
+
+    fn ended(&self, uid: &str) -> bool {
+        self.lock().ended.contains(uid)
     }
 
     fn row(&mut self, inner: &mut Inner, row: &VersionedRow) {

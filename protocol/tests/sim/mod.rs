@@ -7,3 +7,4 @@ pub mod mix;
 pub mod people;
 pub mod run;
 pub mod settle;
+pub mod status;

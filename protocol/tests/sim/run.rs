@@ -184,6 +184,7 @@ impl Simulation {
             }
             Act::Person(person) => self.person(person),
         }
+        self.judge_ends()?;
         match self.world.lock().violations.first() {
             Some(violation) => Err(violation.clone()),
             None => Ok(()),

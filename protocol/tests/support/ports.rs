@@ -346,7 +346,8 @@ impl Owners for Worker {
         let effect = |inner: &mut Inner| {
             inner.counts.witnesses += 1;
             let newer = inner.witnesses.get(&self.uid).is_none_or(|(_, shown)| *shown <= version);
-            let gone = inner.watch.as_ref().is_some_and(|watch| watch.gone(&self.uid));
+            let gone =
+                inner.watch.as_ref().is_some_and(|watch| watch.gone(&self.uid) || watch.ended(&self.uid));
             // A status is written under the version of the object that was read: an older view is refused.
             let shown = newer && !gone && !inner.witness_refused;
             if shown {

@@ -3,9 +3,9 @@
 use super::ports::Worker;
 use super::world::World;
 use futures::task::noop_waker;
-use publication_protocol::driver::{End, Memory, Report, Requeue, Retries};
+use publication_protocol::driver::{Conclusion, End, Memory, ObjectState, Report, Requeue, Retries, Tracker};
 use publication_protocol::intent::Intent;
-use publication_protocol::publisher::{Ports, resume};
+use publication_protocol::publisher::{Ports, Request, reconcile, resume};
 use publication_protocol::receipt::{self, Document, Flaw, Look, Scene, merged, verify};
 use std::cell::Cell;
 use std::pin::Pin;
@@ -89,6 +89,29 @@ impl Receipts {
         let document = receipt::of(Scene { history: self.history.clone(), ..scene }, self.last.as_ref());
         self.history.clone_from(&document.history);
         verify(self.last.insert(document))
+    }
+}
+
+/// An operator process with the object that it reconciles. Each conclusion is written to the object's status.
+#[derive(Default)]
+pub struct Operator {
+    pub tracker: Tracker,
+    pub object: ObjectState,
+    pub inputs_digest: String,
+}
+
+impl Operator {
+    pub fn pass(&mut self, world: &World, intent: &Intent) -> Conclusion {
+        let worker = Worker { uid: intent.owner.uid.clone(), ..Worker::new(world) };
+        let intent = Intent { witnessed: world.lock().witnesses.get(&worker.uid).copied(), ..intent.clone() };
+        self.object.holds_slot = intent.witnessed.is_some();
+        let ports =
+            Ports { control: &worker, catalog: &worker, ddl: &worker, owners: &worker, environment: &worker };
+        let request = Request { object: &self.object, intent, inputs_digest: self.inputs_digest.clone() };
+        let conclusion =
+            futures::executor::block_on(reconcile(request, &mut self.tracker, &ports, || None, |_| {}));
+        self.object.retry = conclusion.retry.clone();
+        conclusion
     }
 }
 

@@ -74,6 +74,10 @@ pub trait Watch: Send {
     fn fault(&mut self, worker: u32, kind: &'static str, members: usize) -> Option<Fault>;
     /// Whether the object with this UID is gone from the API.
     fn gone(&self, uid: &str) -> bool;
+    /// Whether the object has ended, so that a pass that read it earlier cannot write its status.
+    fn ended(&self, _uid: &str) -> bool {
+        false
+    }
     /// Keeper took a row.
     fn row(&mut self, inner: &mut Inner, row: &VersionedRow);
     /// A worker was told that its mutation was acknowledged.

@@ -34,6 +34,10 @@ pub struct ErrorStatus {
     /// Stable error code in UPPER_SNAKE; each code has a documentation page.
     #[schemars(length(min = 1, max = 64))]
     pub code: String,
+    /// Id of the rule that is not met, such as `B-2`. `publication-operator explain` describes it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 16))]
+    pub rule: Option<String>,
     /// What happened. Never contains credentials, queries, row values or server messages.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 256))]

@@ -16,7 +16,7 @@ pub use cluster::{
 pub use common::{ErrorStatus, LocalClusterRef, MESSAGE_BYTES_MAX, SecretRef};
 pub use publication::{ClusterPublication, ClusterPublicationSpec, ClusterRef, RowExpectation};
 pub use publication_status::{
-    ClusterPublicationStatus, GenerationStatus, Outcome, ReplicaStatementStatus, ReplicaStatus,
-    StatementStatus,
+    AcceptedRetryStatus, ClusterPublicationStatus, GenerationStatus, Outcome, ReplicaStatementStatus,
+    ReplicaStatus, StatementStatus, WaitedForStatus,
 };
 pub use verdict::{Decision, PublicationVerdict, PublicationVerdictSpec, PublicationVerdictStatus};

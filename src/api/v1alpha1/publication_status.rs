@@ -44,6 +44,13 @@ pub struct ClusterPublicationStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 128))]
     pub inputs_digest: Option<String>,
+    /// Last value of the annotation `clickhouse.dpone.dev/requestedAt` that the operator has handled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 256))]
+    pub last_handled_requested_at: Option<String>,
+    /// A requested retry of a failed cleanup statement that the operator has accepted and not yet sent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accepted_retry: Option<AcceptedRetryStatus>,
     /// Digest of the list of replicas in the Keeper record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 128))]
@@ -81,6 +88,9 @@ pub struct ClusterPublicationStatus {
     /// Why the publication waits, is blocked or failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ErrorStatus>,
+    /// What the publication was waiting for when `admissionDeadlineSeconds` passed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waited_for: Option<WaitedForStatus>,
     /// When the operator first saw the object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start_time: Option<Time>,
@@ -96,6 +106,30 @@ pub struct ClusterPublicationStatus {
     #[schemars(length(max = 16))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
+}
+
+/// A request that is tied to one failed statement, so that it causes one retry even if the operator restarts.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct AcceptedRetryStatus {
+    /// Value of the annotation `clickhouse.dpone.dev/requestedAt`.
+    #[schemars(length(max = 256))]
+    pub requested_at: String,
+    /// The `dispatchEpoch` of the failed statement.
+    pub dispatch_epoch: i64,
+}
+
+/// The last reason why a publication was not dispatched.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct WaitedForStatus {
+    /// Error code. Absent if nothing was wrong, for example while another publication went first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub code: Option<String>,
+    /// The reason, for a person.
+    #[schemars(length(max = 256))]
+    pub message: String,
 }
 
 /// Result of the publication. `Succeeded` and `Failed` are final. `Blocked` means that the operator stopped for safety, and can still change. Absent while the publication runs or waits.

@@ -9,24 +9,15 @@ use crate::controller::per_object::PerObject;
 use crate::controller::shared::Shared;
 use kube::runtime::events::{Recorder, Reporter};
 use kube::runtime::reflector::ObjectRef;
-use publication_protocol::canonical::Digest;
-use publication_protocol::driver::{Memory, Retries};
-use publication_protocol::receipt::Look;
+use publication_protocol::driver::Tracker;
 use std::sync::Arc;
 
 /// What one reconcile of a publication leaves to the next.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Remembered {
-    pub(crate) memory: Memory,
-    pub(crate) retries: Retries,
-    /// G-4: what a person may have changed since the last pass; none = first pass of this process.
-    pub(crate) inputs: Option<String>,
-    /// For the receipt: what was written and seen of the present operation.
-    pub(crate) history: (Option<Digest>, Vec<Look>),
+    pub(crate) tracker: Tracker,
     /// When the present phase began, for the metrics.
     pub(crate) entered: Option<Entered>,
-    /// When a reconcile last read the record and found that an older object goes first, on this process's clock.
-    pub(crate) behind_ms: Option<u64>,
 }
 
 /// What every reconcile of a ClusterPublication gets.
@@ -34,7 +25,7 @@ pub(crate) struct Context {
     pub(crate) shared: Arc<Shared>,
     pub(super) recorder: Recorder,
     pub(super) remembered: PerObject<Remembered>,
-    /// G-4: a verdict took effect, and no reconcile has taken it into account yet.
+    /// G-4: a verdict took effect, and no reconcile has begun since.
     pub(super) new_verdict: PerObject<bool>,
     pub(super) pending_releases: Arc<PendingReleases>,
     pub(super) just_ended: JustEnded,
@@ -63,7 +54,7 @@ impl Context {
 
     pub(super) fn status_is_unwritable(&self, object: &ClusterPublication) -> bool {
         let uid = object.metadata.uid.as_deref();
-        uid.is_some_and(|uid| self.remembered.is(uid, |known| known.retries.status_is_unwritable()))
+        uid.is_some_and(|uid| self.remembered.is(uid, |known| known.tracker.status_is_unwritable()))
     }
 
     pub(super) fn forget(&self, uid: &str) {

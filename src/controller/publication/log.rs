@@ -14,7 +14,7 @@ const TEXT_BYTES_MAX: usize = 1000;
 /// Around a pass over a publication.
 pub(crate) fn span(object: &ClusterPublication) -> Span {
     let (namespace, name) = (object.namespace(), object.name_any());
-    error_span!("publication", namespace, object = name, operation = shown(object))
+    error_span!(parent: None, "publication", namespace, object = name, operation = shown(object))
 }
 
 fn shown(object: &ClusterPublication) -> Option<&str> {

@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex};
 use std::task::Poll;
 use tracing_subscriber::EnvFilter;
 
-const OPERATION: &str = "5f1d";
+const OPERATION: &str = "5f1d00aa11bb22cc33dd44ee55ff66005f1d00aa11bb22cc33dd44ee55ff6600";
 
 #[derive(Clone, Default)]
 struct Lines(Arc<Mutex<Vec<u8>>>);
@@ -48,6 +48,9 @@ fn log(format: LogFormat, filter: &str) -> (Lines, tracing::subscriber::DefaultG
 /// A pass over an object that does not show its operation yet, or that shows this status.
 fn passed(status: &Value, report: &Report) {
     let object = object("orders", 1, status);
+    // kube puts this span around every reconcile.
+    let _outer =
+        tracing::info_span!("reconciling object", object.ref = "ClusterPublication/orders.shop").entered();
     span(&object).in_scope(|| {
         identify(&object, OPERATION);
         report.passed.iter().copied().for_each(phase);
@@ -84,6 +87,7 @@ fn each_line_of_json_parses_and_names_its_operation() {
         let span = &line["span"];
         let of = ["object", "namespace", "operation"].map(|field| span[field].as_str().unwrap_or_default());
         assert_eq!(of, ["orders", "shop", OPERATION], "{line}");
+        assert_eq!(line.to_string().matches("orders").count(), 1, "{line}");
         assert!(line["timestamp"].is_string() && line["message"].is_string(), "{line}");
     }
     let said = |line: &Value| {
@@ -103,14 +107,15 @@ fn each_line_of_json_parses_and_names_its_operation() {
 }
 
 #[test]
-fn a_line_for_people_names_its_operation_once() {
+fn a_line_for_people_names_its_object_and_short_operation_once() {
     let (lines, _guard) = log(LogFormat::Text, "info");
     passed(&json!({}), &mixed());
     passed(&json!({"operationId": OPERATION}), &mixed());
     let text = lines.taken();
     assert_eq!(text.lines().count(), 6, "{text}");
     for line in text.lines() {
-        assert_eq!(line.matches(&format!("operation=\"{OPERATION}\"")).count(), 1, "{line}");
+        assert_eq!(line.matches("operation=\"5f1d00aa11bb\"").count(), 1, "{line}");
+        assert_eq!(["orders", "5f1d"].map(|name| line.matches(name).count()), [1, 1], "{line}");
         assert!(!line.contains('\u{1b}'), "colour: {line}");
     }
 }

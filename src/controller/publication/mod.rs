@@ -1,14 +1,14 @@
 //! The controller of `ClusterPublication`. Start reading at `reconcile`.
 
 mod context;
-mod deadline;
 mod events;
 pub(crate) mod expiry;
-mod inputs;
+mod input;
 mod log;
 mod owners;
 mod pass;
 pub(crate) mod reconcile;
+mod report;
 mod reprobe;
 mod resolve;
 mod scheduling;

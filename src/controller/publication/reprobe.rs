@@ -9,6 +9,7 @@ use publication_protocol::diagnose::StuckCause;
 use publication_protocol::driver::Report;
 use publication_protocol::driver::bootstrap::is_keeper_outage;
 use publication_protocol::finding::{Finding, Severity};
+use publication_protocol::rule::Rule;
 
 /// B-5: the cluster's status says of its members and its facade what the last probe saw. A pass that saw otherwise has it
 /// probed again, once for each change of mind; one that saw the facade missing on a member each time, for a probe fills it (B-6).
@@ -20,7 +21,7 @@ pub(crate) fn probe_cluster(object: &ClusterPublication, ctx: &Context, report: 
     let of_cluster = |f: &&Finding| match f.code {
         AuthorityLost | EndpointUnavailable | AccessDenied | CredentialsInvalid | ReferenceNotFound => true,
         UnsupportedTopology | IncompleteInventory | CapabilityMissing => true,
-        AuthorityConflict => f.rule == "B-5",
+        AuthorityConflict => f.is_about(Rule::B5),
         _ => is_missing(f),
     };
     let shown = object.status.as_ref().and_then(|s| s.error.as_ref()).map(|e| e.code.as_str());
@@ -42,6 +43,6 @@ fn has_unreported_outage(object: &ClusterPublication, ctx: &Context, report: &Re
 
 /// B-6: a member came back without the facade.
 fn is_missing(finding: &Finding) -> bool {
-    (finding.code, finding.rule, finding.severity)
-        == (ErrorCode::AuthorityUnavailable, "B-5", Severity::Block)
+    finding.is_about(Rule::B5)
+        && (finding.code, finding.severity) == (ErrorCode::AuthorityUnavailable, Severity::Block)
 }

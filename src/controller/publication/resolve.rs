@@ -1,52 +1,87 @@
-//! What the caches know of an object: its cluster, its turn. No ClickHouse here.
+//! Resolve: from the object to its PublicationCluster and to the operation that it asks for. No query goes to ClickHouse.
 
-use super::Context;
+use super::input::Input;
 use super::scheduling::turns;
-use crate::api::{ClusterPublication, PublicationCluster};
-use crate::cluster_access::{self, no_cluster};
-use kube::runtime::reflector::ObjectRef;
+use super::{Context, log};
+use crate::api::PublicationCluster;
+use crate::cluster_access::{self, admitted, no_cluster, not_going};
+use crate::controller::shared::Shared;
 use kube::{Api, ResourceExt};
-use publication_protocol::finding::Finding;
-use publication_protocol::identity::RootId;
+use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::intent::Intent;
 use std::sync::Arc;
 
-pub(crate) use cluster_access::root;
+/// An operation, and the cluster to run it on.
+pub(super) struct Operation {
+    pub(super) cluster: Arc<PublicationCluster>,
+    pub(super) intent: Intent,
+}
 
-/// The cluster that an object names.
-pub(crate) async fn cluster(
-    ctx: &Context,
-    object: &ClusterPublication,
-) -> Result<Arc<PublicationCluster>, Finding> {
-    let own = object.namespace().unwrap_or_default();
-    let reference = &object.spec.cluster_ref;
-    let namespace = reference.namespace_or(&own).to_owned();
-    ctx.shared.scope.covers(&namespace, &reference.name)?;
-    let cached = ctx.shared.caches.clusters.get(&ObjectRef::new(&reference.name).within(&namespace));
-    match cached {
-        Some(found) => Ok(found),
-        None => newer(ctx, &namespace, &reference.name).await,
+/// The result of [`resolve`].
+pub(super) struct Resolved {
+    /// The operation, or why the object has none now.
+    pub(super) operation: Result<Operation, Finding>,
+    /// The cluster's spec has changed, and its controller has not examined it yet.
+    pub(super) cluster_unexamined: bool,
+}
+
+impl Resolved {
+    pub(super) fn intent(&self) -> Option<&Intent> {
+        self.operation.as_ref().ok().map(|operation| &operation.intent)
     }
 }
 
-/// Two watches have no common order: of what was applied together, the cluster may be what the cache does not know yet.
-async fn newer(ctx: &Context, namespace: &str, name: &str) -> Result<Arc<PublicationCluster>, Finding> {
-    let api: Api<PublicationCluster> = Api::namespaced(ctx.shared.client.clone(), namespace);
-    // What cannot be asked for is what the watch says it is: not there.
+pub(super) async fn resolve(input: &Input, ctx: &Context) -> Resolved {
+    match permitted_cluster(input, &ctx.shared).await {
+        Ok((cluster, denied)) => {
+            let examined = cluster.status.as_ref().and_then(|status| status.observed_generation);
+            let cluster_unexamined = examined != cluster.metadata.generation;
+            Resolved { operation: operation(input, ctx, cluster, denied), cluster_unexamined }
+        }
+        Err(finding) => Resolved { operation: Err(finding), cluster_unexamined: false },
+    }
+}
+
+/// The cluster, if it lets the object publish. C-10: an object that has lost its access still gets the cluster, with the
+/// finding, to release a prepared slot that others would wait for.
+async fn permitted_cluster(
+    input: &Input,
+    shared: &Shared,
+) -> Result<(Arc<PublicationCluster>, Option<Finding>), Finding> {
+    let cluster = cluster(input, shared).await?;
+    match admitted(&shared.client, &input.object, &cluster).await {
+        Ok(()) => Ok((cluster, None)),
+        Err(denied) if denied.severity == Severity::Block && input.prepared => Ok((cluster, Some(denied))),
+        Err(finding) => Err(finding),
+    }
+}
+
+async fn cluster(input: &Input, shared: &Shared) -> Result<Arc<PublicationCluster>, Finding> {
+    let (namespace, name) = (input.cluster.namespace.as_deref().unwrap_or_default(), &input.cluster.name);
+    shared.scope.covers(namespace, name)?;
+    if let Some(cached) = shared.caches.clusters.get(&input.cluster) {
+        return Ok(cached);
+    }
+    // Two watches have no common order, so the cache may lack a cluster that was applied together with the object.
+    let api: Api<PublicationCluster> = Api::namespaced(shared.client.clone(), namespace);
+    // If the GET fails, the cache's answer stands.
     let found = api.get_opt(name).await.unwrap_or_default();
-    // A name that is none, as `a?`, stands in the address of the request and gives the object `a`.
-    let found = found.filter(|cluster| cluster.name_any() == name);
+    // An invalid name such as `a?` becomes part of the URL and returns the object `a`.
+    let found = found.filter(|cluster| cluster.name_any() == *name);
     found.map(Arc::new).ok_or_else(|| no_cluster(namespace, name))
 }
 
-/// the operation that an object asks for, in its turn.
-pub(crate) fn intent(
+/// the operation that the object asks for, with its place in the queue.
+fn operation(
+    input: &Input,
     ctx: &Context,
-    object: &ClusterPublication,
-    cluster: &PublicationCluster,
-    root: RootId,
-    now_ms: u64,
-) -> Result<Intent, Finding> {
-    let intent = cluster_access::intent(&ctx.shared.kube_uid, object, cluster, root, now_ms)?;
-    Ok(Intent { behind: turns::behind(ctx, object), ..intent })
+    cluster: Arc<PublicationCluster>,
+    denied: Option<Finding>,
+) -> Result<Operation, Finding> {
+    let object = &input.object;
+    not_going(object, &cluster)?;
+    let root = cluster_access::root(&cluster)?;
+    let intent = cluster_access::intent(&ctx.shared.kube_uid, object, &cluster, root, input.begun_ms)?;
+    log::identify(object, &intent.operation.to_string());
+    Ok(Operation { cluster, intent: Intent { behind: turns::behind(ctx, object), denied, ..intent } })
 }

@@ -108,7 +108,7 @@ impl Driver {
         let seen_for = self.memory.seen.map_or(0, |(_, since)| self.looked_at.saturating_sub(since));
         let allowance = Allowance {
             visibility_over: seen_for > sent.visibility_wait_ms(),
-            retry_failed_drop: self.intent.changed,
+            retry_failed_drop: self.retry_is_requested(&slot),
             suspended: self.intent.suspended
                 || tick.stopping
                 || self.intent.denied.is_some()
@@ -136,7 +136,7 @@ impl Driver {
             Decision::Store(next) => self.swap(&slot, *next, After::Stored, tick),
             Decision::Dispatch(next) => match cleanup_pause(&slot.record, &self.states, seen_for) {
                 // Many things start a pass early. Only a person's change cuts the pause short.
-                Some((finding, rest)) if !self.intent.changed => {
+                Some((finding, rest)) if !allowance.retry_failed_drop => {
                     self.finish(End::Waiting, vec![finding], rest)
                 }
                 _ => self.check_queue_for_cleanup(slot, next, tick),

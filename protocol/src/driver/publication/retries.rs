@@ -19,6 +19,8 @@ pub struct Retries {
     pub(super) unanswered_prepare: Option<(Option<u64>, Box<Record>)>,
     /// C-14: status writes that failed in a row.
     pub(super) witness_failures: u32,
+    /// G-4: the epoch of a failed cleanup statement whose retry somebody requested. Set from the status before each pass.
+    pub(super) requested_epoch: Option<u64>,
 }
 
 impl Retries {

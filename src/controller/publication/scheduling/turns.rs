@@ -6,14 +6,9 @@ use crate::controller::publication::Context;
 use crate::controller::publication::status::stages;
 use crate::environment::now;
 use kube::ResourceExt;
-use publication_protocol::driver::{End, Held, Report, Requeue};
-use publication_protocol::intent::Intent;
-use publication_protocol::limits::STALLED_REOBSERVE_MS;
 use std::collections::HashSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// How soon who waits looks by itself. The end of the one before wakes it; that one may also leave the queue without an end.
-const LOOK_AGAIN_MS: u64 = 10_000;
 /// How long an object without a status is waited for, from its creation or this process's start on.
 const UNSEEN_MS_MAX: u64 = 60_000;
 
@@ -98,29 +93,6 @@ impl Line<'_> {
     }
 }
 
-/// Whether a pass has just found, in the record, that an older object goes first. Not for ever: a write that was lost may have
-/// come late and taken the slot for this one, and both would wait for each other.
-pub(crate) fn waited(behind_ms: Option<u64>, now_ms: u64) -> bool {
-    behind_ms.is_some_and(|at| now_ms.saturating_sub(at) < STALLED_REOBSERVE_MS)
-}
-
-/// Who was found ready, waited behind an older one and still does asks no server anything. `waited`: see [`waited`]; the status
-/// alone may be older than a slot that the object took since.
-pub(crate) fn still_waits(object: &ClusterPublication, intent: &Intent, waited: bool) -> Option<Report> {
-    let older = intent.behind.clone()?;
-    let ends = intent.deleted || intent.deadline_passed || intent.suspended;
-    if !waited || ends || !object.status.as_ref().is_some_and(stages::waits_converged) {
-        return None;
-    }
-    let requeue = Requeue::AfterMs(LOOK_AGAIN_MS);
-    Some(Report {
-        held: Some(Held::Behind(older)),
-        converged: true,
-        requeue,
-        ..Report::of_nothing(End::Waiting, vec![])
-    })
-}
-
 /// It has ended: objects that waited for it are looked at now.
 pub(crate) fn wake_next(object: &ClusterPublication, ctx: &Context) {
     ctx.just_ended.lock().extend(object.uid());
@@ -151,34 +123,6 @@ mod tests {
             object[path.as_str()].as_object_mut().unwrap().extend(value.as_object().unwrap().clone());
         }
         Arc::new(serde_json::from_value(object).unwrap())
-    }
-
-    /// Its process ended between the record and the status: it holds the slot that the older one waits for.
-    // proves: C-8, F-2
-    #[test]
-    fn a_status_that_says_waiting_is_no_proof_after_a_restart() {
-        let condition = |kind: &str, status: &str, reason: &str| json!({"type": kind, "status": status, "reason": reason, "message": "", "lastTransitionTime": "1970-01-01T00:00:02Z"});
-        let waits = [
-            condition("SlotAcquired", "False", "Waiting"),
-            condition("CandidateConverged", "True", "Admitted"),
-        ];
-        let object = publication("b", 2, &json!({}));
-        let mut object = serde_json::to_value(object.as_ref()).unwrap();
-        object["status"] = json!({ "conditions": waits });
-        let object: ClusterPublication = serde_json::from_value(object).unwrap();
-        let intent = Intent { behind: Some("shop/a".into()), ..crate::build::intent() };
-        assert_eq!(
-            [true, false].map(|waited| still_waits(&object, &intent, waited).is_some()),
-            [true, false]
-        );
-    }
-
-    /// Its PREPARED may have come late, when an older object had joined the queue: nobody else would find out.
-    // proves: C-8, C-10
-    #[test]
-    fn who_waits_looks_at_the_record_again_at_last() {
-        assert!(!waited(None, 5));
-        assert!(waited(Some(5), 4 + STALLED_REOBSERVE_MS) && !waited(Some(5), 5 + STALLED_REOBSERVE_MS));
     }
 
     // proves: C-8

@@ -6,15 +6,15 @@ mod progress;
 pub(crate) mod stages;
 pub(crate) mod stuck;
 
-use super::inputs;
 use crate::api::{
-    ClusterPublicationStatus, ErrorStatus, GenerationStatus, MESSAGE_BYTES_MAX, Outcome, Word, phase_name,
+    AcceptedRetryStatus, ClusterPublicationStatus, ErrorStatus, GenerationStatus, MESSAGE_BYTES_MAX, Outcome,
+    WaitedForStatus, Word, phase_name,
 };
 use crate::kubernetes::conditions::cut;
 use crate::kubernetes::findings::{remedy, told};
 use crate::kubernetes::room::{Room, fitted};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use publication_protocol::driver::{End, Report};
+use publication_protocol::driver::{End, Report, RetryStatus, WaitedFor};
 use publication_protocol::finding::Finding;
 use publication_protocol::identity::RootId;
 use publication_protocol::phase::Phase;
@@ -31,8 +31,10 @@ pub(crate) struct Facts<'a> {
     pub(crate) uid: Option<String>,
     pub(crate) operation: Option<String>,
     pub(crate) root: Option<RootId>,
-    /// G-4: what a failed drop was tried with, if this process knows.
-    pub(crate) inputs: Option<String>,
+    /// G-4: retries of a failed DROP.
+    pub(crate) retry: RetryStatus,
+    /// What the object was waiting for, if the deadline has just ended it.
+    pub(crate) waited_for: Option<&'a WaitedFor>,
     pub(crate) report: &'a Report,
 }
 
@@ -47,7 +49,8 @@ impl<'a> Facts<'a> {
             uid: Some("uid-1".into()),
             operation: None,
             root: None,
-            inputs: None,
+            retry: RetryStatus::default(),
+            waited_for: None,
             report,
         }
     }
@@ -83,7 +86,13 @@ fn projected(
             Some(Outcome::Blocked) | None => None,
         },
         error: error(&report.findings),
-        inputs_digest: inputs::shown(old, facts.inputs.as_ref(), report),
+        waited_for: facts.waited_for.map(waited_for).or_else(|| old.waited_for.clone()),
+        inputs_digest: facts.retry.inputs_digest.clone(),
+        last_handled_requested_at: facts.retry.last_handled.clone(),
+        accepted_retry: facts.retry.accepted.as_ref().map(|accepted| AcceptedRetryStatus {
+            requested_at: accepted.requested_at.clone(),
+            dispatch_epoch: i64::try_from(accepted.epoch).unwrap_or(i64::MAX),
+        }),
         ..old.clone()
     };
     match &report.slot {
@@ -181,11 +190,19 @@ fn outcome(end: End) -> Option<Outcome> {
 }
 
 fn error(findings: &[Finding]) -> Option<ErrorStatus> {
-    let rule = format!(" ({})", findings.first()?.rule);
-    let (code, text) = told(findings, MESSAGE_BYTES_MAX - rule.len())?;
-    let message = format!("{}{rule}", cut(&text, MESSAGE_BYTES_MAX - rule.len()));
+    let rule = findings.first()?.rule;
+    let suffix = format!(" ({rule})");
+    let (code, text) = told(findings, MESSAGE_BYTES_MAX - suffix.len())?;
+    let message = format!("{}{suffix}", cut(&text, MESSAGE_BYTES_MAX - suffix.len()));
     let remedy = remedy(findings, MESSAGE_BYTES_MAX);
-    Some(ErrorStatus { code: code.as_str().to_owned(), message, remedy })
+    Some(ErrorStatus { code: code.as_str().to_owned(), rule: Some(rule.to_owned()), message, remedy })
+}
+
+fn waited_for(what: &WaitedFor) -> WaitedForStatus {
+    WaitedForStatus {
+        code: what.code.map(|code| code.as_str().to_owned()),
+        message: cut(&what.message, MESSAGE_BYTES_MAX),
+    }
 }
 
 pub(crate) fn time(ms: u64) -> Time {

@@ -1,0 +1,65 @@
+//! Report: shows the driver's conclusion in the receipt, the status and events.
+
+use super::input::Input;
+use super::resolve::Resolved;
+use super::{Context, events, status};
+use crate::api::Outcome;
+use crate::environment::kube_now;
+use crate::kubernetes::writes::apply_status_over;
+use publication_protocol::driver::{Conclusion, End};
+use publication_protocol::intent::Intent;
+
+/// Shows the conclusion, unless the status says more than this pass could find out.
+pub(super) async fn report(
+    input: &Input,
+    ctx: &Context,
+    resolved: &Resolved,
+    conclusion: &Conclusion,
+) -> kube::Result<()> {
+    let end = conclusion.report.end;
+    let still_pending = conclusion.release_pending && input.release_pending;
+    // Waiting for the cluster's next examination says nothing about what blocked the object.
+    let still_blocked =
+        resolved.cluster_unexamined && end == End::Waiting && input.status.outcome == Some(Outcome::Blocked);
+    if end == End::Gone || still_pending || still_blocked {
+        return Ok(());
+    }
+    write(input, ctx, resolved.intent(), conclusion).await
+}
+
+/// Writes the status if it says something new.
+pub(super) async fn write(
+    input: &Input,
+    ctx: &Context,
+    intent: Option<&Intent>,
+    conclusion: &Conclusion,
+) -> kube::Result<()> {
+    let (object, old, report) = (input.object.as_ref(), &input.status, &conclusion.report);
+    let facts = status::Facts {
+        generation: object.metadata.generation,
+        deleted: input.state.deleted,
+        release_pending: conclusion.release_pending,
+        uid: object.metadata.uid.clone(),
+        operation: intent.map(|intent| intent.operation.to_string()),
+        root: intent.map(|intent| intent.root),
+        retry: conclusion.retry.clone(),
+        waited_for: conclusion.waited_for.as_ref(),
+        report,
+    };
+    let new = status::project(old, &facts, &kube_now());
+    let mut written = Ok(());
+    if new != *old {
+        // The receipt comes first, so that an object that shows an outcome has one.
+        if new.outcome.is_some() {
+            ctx.shared.receipts.keep_of_report(object, report).await;
+        }
+        written = apply_status_over(&ctx.shared.client, object, &new, &input.version).await;
+    }
+    if written.is_ok() && !new.holds_slot() {
+        ctx.shared.claims.give_back(&input.uid);
+    }
+    // After any other error the status may have been written, or never will be.
+    let again = matches!(&written, Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409));
+    events::publish(ctx, object, old, report, !again).await;
+    written
+}
