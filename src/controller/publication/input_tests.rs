@@ -73,7 +73,7 @@ fn the_rule_comes_from_its_field_and_never_from_the_message() {
     let code = ErrorCode::EndpointUnavailable;
     assert_eq!(blocked_by(Some("Blocked"), Some("B-2")), Some((code, Some(Rule::B2))));
     assert_eq!(blocked_by(Some("Blocked"), None), Some((code, None)), "written by release 0.1.0");
-    assert_eq!(blocked_by(Some("Blocked"), Some("Z-9")), Some((code, None)), "written by a later release");
+    assert_eq!(blocked_by(Some("Blocked"), Some("ZZ-9")), Some((code, None)), "written by a later release");
     assert_eq!(blocked_by(None, Some("B-2")), None);
 }
 
