@@ -1,0 +1,117 @@
+//! The folders of both crates import each other in one direction only, in the order that docs/architecture.md shows.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+/// Modules that may name any other: crate roots, re-exports of released paths, and code that only tests use.
+const OUTSIDE: [&str; 6] = ["lib", "main", "mod", "released", "model", "build"];
+
+fn stem(path: &Path) -> String {
+    path.file_stem().unwrap().to_string_lossy().into_owned()
+}
+
+fn children(folder: &Path) -> Vec<PathBuf> {
+    std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect()
+}
+
+fn is_test(file: &Path) -> bool {
+    let stem = stem(file);
+    stem.ends_with("tests") || stem.ends_with("fixtures")
+}
+
+fn sources(path: &Path) -> Vec<PathBuf> {
+    if path.is_dir() {
+        children(path).iter().flat_map(|child| sources(child)).collect()
+    } else if path.extension().is_some_and(|extension| extension == "rs") && !is_test(path) {
+        vec![path.to_owned()]
+    } else {
+        Vec::new()
+    }
+}
+
+/// The file without its comments and its inline test module.
+fn code(file: &Path) -> String {
+    let text = std::fs::read_to_string(file).unwrap();
+    let before_tests = text.split("mod tests {").next().unwrap();
+    before_tests.lines().filter(|line| !line.trim_start().starts_with("//")).collect()
+}
+
+/// The first segment of each path that follows `prefix`, also inside `{…}`.
+fn segments_after(code: &str, prefix: &str) -> BTreeSet<String> {
+    let word = |text: &str| -> String {
+        text.trim_start().chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect()
+    };
+    let mut found = BTreeSet::new();
+    for (at, _) in code.match_indices(prefix).filter(|(at, _)| !code[..*at].ends_with("::")) {
+        let rest = &code[at + prefix.len()..];
+        found.insert(word(rest));
+        let mut depth = 0;
+        for (at, c) in rest.char_indices() {
+            depth += i32::from(c == '{') - i32::from(c == '}');
+            if depth <= 0 {
+                break;
+            }
+            if depth == 1 && matches!(c, '{' | ',') {
+                found.insert(word(&rest[at + 1..]));
+            }
+        }
+    }
+    found.remove("");
+    found
+}
+
+/// Imports below `folder` that do not go to the same or an earlier entry of `order`. `path` is the folder's module path.
+fn wrong_imports(folder: &str, path: &str, order: &[&str]) -> Vec<String> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
+    let mut wrong = Vec::new();
+    for child in children(&root).iter().filter(|child| !OUTSIDE.contains(&stem(child).as_str())) {
+        for file in sources(child) {
+            let name = stem(child);
+            let layer = order.iter().position(|known| *known == name);
+            let layer = layer.unwrap_or_else(|| panic!("add {folder}/{name} to tests/layers.rs"));
+            let relative = file.strip_prefix(&root).unwrap();
+            let depth = relative.components().count() - usize::from(stem(&file) == "mod");
+            let code = code(&file);
+            let mut imports = segments_after(&code, path);
+            imports.extend(segments_after(&code, &"super::".repeat(depth)));
+            imports.retain(|import| import != "released" && !order[..=layer].contains(&import.as_str()));
+            wrong.extend(imports.iter().map(|import| format!("{} imports {import}", relative.display())));
+        }
+    }
+    wrong
+}
+
+#[test]
+fn grouped_and_nested_imports_are_found() {
+    let code = "use crate::{a::{X, Y}, b}; crate::c::f(1, d); use other::crate::e;";
+    assert_eq!(Vec::from_iter(segments_after(code, "crate::")), ["a", "b", "c"]);
+}
+
+#[test]
+fn protocol_folders_import_only_earlier_ones() {
+    let order = [
+        "types",
+        "sql",
+        "observation",
+        "record",
+        "authority",
+        "admission",
+        "strategy",
+        "verdict",
+        "receipt",
+        "driver",
+    ];
+    assert_eq!(wrong_imports("protocol/src", "crate::", &order), [""; 0]);
+}
+
+#[test]
+fn operator_folders_import_only_earlier_ones() {
+    let order = ORDER;
+    assert_eq!(wrong_imports("src", "crate::", &order), [""; 0]);
+}
+
+#[test]
+fn controllers_import_only_earlier_ones() {
+    let order = ORDER2;
+    assert_eq!(wrong_imports("src/controller", "crate::controller::", &order), [""; 0]);
+}
