@@ -16,7 +16,7 @@ help:
 	  'make node        that node alone, for KUBECONFIG=target/node/kubeconfig; make node-down ends it' \
 	  'make chaos       publications while everything is killed and cut, on seeds 1 to 3 (CHAOS_SEEDS=1..40 runs more)' \
 	  'make soak        hours of it: large model configurations, 200,000 simulated runs, chaos on seeds 1 to 40' \
-	  'make mutants     which changes of the protocol crate no test notices (ONLY="authority.rs" tries one file); half an hour' \
+	  'make mutants     which changes of the protocol crate no test notices (ONLY="authority/mod.rs" tries one file); half an hour' \
 	  'make image       the static binary in an image of its own, IMAGE=name:tag (docs/operations/deployment.md)' \
 	  'make bench       what a publication costs, against the same SQL by hand, and what 10,000 finished ones cost (docs/internals/benchmarks.md)' \
 	  'make lint        rustfmt, clippy, cargo-deny, ruff, mypy, shellcheck, generated files' \

@@ -81,6 +81,13 @@ fn wrong_imports(folder: &str, path: &str, order: &[&str]) -> Vec<String> {
     wrong
 }
 
+/// The order holds, and the opposite one does not, which shows that imports are found at all.
+fn assert_order(folder: &str, path: &str, order: &[&str]) {
+    assert_eq!(wrong_imports(folder, path, order), [""; 0]);
+    let opposite: Vec<&str> = order.iter().rev().copied().collect();
+    assert_ne!(wrong_imports(folder, path, &opposite), [""; 0]);
+}
+
 #[test]
 fn grouped_and_nested_imports_are_found() {
     let code = "use crate::{a::{X, Y}, b}; crate::c::f(1, d); use other::crate::e;";
@@ -101,17 +108,27 @@ fn protocol_folders_import_only_earlier_ones() {
         "receipt",
         "driver",
     ];
-    assert_eq!(wrong_imports("protocol/src", "crate::", &order), [""; 0]);
+    assert_order("protocol/src", "crate::", &order);
 }
 
 #[test]
 fn operator_folders_import_only_earlier_ones() {
-    let order = ORDER;
-    assert_eq!(wrong_imports("src", "crate::", &order), [""; 0]);
+    let order = [
+        "environment",
+        "api",
+        "clickhouse",
+        "cluster_access",
+        "telemetry",
+        "kubernetes",
+        "receipts",
+        "controller",
+        "cli",
+    ];
+    assert_order("src", "crate::", &order);
 }
 
 #[test]
 fn controllers_import_only_earlier_ones() {
-    let order = ORDER2;
-    assert_eq!(wrong_imports("src/controller", "crate::controller::", &order), [""; 0]);
+    let order = ["claims", "log", "per_object", "shared", "publication", "cluster", "verdict"];
+    assert_order("src/controller", "crate::controller::", &order);
 }

@@ -21,3 +21,4 @@ mod docs_errors;
 mod docs_links;
 mod docs_recovery;
 mod docs_rules;
+mod layers;

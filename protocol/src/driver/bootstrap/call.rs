@@ -10,7 +10,7 @@ use crate::record::VersionedRow;
 use crate::types::finding::Finding;
 use crate::types::identity::{CorrelationToken, RootId, ServerUuid};
 
-/// The next call. [`super::ClusterPort`] and [`crate::ports::ControlTable`] describe what each one does.
+/// The next call. [`super::ClusterPort`] and [`crate::driver::ports::ControlTable`] describe what each one does.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Call {
     /// [`super::ClusterPort::find_tables`].
@@ -33,11 +33,11 @@ pub enum Call {
     ListPublications,
     /// [`super::ClusterPort::fail_publication`].
     FailPublication(String, Finding),
-    /// [`crate::ports::ControlTable::read_all`].
+    /// [`crate::driver::ports::ControlTable::read_all`].
     ReadRow(String),
-    /// [`crate::ports::ControlTable::mutate`].
+    /// [`crate::driver::ports::ControlTable::mutate`].
     Mutate(ServerUuid, Mutation),
-    /// [`crate::ports::ControlTable::read_exact`].
+    /// [`crate::driver::ports::ControlTable::read_exact`].
     ReadExact(ServerUuid, String),
     /// The pass is over.
     Finish(Box<Report>),

@@ -1,4 +1,4 @@
-//! B-6, F-2: `spec.acceptAuthorityLoss`. The machine reads what [`crate::loss`] needs for its rules, and then marks the
+//! B-6, F-2: `spec.acceptAuthorityLoss`. The machine reads what [`crate::driver::loss`] needs for its rules, and then marks the
 //! publications Failed whose records are lost.
 
 use super::create::unreadable_queue;
