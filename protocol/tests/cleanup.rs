@@ -221,7 +221,7 @@ fn a_failed_drop(refusal: u32) {
     world.lock().members[1].refuses.insert("drop", refusal);
     let report = until_quiet(&world, &intent());
     assert_eq!((code(&report), cause(&report)), (Some(ErrorCode::CleanupBlocked), Some("DropFailed")));
-    let said = format!("h2:9000 (replica 2) Retired, drop (code {refusal})");
+    let said = format!("h2:9000 (replica 2) Retired (DROP code {refusal})");
     assert!(report.findings[0].message.contains(&said), "{report:?}");
     assert_eq!((world.entries("drop"), report.end), (1, End::Stalled));
     assert_eq!(world.at(TARGET), [Some(NEW), Some(NEW)], "published all the same");
@@ -263,7 +263,7 @@ fn a_failed_retire_waits_and_says_so() {
         let report = pass(&world);
         assert_eq!((world.entries("retire"), report.end), (1, End::Waiting));
         assert_eq!(report.requeue, Requeue::AfterMs(5_000));
-        let said = "the old table was not set aside on h2:9000 (replica 2) (code 241); statement 2 of 8 follows in 5 s";
+        let said = "the old table was not renamed on h2:9000 (replica 2) (code 241); statement 2 of 8 follows in 5 s; code 241 is MEMORY_LIMIT_EXCEEDED";
         assert_eq!(report.findings, [Finding::wait(ErrorCode::CleanupBlocked, "G-4", said)]);
         world.lock().members[1].refuses.clear();
         world.lock().execution = Execution::AtOnce;

@@ -62,7 +62,7 @@ fn an_authority_that_refuses_strict_mode_is_not_asked_in_another_way() {
         assert_eq!((report.findings[0].code, report.end), (ErrorCode::AccessDenied, End::Stalled), "{phase}");
         assert_eq!(
             report.findings[0].message,
-            "the server refused the authority statement; check grants and settings of the user"
+            "ClickHouse refused the write to the control table; check the grants and settings of the operator's user"
         );
         let after = world.counts();
         assert_eq!((after.mutations, after.sends), (before.mutations, 0), "{phase}");

@@ -293,5 +293,9 @@ fn a_candidate_below_the_path_of_what_was_replaced_last_is_refused() {
     let old = generation(OLD).zookeeper_path;
     assert_eq!(found(&format!("{old}/next"), Some(&last)), Some((ErrorCode::CandidateInvalid, "G-3")));
     assert_eq!(found(&format!("{old}0"), Some(&last)), None, "beside it");
-    assert_eq!(found(&format!("{old}/next"), None), None, "nothing was replaced");
+    assert_eq!(
+        found(&format!("{old}/next"), None),
+        None,
+        "the target did not exist before, so there is no old table to drop"
+    );
 }

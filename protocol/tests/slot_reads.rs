@@ -152,7 +152,7 @@ fn identity_drift_is_said_when_the_target_is_no_longer_what_was_published() {
     world.lock().members[1].up = false;
     let report = pass(&world, &intent());
     assert_eq!((code(&report), report.end), (Some(ErrorCode::EndpointUnavailable), End::Succeeded));
-    assert!(report.findings[0].message.contains("not known whether"), "{report:?}");
+    assert!(report.findings[0].message.contains("cannot confirm that every replica"), "{report:?}");
     assert_eq!(world.counts().mutations, 0);
 }
 

@@ -175,11 +175,11 @@ fn what_is_said_is_bounded_and_says_what_to_do() {
     // As much as a condition takes.
     assert!(stuck.message().len() <= 1_024, "{}", stuck.message().len());
     assert!(
-        stuck.message().contains("waits for 63 members: ") && stuck.message().contains(&member(2).name())
+        stuck.message().contains("waiting for 63 replicas: ") && stuck.message().contains(&member(2).name())
     );
     for waited in &stuck.members {
         assert!(waited.line().len() <= 256, "{}", waited.line());
-        assert!(waited.causes.len() <= 3 && waited.line().contains("see what holds that entry up"));
+        assert!(waited.causes.len() <= 3 && waited.line().contains("check what blocks that entry"));
     }
 }
 

@@ -40,7 +40,7 @@ fn refused(what: &str, record: &Record, by: &Record) {
     let (world, report) = pass_over(record);
     let said: Vec<_> = report.findings.iter().map(|f| (f.code, f.rule, f.message.clone())).collect();
     let message = format!(
-        "a newer object published there (operation {}); to publish this candidate all the same, create a new object",
+        "a newer object has published to this target (operation {}); to publish this candidate anyway, create a new object",
         by.operation.short()
     );
     assert_eq!(said, [(ErrorCode::Superseded, "api", message)], "{what}");

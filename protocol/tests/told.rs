@@ -82,7 +82,7 @@ fn three_members_are_named_and_more_are_counted() {
     assert!(!three.contains("3 members") && !three.contains('…'), "{three}");
     assert!(behind_three.ends_with("replica 3 Active)"), "{behind_three}");
     let (five, behind_five) = of(5);
-    assert!(five.contains("waits for 5 members: ") && five.ends_with('…'), "{five}");
+    assert!(five.contains("waiting for 5 replicas: ") && five.ends_with('…'), "{five}");
     assert!(behind_five.ends_with("replica 3 Active and 2 more)"), "{behind_five}");
 }
 

@@ -26,7 +26,7 @@ pub(crate) fn cluster(object: &PublicationCluster) -> Span {
 pub(crate) fn settled(finding: Option<&Finding>, good: &str) {
     match finding {
         Some(Finding { code, rule, message, .. }) => {
-            warn!(code = code.as_str(), rule, reason = message, "something stands against it");
+            warn!(code = code.as_str(), rule, reason = message, "the object is waiting or blocked");
         }
         None => info!("{good}"),
     }
@@ -34,5 +34,5 @@ pub(crate) fn settled(finding: Option<&Finding>, good: &str) {
 
 /// The pass is repeated; whatever it did is in the record.
 pub(crate) fn failed(error: &kube::Error) {
-    warn!(%error, "a write to the Kubernetes API failed; looking again");
+    warn!(%error, "a write to the Kubernetes API failed; retrying");
 }

@@ -57,13 +57,15 @@ pub enum RunError {
     #[error("the Kubernetes API cannot be used: {0}")]
     Kube(#[from] kube::Error),
     /// The listening address is taken.
-    #[error("cannot listen: {0}")]
+    #[error("cannot listen for health checks and metrics: {0}")]
     Listen(#[from] std::io::Error),
     /// kube-system without a UID.
     #[error("the namespace kube-system has no UID")]
     NoKubeUid,
     /// Another process leads, or may. What starts next stands by again.
-    #[error("leadership was lost; nothing was begun since, and a new process has to stand for election")]
+    #[error(
+        "leadership was lost; this process has started nothing since, and must be restarted to become leader again"
+    )]
     LeadershipLost,
 }
 
@@ -124,15 +126,13 @@ pub async fn run(settings: Settings) -> Result<(), RunError> {
     let parts = Parts { client, scope, kube_uid, publications, metrics: Arc::clone(&metrics), ready, term };
     let overdue = async {
         lost.clone().await;
-        tracing::error!(
-            "leadership was lost: nothing new begins; this process ends and has to be started again"
-        );
+        tracing::error!("leadership was lost; this process starts no new work and will exit");
         metrics.lead(false);
         tokio::time::sleep(DRAIN_AFTER_LOSS).await;
     };
     tokio::select! {
         () = work(parts, stop) => {}
-        () = overdue => tracing::warn!("what is under way is left to the next leader"),
+        () = overdue => tracing::warn!("running reconciles did not finish in time; the next leader will resume them"),
     }
     let ousted = lost.now_or_never().is_some();
     held.give_back().await;
@@ -148,7 +148,7 @@ async fn kube_uid(client: &Client) -> Result<String, RunError> {
             Err(kube::Error::Api(status)) if (400..500).contains(&status.code) && status.code != 429 => {
                 return Err(kube::Error::Api(status).into());
             }
-            Err(error) => tracing::warn!(%error, "the Kubernetes API does not answer; asking again"),
+            Err(error) => tracing::warn!(%error, "the Kubernetes API does not respond; retrying"),
         }
         tokio::time::sleep(API_AGAIN).await;
     }
@@ -221,7 +221,9 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         async move {
             stop.await;
             shared.stop.set();
-            tracing::info!("stopping: what was dispatched is carried through, nothing new begins");
+            tracing::info!(
+                "stopping: the operator finishes the statements that it is sending and starts no new ones"
+            );
         }
     };
     let (stop_clusters, stop_publications, stop_verdicts) = {
@@ -283,7 +285,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
 /// wrote is in the record, which decides.
 async fn caught(pass: impl Future<Output = kube::Result<Action>>) -> kube::Result<Action> {
     AssertUnwindSafe(pass).catch_unwind().await.unwrap_or_else(|_| {
-        tracing::error!("a pass panicked; report it with the lines above");
+        tracing::error!("a reconcile panicked; report this as a bug, with the log lines above");
         Ok(Action::requeue(Duration::from_secs(60)))
     })
 }

@@ -44,7 +44,9 @@ impl Shared {
     pub(crate) fn halt(&self) {
         self.stop.set();
         self.metrics.halt();
-        tracing::error!("a correctness check failed: nothing is dispatched any more (C-4, H-1)");
+        tracing::error!(
+            "an internal safety check failed; the operator has halted and sends no more statements (C-4, H-1)"
+        );
     }
 }
 

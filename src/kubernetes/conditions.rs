@@ -89,7 +89,7 @@ impl<'a> Conditions<'a> {
         } else if self.admission_warnings().is_some() {
             self.keep(kind);
         } else {
-            self.set(kind, true, Word::Admitted, "every rule of admission holds");
+            self.set(kind, true, Word::Admitted, "all admission checks passed");
         }
     }
 

@@ -28,7 +28,7 @@ impl Scope {
             0 => Ok(Self(None)),
             1..=NAMESPACES_MAX => Ok(Self(Some(Arc::new(namespaces)))),
             many => Err(format!(
-                "--namespaces: {many} are too many to be watched one by one, at most {NAMESPACES_MAX}; leave it out to watch all"
+                "--namespaces: {many} are too many, at most {NAMESPACES_MAX} are supported; leave the option out to watch all"
             )),
         }
     }
@@ -58,7 +58,7 @@ impl Scope {
             return Ok(());
         }
         let message = format!(
-            "clusterRef.namespace: the operator does not watch namespace {namespace}, so PublicationCluster {namespace}/{name} cannot be used; name one in a watched namespace, or have the platform add {namespace} to watchNamespaces"
+            "clusterRef.namespace: the operator does not watch namespace {namespace}, so PublicationCluster {namespace}/{name} cannot be used; use one in a watched namespace, or add {namespace} to the operator's watchNamespaces"
         );
         Err(Finding::block(ErrorCode::ReferenceDenied, "api", message))
     }
@@ -82,7 +82,7 @@ pub fn namespace(text: &str) -> Result<String, String> {
         Ok(text.to_owned())
     } else {
         Err(format!(
-            "{text:?} is not the name of a namespace: 1 to {NAME_BYTES_MAX} of a-z, 0-9 and -, as in a,b; leave the option out to watch all"
+            "{text:?} is not the name of a namespace: use 1 to {NAME_BYTES_MAX} of a-z, 0-9 and -, with commas between names; leave the option out to watch all"
         ))
     }
 }
@@ -113,7 +113,7 @@ mod tests {
         let names = |count| (0..count).map(|n| format!("n{n}")).collect::<Vec<_>>();
         assert!(Scope::of(names(NAMESPACES_MAX)).is_ok());
         let refused = Scope::of(names(NAMESPACES_MAX + 1)).unwrap_err();
-        assert!(refused.contains("at most 64; leave it out"), "{refused}");
+        assert!(refused.contains("at most 64 are supported; leave the option out"), "{refused}");
     }
 
     /// An empty one among them must not come to mean all.
@@ -138,7 +138,7 @@ mod tests {
         assert_eq!((finding.code, finding.rule), (ErrorCode::ReferenceDenied, "api"));
         assert_eq!(
             finding.message,
-            "clusterRef.namespace: the operator does not watch namespace platform, so PublicationCluster platform/analytics cannot be used; name one in a watched namespace, or have the platform add platform to watchNamespaces"
+            "clusterRef.namespace: the operator does not watch namespace platform, so PublicationCluster platform/analytics cannot be used; use one in a watched namespace, or add platform to the operator's watchNamespaces"
         );
     }
 }

@@ -82,7 +82,10 @@ where
     F: Future<Output = kube::Result<()>>,
 {
     if tokio::time::timeout(within, again(namespace, pauses, keep)).await.is_err() {
-        tracing::warn!(namespace, "a receipt could not be kept in time; see docs/operations/receipts.md");
+        tracing::warn!(
+            namespace,
+            "the operator could not store the receipt in time; see docs/operations/receipts.md"
+        );
     }
 }
 
@@ -99,7 +102,11 @@ where
         // Rights, a namespace that is gone or going, a policy, a document that the API server does not take: these stay.
         let stays = (400..500).contains(&code) && !matches!(code, 408 | 409 | 429);
         let Some(pause) = pauses.next().filter(|_| !stays) else {
-            tracing::warn!(namespace, code, "a receipt could not be kept; see docs/operations/receipts.md");
+            tracing::warn!(
+                namespace,
+                code,
+                "the operator could not store the receipt; see docs/operations/receipts.md"
+            );
             return;
         };
         tokio::time::sleep(*pause).await;

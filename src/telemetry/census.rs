@@ -140,18 +140,18 @@ impl Collector for Census {
         let objects = if self.ready.is_ready() { self.publications.state() } else { Vec::new() };
         let counts = Counts::of(objects.iter().map(AsRef::as_ref));
         let states = counts.states.iter().map(|(labels, count)| (labels.clone(), *count));
-        let help = "ClusterPublications that exist, by what their status says.";
+        let help = "ClusterPublications, by the state in their status.";
         gauges(&mut encoder, ("publication_objects", help, None), states)?;
         let waiting = || counts.waiting.iter();
         let counted = waiting().map(|(cause, waiting)| (cause.clone(), waiting.count));
         let help = "ClusterPublications that are neither finished nor blocked, by the reason of Ready.";
         gauges(&mut encoder, ("publication_waiting", help, None), counted)?;
         let oldest = waiting().filter_map(|(cause, waiting)| Some((cause.clone(), waiting.since?)));
-        let help = "Creation of the oldest of these, in Unix time; absent when there is none.";
+        let help = "Creation time of the oldest waiting ClusterPublication, in Unix time; absent when there is none.";
         gauges(&mut encoder, ("publication_waiting_oldest_timestamp", help, Some(&Unit::Seconds)), oldest)?;
         let stalled =
             counts.stalled_since.iter().filter_map(|(cause, since)| Some((cause.clone(), (*since)?)));
-        let help = "Since when the oldest blocked ClusterPublication is stalled, by the reason of Ready, in Unix time; absent when none is.";
+        let help = "When the oldest blocked ClusterPublication stalled, by the reason of Ready, in Unix time; absent when none is blocked.";
         gauges(&mut encoder, ("publication_stalled_oldest_timestamp", help, Some(&Unit::Seconds)), stalled)
     }
 }

@@ -44,7 +44,7 @@ pub(crate) fn init(format: LogFormat) {
     // What a panic says may quote anything; where it was is enough, and a line like the others.
     std::panic::set_hook(Box::new(|panic| {
         let at = panic.location().map(ToString::to_string);
-        tracing::error!(at, "a defect: a task panicked");
+        tracing::error!(at, "a task panicked; this is a bug");
     }));
 }
 

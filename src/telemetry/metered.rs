@@ -116,14 +116,14 @@ impl<P: Ddl + Sync> Ddl for Metered<'_, P> {
 
     async fn dispatch(&self, permit: DispatchPermit, order: &Order) -> (SendOutcome, Option<Refusal>) {
         let (kind, epoch) = (permit.action(), permit.epoch());
-        tracing::info!(kind = kind.as_str(), epoch, "a statement is about to be sent");
+        tracing::info!(kind = kind.as_str(), epoch, "sending a statement");
         let (outcome, refusal) = self.port.dispatch(permit, order).await;
         let answer = Dispatched::of(&outcome);
         tracing::info!(
             kind = kind.as_str(),
             epoch,
             answer = answer.as_str(),
-            "the queue tells what became of it"
+            "the request has ended; the DDL queue will show the statement's result"
         );
         self.metrics.dispatched(kind, answer);
         (outcome, refusal)

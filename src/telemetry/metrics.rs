@@ -94,34 +94,38 @@ impl Metrics {
 
     fn registered(mut self, census: Census) -> Self {
         let r = &mut self.registry;
-        r.register("publication_passes", "Passes over ClusterPublications, by end", self.passes.clone());
-        r.register("publication_findings", "Reasons given at passes, by error code", self.findings.clone());
-        r.register("publication_phases", "Phases written to the authority record", self.phases.clone());
+        r.register(
+            "publication_passes",
+            "Reconciles of ClusterPublications, by how they ended",
+            self.passes.clone(),
+        );
+        r.register("publication_findings", "Findings of reconciles, by error code", self.findings.clone());
+        r.register("publication_phases", "Phases written to Keeper records", self.phases.clone());
         r.register_with_unit(
             "publication_phase_duration",
-            "How long operations were in a phase that this process ended",
+            "Time that operations spent in a phase, for phases that this process ended",
             Unit::Seconds,
             self.durations.clone(),
         );
         r.register(
             "publication_dispatches",
-            "Distributed statements given to the transport, by kind and by what came back",
+            "ON CLUSTER statements that the operator tried to send, by kind and response",
             self.dispatches.clone(),
         );
         r.register(
             "publication_cas",
-            "Compare-and-swap writes of the authority, by outcome (C-5)",
+            "Compare-and-swap writes of Keeper records, by outcome (C-5)",
             self.cas.clone(),
         );
         r.register(
             "publication_one_shot_violations",
-            "Statements that the transport did not call exactly once (C-4); anything but 0 is a defect",
+            "Statements that were not sent in exactly one request (C-4); any value but 0 is a bug",
             self.violations.clone(),
         );
         r.register("publication_queue_scans", "Scans of the distributed DDL queue", self.scans.clone());
         r.register(
             "publication_halted",
-            "1 after a failed correctness check (C-4, H-1)",
+            "1 after a failed safety check has halted the operator (C-4, H-1)",
             self.halted.clone(),
         );
         r.register(

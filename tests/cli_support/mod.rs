@@ -309,8 +309,8 @@ pub fn status_of(name: &str) -> ClusterPublication {
         "waiting" => json!({
             "startTime": at,
             "error": {"code": "AUTHORITY_CONFLICT",
-                "message": "the slot is held by shop/orders-20261129 (operation 0123456789ab, IN_PROGRESS) (C-8)"},
-            "conditions": [condition("SlotAcquired", "False", "Waiting", "the slot is held by shop/orders-20261129")],
+                "message": "the target's Keeper record is held by shop/orders-20261129 (operation 0123456789ab, IN_PROGRESS) (C-8)"},
+            "conditions": [condition("SlotAcquired", "False", "Waiting", "the target's Keeper record is held by shop/orders-20261129")],
         }),
         "running" => json!({
             "startTime": at, "dispatchTime": at, "phase": "InProgress", "classification": "PartialInProgress",
@@ -321,9 +321,9 @@ pub fn status_of(name: &str) -> ClusterPublication {
             "conditions": [condition("Dispatched", "True", "Dispatched", "one statement was sent")],
         }),
         "stuck" => {
-            let line = "waits behind query-0000000006 (created over 1 h ago; replica 2 Active): see what holds that entry up";
+            let line = "waits behind query-0000000006 (created over 1 h ago; replica 2 Active): check what blocks that entry";
             let message = format!(
-                "query-0000000007 does not progress; it is waited for, never sent again; waits for ch-2.ch:9000 (replica 2) {line} (F)"
+                "DDL entry query-0000000007 is not progressing and is never sent again; waiting for ch-2.ch:9000 (replica 2) {line} (F)"
             );
             json!({
                 "startTime": at, "dispatchTime": at, "phase": "InProgress", "classification": "PartialInProgress",
@@ -343,7 +343,7 @@ pub fn status_of(name: &str) -> ClusterPublication {
             "replicas": [replica(1, "Committed", json!("TerminalSuccess"), none(), none()),
                 replica(2, "Pending", json!("TerminalFailure"), json!(57), none())],
             "error": {"code": "PARTIAL_TERMINAL",
-                "message": "ch-1.ch:9000 (replica 1) Committed (code 0), ch-2.ch:9000 (replica 2) Pending (code 57) (F)"},
+                "message": "only some replicas serve the new table; ch-1.ch:9000 (replica 1) Committed (code 0), ch-2.ch:9000 (replica 2) Pending (code 57); code 57 is TABLE_ALREADY_EXISTS (F)"},
             "conditions": [condition("ReplicasCommitted", "False", "PartialTerminal", "ch-1.ch:9000 (replica 1) Committed, ch-2.ch:9000 (replica 2) Pending"),
                 condition("Stalled", "True", "PartialTerminal", "")],
         }),
@@ -355,7 +355,7 @@ pub fn status_of(name: &str) -> ClusterPublication {
             "replicas": [replica(1, "Cleaned", json!("TerminalSuccess"), none(), none()),
                 replica(2, "Cleaned", json!("TerminalSuccess"), none(), none())],
             "conditions": [condition("Ready", "True", "Published", ""),
-                condition("Succeeded", "True", "Published", "proved on every replica")],
+                condition("Succeeded", "True", "Published", "the new table was published and verified on every replica")],
         }),
         // Of an operator with more codes and causes than this one.
         "newer" => json!({

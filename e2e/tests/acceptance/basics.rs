@@ -127,9 +127,9 @@ async fn told_in_log(s: &mut Stage, name: &str) -> Result<()> {
     let of = format!("operation=\"{id:.12}\"");
     let log = std::fs::read_to_string(s.env.operator(0)?.log_path()).unwrap_or_default();
     let lines = |what: &str| log.lines().filter(|line| line.contains(&of) && line.contains(what)).count();
-    expect("lines before a statement", &lines("a statement is about to be sent kind="), &3)?;
+    expect("lines before a statement", &lines("sending a statement kind="), &3)?;
     expect("lines of the phase COMPLETED", &lines("phase=\"Completed\""), &1)?;
-    expect("lines of the end", &lines(": succeeded"), &1)?;
+    expect("lines of the end", &lines(": the publication succeeded"), &1)?;
     let repeats = log.lines().find(|line| line.contains(&of) && line.contains("object.ref"));
     expect("a line that names its object twice", &repeats, &None)?;
     // C-4: neither credentials nor statements.

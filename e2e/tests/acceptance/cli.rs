@@ -301,9 +301,12 @@ async fn status(s: &mut Stage) -> Result<()> {
     let output = run(kubeconfig, &["status", &publication.name, "-n", SPACE, "--watch"], "").await?;
     let shown = text(&output);
     expect(&shown, &output.status.code(), &Some(0))?;
-    for part in
-        ["outcome         Succeeded", "Replicas (2/2 published)", "Cleaned", "proved on every replica"]
-    {
+    for part in [
+        "outcome         Succeeded",
+        "Replicas (2/2 published)",
+        "Cleaned",
+        "the new table was published and verified on every replica",
+    ] {
         expect(&format!("{part:?} in\n{shown}"), &shown.contains(part), &true)?;
     }
     let object = s.env.publication(SPACE, &publication.name).await?;

@@ -155,7 +155,7 @@ async fn member_killed(s: &mut Stage) -> Result<()> {
     let object = partial_in_progress(s, "Unobserved").await?;
     let dead = &object["status"]["replicas"][last];
     expect("replica", &dead["replica"], &json!(last + 1))?;
-    expect("message", &text(&dead["message"]), &"does not answer")?;
+    expect("message", &text(&dead["message"]), &"does not respond")?;
     let effects = s.effects();
     s.poke().await?;
     expect("statements sent while a member is dead", &s.effects(), &effects)?;
@@ -232,7 +232,7 @@ async fn drop_fails_on_one_member(s: &mut Stage) -> Result<()> {
     let object = s.blocked("CLEANUP_BLOCKED").await?;
     expect("cause", &text(&object["status"]["cause"]), &"DropFailed")?;
     let message = text(&object["status"]["error"]["message"]);
-    expect(message, &(message.contains(&s.member_name(1)) && message.contains("(code 359)")), &true)?;
+    expect(message, &(message.contains(&s.member_name(1)) && message.contains("(DROP code 359)")), &true)?;
     expect("replica 1", &replica(&object, 0), &("Cleaned", "TerminalSuccess"))?;
     // The publication's own result stays; what failed is named.
     expect("replica 2", &replica(&object, 1), &("Retired", "TerminalSuccess"))?;

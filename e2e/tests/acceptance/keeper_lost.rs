@@ -133,7 +133,7 @@ async fn old_backup(s: &mut Stage) -> Result<()> {
     let message = text(&object["status"]["error"]["message"]);
     expect(
         message,
-        &message.contains("every member is below the version that this object has shown"),
+        &message.contains("the Keeper record is older than status.authorityVersion on every replica, so Keeper may have been restored"),
         &true,
     )?;
     expect("names the page", &message.contains("docs/operations/recovery.md"), &true)?;

@@ -248,7 +248,7 @@ async fn superseded(s: &mut Stage) -> Result<()> {
     let failed = s.env.wait_outcome(SPACE, &older.name, "Failed", SOON).await?;
     expect("code", &text(&failed["status"]["error"]["code"]), &"SUPERSEDED")?;
     let message = text(&failed["status"]["error"]["message"]);
-    expect(message, &message.starts_with("a newer object published there (operation "), &true)?;
+    expect(message, &message.starts_with("a newer object has published to this target (operation "), &true)?;
     expect("the slot", &s.slot().await?, &slot)?;
     s.expect_entries(1, 1, 1).await
 }

@@ -89,10 +89,10 @@ async fn worker(s: &mut Stage) -> Result<()> {
     s.env.cluster.member(1)?.ddl_pause().await?;
     s.env.overlay(&without_the_hold());
     publish(s).await?;
-    let object = named(s, "WorkerStopped", 1, &["its DDL worker takes no entry"]).await?;
+    let object = named(s, "WorkerStopped", 1, &["its DDL worker is not processing entries"]).await?;
     expect("replica 2", &replica(&object, 1), &("Pending", "InProgress"))?;
     s.forget().await?;
-    named(s, "WorkerStopped", 1, &["its DDL worker takes no entry"]).await?;
+    named(s, "WorkerStopped", 1, &["its DDL worker is not processing entries"]).await?;
     s.expect_tables(&[generations.after(), generations.before()]).await?;
     s.env.cluster.member(1)?.ddl_resume().await?;
     goes_through(s).await
@@ -104,7 +104,7 @@ async fn running(s: &mut Stage) -> Result<()> {
     s.env.cluster.member(1)?.ddl_pause().await?;
     s.env.overlay(&without_the_hold().change("status = 'Inactive'", &[("status", "'Active'")]));
     publish(s).await?;
-    named(s, "StatementRunning", 1, &["has begun the statement and is not done"]).await?;
+    named(s, "StatementRunning", 1, &["it is still running the statement"]).await?;
     s.env.cluster.member(1)?.ddl_resume().await?;
     goes_through(s).await
 }
@@ -137,7 +137,7 @@ async fn keeper(s: &mut Stage) -> Result<()> {
     publish(s).await?;
     s.status("PartialInProgress", |o| o["status"]["classification"] == "PartialInProgress").await?;
     drop(relay);
-    named(s, "KeeperUnreachable", 0, &["its Keeper session does not work"]).await?;
+    named(s, "KeeperUnreachable", 0, &["it has no working Keeper session"]).await?;
     let _relay = Relay::start(port, s.env.zookeeper.address()).await?;
     s.env.cluster.member(0)?.ddl_resume().await?;
     goes_through(s).await
@@ -167,9 +167,9 @@ async fn dead(s: &mut Stage) -> Result<()> {
     s.status("PartialInProgress", |o| o["status"]["classification"] == "PartialInProgress").await?;
     s.env.kill_member(1).await?;
     let object = s.status("cause", |o| o["status"]["cause"] == "MemberUnreachable").await?;
-    expect("replica 2", &text(&object["status"]["replicas"][1]["message"]), &"does not answer")?;
+    expect("replica 2", &text(&object["status"]["replicas"][1]["message"]), &"does not respond")?;
     let ready = condition(&object, "Ready").context("Ready")?;
-    let said = text(&ready["message"]).contains("bring the server back");
+    let said = text(&ready["message"]).contains("restore the server");
     if !said {
         return Err(Error::other("Ready", ready.to_string()));
     }
@@ -205,7 +205,7 @@ async fn named_not_local(s: &mut Stage, generations: &Generations) -> Result<()>
         })
         .await?;
     let line = text(&object["status"]["replicas"][1]["message"]);
-    expect(line, &line.contains("correct host names and ports in remote_servers there"), &true)?;
+    expect(line, &line.contains("fix the host names and ports in its remote_servers"), &true)?;
     s.stays_as_it_is().await?;
     s.expect_entries(1, 0, 0).await?;
     s.expect_tables(&[generations.after(), generations.before()]).await

@@ -100,28 +100,30 @@ impl StuckCause {
     /// What is the case there, in a few words.
     pub fn what(&self) -> String {
         match self {
-            Self::Unreachable => "does not answer".into(),
+            Self::Unreachable => "does not respond".into(),
             Self::HostNotLocal => "its system.clusters does not have exactly its own row as is_local".into(),
-            Self::KeeperUnreachable => "its Keeper session does not work".into(),
+            Self::KeeperUnreachable => "it has no working Keeper session".into(),
             Self::ReadOnly => "its replica of the target is read-only".into(),
             Self::OlderEntry(older) => older.to_string(),
-            Self::Running => "has begun the statement and is not done".into(),
-            Self::WorkerStopped => "its DDL worker takes no entry".into(),
-            Self::Unexplained => "unfinished, and the DDL queue could not be read for the cause".into(),
+            Self::Running => "it is still running the statement".into(),
+            Self::WorkerStopped => "its DDL worker is not processing entries".into(),
+            Self::Unexplained => {
+                "it has not finished, and the DDL queue could not be read to find out why".into()
+            }
         }
     }
 
     /// What a person does.
     pub fn remedy(&self) -> &'static str {
         match self {
-            Self::Unreachable => "bring the server back",
-            Self::HostNotLocal => "correct host names and ports in remote_servers there",
+            Self::Unreachable => "restore the server",
+            Self::HostNotLocal => "fix the host names and ports in its remote_servers",
             Self::KeeperUnreachable => "restore its connection to Keeper",
-            Self::ReadOnly => "see system.replicas there",
-            Self::OlderEntry(_) => "see what holds that entry up",
-            Self::Running => "see system.processes there",
-            Self::WorkerStopped => "see the server's log for DDLWorker; a restart starts it anew",
-            Self::Unexplained => "see system.distributed_ddl_queue",
+            Self::ReadOnly => "check its system.replicas",
+            Self::OlderEntry(_) => "check what blocks that entry",
+            Self::Running => "check its system.processes",
+            Self::WorkerStopped => "search its log for DDLWorker; restarting the server restarts the worker",
+            Self::Unexplained => "check system.distributed_ddl_queue",
         }
     }
 }
@@ -135,7 +137,7 @@ impl std::fmt::Display for Blocking {
             .map(|(member, state)| format!("replica {} {}", member.replica, state.as_str()))
             .collect();
         let more = more(self.unfinished.len());
-        write!(f, "waits behind {} (created {} ago; {}{more})", self.entry, age(self.age_s), on.join(", "))
+        write!(f, "it waits behind {} (created {} ago; {}{more})", self.entry, age(self.age_s), on.join(", "))
     }
 }
 
@@ -189,8 +191,8 @@ impl Stuck {
             })
             .collect();
         let (all, each) = (self.members.len(), each.join(", "));
-        let who = if all > MEMBERS_NAMED_MAX { format!("{all} members: {each}, …") } else { each };
-        format!("{} does not progress; it is waited for, never sent again; waits for {who}", self.entry)
+        let who = if all > MEMBERS_NAMED_MAX { format!("{all} replicas: {each}, …") } else { each };
+        format!("DDL entry {} is not progressing and is never sent again; waiting for {who}", self.entry)
     }
 }
 

@@ -112,7 +112,7 @@ impl Intent {
         let (bytes, limit) = (record.worst_case_bytes(), record.bytes_max());
         if bytes > limit {
             let message = format!(
-                "the record could grow to {bytes} bytes, {limit} allowed; use shorter host names or fewer members"
+                "the Keeper record could grow to {bytes} bytes, {limit} allowed; use shorter host names or fewer replicas"
             );
             return Err(Rule::C9.blocks(ErrorCode::UnsupportedTopology, message));
         }
@@ -128,19 +128,21 @@ impl Intent {
         let is_spent = |r: &Recent| r.ending != Ending::Released && &r.candidate == candidate;
         if recent.iter().any(is_spent) || fences.iter().any(|f| &f.name == candidate) {
             let message = format!(
-                "candidate: {candidate} was used or is fenced; names are single-use, build under a fresh suffix"
+                "candidate: {candidate} was already used or is fenced; a name can be used only once, so build the candidate with a new suffix"
             );
             return Err(Rule::B7.blocks(ErrorCode::CandidateNameSpent, message));
         }
         // One place is kept for a publication that a verdict ends without an account of its entry.
         if fences.len() >= FENCED_NAMES_MAX {
-            let message =
-                format!("{} fenced names in the slot; clear them by verdict (NameCleared)", fences.len());
+            let message = format!(
+                "the Keeper record has {} fenced names; clear them with NameCleared verdicts",
+                fences.len()
+            );
             return Err(Rule::C9.blocks(ErrorCode::FenceLimit, message));
         }
         if let Some(newer) = recent.iter().find(|r| self.is_older_than(r)) {
             let message = format!(
-                "a newer object published there (operation {}); to publish this candidate all the same, create a new object",
+                "a newer object has published to this target (operation {}); to publish this candidate anyway, create a new object",
                 newer.operation.short()
             );
             return Err(Rule::Api.blocks(ErrorCode::Superseded, message));
@@ -157,11 +159,11 @@ impl Intent {
         let published = bound.predecessor.as_ref().map(|now| &now.uuid);
         let message = if [prepared, self.replaces.as_ref()].contains(&Some(&bound.desired.uuid)) {
             format!(
-                "candidate: {candidate} is the table that was the target before; somebody exchanged them, and to publish it would bring it back"
+                "candidate: {candidate} is the table that was the target before; somebody exchanged them, and publishing it would restore the old data"
             )
         } else if published.is_some() && published == self.publishes.as_ref() {
             format!(
-                "target: {target} is the table that was this object's candidate before; somebody exchanged them, and to publish {candidate} would undo that"
+                "target: {target} is the table that was this object's candidate before; somebody exchanged them, and publishing {candidate} would undo that"
             )
         } else {
             return Ok(());
@@ -191,7 +193,7 @@ fn check_path(over: Option<&Slot>, bound: &Bound) -> Result<(), Finding> {
     if !last.is_some_and(below) {
         return Ok(());
     }
-    let message = "candidate: its replication path lies below that of a table which was replaced before, and can still go with it";
+    let message = "candidate: its replication path is below that of a table that was replaced earlier, and could be deleted from Keeper with it";
     Err(Rule::G3.blocks(ErrorCode::CandidateInvalid, message).remedied(remedies::PATH_BELOW))
 }
 
@@ -205,6 +207,8 @@ pub(crate) fn release(slot: &Slot, now: Now) -> Option<Record> {
 }
 
 pub(crate) fn invariant() -> Finding {
-    Rule::H1
-        .blocks(ErrorCode::InternalInvariant, "a step outside the transition table was refused; report it")
+    Rule::H1.blocks(
+        ErrorCode::InternalInvariant,
+        "the operator refused its own invalid phase change; report this as a bug",
+    )
 }

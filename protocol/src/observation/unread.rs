@@ -104,7 +104,7 @@ pub fn read_failure(endpoint: &str, failure: ReadFailure) -> Finding {
             Wait,
             AuthorityUnavailable,
             Rule::B5,
-            "the server cannot activate the control table (error 668, INVALID_STATE): Keeper was down when the server started, or has lost the table's data (see docs/operations/recovery.md, AUTHORITY_LOST)".to_owned(),
+            "the server cannot activate the control table (error 668): Keeper was down at server start, or lost its data (see docs/operations/recovery.md, AUTHORITY_LOST)".to_owned(),
         ),
         ReadFailure::WrongServer => (
             Block,

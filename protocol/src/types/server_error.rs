@@ -1,15 +1,23 @@
 //! ClickHouse error codes as messages show them. Messages never quote the server's own text, which can contain row values.
 
+use std::collections::BTreeSet;
+
 /// `ClickHouse error 241 (MEMORY_LIMIT_EXCEEDED)`, or the number alone if the code is not a common one.
 pub(crate) fn server_error(code: u32) -> String {
-    match name(code) {
+    match error_name(code) {
         Some(name) => format!("ClickHouse error {code} ({name})"),
         None => format!("ClickHouse error {code}"),
     }
 }
 
+/// `code 241 is MEMORY_LIMIT_EXCEEDED`, once for each common code, for the end of a message that lists codes by replica.
+pub(crate) fn error_names(codes: impl IntoIterator<Item = u32>) -> impl Iterator<Item = String> {
+    let codes: BTreeSet<u32> = codes.into_iter().collect();
+    codes.into_iter().filter_map(|code| Some(format!("code {code} is {}", error_name(code)?)))
+}
+
 /// What `errorCodeToName` returns, for the errors that reads and DDL commonly meet.
-fn name(code: u32) -> Option<&'static str> {
+fn error_name(code: u32) -> Option<&'static str> {
     Some(match code {
         16 => "NO_SUCH_COLUMN_IN_TABLE",
         36 => "BAD_ARGUMENTS",
@@ -63,5 +71,7 @@ mod tests {
     fn a_common_code_has_its_name_and_any_other_only_its_number() {
         assert_eq!(server_error(241), "ClickHouse error 241 (MEMORY_LIMIT_EXCEEDED)");
         assert_eq!(server_error(123_456), "ClickHouse error 123456");
+        let names: Vec<String> = error_names([0, 60, 123_456, 60]).collect();
+        assert_eq!(names, ["code 60 is UNKNOWN_TABLE"]);
     }
 }

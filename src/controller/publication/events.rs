@@ -25,7 +25,7 @@ pub(crate) async fn publish(
     let reference = object.object_ref(&());
     for event in of_pass(old, report, tell_news) {
         if let Err(error) = ctx.recorder.publish(&event, &reference).await {
-            tracing::debug!(error = %error, "an event could not be published");
+            tracing::debug!(error = %error, "the operator could not create an event");
         }
     }
 }
@@ -39,11 +39,26 @@ fn of_pass(old: &ClusterPublicationStatus, report: &Report, tell_news: bool) -> 
 /// Only this pass knows which phases it passed.
 fn phases(report: &Report) -> Vec<Event> {
     let passed = |phase: &Phase| {
-        let phase = phase_name(*phase);
         // The recorder's key ignores the note, so the phase is in the reason.
-        normal(&phase, "Publish", format!("the authority record is {phase}"))
+        normal(&phase_name(*phase), "Publish", phase_note(*phase).to_owned())
     };
     report.passed.iter().map(passed).collect()
+}
+
+fn phase_note(phase: Phase) -> &'static str {
+    match phase {
+        Phase::Prepared => "the checks passed, and this publication holds the target's Keeper record",
+        Phase::Dispatching => "the operator is sending the statement that swaps in the new table",
+        Phase::InProgress => "the swap is in the DDL queue",
+        Phase::Committed => "every replica has swapped in the new table",
+        Phase::RetireDispatching => "the operator is renaming the old table before it drops it",
+        Phase::RetirePending => "the RENAME of the old table is in the DDL queue",
+        Phase::DropDispatching => "the operator is dropping the old table",
+        Phase::DropPending => "the DROP of the old table is in the DDL queue",
+        Phase::Completed => "the publication is complete",
+        Phase::Released => "the operator released the Keeper record without a swap",
+        Phase::Abandoned => "a NotApplied verdict ended the publication",
+    }
 }
 
 /// What the status did not say before this pass.
@@ -75,8 +90,10 @@ fn news(old: &ClusterPublicationStatus, report: &Report) -> Vec<Event> {
     }
     if report.end == End::Succeeded && old.outcome != Some(Outcome::Succeeded) {
         let proved = match report.findings.is_empty() {
-            true => "every replica serves the desired generation",
-            false => "published earlier; not every replica was seen to serve it now",
+            true => "every replica serves the new table",
+            false => {
+                "the table was published earlier; the operator could not confirm that every replica still serves it"
+            }
         };
         events.push(normal("Succeeded", "Prove", proved.to_owned()));
     }

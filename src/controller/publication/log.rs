@@ -30,7 +30,7 @@ pub(crate) fn identify(object: &ClusterPublication, operation: &str) {
 
 /// Called as soon as the write is verified, so that phases and statements appear in the order in which they happened.
 pub(crate) fn phase(phase: Phase) {
-    info!(phase = phase_name(phase), "a phase is written to the record");
+    info!(phase = phase_name(phase), "wrote a new phase to the Keeper record");
 }
 
 /// What a pass found that the object does not say yet.
@@ -42,20 +42,20 @@ pub(crate) fn tell(object: &ClusterPublication, report: &Report) {
         let rule = report.findings.first().map(|finding| finding.rule);
         let code = code.as_str();
         match report.end {
-            End::Waiting | End::Gone => info!(code, rule, reason, "waits"),
-            End::Stalled => warn!(code, rule, reason, "does not go on by itself"),
-            End::Failed => warn!(code, rule, reason, "failed"),
-            End::Halted => error!(code, rule, reason, "halted"),
-            End::Succeeded => warn!(code, rule, reason, "has succeeded, but"),
+            End::Waiting | End::Gone => info!(code, rule, reason, "the publication is waiting"),
+            End::Stalled => warn!(code, rule, reason, "the publication is blocked and needs attention"),
+            End::Failed => warn!(code, rule, reason, "the publication failed"),
+            End::Halted => error!(code, rule, reason, "the operator has halted"),
+            End::Succeeded => warn!(code, rule, reason, "the publication succeeded, with a warning"),
         }
     }
     if let Some((cause, reason)) = stuck::reason(report)
         && old.cause.as_deref() != Some(cause.as_str())
     {
-        warn!(cause = cause.as_str(), reason, "the statement does not progress");
+        warn!(cause = cause.as_str(), reason, "the statement is not progressing");
     }
     if report.end == End::Succeeded && old.outcome != Some(Outcome::Succeeded) {
-        info!("succeeded");
+        info!("the publication succeeded");
     }
 }
 

@@ -31,7 +31,7 @@ pub(crate) struct ObjectOwners {
 impl Owners for ObjectOwners {
     async fn witness(&self, root: RootId, version: u64) -> bool {
         if !self.claims.claim(&self.object.uid().unwrap_or_default(), &self.cluster) {
-            tracing::warn!("the PublicationCluster was deleted; nothing begins there");
+            tracing::warn!("the PublicationCluster was deleted; the publication will not start");
             return false;
         }
         let old = self.object.status.clone().unwrap_or_default();
@@ -40,7 +40,7 @@ impl Owners for ObjectOwners {
         match apply_status_over(&self.client, self.object.as_ref(), &shown, &self.version).await {
             Ok(()) => true,
             Err(error) => {
-                tracing::warn!(error = %error, "the witness could not be written");
+                tracing::warn!(error = %error, "the operator could not write the Keeper record's version to the status; it sends no statement until it can");
                 false
             }
         }

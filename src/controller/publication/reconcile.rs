@@ -77,7 +77,9 @@ async fn advance(input: &Input, ctx: &Context) -> kube::Result<Action> {
         return let_go(input, ctx).await;
     }
     if input.state.deleted && conclusion.is_standing_still() && is_given_up(input, ctx, &resolved) {
-        tracing::warn!("an unresolved object goes, as the platform allowed; its record stays");
+        tracing::warn!(
+            "deleting an unresolved publication, as the orphan annotation allows; its Keeper record stays"
+        );
         return let_go(input, ctx).await;
     }
     let deadline_in_ms = input.deadline_ms.map(|at| at.saturating_sub(now().wall_ms));
@@ -115,7 +117,7 @@ async fn release_slot(input: &Input, ctx: &Context) {
     let Ok(operation) = &mut resolved.operation else { return };
     operation.intent.deleted = true;
     if pass::run(input, ctx, &resolved).await.report.passed.contains(&Phase::Released) {
-        tracing::info!("a slot that was left to this ended object is free again");
+        tracing::info!("released the Keeper record that this ended publication still held");
     }
 }
 

@@ -101,13 +101,13 @@ fn asked(object: &PublicationVerdict) -> Result<Asked, Finding> {
     let spec = &object.spec;
     let digest = |text: &str, field: &str| {
         Digest::try_from(text.to_owned())
-            .map_err(|_| invalid(&format!("{field} is not 64 lower-case hex digits")))
+            .map_err(|_| invalid(&format!("{field} must be 64 lower-case hex digits")))
     };
     let evidence = digest(&spec.evidence_digest, "evidenceDigest")?;
     let inventory =
         spec.inventory_digest.as_deref().map(|text| digest(text, "inventoryDigest")).transpose()?;
     let decision = decision(&format!("{:?}", spec.decision), spec.name.as_deref(), inventory)
-        .ok_or_else(|| invalid("name goes with NameCleared alone, inventoryDigest with Rebound alone"))?;
+        .ok_or_else(|| invalid("NameCleared needs name, and Rebound needs inventoryDigest; no other decision takes these fields"))?;
     match (&spec.database, &spec.target, &spec.operation_id, decision) {
         (Some(database), Some(target), Some(operation), decision) => {
             let operation = digest(operation, "operationId")?;
@@ -115,7 +115,7 @@ fn asked(object: &PublicationVerdict) -> Result<Asked, Finding> {
             Ok(Asked::Slot { database, target, operation, decision, evidence })
         }
         (None, None, None, Decision::Rebound(inventory)) => Ok(Asked::Binding { inventory, evidence }),
-        _ => Err(invalid("database, target and operationId name the slot; give all three")),
+        _ => Err(invalid("database, target and operationId identify the Keeper record; set all three")),
     }
 }
 
@@ -225,15 +225,21 @@ pub(crate) fn project(object: &PublicationVerdict, outcome: &Outcome) -> Publica
     let mut c = Conditions::new(&old.conditions, generation, kube_now());
     match outcome {
         Outcome::Applied(slot) => {
-            let message = format!("stored in version {} of the record", slot.version);
+            let message = format!("the verdict is stored in version {} of the Keeper record", slot.version);
             c.set(ConditionType::Applied, true, Word::Stored, &message);
         }
         Outcome::AppliedEarlier => {
-            let message = "stored in an earlier record of this slot, which was taken anew since";
+            let message =
+                "the verdict was stored in the Keeper record, which a later operation has since taken";
             c.set(ConditionType::Applied, true, Word::Stored, message);
         }
         Outcome::Bound => {
-            c.set(ConditionType::Applied, true, Word::Stored, "the facade is bound to the new inventory");
+            c.set(
+                ConditionType::Applied,
+                true,
+                Word::Stored,
+                "the control table is bound to the new set of replicas",
+            );
         }
         Outcome::Refused(finding) => {
             let message = format!("{} ({})", finding.message, finding.rule);
@@ -244,7 +250,12 @@ pub(crate) fn project(object: &PublicationVerdict, outcome: &Outcome) -> Publica
             c.set(ConditionType::Applied, false, finding.code, &message);
         }
         Outcome::Halted => {
-            c.set(ConditionType::Applied, false, ErrorCode::InternalInvariant, "the operator halted (C-4)");
+            c.set(
+                ConditionType::Applied,
+                false,
+                ErrorCode::InternalInvariant,
+                "the operator has halted after a failed safety check (C-4)",
+            );
         }
     }
     PublicationVerdictStatus { observed_generation: generation, conditions: c.finish() }

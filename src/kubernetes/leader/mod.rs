@@ -135,7 +135,7 @@ impl Candidate {
                 self.election.failed(at, true);
             }
             Ok(Err(error)) => self.failed(at, error.to_string()),
-            Err(_) => self.failed(at, "the API server does not answer in time".to_owned()),
+            Err(_) => self.failed(at, "the request to the API server timed out".to_owned()),
         }
         if let Some(until) = self.election.until() {
             self.term.0.store(until, Ordering::SeqCst);
@@ -145,7 +145,7 @@ impl Candidate {
     fn failed(&mut self, at: u64, trouble: String) {
         self.election.failed(at, false);
         if self.trouble.as_ref() != Some(&trouble) {
-            tracing::warn!(error = trouble, "the Lease cannot be read or written; trying again");
+            tracing::warn!(error = trouble, "the Lease cannot be read or written; retrying");
             self.trouble = Some(trouble);
         }
     }
@@ -154,8 +154,8 @@ impl Candidate {
         let Some(over) = self.election.release(now().boot_ms) else { return };
         let within = Duration::from_millis(self.election.timing().renew_ms / 2);
         match tokio::time::timeout(within, self.lease.release(over)).await {
-            Ok(Ok(_)) => tracing::info!("the Lease is given back"),
-            _ => tracing::warn!("the Lease could not be given back; the next one waits until it runs out"),
+            Ok(Ok(_)) => tracing::info!("released the Lease"),
+            _ => tracing::warn!("could not release the Lease; the next leader must wait until it expires"),
         }
     }
 }

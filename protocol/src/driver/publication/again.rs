@@ -10,6 +10,7 @@ use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{Action, Random, ServerUuid};
 use crate::types::limits::{CLEANUP_EPOCHS_MAX, RETIRE_AGAIN_MS, STALLED_REOBSERVE_MS, UNOBSERVED_GRACE_MS};
 use crate::types::rule::Rule;
+use crate::types::server_error::error_names;
 use std::collections::BTreeMap;
 
 /// Ends a pass that these findings stand against.
@@ -44,7 +45,7 @@ pub(super) fn cleanup_pause(
 ) -> Option<(Finding, Requeue)> {
     let Dispatch { action, from, receipt: Some(receipt), .. } = record.last_dispatch()? else { return None };
     let done = match action {
-        Action::Retire => "set aside",
+        Action::Retire => "renamed",
         Action::Drop => "dropped",
         Action::Publish | Action::Bootstrap => return None,
     };
@@ -62,8 +63,10 @@ pub(super) fn cleanup_pause(
         return None;
     }
     let pause = RETIRE_AGAIN_MS << (sent - 1);
+    let legend = error_names(members.iter().filter(bears).map(code));
+    let legend: String = legend.map(|name| format!("; {name}")).collect();
     let message = format!(
-        "the old table was not {done} on {}; statement {} of {CLEANUP_EPOCHS_MAX} follows in {} s",
+        "the old table was not {done} on {}; statement {} of {CLEANUP_EPOCHS_MAX} follows in {} s{legend}",
         failed.join(", "),
         sent + 1,
         pause / 1_000,

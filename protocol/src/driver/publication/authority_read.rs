@@ -32,7 +32,7 @@ pub(crate) fn judge(intent: &Intent, read: &AuthorityRead, stale_ms: u64) -> Res
     let missing = read_failures(&read.failures);
     still_there(intent.root, read)?;
     let Some((server, first)) = read.rows.first() else {
-        return Err(missing.unwrap_or_else(|| unavailable("no member answered")));
+        return Err(missing.unwrap_or_else(|| unavailable("no replica responded")));
     };
     let newest = read.rows.iter().map(|(_, row)| row.as_ref().map(|r| r.version)).max().flatten();
     let (root, shown) = match intent.witnessed {
@@ -40,7 +40,7 @@ pub(crate) fn judge(intent: &Intent, read: &AuthorityRead, stale_ms: u64) -> Res
         None => (None, None),
     };
     if root.is_some_and(|root| root != intent.root) {
-        return Err(lost("the facade's root differs from the one that this object has shown"));
+        return Err(lost("the control table's root differs from status.facadeRoot"));
     }
     under_root(intent.root, read)?;
     // F-2 says every member: one that did not answer may hold the newer record.
@@ -51,16 +51,20 @@ pub(crate) fn judge(intent: &Intent, read: &AuthorityRead, stale_ms: u64) -> Res
     }
     // B-6, F-2: a lost row must be seen on every member, and a lower version must last.
     if shown.is_some() && newest.is_none() {
-        return Err(lost("the row of this operation is gone"));
+        return Err(lost("the Keeper record of this publication is gone"));
     }
     if newest < shown {
         return Err(stale_or(stale_ms, || {
-            lost("every member is below the version that this object has shown")
+            lost(
+                "the Keeper record is older than status.authorityVersion on every replica, so Keeper may have been restored",
+            )
         }));
     }
     if read.rows.iter().any(|(_, row)| row != first) {
         return Err(stale_or(stale_ms, || {
-            unavailable("members read different versions of the record for longer than the bound")
+            unavailable(
+                "replicas keep returning different versions of the Keeper record; check their Keeper connections",
+            )
         }));
     }
     let slot = first.as_ref().map(decode).transpose()?;
@@ -85,7 +89,7 @@ fn decode(row: &VersionedRow) -> Result<Slot, Finding> {
         // A row is restored by its key, under its version.
         let (key, version) = (&row.row.target_key, row.version);
         let message = format!(
-            "target_key {key}, _version {version}: {error}; the record is never overwritten, see docs/operations/recovery.md"
+            "target_key {key}, _version {version}: {error}; the operator will not overwrite this Keeper record, see docs/operations/recovery.md"
         );
         Rule::C9.blocks(ErrorCode::AuthorityMalformed, message)
     })?;
@@ -99,7 +103,11 @@ fn listed(intent: &Intent, slot: &Slot, shown: u64) -> Result<(), Finding> {
         slot.record.operation == intent.operation || recent.iter().any(|r| r.operation == intent.operation);
     let reaches_back = recent.len() < RECENT_OPERATIONS_MAX
         || recent.first().is_some_and(|oldest| oldest.final_version <= shown);
-    if known || !reaches_back { Ok(()) } else { Err(lost("the slot's history does not know this operation")) }
+    if known || !reaches_back {
+        Ok(())
+    } else {
+        Err(lost("the Keeper record's history does not list this operation"))
+    }
 }
 
 /// C-13: re-read within bounds, then block.
@@ -109,14 +117,16 @@ fn stale_or(stale_ms: u64, then: impl FnOnce() -> Finding) -> Finding {
     } else {
         Rule::C13.waits(
             ErrorCode::AuthorityUnavailable,
-            "members read different versions of the record; reading again",
+            "replicas returned different versions of the Keeper record; retrying",
         )
     }
 }
 
 fn lost(what: &str) -> Finding {
-    Rule::F2
-        .blocks(ErrorCode::AuthorityLost, format!("{what}; nothing is done, see docs/operations/recovery.md"))
+    Rule::F2.blocks(
+        ErrorCode::AuthorityLost,
+        format!("{what}; the operator has stopped, see docs/operations/recovery.md"),
+    )
 }
 
 fn unavailable(what: &str) -> Finding {

@@ -10,6 +10,7 @@ mod authority_read;
 mod call;
 mod conclusion;
 mod drop_retry;
+mod explain;
 mod first_look;
 mod object;
 mod observe;

@@ -1,6 +1,7 @@
 //! After the first dispatch: observe, decide, perform (F, G).
 
 use super::again::cleanup_pause;
+use super::explain::explain;
 use super::overdue::Ended;
 use super::prepare::abandoned;
 use super::{
@@ -10,17 +11,14 @@ use super::{
 use crate::authority::read::AuthorityRead;
 use crate::observation::failure::ReadFailure;
 use crate::observation::members::{MembersAnswer, Scope};
-use crate::observation::queue::{HostResult, QueueDoubt, QueueRow, QueueView};
-use crate::record::{Record, Slot};
+use crate::observation::queue::{QueueDoubt, QueueRow, QueueView};
+use crate::record::Slot;
 use crate::strategy;
-use crate::strategy::decision::{Allowance, Decision, Evidence};
+use crate::strategy::decision::{Allowance, Decision};
 use crate::strategy::exchange::classify::{Cause, Classification, CleanupBlock};
-use crate::strategy::exchange::replica::MemberState;
-use crate::types::finding::{Finding, Severity};
-use crate::types::identity::Action;
+use crate::types::finding::Finding;
 use crate::types::limits::{STALLED_REOBSERVE_MS, UNOBSERVED_GRACE_MS};
 use crate::types::phase::Phase;
-use crate::types::rule::Rule;
 use crate::verdict::evidence;
 use std::collections::BTreeMap;
 
@@ -194,62 +192,4 @@ fn may_be_torn(class: Classification) -> bool {
                 CleanupBlock::UnsafeIdentity | CleanupBlock::Evidence(Cause::MemberUnknown)
             )
     )
-}
-
-/// For people: the code, which members are how, and what the queue says of each.
-fn explain(record: &Record, class: Classification, evidence: &Evidence) -> Vec<Finding> {
-    let Some(code) = class.code() else { return Vec::new() };
-    let severity = if class.is_transient() { Severity::Wait } else { Severity::Block };
-    let rule = match class {
-        Classification::CleanupBlocked(CleanupBlock::DropFailed | CleanupBlock::EpochLimit) => Rule::G4,
-        Classification::CleanupBlocked(_) => Rule::G2,
-        Classification::OutcomeUnknown(_) => Rule::D5,
-        _ => Rule::F,
-    };
-    let members: Vec<String> = record
-        .payload
-        .inventory
-        .members
-        .iter()
-        .map(|member| {
-            let state = evidence.states.get(&member.server_uuid).unwrap_or(&MemberState::Unobserved);
-            let statement = statement_result(record, evidence, &member.server_uuid);
-            format!("{} {}{statement}", member.name(), describe(state))
-        })
-        .collect();
-    let cause = class.cause().map(|c| format!("{c}: ")).unwrap_or_default();
-    let drift = evidence.drift.as_ref().map(|d| format!("; {}", d.0)).unwrap_or_default();
-    vec![Finding::new(severity, code, rule.id(), format!("{cause}{}{drift}", members.join(", ")))]
-}
-
-fn describe(state: &MemberState) -> String {
-    match state {
-        MemberState::Unknown(mismatch) => format!("Unknown ({}: {:?})", mismatch.name, mismatch.found),
-        other => other.as_str().to_owned(),
-    }
-}
-
-fn statement_result(
-    record: &Record,
-    evidence: &Evidence,
-    server: &crate::types::identity::ServerUuid,
-) -> String {
-    let Some(dispatch) = record.last_dispatch() else { return String::new() };
-    let which = match dispatch.action {
-        Action::Retire => ", retire",
-        Action::Drop => ", drop",
-        Action::Publish | Action::Bootstrap => "",
-    };
-    let code = match (&dispatch.receipt, evidence.queues.get(&dispatch.epoch)) {
-        (Some(receipt), _) | (None, Some(QueueView::Terminal { receipt, .. })) => {
-            receipt.codes.get(server).copied()
-        }
-        (None, Some(QueueView::InProgress { hosts, .. })) => match hosts.get(server) {
-            Some(HostResult::TerminalSuccess) => Some(0),
-            Some(HostResult::TerminalFailure(code)) => Some(*code),
-            _ => return format!("{which} (statement unfinished)"),
-        },
-        _ => None,
-    };
-    code.map(|code| format!("{which} (code {code})")).unwrap_or_default()
 }

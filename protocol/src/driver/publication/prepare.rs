@@ -254,7 +254,7 @@ impl Driver {
             self.retries.witness_failures = 0;
             return self.check_queue(slot, None);
         }
-        let message = "the object's status could not be written; nothing is dispatched without it";
+        let message = "the operator could not write the object's status, and sends no statement until it can";
         let finding = Rule::C14.waits(ErrorCode::CasConflict, message);
         self.retries.witness_failures = self.retries.witness_failures.saturating_add(1);
         if self.retries.status_is_unwritable() {
@@ -291,11 +291,11 @@ impl Driver {
         let bound = &slot.record.payload.inventory;
         let stranger = read.rows.iter().any(|(server, _)| bound.by_uuid(server).is_none());
         if stranger || read.rows.len() != bound.members.len() {
-            let message = "members: the endpoints reach other servers than the cluster's members; list one URL for each member";
+            let message = "members: the endpoints reach other servers than the cluster's replicas; list one URL for each replica";
             return self.give_up(Rule::D1.blocks(ErrorCode::IncompleteInventory, message), tick);
         }
         if found.slot.as_ref() != Some(slot) {
-            let message = "another worker changed the record first; looking again";
+            let message = "another reconcile changed the Keeper record first; retrying";
             return self.give_up(Rule::D1.waits(ErrorCode::CasConflict, message), tick);
         }
         if let Err(finding) = bound_to(bound, &self.facades) {
@@ -359,6 +359,6 @@ impl Driver {
 pub(super) fn abandoned() -> Finding {
     Rule::J2.blocks(
         ErrorCode::OutcomeUnknown,
-        "ended by verdict as not applied; publish again under a fresh candidate name",
+        "a NotApplied verdict ended the publication; publish again under a new candidate name",
     )
 }

@@ -168,18 +168,19 @@ pub(super) fn drifted(slot: &Slot, answer: &MembersAnswer) -> Option<Finding> {
     if answer.members.iter().all(is) {
         return read_failures(&answer.failures).map(|unread| {
             let message = format!(
-                "{}; so it is not known whether every member still serves what this operation published",
+                "{}; so the operator cannot confirm that every replica still serves the published table",
                 unread.message
             );
             Finding::new(unread.severity, unread.code, Rule::H2.id(), message).remedied(unread.remedy)
         });
     }
-    let message = format!("target: {target} is no longer the generation that this operation published");
+    let message = format!("target: {target} is no longer the table that this operation published");
     Some(Rule::H2.blocks(ErrorCode::IdentityDrift, message))
 }
 
 fn under_way(slot: &Slot) -> Finding {
-    let message = format!("this very operation holds the slot ({}); see its status", slot.record.phase);
+    let message =
+        format!("this publication already holds the Keeper record ({}); see its status", slot.record.phase);
     Rule::C8.waits(ErrorCode::AuthorityConflict, message).remedied(remedies::UNDER_WAY)
 }
 
@@ -193,7 +194,7 @@ pub(super) fn expired(intent: &Intent) -> Option<Finding> {
 pub(super) fn held_by(slot: &Slot) -> Finding {
     let owner = &slot.record.payload.owner;
     let message = format!(
-        "the slot is held by {}/{} (operation {}, {})",
+        "the target's Keeper record is held by {}/{} (operation {}, {})",
         owner.namespace,
         owner.name,
         slot.record.operation.short(),

@@ -72,18 +72,18 @@ impl Driver {
         let (slot, permit) = match result {
             CasResult::Verified(slot, permit) => (*slot, permit),
             CasResult::Conflict => {
-                let finding = Rule::C5
-                    .waits(ErrorCode::CasConflict, "another worker changed the record first; looking again");
+                let finding = Rule::C5.waits(
+                    ErrorCode::CasConflict,
+                    "another reconcile changed the Keeper record first; retrying",
+                );
                 return self.give_up(finding, tick);
             }
             CasResult::Refused => {
-                let message =
-                    "the server refused the authority statement; check grants and settings of the user";
+                let message = "ClickHouse refused the write to the control table; check the grants and settings of the operator's user";
                 return self.give_up(Rule::C4.blocks(ErrorCode::AccessDenied, message), tick);
             }
             CasResult::OutcomeUnknown => {
-                let message =
-                    "the answer of an authority statement was lost; it is never sent again, the record tells";
+                let message = "the Keeper write got no response; the operator will re-read the record";
                 return self.give_up(Rule::C7.waits(ErrorCode::CasOutcomeUnknown, message), tick);
             }
             CasResult::OneShotViolation => return self.halt(),

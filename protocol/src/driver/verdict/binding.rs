@@ -98,7 +98,7 @@ where
         return Outcome::Bound;
     }
     if afresh.digest() != seen {
-        let message = "the evidence is no longer what the verdict names; look again and decide anew";
+        let message = "the evidence has changed since the verdict was written; run `inspect` again and create a new verdict";
         return Outcome::Refused(Rule::J1.blocks(ErrorCode::VerdictStale, message));
     }
     ensure(name.root, &named, memory, ports).await.unwrap_or(Outcome::Bound)
@@ -141,7 +141,12 @@ where
     if answer.transport_calls != 1 {
         return Some(Outcome::Halted);
     }
-    let unproved = || Rule::C7.waits(ErrorCode::CasOutcomeUnknown, "the binding row is not proved yet");
+    let unproved = || {
+        Rule::C7.waits(
+            ErrorCode::CasOutcomeUnknown,
+            "the write of the binding row is not confirmed yet; retrying",
+        )
+    };
     match answer.outcome {
         MutationOutcome::Refused => return Some(wait(access_denied(), memory)),
         MutationOutcome::Conflict | MutationOutcome::Unknown => return Some(wait(unproved(), memory)),
@@ -159,6 +164,6 @@ where
 fn row(root: RootId, read: &AuthorityRead) -> Result<(ServerUuid, VersionedRow), Finding> {
     match (read.rows.first(), agreed_row(root, read)?) {
         (Some((server, _)), Some(row)) => Ok((server.clone(), row.clone())),
-        _ => Err(Rule::B5.waits(ErrorCode::AuthorityUnavailable, "the facade has no binding row yet")),
+        _ => Err(Rule::B5.waits(ErrorCode::AuthorityUnavailable, "the control table has no binding row yet")),
     }
 }

@@ -106,9 +106,10 @@ where
     let running = running(record, ports.processes).await;
     let members = ports.catalog.members(&ask(name, record)).await;
     if agreed(name.root, &ports.control.read_all(&key).await)?.as_ref() != Some(&slot) {
-        return Err(
-            Rule::F.waits(ErrorCode::CasConflict, "the record moved while it was looked at; looking again")
-        );
+        return Err(Rule::F.waits(
+            ErrorCode::CasConflict,
+            "the Keeper record changed while the operator read the replicas; retrying",
+        ));
     }
     let deadlines_past = deadlines_past(record, deadlines, memory, now);
     let inventory = inventory(&name.cluster, name.declared_internal_replication, &members);
@@ -133,7 +134,9 @@ where
     let afresh = match look(name, deadlines, memory, ports).await {
         Ok(Some(afresh)) => afresh,
         Ok(None) => {
-            return Outcome::Refused(Rule::J1.blocks(ErrorCode::VerdictStale, "there is no such slot"));
+            return Outcome::Refused(
+                Rule::J1.blocks(ErrorCode::VerdictStale, "this target has no Keeper record"),
+            );
         }
         Err(finding) => return wait(finding, memory),
     };
@@ -173,7 +176,7 @@ where
     P: Processes,
 {
     let Some(server) = afresh.members.members.first().map(|m| m.server_uuid.clone()) else {
-        return wait(Rule::B2.waits(ErrorCode::EndpointUnavailable, "no member answered"), memory);
+        return wait(Rule::B2.waits(ErrorCode::EndpointUnavailable, "no replica responded"), memory);
     };
     let (cas, mutation) = PendingCas::swap(&afresh.slot, record, None, server.clone(), now);
     let answer: MutationAnswer = ports.control.mutate(&server, &mutation).await;
@@ -190,10 +193,10 @@ where
         CasResult::Refused => wait(access_denied(), memory),
         // The record tells: the verdict is noted there, or its evidence is stale now.
         CasResult::Conflict => {
-            wait(Rule::C5.waits(ErrorCode::CasConflict, "the record changed; looking again"), memory)
+            wait(Rule::C5.waits(ErrorCode::CasConflict, "the Keeper record has changed; retrying"), memory)
         }
         CasResult::OutcomeUnknown => {
-            let message = "the answer of the authority statement was lost; the record tells";
+            let message = "the Keeper write got no response; the operator will re-read the record";
             wait(Rule::C7.waits(ErrorCode::CasOutcomeUnknown, message), memory)
         }
     }
@@ -201,7 +204,7 @@ where
 
 /// Nothing was written; whoever grants the right need not decide anew.
 fn access_denied() -> Finding {
-    let message = "the server refused the authority statement; check grants and settings of the user";
+    let message = "ClickHouse refused the write to the control table; check the grants and settings of the operator's user";
     Rule::C4.waits(ErrorCode::AccessDenied, message)
 }
 
@@ -212,11 +215,13 @@ fn agreed_row(root: RootId, read: &AuthorityRead) -> Result<Option<&VersionedRow
         return Err(finding);
     }
     let Some((_, first)) = read.rows.first() else {
-        return Err(Rule::B2.waits(ErrorCode::EndpointUnavailable, "no member answered"));
+        return Err(Rule::B2.waits(ErrorCode::EndpointUnavailable, "no replica responded"));
     };
     if read.rows.iter().any(|(_, row)| row != first) {
-        return Err(Rule::C13
-            .waits(ErrorCode::AuthorityUnavailable, "members read different versions; reading again"));
+        return Err(Rule::C13.waits(
+            ErrorCode::AuthorityUnavailable,
+            "replicas returned different versions of the Keeper record; retrying",
+        ));
     }
     Ok(first.as_ref())
 }

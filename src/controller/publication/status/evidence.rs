@@ -164,7 +164,7 @@ fn result_word(result: HostResult) -> StatementResult {
 fn message(state: &MemberState) -> Option<String> {
     match state {
         MemberState::Unknown(m) => Some(cut(&format!("{}: {:?}", m.name, m.found), MESSAGE_BYTES_MAX)),
-        MemberState::Unobserved => Some("does not answer".to_owned()),
+        MemberState::Unobserved => Some("does not respond".to_owned()),
         _ => None,
     }
 }

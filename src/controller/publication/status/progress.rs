@@ -1,12 +1,13 @@
-//! What a status says while cleanup waits and nothing is wrong.
+//! What a status says while the operator waits for a statement and nothing is wrong.
 
 use publication_protocol::driver::{End, Report};
 use publication_protocol::phase::Phase;
 
-/// The step that cleanup is at; empty outside of cleanup.
-pub(crate) fn cleanup(report: &Report) -> &'static str {
+/// The step that the publication is waiting in; empty before the first statement.
+pub(crate) fn step(report: &Report) -> &'static str {
     let waiting = report.slot.as_ref().filter(|_| report.end == End::Waiting);
     match waiting.map(|slot| slot.record.phase) {
+        Some(Phase::Dispatching | Phase::InProgress) => "waiting for every replica to finish the swap",
         Some(Phase::Committed) => {
             "every replica serves the new table; the old table is not renamed or dropped yet"
         }

@@ -18,7 +18,7 @@ use publication_protocol::record::Record;
 use publication_protocol::replica::MemberState;
 
 /// Stands before what is said of a deleted object.
-const UNRESOLVED: &str = "deleted, but unresolved: ";
+const UNRESOLVED: &str = "the deletion is blocked: ";
 
 /// Reasons to wait although nothing is wrong.
 pub(crate) const HELD: [Word; 3] = [Word::Suspended, Word::Stopping, Word::Waiting];
@@ -113,15 +113,17 @@ fn said(facts: &Facts<'_>, room: Room) -> Said {
         return Said { gate: None, reason, text };
     }
     let (reason, text) = match &report.held {
-        Some(Held::Suspended) => {
-            (Word::Suspended, "the PublicationCluster is suspended; nothing new is dispatched".to_owned())
-        }
+        Some(Held::Suspended) => (
+            Word::Suspended,
+            "the PublicationCluster is suspended; the operator sends no new statements".to_owned(),
+        ),
         Some(Held::Stopping) => (
             Word::Stopping,
-            "the operator is stopping, or a failed check has halted it; nothing new is dispatched".to_owned(),
+            "the operator is stopping, or has halted after a failed safety check; it sends no new statements"
+                .to_owned(),
         ),
-        Some(Held::Behind(older)) => (Word::Waiting, format!("{older} was there first and goes first")),
-        None => (Word::Progressing, progress::cleanup(report).to_owned()),
+        Some(Held::Behind(older)) => (Word::Waiting, format!("{older} is ahead in line for this target")),
+        None => (Word::Progressing, progress::step(report).to_owned()),
     };
     Said { gate: report.held.as_ref().map(|_| Gate::Slot), reason: reason.into(), text }
 }
@@ -160,14 +162,19 @@ pub(crate) fn is_kept_out(status: &ClusterPublicationStatus) -> bool {
 }
 
 fn converged(c: &mut Conditions<'_>) {
-    c.set(ConditionType::CandidateConverged, true, Word::Converged, "complete and healthy on every member");
+    c.set(
+        ConditionType::CandidateConverged,
+        true,
+        Word::Converged,
+        "the candidate is complete and healthy on every replica",
+    );
 }
 
 fn acquired(c: &mut Conditions<'_>, phase: Phase) {
     let (reason, text) = if phase.is_final() {
-        (Word::Ended, "this operation held the target's slot until its end")
+        (Word::Ended, "this publication held the target's Keeper record until it ended")
     } else {
-        (Word::Acquired, "this operation holds the target's slot")
+        (Word::Acquired, "this publication holds the target's Keeper record")
     };
     c.set(ConditionType::SlotAcquired, true, reason, text);
 }
@@ -187,7 +194,7 @@ fn before(c: &mut Conditions<'_>, facts: &Facts<'_>, said: &Said) {
             c.not_reached(SlotAcquired);
         }
         Some(Gate::Converged) => {
-            c.set(Admitted, false, Word::Waiting, "waits for CandidateConverged");
+            c.set(Admitted, false, Word::Waiting, "waiting for the candidate; see CandidateConverged");
             c.set(CandidateConverged, false, reason, text);
             c.not_reached(SlotAcquired);
         }
@@ -208,9 +215,14 @@ fn before(c: &mut Conditions<'_>, facts: &Facts<'_>, said: &Said) {
             c.keep_or_not_reached(Admitted);
             c.keep_or_not_reached(CandidateConverged);
             if facts.release_pending {
-                c.unknown(SlotAcquired, Word::ReleasePending, "nothing was dispatched; a slot that was only prepared is released as soon as the record can be read");
+                c.unknown(SlotAcquired, Word::ReleasePending, "no statement was sent; the operator will release the Keeper record as soon as it can read it");
             } else {
-                c.set(SlotAcquired, false, Word::Released, "nothing was dispatched, and no slot is held");
+                c.set(
+                    SlotAcquired,
+                    false,
+                    Word::Released,
+                    "no statement was sent, and this publication does not hold the Keeper record",
+                );
             }
         }
         None => {
@@ -242,7 +254,9 @@ fn holding(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>, room: Roo
     let (completed, outcomes) = (record.phase == Phase::Completed, outcomes(record, facts, room));
     let published = !report.states.is_empty() && report.states.values().all(MemberState::is_published);
     if completed || published {
-        let proved = "proved on every replica before the record was completed".to_owned();
+        let proved =
+            "the operator verified the new table on every replica before it completed the publication"
+                .to_owned();
         let text = if outcomes.is_empty() { proved } else { outcomes };
         c.set(ConditionType::ReplicasCommitted, true, Word::Committed, &text);
     } else if outcomes.is_empty() {
@@ -267,16 +281,22 @@ fn was_sent(record: &Record, facts: &Facts<'_>) -> bool {
 fn cleaned_up(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>) {
     let by_verdict = record.payload.verdicts.iter().any(|v| v.decision == "Committed");
     let (is, reason, text): (bool, Reason, &str) = match record.phase {
-        Phase::Completed if by_verdict => {
-            (true, Word::ByVerdict.into(), "the renamed predecessor is left to who decided")
-        }
-        Phase::Completed if record.payload.predecessor.is_none() => {
-            (true, Word::Completed.into(), "nothing was replaced")
-        }
-        Phase::Completed => (true, Word::Completed.into(), "the predecessor is gone from every replica"),
-        Phase::Abandoned => {
-            (false, Word::Abandoned.into(), "ended by verdict as not applied; nothing is cleaned up")
-        }
+        Phase::Completed if by_verdict => (
+            true,
+            Word::ByVerdict.into(),
+            "a verdict ended the publication; check the renamed old table and drop it yourself",
+        ),
+        Phase::Completed if record.payload.predecessor.is_none() => (
+            true,
+            Word::Completed.into(),
+            "the target did not exist before, so there is no old table to drop",
+        ),
+        Phase::Completed => (true, Word::Completed.into(), "the old table is gone from every replica"),
+        Phase::Abandoned => (
+            false,
+            Word::Abandoned.into(),
+            "a NotApplied verdict ended the publication; the operator drops no table",
+        ),
         _ => {
             let cause = facts.report.class.and_then(Reason::cause);
             (false, cause.unwrap_or(Word::Pending.into()), "")
@@ -302,7 +322,7 @@ fn outcomes(record: &Record, facts: &Facts<'_>, room: Room) -> String {
 
 /// F-2: completed, and another operation has the slot by now.
 fn listed(c: &mut Conditions<'_>) {
-    const TEXT: &str = "the slot's history lists this operation as completed";
+    const TEXT: &str = "the Keeper record's history lists this publication as completed";
     c.admitted(&[]);
     converged(c);
     c.set(ConditionType::SlotAcquired, true, Word::Ended, TEXT);
@@ -320,8 +340,10 @@ fn summary(
 ) {
     let (reason, text) = (said.reason, said.text.as_str());
     let (good, proved): (Reason, String) = match repeated(old, facts) {
-        Some(first) => (Word::AlreadyPublished.into(), format!("{first}; nothing was performed again")),
-        None => (Word::Published.into(), "proved on every replica".to_owned()),
+        Some(first) => (Word::AlreadyPublished.into(), format!("{first}; the operator did not repeat it")),
+        None => {
+            (Word::Published.into(), "the new table was published and verified on every replica".to_owned())
+        }
     };
     // H-2: published once; what it is by now is another matter.
     let but = !facts.report.findings.is_empty();
@@ -332,7 +354,7 @@ fn summary(
             c.set(ConditionType::Ready, true, if but { reason } else { good }, text);
         }
         Some(Outcome::Failed | Outcome::Blocked) => {
-            c.set(ConditionType::Succeeded, false, reason, "see Ready");
+            c.set(ConditionType::Succeeded, false, reason, "see the Ready condition");
             c.set(ConditionType::Ready, false, reason, text);
             c.set(ConditionType::Stalled, true, reason, text);
         }
@@ -349,13 +371,12 @@ fn summary(
 /// H-2: that another object published this, if one did. A slot that has gone on does not say which one.
 fn repeated(old: &ClusterPublicationStatus, facts: &Facts<'_>) -> Option<String> {
     let Some(slot) = &facts.report.slot else {
-        const EARLIER: &str =
-            "an earlier object published this, and another operation has had the slot since";
+        const EARLIER: &str = "an earlier object published this candidate, and another operation has used the Keeper record since";
         return (!old.holds_slot()).then(|| EARLIER.to_owned());
     };
     let owner = &slot.record.payload.owner;
     let other = facts.uid.as_deref().is_some_and(|uid| uid != owner.uid);
-    other.then(|| format!("{}/{} published this", owner.namespace, owner.name))
+    other.then(|| format!("{}/{} published this candidate", owner.namespace, owner.name))
 }
 
 #[cfg(test)]

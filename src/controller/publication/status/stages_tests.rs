@@ -134,7 +134,7 @@ fn after_completion_every_stage_says_how_it_ended() {
         ("True", "Completed"),
     ]);
     assert_eq!(stages(&status), wanted);
-    assert_eq!(message(&status, "Succeeded"), "proved on every replica");
+    assert_eq!(message(&status, "Succeeded"), "the new table was published and verified on every replica");
     // Told by the record alone, after a status that was written in between.
     let between =
         of(record_in(Phase::InProgress, 2), End::Waiting, [MemberState::Committed, MemberState::Pending]);
