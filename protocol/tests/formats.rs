@@ -51,7 +51,7 @@ fn fence(world: &World) {
     }
 }
 
-// proves: C-9
+// proves: C-9, O-1
 #[test]
 fn format_2_stores_each_generation_once_and_an_identity_for_each_member() {
     let payload = |record: Record| serde_json::from_str::<Value>(&record.encode().payload).expect("JSON");
@@ -82,7 +82,7 @@ fn the_format_changes_no_receipt_and_no_evidence_digest() {
     }
 }
 
-// proves: C-9
+// proves: C-9, O-1
 #[test]
 fn a_row_that_this_operator_cannot_write_back_is_left_alone() {
     let newer: [(&str, Edit); 7] = [
@@ -107,7 +107,7 @@ fn a_row_that_this_operator_cannot_write_back_is_left_alone() {
     }
 }
 
-// proves: C-9
+// proves: C-9, O-1
 #[test]
 fn identities_that_do_not_fit_the_members_are_malformed() {
     let malformed: [(&str, Edit); 6] = [
@@ -132,7 +132,7 @@ fn identities_that_do_not_fit_the_members_are_malformed() {
     assert_eq!(Record::decode(&with_payload(row, payload)), refused);
 }
 
-// proves: C-9
+// proves: C-9, O-1
 #[test]
 fn each_format_has_its_own_size_limit() {
     for (format, limit) in [(1, RECORD_BYTES_MAX), (2, RECORD_V2_BYTES_MAX)] {
@@ -147,7 +147,7 @@ fn each_format_has_its_own_size_limit() {
     }
 }
 
-// proves: B-5
+// proves: B-5, O-2
 #[test]
 fn the_fence_upgrades_only_an_older_row_of_the_same_binding() {
     let world = unfenced_world();
@@ -168,7 +168,7 @@ fn the_fence_upgrades_only_an_older_row_of_the_same_binding() {
     assert_eq!(binding.upgrade(&new), None);
 }
 
-// proves: C-9, B-5
+// proves: O-1, O-2
 #[test]
 fn format_2_is_written_only_behind_the_fence() {
     let world = unfenced_world();
@@ -181,7 +181,7 @@ fn format_2_is_written_only_behind_the_fence() {
     assert_eq!(written_formats(&world), [2; 5]);
 }
 
-// proves: C-9
+// proves: C-9, O-1
 #[test]
 fn an_operation_keeps_the_format_that_it_began_in() {
     let world = unfenced_world();

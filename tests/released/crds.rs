@@ -27,6 +27,7 @@ async fn remove_status_field(kubernetes: &ControlPlane) {
     served.await.unwrap();
 }
 
+// proves: O-2
 #[tokio::test(flavor = "multi_thread")]
 async fn the_operator_is_ready_only_after_the_current_crds_are_applied() {
     let work = WorkDir::new("released-crds").unwrap();

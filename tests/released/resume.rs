@@ -2,6 +2,7 @@
 
 use super::records::slots;
 use super::servers::{Servers, Tables};
+use super::{stored, text};
 use publication_protocol::driver::{End, Memory, Report};
 use publication_protocol::intent::Intent;
 use publication_protocol::limits::Deadlines;
@@ -49,7 +50,7 @@ async fn resume(slot: &Slot, servers: &Servers) -> Report {
     report
 }
 
-// proves: C-9, D-2
+// proves: C-9, D-2, O-1
 #[tokio::test]
 async fn every_phase_is_finished_without_a_second_exchange() {
     let mut ends = Vec::new();
@@ -97,4 +98,19 @@ async fn every_phase_is_finished_without_a_second_exchange() {
     }
     let count = |end: End| ends.iter().filter(|found| **found == end).count();
     assert_eq!([End::Succeeded, End::Failed, End::Stalled].map(count), [50, 3, 1]);
+}
+
+/// A verdict that was written before the upgrade quotes the digest that the release showed.
+// proves: J-1, O-1
+#[tokio::test]
+async fn a_blocked_operation_keeps_its_evidence_digest() {
+    let objects = stored("clusterpublications");
+    let mut statuses = objects.iter().map(|object| &object["status"]);
+    let shown = statuses.find(|status| status["error"]["code"] == "PARTIAL_TERMINAL").unwrap();
+    let is_shown = |slot: &Slot| {
+        shown["operationId"] == slot.record.operation.to_string() && shown["authorityVersion"] == slot.version
+    };
+    let slot = slots().into_iter().find(is_shown).unwrap();
+    let report = resume(&slot, &Servers::of(&slot)).await;
+    assert_eq!(report.evidence.unwrap().to_string(), text(&shown["evidenceDigest"]));
 }

@@ -71,6 +71,7 @@ async fn set_cluster_conditions(s: &Stage, conditions: &Value) -> Result<()> {
 }
 
 /// The cache has a Ready PublicationCluster when a version arrives that does not decode.
+// proves: O-2
 async fn undecodable_cluster(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
     let conditions = s.env.wait_cluster_ready(SOON).await?["status"]["conditions"].take();

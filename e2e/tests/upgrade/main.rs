@@ -140,7 +140,7 @@ async fn assert_released_operator_refuses(env: &mut Environment) {
     assert_eq!((env.slots().await.unwrap(), binding_format(env).await.as_str()), (before, "2"));
 }
 
-// proves: C-9, B-5, D-2
+// proves: O-1, O-2, D-2
 #[tokio::test(flavor = "multi_thread")]
 async fn todays_operator_finishes_what_the_release_left_in_each_phase() {
     let mut env = start_released().await;
