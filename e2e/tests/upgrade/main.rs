@@ -8,12 +8,13 @@ mod phases;
 use phases::STOPS;
 use publication_e2e::ddl::count_kind;
 use publication_e2e::evidence::{Slot, check_one_shot};
-use publication_e2e::kubernetes::{GROUP, Kind};
+use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, condition};
 use publication_e2e::operator::OperatorLaunch;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{Environment, Options, Result, paths};
 use serde_json::{Value, json};
+use std::path::Path;
 use std::time::Duration;
 
 const SOON: Duration = Duration::from_secs(180);
@@ -43,25 +44,25 @@ async fn exchanges(env: &Environment, database: &str) -> usize {
     count_kind(&entries, "EXCHANGE", None)
 }
 
-/// Ends a publication whose EXCHANGE never reached a server. No operator can tell that from a late one, so a person decides.
-async fn verdict_not_applied(env: &Environment, database: &str) {
-    let name = publication(database).name;
+/// Ends a publication whose EXCHANGE never reached a server. No operator can tell that from a late one, so a person renames
+/// the candidate away and decides, with the command-line tool of this `program`.
+async fn verdict_not_applied(env: &Environment, program: &Path, database: &str) {
+    let Publication { name, candidate, .. } = publication(database);
     let blocked = env.wait_outcome(SPACE, &name, "Blocked", SOON).await.unwrap();
     let status = &blocked["status"];
     assert_eq!(
         (&status["error"]["code"], &status["cause"]),
         (&json!("OUTCOME_UNKNOWN"), &json!("EntryNotFound"))
     );
-    let verdict = json!({
-        "apiVersion": format!("{GROUP}/v1alpha1"), "kind": "PublicationVerdict",
-        "metadata": {"name": name, "namespace": PLATFORM},
-        "spec": {
-            "clusterRef": {"name": CLUSTER_OBJECT}, "database": database, "target": TARGET,
-            "operationId": status["operationId"], "evidenceDigest": status["evidenceDigest"],
-            "decision": "NotApplied", "reason": "the statement never reached a server",
-        },
-    });
-    env.apply(&verdict).await.unwrap();
+    let rename = format!("RENAME TABLE {database}.{candidate} TO {database}.private");
+    env.cluster.sql_everywhere(&rename).await.unwrap();
+    let mut adjudicate = tokio::process::Command::new(program);
+    adjudicate
+        .args(["adjudicate", "--yes", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM])
+        .args(["--database", database, "--target", TARGET])
+        .args(["--decision", "NotApplied", "--reason", "the statement never reached a server"])
+        .env("KUBECONFIG", env.control_plane.kubeconfig());
+    paths::output(&mut adjudicate, None).await.unwrap();
     let failed = |object: &Value| (object["status"]["outcome"] == "Failed").then_some(());
     env.wait_for(Kind::Publication, SPACE, &name, SOON, "Failed by verdict", failed).await.unwrap();
 }
@@ -167,7 +168,7 @@ async fn todays_operator_finishes_what_the_release_left_in_each_phase() {
         assert_finished(&env, database, record).await;
     }
     // The EXCHANGE of these two never arrived. It is not sent again; the job ends with a verdict and a fresh candidate.
-    verdict_not_applied(&env, "shop_unsent").await;
+    verdict_not_applied(&env, &paths::operator().unwrap(), "shop_unsent").await;
     for database in ["shop_unsent", "shop_abandoned"] {
         assert_eq!(exchanges(&env, database).await, 0, "{database}");
         assert_eq!(env.cluster.counts(database, TARGET).await.unwrap(), [3, 3], "{database}");

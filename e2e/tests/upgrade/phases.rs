@@ -1,10 +1,10 @@
 //! Drives the released operator into each phase of the record, one database for each, and keeps it there.
 
 use crate::{SOON, SPACE, TARGET, publication, slot, verdict_not_applied};
-use publication_e2e::Environment;
 use publication_e2e::ddl::DdlEntry;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, Installed, Rule, StatementKind};
+use publication_e2e::{Environment, paths};
 
 /// The databases, each with the phase that the released operator leaves its record in.
 pub const STOPS: [(&str, &str); 12] = [
@@ -46,8 +46,10 @@ async fn publish(env: &Environment, database: &str) {
 
 /// Returns when every record is in the phase that [`STOPS`] gives it. The DDL worker of member 1 is then paused.
 pub async fn reach_all(env: &Environment) {
-    for (database, phase) in STOPS {
-        freeze_unless_final(env, database, phase);
+    for (database, phase) in
+        STOPS.into_iter().filter(|(_, phase)| !["COMPLETED", "ABANDONED"].contains(phase))
+    {
+        freeze(env, database, phase);
     }
     // These two take longest: the operator waits for the entry until its deadline.
     for database in ["shop_abandoned", "shop_unsent"] {
@@ -59,7 +61,7 @@ pub async fn reach_all(env: &Environment) {
     }
     release(env, "shop_released").await;
     commit(env, "shop_committed").await;
-    verdict_not_applied(env, "shop_abandoned").await;
+    verdict_not_applied(env, &paths::released_operator().unwrap(), "shop_abandoned").await;
     env.wait_outcome(SPACE, &publication("shop_completed").name, "Succeeded", SOON).await.unwrap();
     for (database, phase) in STOPS.into_iter().filter(|(_, phase)| !is_pending(phase)) {
         reached(env, database, phase).await;
@@ -72,12 +74,6 @@ pub async fn reach_all(env: &Environment) {
 
 fn is_pending(phase: &str) -> bool {
     matches!(phase, "IN_PROGRESS" | "RETIRE_PENDING" | "DROP_PENDING")
-}
-
-fn freeze_unless_final(env: &Environment, database: &str, phase: &str) {
-    if !matches!(phase, "COMPLETED" | "ABANDONED") {
-        freeze(env, database, phase);
-    }
 }
 
 /// The candidate is rebuilt after PREPARED, so the operator releases the record.
