@@ -266,7 +266,7 @@ spec:
                 type: integer
               suspend:
                 default: false
-                description: If true, the operator starts no new publications, for example during a ClickHouse upgrade. Running ones continue.
+                description: If true, the operator sends no new statements, not even for cleanup. Statements that were already sent still finish.
                 type: boolean
               tls:
                 description: TLS settings. Without `caRef`, the certificate of an https endpoint must be signed by a public CA.

@@ -88,7 +88,7 @@ pub struct PublicationClusterSpec {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 256))]
     pub accept_authority_loss: String,
-    /// If true, the operator starts no new publications, for example during a ClickHouse upgrade. Running ones continue.
+    /// If true, the operator sends no new statements, not even for cleanup. Statements that were already sent still finish.
     #[serde(default)]
     pub suspend: bool,
 }

@@ -168,11 +168,11 @@ fn remedy(missing: Capability, database: &str) -> String {
                 .to_owned()
         }
         Capability::QueueSettings => {
-            "Grant the user SELECT on system.distributed_ddl_queue, and run a tested version (24.8 to 26.9)."
+            "Grant the user SELECT on system.distributed_ddl_queue, and run a supported version (24.8 to 26.9)."
                 .to_owned()
         }
         Capability::Version => {
-            "Run a tested version (24.8 to 26.9), or add this version to spec.accept.untestedVersions."
+            "Run a supported version (24.8 to 26.9), or add this version to spec.accept.untestedVersions."
                 .to_owned()
         }
     }
