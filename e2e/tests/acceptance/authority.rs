@@ -21,6 +21,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("authority_foreign_facade_on_one_member", 2, |s| Box::pin(foreign_facade(s))),
     ("authority_stale_read_dispatches_nothing", 2, |s| Box::pin(stale_read(s))),
     ("authority_binding_is_read_at_each_admission", 2, |s| Box::pin(bound_elsewhere(s))),
+    ("authority_binding_of_format_1_is_upgraded", 2, |s| Box::pin(binding_upgraded(s))),
     ("authority_restored_from_an_older_state", 2, |s| Box::pin(restored_older(s))),
     ("authority_binding_row_gone", 2, |s| Box::pin(binding_row_gone(s))),
     ("authority_lost_and_accepted", 2, |s| Box::pin(lost_and_accepted(s))),
@@ -239,6 +240,26 @@ async fn bound_elsewhere(s: &mut Stage) -> Result<()> {
     s.cluster_says("FacadeReady", "True", "Agreed").await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(5).await
+}
+
+/// The binding row is as release 0.1.0 left it. The next probe rewrites it once.
+// proves: O-2
+async fn binding_upgraded(s: &mut Stage) -> Result<()> {
+    let row = format!("WHERE target_key = '{FACADE_KEY}'");
+    let read = format!("SELECT payload, _version FROM {FACADE} {row}");
+    let before = s.env.cluster.rows(0, &read).await?.concat();
+    let old = literal(&before[0].replace("\"schema\":2", "\"schema\":1"));
+    let set = format!("payload = {old}, payload_sha256 = lower(hex(SHA256({old})))");
+    s.env.cluster.sql(0, &format!("ALTER TABLE {FACADE} UPDATE {set} {row}")).await?;
+    s.run_sh("look-at-cluster", &[]).await?;
+    let version: u64 = before[1].parse().context("the row's version")?;
+    let upgraded = [before[0].clone(), (version + 2).to_string()];
+    eventually(SOON, "format 2 again", || async {
+        let now = s.env.cluster.rows(1, &read).await?.concat();
+        Ok(Seen::when(now == upgraded, format!("{now:?}")))
+    })
+    .await?;
+    s.env.wait_cluster_ready(SOON).await.map(|_| ())
 }
 
 /// Keeper came back from before one publication; another one's record is as new as it was.
