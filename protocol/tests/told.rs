@@ -79,7 +79,7 @@ fn three_members_are_named_and_more_are_counted() {
         (stuck(&waited).message(), older.to_string())
     };
     let (three, behind_three) = of(3);
-    assert!(!three.contains("3 members") && !three.contains('…'), "{three}");
+    assert!(!three.contains("3 replicas") && !three.contains('…'), "{three}");
     assert!(behind_three.ends_with("replica 3 Active)"), "{behind_three}");
     let (five, behind_five) = of(5);
     assert!(five.contains("waiting for 5 replicas: ") && five.ends_with('…'), "{five}");
