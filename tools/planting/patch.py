@@ -50,7 +50,9 @@ def common_prefix(left: list[str], right: list[str]) -> int:
 
 def locate(bug: Bug, edit: Edit, files: dict[Path, Code]) -> tuple[Path, Change]:
     """Only the tokens that differ are changed, so that several bugs can share an anchor."""
-    find, replace = (Code(text.strip().removesuffix(",")) for text in (edit.find, edit.replace))
+    # A comma at the end of the anchor may be a trailing one in the source. It stays there either way.
+    comma = "," if edit.find.strip().endswith(",") else ""
+    find, replace = (Code(text.strip().removesuffix(comma)) for text in (edit.find, edit.replace))
     places = [(path, index) for path, code in files.items() for index in code.occurrences(find)]
     if len(places) != 1:
         where = "".join(f"\n    in {path.relative_to(ROOT)}" for path, _ in places)

@@ -20,6 +20,12 @@ class Patching(unittest.TestCase):
         result = planted("if f(\n    a, // why\n    b,\n) { x }", A=("if f(a, b)", "if f(a, b) && !PLANTED"))
         self.assert_same_code(result, 'if f(a, b) && !crate::planted("A") { x }')
 
+    def test_match_arms_keep_their_commas(self) -> None:
+        result = planted(
+            "match a { B => 1, C => 2, }", A=("match a {", "match a { _ if PLANTED => 0,"), B=("C => 2,", "C if PLANTED => 3, C => 2,")
+        )
+        self.assert_same_code(result, 'match a { _ if crate::planted("A") => 0, B => 1, C if crate::planted("B") => 3, C => 2 }')
+
     def test_two_bugs_share_an_anchor(self) -> None:
         result = planted("if a { x }", A=("if a {", "if a || PLANTED {"), B=("if a {", "if PLANTED { y } if a {"))
         self.assert_same_code(result, 'if crate::planted("B") { y } if a || crate::planted("A") { x }')
