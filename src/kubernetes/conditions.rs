@@ -6,6 +6,7 @@ pub(crate) use crate::api::is_true;
 use crate::api::{ConditionType, Reason, Word};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use publication_protocol::finding::Finding;
+use publication_protocol::rule::Rule;
 
 /// Conditions being rewritten: what is not set again is dropped.
 #[derive(Debug)]
@@ -97,7 +98,7 @@ impl<'a> Conditions<'a> {
     /// those of the admission.
     pub(crate) fn still_admitted(&mut self, warnings: &[Finding]) {
         let Some(old) = self.admission_warnings() else { return self.admitted(warnings) };
-        let writers = warnings.iter().filter(|f| f.rule == "N-3");
+        let writers = warnings.iter().filter(|f| f.is_about(Rule::N3));
         let news = writers.map(|f| f.message.as_str()).filter(|message| !old.contains(message));
         let message = news.fold(old.to_owned(), |all, message| format!("{all}; {message}"));
         self.set(ConditionType::Admitted, true, Word::AdmittedWithWarnings, &message);
