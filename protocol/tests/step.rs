@@ -4,8 +4,9 @@
 use crate::support::build::{
     CANDIDATE, DEADLINES, RETIRED, account, dispatched, now, random, record_in, server,
 };
-use publication_protocol::classify::Classification;
+use publication_protocol::classify::{Classification, CleanupBlock};
 use publication_protocol::identity::Action;
+use publication_protocol::limits::CLEANUP_EPOCHS_MAX;
 use publication_protocol::phase::Phase;
 use publication_protocol::queue::{QueueDoubt, QueueView, Receipt};
 use publication_protocol::record::Record;
@@ -69,6 +70,20 @@ fn a_name_that_no_retire_of_the_record_gave_is_not_dropped() {
         let refused = stepped(&record, &MemberState::Retired(name.into()), vec![]);
         assert_eq!(refused.decision, Decision::FailClosed, "{name}");
     }
+}
+
+// proves: G-4
+#[test]
+fn no_statement_follows_the_last_cleanup_epoch() {
+    let mut record = record_in(Phase::Committed, 2);
+    for sent in 0..CLEANUP_EPOCHS_MAX {
+        let next = stepped(&record, &MemberState::Committed, vec![]);
+        let Decision::Dispatch(next) = next.decision else { panic!("after {sent} statements: {next:?}") };
+        record = account(Record { phase: Phase::RetirePending, ..*next });
+    }
+    let blocked = stepped(&record, &MemberState::Committed, vec![]);
+    assert_eq!(blocked.class, Classification::CleanupBlocked(CleanupBlock::EpochLimit));
+    assert_eq!(blocked.decision, Decision::FailClosed);
 }
 
 // proves: D-6
