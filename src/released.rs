@@ -6,6 +6,5 @@ pub(crate) mod root {
 
 pub(crate) mod clickhouse {
     pub use crate::clickhouse::catalog::{checkup, probe};
-    pub use crate::clickhouse::ddl::scratch;
     pub use crate::clickhouse::transport::error;
 }

@@ -8,6 +8,7 @@ mod authority;
 pub(crate) mod catalog;
 pub(crate) mod ddl;
 pub mod rows;
+pub mod scratch;
 pub mod sql;
 pub(crate) mod transport;
 
@@ -15,7 +16,8 @@ pub use crate::released::clickhouse::*;
 pub use authority::Authority;
 pub use catalog::MemberCatalog;
 pub use catalog::processes::MemberProcesses;
-pub use ddl::{BootstrapOutcome, Clock, DistributedDdl};
+pub use ddl::{BootstrapOutcome, DistributedDdl};
 pub use transport::connection::{Connection, ConnectionError, ConnectionSpec};
+pub use transport::permit::Clock;
 pub use transport::tls::{ClientCertificate, TlsError, TlsMaterial};
 pub use transport::{Answer, Endpoint, OneShot, Timeouts};

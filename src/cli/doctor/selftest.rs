@@ -5,7 +5,7 @@
 use super::judge::plain;
 use super::report::Step;
 use crate::cli::note::{Level, Note};
-use crate::clickhouse::ddl::scratch::{Each, ScratchTables};
+use crate::clickhouse::scratch::{Each, ScratchTables};
 use crate::clickhouse::sql::{Scratch, ScratchStep};
 use crate::clickhouse::{BootstrapOutcome, Connection, DistributedDdl};
 use crate::environment::{System, now};

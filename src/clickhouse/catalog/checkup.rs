@@ -1,12 +1,12 @@
 //! What `doctor` asks beyond a probe: the user's rights on each member, and what is unfinished in the DDL queue.
 
-use super::ask::From;
 use super::preflight::{SELECT_SYSTEM, SHOW_GRANTS, failed, grant};
-use crate::clickhouse::Connection;
 use crate::clickhouse::ddl::evidence::EvidenceReader;
 use crate::clickhouse::rows::{ColumnRow, GrantRow};
 use crate::clickhouse::sql;
 use crate::clickhouse::transport::Endpoint;
+use crate::clickhouse::transport::ask::From;
+use crate::clickhouse::transport::connection::Connection;
 use futures::future::join_all;
 use futures::join;
 use publication_protocol::identity::ServerUuid;

@@ -1,7 +1,6 @@
 //! B, F: facts about members. Several queries, no snapshot: the protocol reads the record before and after.
 
 mod activity;
-pub(super) mod ask;
 pub mod checkup;
 mod members;
 mod preflight;
@@ -12,7 +11,7 @@ use super::rows::{CountRow, ExistsRow, LookRow, NameRow};
 use super::sql;
 use super::transport::Endpoint;
 use super::transport::connection::Connection;
-use ask::From;
+use crate::clickhouse::transport::ask::From;
 use futures::future::{join_all, try_join_all};
 use futures::try_join;
 use members::answers;

@@ -2,8 +2,6 @@
 //! settings are those of the user there. Rows only: the protocol judges.
 
 use super::MemberCatalog;
-use super::ask::From;
-use crate::clickhouse::Connection;
 use crate::clickhouse::ddl::evidence::EvidenceReader;
 use crate::clickhouse::rows::{
     Attributed, CatalogsRow, ColumnRow, ConfiguredRow, DefinitionRow, GrantRow, LimitRow, PathRow, PolicyRow,
@@ -11,6 +9,8 @@ use crate::clickhouse::rows::{
 };
 use crate::clickhouse::sql::{self, Inner};
 use crate::clickhouse::transport::Endpoint;
+use crate::clickhouse::transport::ask::From;
+use crate::clickhouse::transport::connection::Connection;
 use clickhouse::{RowOwned, RowRead};
 use futures::future::join_all;
 use futures::join;

@@ -1,9 +1,9 @@
 //! B-4, B-5, B-6: what the probe of a PublicationCluster looks at. Facts only; what they mean is decided elsewhere.
 
-use super::ask::From;
 use crate::clickhouse::rows::{ClusterViewRow, ColumnTypeRow, DatabaseRow, FacadeRow, ServerRow, SettingRow};
 use crate::clickhouse::sql;
 use crate::clickhouse::transport::Endpoint;
+use crate::clickhouse::transport::ask::From;
 use crate::clickhouse::transport::connection::Connection;
 use futures::future::join_all;
 use futures::try_join;

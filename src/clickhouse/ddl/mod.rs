@@ -1,12 +1,12 @@
 //! D: distributed statements. `send.rs` sends each once, and `evidence/` reads what became of them.
 
 pub(super) mod evidence;
-pub mod scratch;
 mod send;
 
 use super::transport::connection::Connection;
+use super::transport::permit::Clock;
 use evidence::{Entries, EvidenceReader};
-use publication_protocol::authority::{DispatchPermit, Now};
+use publication_protocol::authority::DispatchPermit;
 use publication_protocol::identity::{CorrelationToken, ServerUuid};
 use publication_protocol::ports::{Ddl, Order, ReadFailure, SendOutcome};
 use publication_protocol::preflight::Backlog;
@@ -17,9 +17,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 pub use send::BootstrapOutcome;
-
-/// Both clocks.
-pub type Clock = Arc<dyn Fn() -> Now + Send + Sync>;
 
 /// The distributed DDL behind a connection.
 #[derive(Clone)]

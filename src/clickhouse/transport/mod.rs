@@ -4,6 +4,7 @@
 //! does the HTTP of both kinds of call; what it hides (whether a byte was written, how often it connected) is seen
 //! on the wire, and an exception inside of a successful answer is looked for here.
 
+pub(super) mod ask;
 pub(super) mod connection;
 pub mod error;
 #[cfg(test)]

@@ -1,9 +1,12 @@
 //! C-12: the permit is redeemed when the first byte is about to be written, not when somebody meant to write it.
 
 use super::wire::Gate;
-use crate::clickhouse::ddl::Clock;
-use publication_protocol::authority::{DispatchPermit, Redeemed};
+
+use publication_protocol::authority::{DispatchPermit, Now, Redeemed};
 use std::sync::{Arc, Mutex, PoisonError};
+
+/// Reads both clocks.
+pub type Clock = Arc<dyn Fn() -> Now + Send + Sync>;
 
 /// What became of the permit.
 pub(in crate::clickhouse) enum Held {

@@ -1,10 +1,12 @@
 //! The scratch tables of a self-test (`doctor`): sent and read as the real ones are.
 
-use crate::clickhouse::catalog::ask::From;
+use crate::clickhouse::authority;
+use crate::clickhouse::ddl::{BootstrapOutcome, DistributedDdl};
 use crate::clickhouse::rows::{CatalogRow, ScratchRow};
 use crate::clickhouse::sql::{self, Scratch, ScratchStep};
 use crate::clickhouse::transport::Endpoint;
-use crate::clickhouse::{BootstrapOutcome, Connection, DistributedDdl, authority};
+use crate::clickhouse::transport::ask::From;
+use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::authority::{Mutation, MutationAnswer};
 use publication_protocol::identity::{CorrelationToken, ServerUuid};
 use publication_protocol::ports::ReadFailure;
