@@ -10,6 +10,7 @@ use kube::{Api, Client, ResourceExt};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
 use publication_protocol::limits::Deadlines;
+use publication_protocol::rule::Rule;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tracing::instrument::WithSubscriber;
@@ -77,7 +78,7 @@ async fn connect_as(
         .map(|member| {
             Endpoint::parse(&member.endpoint).ok_or_else(|| {
                 let message = "members: an endpoint is not a URL of one server, as https://host:port";
-                Finding::block(ErrorCode::SpecInvalid, "api", message)
+                Rule::Api.blocks(ErrorCode::SpecInvalid, message)
             })
         })
         .collect::<Result<Vec<_>, Finding>>()?;
@@ -107,7 +108,7 @@ fn refused(error: &ConnectionError) -> Finding {
         }
         ConnectionError::Tls(TlsError::Provider) => (ErrorCode::CredentialsInvalid, "tls"),
     };
-    Finding::block(code, "api", format!("{field}: {error}"))
+    Rule::Api.blocks(code, format!("{field}: {error}"))
 }
 
 /// M: the cluster's deadlines.
@@ -147,16 +148,16 @@ impl Reader<'_> {
 
     fn missing(&self, kind: &str, name: &str, field: &str) -> Finding {
         let message = format!("{field}: {kind} {}/{name} does not exist; create it", self.namespace);
-        Finding::block(ErrorCode::ReferenceNotFound, "api", message)
+        Rule::Api.blocks(ErrorCode::ReferenceNotFound, message)
     }
 
     fn unreadable(&self, error: &kube::Error, kind: &str, name: &str, field: &str) -> Finding {
         let message = format!("{field}: {kind} {}/{name} cannot be read", self.namespace);
         match error {
             kube::Error::Api(status) if status.code == 403 => {
-                Finding::block(ErrorCode::ReferenceDenied, "api", format!("{message}; {}", self.denied))
+                Rule::Api.blocks(ErrorCode::ReferenceDenied, format!("{message}; {}", self.denied))
             }
-            _ => Finding::wait(ErrorCode::ReferenceNotFound, "api", message),
+            _ => Rule::Api.waits(ErrorCode::ReferenceNotFound, message),
         }
     }
 }
@@ -169,14 +170,14 @@ fn text(data: &BTreeMap<String, ByteString>, key: &str, field: &str) -> Result<S
     let malformed = || {
         let message =
             format!("{field}: the key {key} is not text; store it as UTF-8 without control characters");
-        Finding::block(ErrorCode::CredentialsInvalid, "api", message)
+        Rule::Api.blocks(ErrorCode::CredentialsInvalid, message)
     };
     let value = String::from_utf8(bytes(data, key, field)?).map_err(|_| malformed())?;
     if value.chars().any(char::is_control) { Err(malformed()) } else { Ok(value) }
 }
 
 fn no_key(key: &str, field: &str) -> Finding {
-    Finding::block(ErrorCode::CredentialsInvalid, "api", format!("{field}: the key {key} is missing; add it"))
+    Rule::Api.blocks(ErrorCode::CredentialsInvalid, format!("{field}: the key {key} is missing; add it"))
 }
 
 #[cfg(test)]

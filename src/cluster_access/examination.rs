@@ -10,6 +10,7 @@ use publication_protocol::finding::Finding;
 use publication_protocol::inventory::{Inventory, member_name};
 use publication_protocol::ports::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
 use publication_protocol::preflight::{ENTRY_FORMAT_MIN, old_entries, versions};
+use publication_protocol::rule::Rule;
 use std::collections::BTreeMap;
 
 /// How a server is named to people: by the row of the cluster that it takes for its own.
@@ -70,7 +71,7 @@ pub(crate) fn among_members(
         return Ok(());
     }
     let message = "members: the endpoints reach different servers than system.clusters lists; list one URL for each replica";
-    Err(Finding::block(ErrorCode::IncompleteInventory, "B-2", message))
+    Err(Rule::B2.blocks(ErrorCode::IncompleteInventory, message))
 }
 
 /// What every server must have: B-3 for the control database, B-4 for the others.

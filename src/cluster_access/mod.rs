@@ -21,6 +21,7 @@ use publication_protocol::preflight::rights::DatabaseScope;
 use publication_protocol::preflight::{Accepted, DependentKind};
 use publication_protocol::record::Owner;
 use publication_protocol::remedies::SEE_CLUSTER;
+use publication_protocol::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Longest `spec.invocationId`: in characters as the schema counts them, and in bytes.
@@ -49,13 +50,13 @@ pub(crate) async fn admitted(
         "clusterRef: {namespace}/{} does not let namespace {own} publish database {database}; the platform grants it in spec.access",
         cluster.name_any()
     );
-    Err(Finding::block(ErrorCode::ReferenceDenied, "api", message))
+    Err(Rule::Api.blocks(ErrorCode::ReferenceDenied, message))
 }
 
 /// What is said of a reference to nothing.
 pub(crate) fn no_cluster(namespace: &str, name: &str) -> Finding {
     let message = format!("clusterRef: PublicationCluster {namespace}/{name} does not exist");
-    Finding::block(ErrorCode::ReferenceNotFound, "api", message)
+    Rule::Api.blocks(ErrorCode::ReferenceNotFound, message)
 }
 
 /// A cluster that is going takes nothing new; what was dispatched there is carried through.
@@ -68,7 +69,7 @@ pub(crate) fn not_going(object: &ClusterPublication, cluster: &PublicationCluste
         cluster.namespace().unwrap_or_default(),
         cluster.name_any()
     );
-    Err(Finding::block(ErrorCode::ReferenceNotFound, "api", message))
+    Err(Rule::Api.blocks(ErrorCode::ReferenceNotFound, message))
 }
 
 async fn labels(client: &Client, namespace: &str) -> Result<BTreeMap<String, String>, Finding> {
@@ -77,7 +78,7 @@ async fn labels(client: &Client, namespace: &str) -> Result<BTreeMap<String, Str
         Ok(found) => Ok(found.and_then(|n| n.metadata.labels).unwrap_or_default()),
         Err(_) => {
             let message = format!("clusterRef: the labels of namespace {namespace} cannot be read");
-            Err(Finding::wait(ErrorCode::ReferenceDenied, "api", message))
+            Err(Rule::Api.waits(ErrorCode::ReferenceDenied, message))
         }
     }
 }
@@ -121,7 +122,7 @@ fn not_ready(cluster: &PublicationCluster) -> Finding {
 fn unprobed(cluster: &PublicationCluster) -> Finding {
     let message =
         format!("PublicationCluster {} has not been probed yet with its current spec", cluster.name_any());
-    Finding::wait(ErrorCode::AuthorityUnavailable, "B-5", message)
+    Rule::B5.waits(ErrorCode::AuthorityUnavailable, message)
 }
 
 /// the names of an object.
@@ -132,7 +133,7 @@ pub(crate) fn names(object: &ClusterPublication, cluster_name: &str) -> Result<N
             NameError::TooLong { .. } => ErrorCode::NameTooLong,
             _ => ErrorCode::SpecInvalid,
         };
-        Finding::block(code, "A-8", error.to_string())
+        Rule::A8.blocks(code, error.to_string())
     })
 }
 
@@ -148,7 +149,7 @@ pub(crate) fn invocation(object: &ClusterPublication) -> Result<Invocation, Find
             let message = format!(
                 "invocationId: must have 1 to {INVOCATION_CHARS_MAX} characters in at most {INVOCATION_BYTES_MAX} bytes, and no control characters"
             );
-            Err(Finding::block(ErrorCode::SpecInvalid, "A-2", message))
+            Err(Rule::A2.blocks(ErrorCode::SpecInvalid, message))
         }
         Some(id) => Ok(Invocation::Given(id.clone())),
         None => Ok(Invocation::Object(object.uid().unwrap_or_default())),
@@ -229,7 +230,7 @@ pub(crate) fn deadline_passed(object: &ClusterPublication, now_ms: u64) -> bool 
 pub(crate) fn rows(object: &ClusterPublication) -> Result<RowExpectation, Finding> {
     let bounds = object.spec.rows.bounds().ok_or_else(|| {
         let message = "rows: give exact, or min and max with min <= max, none negative";
-        Finding::block(ErrorCode::SpecInvalid, "A-2", message)
+        Rule::A2.blocks(ErrorCode::SpecInvalid, message)
     })?;
     Ok(match (object.spec.rows.exact.is_some(), bounds) {
         (true, (exact, _)) => RowExpectation::Exact(exact),

@@ -62,9 +62,10 @@ impl<'a> Conditions<'a> {
         self.new.extend(kept.map(|c| Condition { message: cut(&c.message, self.bytes_max), ..c.clone() }));
     }
 
-    /// Whether the old condition had this message.
-    pub(crate) fn said(&self, kind: ConditionType, message: &str) -> bool {
-        self.old.iter().any(|c| c.type_ == kind.as_str() && c.message == message)
+    /// The message of the old condition, if that was true.
+    pub(crate) fn old_message_if_true(&self, kind: ConditionType) -> Option<&'a str> {
+        let old = self.old.iter().find(|c| c.type_ == kind.as_str() && c.status == "True")?;
+        Some(&old.message)
     }
 
     /// Keeps an old condition, if there is one.

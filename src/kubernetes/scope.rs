@@ -4,6 +4,7 @@ use k8s_openapi::NamespaceResourceScope;
 use kube::{Api, Client, Resource};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
+use publication_protocol::rule::Rule;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
@@ -60,7 +61,7 @@ impl Scope {
         let message = format!(
             "clusterRef.namespace: the operator does not watch namespace {namespace}, so PublicationCluster {namespace}/{name} cannot be used; use one in a watched namespace, or add {namespace} to the operator's watchNamespaces"
         );
-        Err(Finding::block(ErrorCode::ReferenceDenied, "api", message))
+        Err(Rule::Api.blocks(ErrorCode::ReferenceDenied, message))
     }
 }
 

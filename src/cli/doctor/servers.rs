@@ -24,6 +24,7 @@ use publication_protocol::loss::accepted;
 use publication_protocol::ports::{AuthorityRead, ReadFailure};
 use publication_protocol::preflight::rights::Grantee;
 use publication_protocol::preflight::{self, FailedRead, versions};
+use publication_protocol::rule::Rule;
 use publication_protocol::sqltext::TableName;
 use std::collections::BTreeSet;
 
@@ -193,7 +194,7 @@ fn facade(
     let memory = FacadeMemory { root, was_ready: stage(&status) != Stage::Creating };
     let database = &object.spec.control_database;
     let facts = facade_facts(database, servers);
-    let wait = |message: String| Some(Finding::wait(ErrorCode::AuthorityUnavailable, "B-6", message));
+    let wait = |message: String| Some(Rule::B6.waits(ErrorCode::AuthorityUnavailable, message));
     let (finding, root) = match decide(database, &facts, memory) {
         // As the operator has it: a new object waits until the statement came through (B-4).
         FacadeDecision::Ready(root) => match inventory.map(|of| bootstraps(root, &seen.entries, of)) {
@@ -268,7 +269,7 @@ fn bound(read: &AuthorityRead, inventory: &Inventory) -> Vec<Finding> {
     let newest = read.rows.iter().filter_map(|(_, row)| row.as_ref()).max_by_key(|row| row.version);
     let Some(newest) = newest else {
         let message = "the control table has no binding row yet. The operator will write it".to_owned();
-        return vec![Finding::wait(ErrorCode::AuthorityUnavailable, "B-5", message)];
+        return vec![Rule::B5.waits(ErrorCode::AuthorityUnavailable, message)];
     };
     let name =
         |server: &ServerUuid| inventory.by_uuid(server).map_or_else(|| server.to_string(), Member::name);
@@ -277,7 +278,7 @@ fn bound(read: &AuthorityRead, inventory: &Inventory) -> Vec<Finding> {
     let stale = (!stale.is_empty()).then(|| {
         let message =
             format!("an older version of the control table's binding row was read on {}", stale.join(", "));
-        Finding::wait(ErrorCode::AuthorityUnavailable, "C-13", message)
+        Rule::C13.waits(ErrorCode::AuthorityUnavailable, message)
     });
     FacadeBinding::of(inventory).matches(&newest.row).err().into_iter().chain(stale).collect()
 }

@@ -17,6 +17,7 @@ use publication_protocol::ports::{AuthorityRead, MemberAnswer, MembersAnswer, Re
 use publication_protocol::preflight::{PreflightAnswer, Subject, backlog};
 use publication_protocol::record::{Ending, Slot};
 use publication_protocol::remedies;
+use publication_protocol::rule::Rule;
 
 /// What was read.
 #[derive(Debug, Default)]
@@ -75,7 +76,7 @@ pub fn assemble(seen: Seen) -> Report {
     findings.extend(stopped.as_ref().map(own));
     let mut add = |finding: &Finding| {
         // H-2: who could not be read is said below, with the member that it is.
-        let unseen = finding.rule == "H-2" && finding.code != ErrorCode::IdentityDrift;
+        let unseen = finding.is_about(Rule::H2) && finding.code != ErrorCode::IdentityDrift;
         let goes_on = finding.remedy == Some(remedies::UNDER_WAY);
         if unseen || (goes_on && stopped.is_some()) || resolved.contains(finding) {
             return;

@@ -25,6 +25,7 @@ use publication_protocol::phase::Phase;
 use publication_protocol::ports::{Catalog, ControlTable, MembersAnswer, MembersAsk, Scope};
 use publication_protocol::preflight::{PreflightAsk, Subject};
 use publication_protocol::record::Owner;
+use publication_protocol::rule::Rule;
 use std::sync::Arc;
 
 /// Reads everything about an object; a finding ends only what depends on it.
@@ -74,7 +75,7 @@ async fn live(client: &Client, object: &mut ClusterPublication, seen: &mut Seen)
             // What is planned is made after it, under another name.
             object.metadata.creation_timestamp = Some(Time(Timestamp::now()));
             let message = "metadata.name: a ClusterPublication with this name already exists with a different spec, and specs are immutable. Choose another name";
-            seen.notes.push(Note::of(&Finding::block(ErrorCode::SpecInvalid, "api", message), false));
+            seen.notes.push(Note::of(&Rule::Api.blocks(ErrorCode::SpecInvalid, message), false));
         }
         // What is created later is newer than everything that was published.
         None => object.metadata.creation_timestamp = Some(Time(Timestamp::now())),

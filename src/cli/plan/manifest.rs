@@ -4,6 +4,7 @@ use crate::api::{self, ClusterPublication, ClusterPublicationSpec};
 use crate::cluster_access::{invocation, names, rows};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
+use publication_protocol::rule::Rule;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -80,5 +81,5 @@ pub fn check(object: &ClusterPublication) -> Vec<Finding> {
 }
 
 fn invalid(message: String) -> Finding {
-    Finding::block(ErrorCode::SpecInvalid, "api", message)
+    Rule::Api.blocks(ErrorCode::SpecInvalid, message)
 }

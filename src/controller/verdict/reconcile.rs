@@ -25,6 +25,7 @@ use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{Memory, Requeue};
 use publication_protocol::finding::Finding;
 use publication_protocol::identity::RootId;
+use publication_protocol::rule::Rule;
 use publication_protocol::verdict::{Decision, Verdict};
 use std::sync::Arc;
 use std::time::Duration;
@@ -198,7 +199,7 @@ fn last_write(outcome: &Outcome) -> Cas {
 }
 
 fn invalid(message: &str) -> Finding {
-    Finding::block(ErrorCode::SpecInvalid, "J-1", message)
+    Rule::J1.blocks(ErrorCode::SpecInvalid, message)
 }
 
 /// Whoever the verdict concerns looks at the record again now: its own operation, and those that wait for the slot, are

@@ -248,8 +248,8 @@ fn holding(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>, room: Roo
         return;
     }
     // Whoever dies between the record and the statement leaves no entry.
-    let sent = was_sent(record, facts) || c.said(ConditionType::Dispatched, SENT);
-    let text = if sent { SENT } else { MAY_BE_SENT };
+    let known_before = c.old_message_if_true(ConditionType::Dispatched).unwrap_or(MAY_BE_SENT);
+    let text = if was_sent(record, facts) { SENT } else { known_before };
     c.set(ConditionType::Dispatched, true, Word::Dispatched, text);
     let (completed, outcomes) = (record.phase == Phase::Completed, outcomes(record, facts, room));
     let published = !report.states.is_empty() && report.states.values().all(MemberState::is_published);
