@@ -153,7 +153,8 @@ async fn finished(s: &mut Stage) -> Result<()> {
         "Completed",
     ];
     let step = |line: &str| steps.into_iter().find(|step| line.contains(&format!("\"{step}\"")));
-    let operation = text(&object["status"]["operationId"]);
+    // A text log line has the short form of the id.
+    let operation = &text(&object["status"]["operationId"])[..12];
     let mut logged: Vec<&str> =
         log(s)?.lines().filter(|line| line.contains(operation)).filter_map(step).collect();
     logged.dedup();
