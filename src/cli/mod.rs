@@ -149,8 +149,8 @@ fn ended(result: Result<(), Failure>, failed: ExitCode) -> ExitCode {
     }
 }
 
-pub use crate::telemetry::logging::LogFormat;
 use output::{causes, put};
+pub use run::LogFormat;
 
 type Failure = Box<dyn std::error::Error>;
 

@@ -5,9 +5,10 @@ use super::{Failure, USAGE};
 use crate::controller::{Settings, run};
 use crate::kubernetes::leader::Candidacy;
 use crate::kubernetes::scope::{Scope, namespace};
-use crate::telemetry::logging::LogFormat;
 use std::net::SocketAddr;
 use std::process::ExitCode;
+
+pub use crate::telemetry::logging::LogFormat;
 
 /// Arguments of `run`.
 #[derive(Debug, clap::Args)]
