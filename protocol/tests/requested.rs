@@ -127,3 +127,19 @@ fn another_change_or_a_verdict_gives_one_retry_too() {
     settle(&mut operator, &world, &intent());
     assert_eq!(world.entries("drop"), 3);
 }
+
+/// `kubectl apply` changes another annotation together with `requestedAt`.
+// proves: G-4
+#[test]
+fn a_request_that_comes_with_another_change_gives_one_retry() {
+    let (world, mut operator) = blocked();
+    operator.object.requested_at = Some("a".into());
+    operator.inputs_digest = "applied".into();
+    world.lock().members[0].readonly = true;
+    settle(&mut operator, &world, &intent());
+    assert_eq!((world.entries("drop"), handled(&operator)), (1, None), "the new table is not healthy");
+    world.lock().members[0].readonly = false;
+    settle(&mut operator, &world, &intent());
+    settle(&mut operator, &world, &intent());
+    assert_eq!((world.entries("drop"), handled(&operator)), (2, Some("a")));
+}

@@ -74,7 +74,9 @@ impl Tracker {
 
     /// G-4: tells the coming pass whether it may retry a failed DROP.
     pub(in crate::driver) fn before_pass(&mut self, object: &ObjectState, intent: &mut Intent, inputs: &str) {
-        intent.changed = self.changes.allow_retry(&object.retry, inputs);
+        // A change that comes with a new request is part of it. Only the request is tied to the failed statement.
+        let requested = object.retry.new_request(object).is_some();
+        intent.changed = !requested && self.changes.allow_retry(&object.retry, inputs);
         self.retries.requested_epoch = object.retry.accepted.as_ref().map(|accepted| accepted.epoch);
     }
 
