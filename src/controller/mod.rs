@@ -18,6 +18,7 @@ use crate::kubernetes::crds;
 use crate::kubernetes::leader::{Candidacy, Candidate, Term};
 use crate::kubernetes::refused::Refused;
 use crate::kubernetes::scope::Scope;
+use crate::kubernetes::undecodable::Undecodable;
 use crate::kubernetes::watch::{changes, intent_hash, spec_hash};
 use crate::receipts::store::ReceiptStore;
 use crate::telemetry::census::Census;
@@ -191,6 +192,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         caches: Caches {
             clusters: watched,
             publications: publications.clone(),
+            undecodable: Undecodable::new(&client),
             ready: Arc::clone(&ready),
             written: Arc::default(),
             since_ms: now().wall_ms,
@@ -204,17 +206,30 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
     let of_publications = Arc::new(publication::Context::new(Arc::clone(&shared)));
     let of_clusters = Arc::new(cluster::Context::new(Arc::clone(&shared), Arc::clone(&of_publications)));
     let at = (&client, &scope);
-    let cluster_stream = changes(at, cluster_writer, ready.caches(), |c: &PublicationCluster| {
-        spec_hash(c, cluster::lost_its_finalizer(c).then_some("unguarded"))
-    });
-    let publication_stream =
-        changes(at, publication_writer, ready.caches(), |p: &ClusterPublication| intent_hash(p, None));
+    let undecodable = || Undecodable::new(&client);
+    let cluster_stream =
+        changes(at, cluster_writer, undecodable(), ready.caches(), |c: &PublicationCluster| {
+            spec_hash(c, cluster::lost_its_finalizer(c).then_some("unguarded"))
+        });
+    let publication_stream = changes(
+        at,
+        publication_writer,
+        shared.caches.undecodable.clone(),
+        ready.caches(),
+        |p: &ClusterPublication| intent_hash(p, None),
+    );
     let (verdicts, verdict_writer) = reflector::store();
     let verdict_stream =
-        changes(at, verdict_writer, ready.caches(), |v: &PublicationVerdict| intent_hash(v, None));
-    let cluster_changes = changes(at, watch_writer, ready.caches(), |c: &PublicationCluster| {
-        spec_hash(c, c.status.as_ref().map(|s| format!("{:?}{:?}", s.facade_root, s.conditions)).as_deref())
-    });
+        changes(at, verdict_writer, undecodable(), ready.caches(), |v: &PublicationVerdict| {
+            intent_hash(v, None)
+        });
+    let cluster_changes =
+        changes(at, watch_writer, undecodable(), ready.caches(), |c: &PublicationCluster| {
+            spec_hash(
+                c,
+                c.status.as_ref().map(|s| format!("{:?}{:?}", s.facade_root, s.conditions)).as_deref(),
+            )
+        });
 
     let signal = {
         let shared = Arc::clone(&shared);

@@ -6,6 +6,7 @@ use crate::environment::now;
 use crate::kubernetes::leader::Term;
 use crate::kubernetes::refused::Refused;
 use crate::kubernetes::scope::Scope;
+use crate::kubernetes::undecodable::Undecodable;
 use crate::kubernetes::written::Written;
 use crate::receipts::store::ReceiptStore;
 use crate::telemetry::health::Readiness;
@@ -54,6 +55,8 @@ impl Shared {
 pub(crate) struct Caches {
     pub(crate) clusters: Store<PublicationCluster>,
     pub(crate) publications: Store<ClusterPublication>,
+    /// The publications that are missing from the cache because they do not decode.
+    pub(crate) undecodable: Undecodable,
     /// Whether every cache has its first list.
     pub(crate) ready: Arc<Readiness>,
     /// Our own last writes, which a cache may not show yet.

@@ -50,16 +50,19 @@ pub(crate) async fn wait_until_current(client: &Client) {
 async fn served_schemas(client: &Client) -> kube::Result<Option<Value>> {
     let get = async |path: String| {
         let request = http::Request::get(path).body(Vec::new()).map_err(kube::Error::HttpError)?;
-        match client.request::<Value>(request).await {
-            Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => Ok(None),
-            answer => answer.map(Some),
-        }
+        client.request::<Value>(request).await
     };
-    let group = format!("apis/{GROUP}/{VERSION}");
-    if let Some(document) = get(format!("/openapi/v3/{group}")).await? {
-        return Ok(Some(document));
+    let document = match get(format!("/openapi/v3/apis/{GROUP}/{VERSION}")).await {
+        // The index tells a missing group from a missing OpenAPI service.
+        Err(kube::Error::Api(status)) if status.code == 404 => {
+            get("/openapi/v3".to_owned()).await.map(|_index| Value::Null)
+        }
+        document => document,
+    };
+    match document {
+        Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => Ok(None),
+        document => document.map(Some),
     }
-    Ok(get("/openapi/v3".to_owned()).await?.map(|_index| Value::Null))
 }
 
 /// The kinds, fields and enum values of our CRDs that the document lacks. A newer CRD may have more.

@@ -1,5 +1,6 @@
 //! Objects as a list or a watch gives them, whatever their authors wrote into them.
 
+use super::witness::Witness;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Resource;
 use serde::de::DeserializeOwned;
@@ -16,6 +17,8 @@ pub(crate) struct Listed<K> {
     pub(crate) object: Option<K>,
     /// The path of the first field that does not decode.
     pub(super) bad_field: Option<String>,
+    /// Only if it does not decode.
+    pub(super) witness: Option<Witness>,
 }
 
 impl<'de, K: DeserializeOwned> Deserialize<'de> for Listed<K> {
@@ -32,9 +35,10 @@ impl<'de, K: DeserializeOwned> Deserialize<'de> for Listed<K> {
             resource_version: text("resourceVersion"),
             ..ObjectMeta::default()
         };
-        let object = serde_path_to_error::deserialize(json);
+        let object = serde_path_to_error::deserialize(&json);
+        let witness = object.as_ref().err().and_then(|_| Witness::of(&json));
         let bad_field = object.as_ref().err().map(|error| error.path().to_string());
-        Ok(Self { meta, object: object.ok(), bad_field })
+        Ok(Self { meta, object: object.ok(), bad_field, witness })
     }
 }
 

@@ -4,6 +4,7 @@
 //! with the first version that decodes.
 
 use super::listed::Listed;
+use super::witness::Witness;
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use kube::runtime::reflector::{ObjectRef, Store};
 use kube::runtime::watcher;
@@ -13,28 +14,39 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The undecodable objects of one watch.
 #[derive(Clone)]
-pub(super) struct Undecodable {
+pub(crate) struct Undecodable {
     recorder: Recorder,
     /// By UID: the last resource version that did not decode.
     versions: Arc<Mutex<HashMap<String, String>>>,
+    /// By UID: the objects whose newest version does not decode.
+    current: Arc<Mutex<HashMap<String, Current>>>,
+}
+
+struct Current {
+    namespace: Option<String>,
+    witness: Option<Witness>,
+    /// False from the start of a list until the list shows the object again.
+    listed: bool,
 }
 
 impl Undecodable {
-    pub(super) fn new(client: &Client) -> Self {
+    pub(crate) fn new(client: &Client) -> Self {
         let recorder = Recorder::new(client.clone(), Reporter::from("publication-operator"));
-        Self { recorder, versions: Arc::default() }
+        Self { recorder, versions: Arc::default(), current: Arc::default() }
     }
 
-    /// The event for the cache, if there is one.
+    /// The event for the cache, if there is one. `namespace` is the one that the watch covers, or `None` for all.
     pub(super) fn decode<K>(
         &self,
         event: watcher::Event<Listed<K>>,
+        namespace: Option<&str>,
         cache: &Store<K>,
     ) -> Option<watcher::Event<K>>
     where
         K: Resource<DynamicType = ()> + Clone + 'static,
     {
         use watcher::Event::{Apply, Delete, Init, InitApply, InitDone};
+        self.track(&event, namespace);
         match &event {
             Apply(listed) | InitApply(listed) if listed.object.is_none() => self.report(listed),
             Delete(listed) => drop(self.versions().remove(&listed.uid().unwrap_or_default())),
@@ -58,6 +70,39 @@ impl Undecodable {
     /// Part of the hash that starts a reconcile: an object that returns to the cache unchanged must be reconciled too.
     pub(super) fn last_version(&self, object: &impl ResourceExt) -> Option<String> {
         self.versions().get(&object.uid()?).cloned()
+    }
+
+    /// Whether the newest version of this object does not decode.
+    pub(super) fn contains(&self, object: &impl ResourceExt) -> bool {
+        object.uid().is_some_and(|uid| self.current().contains_key(&uid))
+    }
+
+    /// The publications that do not decode now, and may have sent a statement.
+    pub(crate) fn witnesses(&self) -> Vec<Witness> {
+        self.current().values().filter_map(|object| object.witness.clone()).collect()
+    }
+
+    fn track<K: Resource>(&self, event: &watcher::Event<Listed<K>>, namespace: Option<&str>) {
+        use watcher::Event::{Apply, Delete, Init, InitApply, InitDone};
+        let mut current = self.current();
+        let covered = |object: &Current| namespace.is_none() || object.namespace.as_deref() == namespace;
+        match event {
+            Apply(listed) | InitApply(listed) if listed.object.is_none() => {
+                let object =
+                    Current { namespace: listed.namespace(), witness: listed.witness.clone(), listed: true };
+                current.insert(listed.uid().unwrap_or_default(), object);
+            }
+            Apply(listed) | InitApply(listed) | Delete(listed) => {
+                current.remove(&listed.uid().unwrap_or_default());
+            }
+            Init => {
+                current
+                    .values_mut()
+                    .filter(|object| covered(object))
+                    .for_each(|object| object.listed = false);
+            }
+            InitDone => current.retain(|_, object| object.listed || !covered(object)),
+        }
     }
 
     fn report<K: Resource<DynamicType = ()>>(&self, listed: &Listed<K>) {
@@ -86,6 +131,10 @@ impl Undecodable {
                 tracing::debug!(%error, "An event could not be published.");
             }
         });
+    }
+
+    fn current(&self) -> MutexGuard<'_, HashMap<String, Current>> {
+        self.current.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn versions(&self) -> MutexGuard<'_, HashMap<String, String>> {

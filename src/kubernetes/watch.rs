@@ -53,6 +53,7 @@ impl Pruned for ClusterPublication {
 pub(crate) fn changes<K>(
     (client, scope): (&Client, &Scope),
     writer: reflector::store::Writer<K>,
+    undecodable: Undecodable,
     filled: impl Fn() + Send + 'static,
     hash: impl Fn(&K) -> Option<u64> + Send + 'static,
 ) -> impl futures::Stream<Item = Result<K, watcher::Error>> + Send + 'static
@@ -67,7 +68,6 @@ where
         + 'static,
 {
     let store = writer.as_reader();
-    let undecodable = Undecodable::new(client);
     let events = events(client, scope, &store, &undecodable);
     let hash = move |object: &K| {
         let mut hasher = DefaultHasher::new();
@@ -112,19 +112,29 @@ where
         + Sync
         + 'static,
 {
-    let watched = |api: Api<Listed<K>>| {
+    let watched = |api: Api<Listed<K>>, namespace: Option<String>| {
         let (undecodable, store) = (undecodable.clone(), store.clone());
         with_backoff(watcher(api, watcher::Config::default().page_size(PAGE_SIZE).timeout(WATCH_SECONDS)))
-            .try_filter_map(move |event| std::future::ready(Ok(undecodable.decode(event, &store))))
+            .try_filter_map(move |event| {
+                std::future::ready(Ok(undecodable.decode(event, namespace.as_deref(), &store)))
+            })
             .modify(|object| {
                 object.managed_fields_mut().clear();
                 object.prune();
             })
             .boxed()
     };
-    let Some(namespaces) = scope.only() else { return watched(Api::all(client.clone())) };
-    let source = |name: &String| (name.clone(), watched(Api::namespaced(client.clone(), name)));
+    let Some(namespaces) = scope.only() else { return watched(Api::all(client.clone()), None) };
+    let source =
+        |name: &String| (name.clone(), watched(Api::namespaced(client.clone(), name), Some(name.clone())));
+    let undecodable = undecodable.clone();
     merged(namespaces.iter().map(source).collect(), store.clone())
+        // An object may have stopped decoding while the first list waited for another namespace.
+        .try_filter(move |event| {
+            let outdated = matches!(event, watcher::Event::InitApply(object) if undecodable.contains(object));
+            std::future::ready(!outdated)
+        })
+        .boxed()
 }
 
 /// Objects that are in the store by now: a pass that an event starts must not read the store as it was before. The

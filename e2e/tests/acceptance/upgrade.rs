@@ -8,7 +8,7 @@ use publication_e2e::Result;
 use publication_e2e::error::Context;
 use publication_e2e::evidence::check_one_shot;
 use publication_e2e::kubernetes::{Kind, chart_as};
-use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
+use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, condition};
 use publication_e2e::poll::{Seen, eventually};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -16,6 +16,7 @@ use std::time::Duration;
 pub const CASES: &[(&str, usize, Case)] = &[
     ("upgrade_and_rollback_under_way", 2, |s| Box::pin(upgrade_and_rollback_under_way(s))),
     ("undecodable_cluster_authorises_nothing", 2, |s| Box::pin(undecodable_cluster(s))),
+    ("undecodable_publication_keeps_its_cluster", 2, |s| Box::pin(undecodable_publication(s))),
 ];
 
 /// Well below `terminationGracePeriodSeconds` of the chart.
@@ -94,4 +95,42 @@ async fn undecodable_cluster(s: &mut Stage) -> Result<()> {
     set_cluster_conditions(s, &conditions).await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(5).await
+}
+
+// proves: O-2, C-14
+async fn undecodable_publication(s: &mut Stage) -> Result<()> {
+    s.tables(true, 5).await?;
+    let space = s.space_with_a_cluster("undecodable").await?;
+    let mut manifest = Publication::new(&space, "first", &s.database, "orders", 5).manifest();
+    manifest["spec"]["clusterRef"] = json!({ "name": CLUSTER_OBJECT });
+    s.env.cluster.member(1)?.ddl_pause().await?;
+    s.env.apply(&manifest).await?;
+    let dispatched =
+        |o: &Value| (truth(o, "Dispatched") == Some("True")).then(|| o["status"]["startTime"].clone());
+    let started = s.env.wait_for(Kind::Publication, &space, "first", SOON, "dispatched", dispatched).await?;
+
+    let publications = s.env.control_plane.api(Kind::Publication, &space);
+    let set_start_time = async |time: Value| {
+        let patch = Patch::Merge(json!({"status": {"startTime": time}}));
+        publications.patch_status("first", &PatchParams::default(), &patch).await.context("status").map(drop)
+    };
+    set_start_time("9999-12-31T23:59:59Z".into()).await?;
+    let events = ["get", "events", "-n", &space, "--field-selector=reason=Undecodable"];
+    eventually(SOON, "an event that names the field", || async {
+        let listed = s.env.control_plane.kubectl(events).await?;
+        Ok(Seen::when(listed.contains("status.startTime"), listed))
+    })
+    .await?;
+
+    s.env.control_plane.delete(Kind::Cluster, &space, CLUSTER_OBJECT).await?;
+    let blocked = |o: &Value| condition(o, "DeletionBlocked")?["message"].as_str().map(str::to_owned);
+    let message = s.env.wait_for(Kind::Cluster, &space, CLUSTER_OBJECT, SOON, "held back", blocked).await?;
+    expect("names the publication", &message.contains(&format!("{space}/first")), &true)?;
+
+    set_start_time(started).await?;
+    s.env.cluster.member(1)?.ddl_resume().await?;
+    s.env.wait_outcome(&space, "first", "Succeeded", SOON).await?;
+    s.env.control_plane.wait_gone(Kind::Cluster, &space, CLUSTER_OBJECT, SOON).await?;
+    s.published(5).await?;
+    s.expect_entries(1, 1, 1).await
 }

@@ -3,6 +3,7 @@
 
 use crate::api::{ClusterPublication, ConditionType, PublicationCluster, Word};
 use crate::kubernetes::conditions::Conditions;
+use crate::kubernetes::witness::Witness;
 use kube::ResourceExt;
 use std::sync::Arc;
 
@@ -44,6 +45,14 @@ impl InUse {
             .collect();
         users.sort();
         Self { users, deleted: cluster.metadata.deletion_timestamp.is_some() }
+    }
+
+    /// Adds the unfinished ones of the cluster's publications that do not decode.
+    pub(super) fn with_undecodable(mut self, witnesses: &[Witness]) -> Self {
+        let unfinished = witnesses.iter().filter(|witness| !witness.finished);
+        self.users.extend(unfinished.map(|witness| User { name: witness.name.clone(), bound: None }));
+        self.users.sort();
+        self
     }
 
     /// Nothing holds the cluster back.

@@ -8,8 +8,10 @@ use crate::cluster_access::status::stage;
 use crate::controller::shared::Caches;
 use crate::kubernetes::writes::{Version, has_finalizer};
 use kube::ResourceExt;
+use kube::runtime::reflector::ObjectRef;
 use publication_protocol::driver::bootstrap::{Stage, Task};
 use publication_protocol::identity::RootId;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A PublicationCluster at the start of a reconcile.
@@ -25,6 +27,8 @@ pub(super) struct Resolved<'a> {
     /// The cluster's publications. They are read once, so that the whole reconcile sees the same ones.
     pub(super) publications: Vec<Arc<ClusterPublication>>,
     pub(super) in_use: InUse,
+    /// B-6: the roots that publications of this cluster have shown.
+    published_under: BTreeSet<RootId>,
     root: Option<RootId>,
     stage: Stage,
 }
@@ -38,6 +42,9 @@ impl<'a> Resolved<'a> {
         }
         let mut publications = caches.publications.state();
         publications.retain(|publication| publication.is_of(object));
+        let mut undecodable = caches.undecodable.witnesses();
+        undecodable.retain(|witness| witness.cluster == ObjectRef::from_obj(object));
+        let roots = publications.iter().filter_map(|publication| publication.witnessed_root());
         let status = object.status.as_ref();
         Some(Self {
             object,
@@ -46,7 +53,8 @@ impl<'a> Resolved<'a> {
             version: Version::of(object, &caches.written),
             deleted: object.metadata.deletion_timestamp.is_some(),
             has_finalizer: has_finalizer(object),
-            in_use: InUse::of(object, &publications),
+            in_use: InUse::of(object, &publications).with_undecodable(&undecodable),
+            published_under: roots.chain(undecodable.iter().map(|witness| witness.root)).collect(),
             publications,
             root: status.and_then(|status| RootId::try_from(status.facade_root.clone()?).ok()),
             stage: status.map(stage).unwrap_or_default(),
@@ -63,7 +71,7 @@ impl<'a> Resolved<'a> {
             generation: self.object.metadata.generation,
             root: self.root,
             stage: self.stage,
-            published_under: self.publications.iter().filter_map(|p| p.witnessed_root()).collect(),
+            published_under: self.published_under.clone(),
             in_use: !self.in_use.is_free(),
             inventory: replicas.inventory.clone(),
             tables: servers.zip(facade_facts(&spec.control_database, &replicas.servers)).collect(),
