@@ -39,6 +39,9 @@ pub async fn measure() -> Result<Vec<Figure>> {
     eventually(ENDS_WITHIN, "all have Succeeded", || async {
         let found = env.control_plane.api(Kind::Publication, SPACE).list(&Default::default()).await;
         let found = found.map_err(|error| Error::other("list", error))?.items;
+        if let Some(failed) = found.iter().find(|object| object.data["status"]["outcome"] == "Failed") {
+            return Err(Error::other("a publication failed", &failed.data["status"]["error"]));
+        }
         let done = found.iter().filter(|object| object.data["status"]["outcome"] == "Succeeded").count();
         Ok(Seen::when(done == all.len(), format!("{done} of {}", all.len())))
     })

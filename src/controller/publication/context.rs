@@ -30,6 +30,8 @@ pub(crate) struct Context {
     pub(super) pending_releases: Arc<PendingReleases>,
     pub(super) just_ended: JustEnded,
     pub(super) limiter: ConcurrencyLimiter,
+    /// When the limiter last put off the object's reconcile, by the wall clock.
+    pub(super) put_off_ms: PerObject<u64>,
 }
 
 impl Context {
@@ -41,6 +43,7 @@ impl Context {
             pending_releases: Arc::new(PendingReleases::new(shared.wake.clone())),
             just_ended: JustEnded::default(),
             limiter: ConcurrencyLimiter::default(),
+            put_off_ms: PerObject::default(),
             shared,
         }
     }
@@ -60,6 +63,7 @@ impl Context {
     pub(super) fn forget(&self, uid: &str) {
         self.remembered.remove(uid);
         self.new_verdict.remove(uid);
+        self.put_off_ms.remove(uid);
         self.shared.claims.give_back(uid);
     }
 }

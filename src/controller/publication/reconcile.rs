@@ -52,7 +52,10 @@ async fn by_stage(object: Arc<ClusterPublication>, ctx: &Context) -> kube::Resul
         }
         Stage::Active => match ctx.limiter.try_acquire(input.cluster.clone()) {
             Some(_permit) => advance(&input, ctx).await,
-            None => Ok(Action::requeue(LIMIT_RETRY)),
+            None => {
+                ctx.put_off_ms.set(&input.uid, now().wall_ms);
+                Ok(Action::requeue(LIMIT_RETRY))
+            }
         },
         Stage::Finished | Stage::Leaving => {
             ctx.just_ended.forget(&input.object);

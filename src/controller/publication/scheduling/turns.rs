@@ -9,7 +9,8 @@ use kube::ResourceExt;
 use std::collections::HashSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// How long an object without a status is waited for, from its creation or this process's start on.
+/// How long an object without a status is waited for: from its creation, from this process's start, or from when its reconcile
+/// was last put off. A busy cluster can put the first reconcile off for much longer than this.
 const UNSEEN_MS_MAX: u64 = 60_000;
 
 /// Objects whose end this process has written and the cache may not show yet, by UID: nobody waits for them any more.
@@ -38,7 +39,8 @@ pub(crate) fn behind(ctx: &Context, object: &ClusterPublication) -> Option<Strin
         .clusters
         .get(&object.cluster_ref())
         .is_some_and(|cluster| returns(&cluster, is_new));
-    let line = Line { is_new: &is_new, returns };
+    let put_off_ms = |object: &ClusterPublication| ctx.put_off_ms.get(&object.uid().unwrap_or_default());
+    let line = Line { is_new: &is_new, put_off_ms: &put_off_ms, returns };
     let mut others = ctx.shared.caches.publications.state();
     others.retain(|other| !ctx.status_is_unwritable(other));
     first_before(object, &others, &ctx.just_ended, &line)
@@ -59,6 +61,8 @@ fn returns(cluster: &PublicationCluster, is_new: impl Fn(u64) -> bool) -> bool {
 struct Line<'a> {
     /// Whether what happened at this time may not have been looked at yet.
     is_new: &'a dyn Fn(u64) -> bool,
+    /// When the concurrency limit last put off the object's reconcile, or 0.
+    put_off_ms: &'a dyn Fn(&ClusterPublication) -> u64,
     /// See [`returns`].
     returns: bool,
 }
@@ -87,7 +91,7 @@ impl Line<'_> {
     fn has(&self, object: &ClusterPublication) -> bool {
         object.metadata.deletion_timestamp.is_none()
             && match &object.status {
-                None => (self.is_new)(created_ms(object)),
+                None => (self.is_new)(created_ms(object).max((self.put_off_ms)(object))),
                 Some(status) => stages::in_line(status) || (self.returns && stages::is_kept_out(status)),
             }
     }
@@ -127,18 +131,30 @@ mod tests {
 
     // proves: C-8
     #[test]
+    fn waiting_for_the_concurrency_limit_costs_nobody_a_place() {
+        let all = [publication("a", 1, &json!({})), publication("b", 2, &json!({}))];
+        let before = |put_off_ms: u64| {
+            let line = Line { is_new: &|at| at > 100_000, put_off_ms: &|_| put_off_ms, returns: false };
+            first_before(&all[1], &all, &JustEnded::default(), &line)
+        };
+        assert_eq!(before(150_000), Some("shop/a".into()));
+        assert_eq!(before(50_000), None, "it has had its turn and still has no status");
+    }
+
+    // proves: C-8
+    #[test]
     fn the_oldest_that_can_still_go_is_waited_for() {
         let none = json!({});
         let all = [publication("a", 1, &none), publication("b", 2, &none), publication("c", 3, &none)];
         let ended = JustEnded::default();
-        let line = Line { is_new: &|_| true, returns: false };
+        let line = Line { is_new: &|_| true, put_off_ms: &|_| 0, returns: false };
         let before = |at: usize, all: &[Arc<ClusterPublication>]| first_before(&all[at], all, &ended, &line);
         assert_eq!(
             [0, 1, 2].map(|at| before(at, &all)),
             [None, Some("shop/a".into()), Some("shop/a".into())]
         );
         // It never gets a status, for its author made it too large to be written.
-        let later = Line { is_new: &|created| created > 1_000, returns: false };
+        let later = Line { is_new: &|created| created > 1_000, put_off_ms: &|_| 0, returns: false };
         assert_eq!(first_before(&all[2], &all, &ended, &later), Some("shop/b".into()));
         // Its end is written, and the cache is late.
         ended.lock().insert("a".into());
@@ -160,7 +176,12 @@ mod tests {
         };
         let before = |code: &str, returns: bool| {
             let all = blocked(code);
-            first_before(&all[1], &all, &JustEnded::default(), &Line { is_new: &|_| false, returns })
+            first_before(
+                &all[1],
+                &all,
+                &JustEnded::default(),
+                &Line { is_new: &|_| false, put_off_ms: &|_| 0, returns },
+            )
         };
         for code in ["ENDPOINT_UNAVAILABLE", "AUTHORITY_UNAVAILABLE", "ACCESS_DENIED", "CREDENTIALS_INVALID"]
         {
