@@ -132,6 +132,7 @@ impl ControlPlane {
 
     /// Starts a killed API server again, on the same port and with the same data.
     pub async fn restart_api_server(&mut self) -> Result<()> {
+        self.note_restart()?;
         let own = self.own.as_mut().context("an API server of our own")?;
         let program = paths::tool("kube-apiserver")?;
         own.apiserver =

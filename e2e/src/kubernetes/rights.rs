@@ -100,6 +100,8 @@ struct Known {
     accounts: BTreeSet<String>,
     rights: BTreeSet<Right>,
     withheld: BTreeSet<String>,
+    /// The API server was restarted. Until it has loaded the roles, it refuses even what they allow.
+    restarted: bool,
 }
 
 /// Writes the file when it is dropped.
@@ -149,7 +151,8 @@ fn judged(known: &Known, calls: &[ApiCall]) -> serde_json::Value {
         let asked = shown(&call.verb, &call.group, &resource(call));
         let place = format!("{asked} {}/{}", call.namespace, call.name);
         if call.forbidden {
-            if !known.withheld.contains(&call.namespace) {
+            let too_early = known.restarted && known.rights.iter().any(|right| right.is_used_by(call));
+            if !too_early && !known.withheld.contains(&call.namespace) {
                 refused.insert(place);
             }
             continue;
@@ -178,6 +181,11 @@ impl ControlPlane {
     pub fn rights_are_withheld_in(&self, namespace: &str) -> Result<()> {
         let mut known = self.own()?.rights.known.lock().unwrap_or_else(PoisonError::into_inner);
         known.withheld.insert(namespace.to_owned());
+        Ok(())
+    }
+
+    pub(super) fn note_restart(&self) -> Result<()> {
+        self.own()?.rights.known.lock().unwrap_or_else(PoisonError::into_inner).restarted = true;
         Ok(())
     }
 
@@ -269,6 +277,7 @@ mod tests {
             accounts: BTreeSet::from([OPERATOR.to_owned()]),
             rights: rules.iter().flat_map(rule).collect(),
             withheld: BTreeSet::from(["taken".to_owned()]),
+            restarted: false,
         }
     }
 
@@ -299,6 +308,18 @@ mod tests {
         assert_eq!(judged["granted"], granted);
         let unnamed = json!(["get leases elsewhere/own", "get leases system/other", "patch things a/b"]);
         assert_eq!((&judged["unnamed"], &judged["refused"]), (&unnamed, &json!([])));
+    }
+
+    #[test]
+    fn a_restarted_server_may_refuse_only_what_the_chart_allows() {
+        let refused =
+            |verb: &str| ApiCall { forbidden: true, ..call(verb, "secrets", "platform/login", 403) };
+        let calls = [refused("get"), refused("list")];
+        let steady = known(&[(&["get"], "secrets", Some("platform"), &[])]);
+        let both = json!(["get secrets platform/login", "list secrets platform/login"]);
+        assert_eq!(judged(&steady, &calls)["refused"], both);
+        let restarted = Known { restarted: true, ..steady };
+        assert_eq!(judged(&restarted, &calls)["refused"], json!(["list secrets platform/login"]));
     }
 
     #[test]

@@ -36,8 +36,6 @@ async fn api_server_down(s: &mut Stage) -> Result<()> {
     // The controller manager needs a while to reconnect, and other cases wait for it.
     s.spoilt = true;
     s.tables(true, 5).await?;
-    // A starting server forbids the cluster-wide watches until it has loaded the roles.
-    s.env.control_plane.rights_are_withheld_in("")?;
     let failures = |s: &Stage| log(s).map(|log| log.matches("a watch failed").count());
     let before = failures(s)?;
     s.env.control_plane.kill_api_server().await?;
