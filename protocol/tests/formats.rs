@@ -85,11 +85,8 @@ fn the_format_changes_no_receipt_and_no_evidence_digest() {
 // proves: C-9, O-1
 #[test]
 fn a_row_that_this_operator_cannot_write_back_is_left_alone() {
-    let newer: [(&str, Edit); 7] = [
-        ("new tables that differ by member", |p| p["desired"] = json!([1, 0])),
-        ("old tables that differ by member", |p| p["predecessor"] = json!([0, 1])),
+    let newer: [(&str, Edit); 4] = [
         ("a target that one member lacks", |p| p["predecessor"] = json!([0, null])),
-        ("retained generations", |p| p["retained"] = json!(vec![retained(); 4])),
         ("another action", |p| p["steps"][0]["action"] = json!("replacePartition")),
         ("another field of a step", |p| p["steps"][0]["member"] = json!(1)),
         ("another field", |p| p["checks"] = json!([])),
@@ -105,6 +102,23 @@ fn a_row_that_this_operator_cannot_write_back_is_left_alone() {
         assert!(finding.message.contains("upgrade the operator"), "{what}: {}", finding.message);
         assert_eq!((world.counts().mutations, world.counts().sends), (0, 0), "{what}");
     }
+}
+
+// proves: C-9, O-1
+#[test]
+fn an_extension_is_read_back_only_by_a_reader_that_keeps_it() {
+    let record = record_in(Phase::Completed, 2);
+    let (_, extension) = Record::decode_extended(&record.encode()).expect("a record");
+    assert!(extension.is_empty());
+    let mut row = record.encode();
+    row.payload = row.payload.replace(r#""desired":[1,1]"#, r#""desired":[1,0]"#);
+    row.payload_sha256 =
+        publication_protocol::canonical::Digest::of_bytes(row.payload.as_bytes()).to_string();
+    let extension = Record::decode_extended(&row).expect("a record").1;
+    let desired: Vec<_> = extension.by_member.iter().map(|tables| tables.desired.clone()).collect();
+    assert_eq!(desired, [build::generation(build::NEW), build::generation(build::OLD)]);
+    assert_eq!(record.encode_extended(&extension), row);
+    assert_eq!(Record::decode(&row), Err(RecordError::UnknownVersion(2)));
 }
 
 // proves: C-9, O-1

@@ -3,6 +3,7 @@
 pub mod activity;
 pub mod preflight;
 pub mod revalidation;
+mod terms;
 
 use crate::observation::generation::{GenerationIdentity, NotAGeneration, Part, TableFact};
 use crate::observation::inventory::{Inventory, InventoryError, MemberView};
@@ -16,6 +17,7 @@ use crate::types::rule::Rule;
 use std::collections::BTreeSet;
 
 pub use crate::observation::unread::{read_failure, read_failures};
+pub use terms::Terms;
 
 /// What PREPARED binds.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

@@ -4,7 +4,7 @@ pub mod control_table;
 pub(crate) mod read;
 pub mod refusal;
 
-use crate::record::{RawRow, Record, Slot, VersionedRow};
+use crate::record::{Extension, RawRow, Record, Slot, VersionedRow};
 use crate::sql::parse::Statement;
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, CorrelationToken, ServerUuid};
@@ -72,6 +72,7 @@ pub struct MutationAnswer {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct PendingCas {
     record: Record,
+    extension: Extension,
     written: RawRow,
     version: u64,
     server: ServerUuid,
@@ -96,23 +97,29 @@ pub enum CasResult {
 
 impl PendingCas {
     /// C-2.
-    pub(crate) fn create(record: Record, server: ServerUuid, begun: Now) -> (Self, Mutation) {
+    pub(crate) fn create(
+        record: Record,
+        extension: Extension,
+        server: ServerUuid,
+        begun: Now,
+    ) -> (Self, Mutation) {
         let record = record.sealed();
-        let written = record.encode();
+        let written = record.encode_extended(&extension);
         let mutation = Mutation::Insert(written.clone());
-        (Self { record, written, version: 0, server, dispatch: None, begun }, mutation)
+        (Self { record, extension, written, version: 0, server, dispatch: None, begun }, mutation)
     }
 
     /// C-3. `statement` is what the permit will allow. Only a dispatching edge of the transition table has one.
     pub(crate) fn swap(
         from: &Slot,
         record: Record,
+        extension: Extension,
         statement: Option<Statement>,
         server: ServerUuid,
         begun: Now,
     ) -> (Self, Mutation) {
         let record = record.sealed();
-        let written = record.encode();
+        let written = record.encode_extended(&extension);
         let expected = Predicate {
             version: from.version,
             operation_id: from.record.operation.to_string(),
@@ -123,7 +130,7 @@ impl PendingCas {
         let dispatch = record.last_dispatch().zip(statement);
         let dispatch =
             dispatch.map(|(last, statement)| (last.action, last.token.clone(), Box::new(statement)));
-        (Self { record, written, version: from.version + 1, server, dispatch, begun }, mutation)
+        (Self { record, extension, written, version: from.version + 1, server, dispatch, begun }, mutation)
     }
 
     /// The key, and the server that must be read: the one that was written to.
@@ -168,6 +175,11 @@ impl PendingCas {
             begun: self.begun,
         });
         CasResult::Verified(Box::new(Slot { record: self.record, version: self.version }), permit)
+    }
+
+    /// The extension that is being written.
+    pub(crate) fn extension(&self) -> &Extension {
+        &self.extension
     }
 
     /// The record that is being written.

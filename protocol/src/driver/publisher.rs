@@ -1,9 +1,10 @@
 //! The thin async shell: performs what the driver asks, over the ports. No decision is made here.
 
+use crate::admission::Terms;
 use crate::driver::intent::Intent;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
 use crate::driver::{
-    Call, Conclusion, Driver, Held, Input, Memory, ObjectState, Report, Retries, Tick, Tracker,
+    Call, Conclusion, Driver, Held, Input, Memory, Next, ObjectState, Reply, Report, Retries, Tick, Tracker,
 };
 use crate::types::phase::Phase;
 
@@ -29,6 +30,8 @@ pub struct Request<'a> {
     pub object: &'a ObjectState,
     /// Its operation. [`Intent::changed`] is ignored: the [`Tracker`] decides it.
     pub intent: Intent,
+    /// What the object and its cluster ask for beyond the intent.
+    pub terms: Terms,
     /// G-4: a digest of what a person can change to have a failed DROP retried.
     pub inputs_digest: String,
 }
@@ -49,16 +52,21 @@ where
     O: Owners,
     E: Environment,
 {
-    let Request { object, mut intent, inputs_digest } = request;
+    let Request { object, mut intent, terms, inputs_digest } = request;
     let operation = intent.operation;
     tracker.before_pass(object, &mut intent, &inputs_digest);
-    let memory = tracker.memory.clone();
-    let mut report = resume(intent, memory, &mut tracker.retries, ports, || hold().is_some(), written).await;
+    let retries = std::mem::take(&mut tracker.retries);
+    let mut driver = Driver::new(intent, tracker.memory.clone()).with_retries(retries).with_terms(terms);
+    let mut report = drive(&mut driver, ports, || hold().is_some(), written).await;
+    tracker.retries.clone_from(driver.retries());
     if report.held == Some(Held::Stopping) {
         // The driver knows only that it was held. A stopping process stays so, but a suspension may be over by now.
         report.held = hold().or(Some(Held::Suspended));
     }
-    tracker.after_pass(object, operation, inputs_digest, report, ports.environment.now())
+    let mut conclusion =
+        tracker.after_pass(object, operation, inputs_digest, report, ports.environment.now());
+    conclusion.extension.clone_from(driver.extension());
+    conclusion
 }
 
 /// Runs one pass to its report. `stopping` is asked at each step: once true, nothing new is dispatched.
@@ -98,40 +106,59 @@ where
     E: Environment,
 {
     let mut driver = Driver::new(intent, memory).with_retries(std::mem::take(retries));
-    let mut input = Input::Begin;
+    let report = drive(&mut driver, ports, stopping, written).await;
+    retries.clone_from(driver.retries());
+    report
+}
+
+async fn drive<C, K, D, O, E>(
+    driver: &mut Driver,
+    ports: &Ports<'_, C, K, D, O, E>,
+    stopping: impl Fn() -> bool,
+    written: impl Fn(Phase),
+) -> Report
+where
+    C: ControlTable,
+    K: Catalog,
+    D: Ddl,
+    O: Owners,
+    E: Environment,
+{
+    let mut reply = Reply::Input(Input::Begin);
     loop {
         let env = ports.environment;
         let tick = Tick { now: env.now(), random: env.random(), stopping: stopping() };
         let known = driver.passed().len();
-        let call = driver.next(input, &tick);
+        let next = driver.step(reply, &tick);
         driver.passed().iter().skip(known).copied().for_each(&written);
-        input = match call {
-            Call::ReadSlot(key) => Input::Slot(ports.control.read_all(&key).await),
-            Call::Members(ask) => {
-                if driver.needs_activity() {
-                    driver.activity_read(ports.catalog.activity().await);
+        reply = match next {
+            Next::Call(call) => Reply::Input(match call {
+                Call::ReadSlot(key) => Input::Slot(ports.control.read_all(&key).await),
+                Call::Members(ask) => {
+                    if driver.needs_activity() {
+                        driver.activity_read(ports.catalog.activity().await);
+                    }
+                    Input::Members(ports.catalog.members(&ask).await)
                 }
-                Input::Members(ports.catalog.members(&ask).await)
-            }
-            Call::Preflight(ask) => Input::Preflight(ports.catalog.preflight(&ask).await),
-            Call::Scan(cluster, tokens) => Input::Scan(match driver.scan_server() {
-                Some(server) => ports.ddl.scan_on(server, &cluster, &tokens).await,
-                None => ports.ddl.scan(&cluster, &tokens).await,
+                Call::Preflight(ask) => Input::Preflight(ports.catalog.preflight(&ask).await),
+                Call::Scan(cluster, tokens) => Input::Scan(match driver.scan_server() {
+                    Some(server) => ports.ddl.scan_on(server, &cluster, &tokens).await,
+                    None => ports.ddl.scan(&cluster, &tokens).await,
+                }),
+                Call::Backlog(cluster) => Input::Backlog(ports.ddl.backlog(&cluster).await),
+                Call::Mutate(server, mutation) => {
+                    Input::Mutated(ports.control.mutate(&server, &mutation).await)
+                }
+                Call::ReadExact(server, key) => Input::Exact(ports.control.read_exact(&server, &key).await),
+                Call::Witness(root, version) => Input::Witnessed(ports.owners.witness(root, version).await),
+                Call::OwnerGone(owner) => Input::OwnerGone(ports.owners.owner_gone(&owner).await),
+                Call::Send(permit, order) => {
+                    let (outcome, refusal) = ports.ddl.dispatch(permit, &order).await;
+                    driver.note_refusal(refusal);
+                    Input::Sent(outcome)
+                }
+                Call::Finish(report) => return *report,
             }),
-            Call::Backlog(cluster) => Input::Backlog(ports.ddl.backlog(&cluster).await),
-            Call::Mutate(server, mutation) => Input::Mutated(ports.control.mutate(&server, &mutation).await),
-            Call::ReadExact(server, key) => Input::Exact(ports.control.read_exact(&server, &key).await),
-            Call::Witness(root, version) => Input::Witnessed(ports.owners.witness(root, version).await),
-            Call::OwnerGone(owner) => Input::OwnerGone(ports.owners.owner_gone(&owner).await),
-            Call::Send(permit, order) => {
-                let (outcome, refusal) = ports.ddl.dispatch(permit, &order).await;
-                driver.note_refusal(refusal);
-                Input::Sent(outcome)
-            }
-            Call::Finish(report) => {
-                retries.clone_from(driver.retries());
-                return *report;
-            }
         };
     }
 }

@@ -14,6 +14,7 @@ use crate::admission::inventory;
 use crate::authority::{Mutation, PendingCas};
 use crate::evidence;
 use crate::identity::{Action, CANDIDATE_INFIX, RETIRED_INFIX};
+use crate::record::Extension;
 use crate::record::{Record, Slot};
 use crate::sqltext::{Ddl, Statement, TableName};
 use crate::verdict::{Afresh, Decision, Verdict, judge};
@@ -213,7 +214,8 @@ fn decide(steps: &mut Steps<'_>, op: usize, decision: &Decision, late: bool) {
     }
     steps.engine.reached.insert(format!("verdict {} on {}", decision.as_str(), afresh.slot.record.phase));
     let Some(server) = real::server(0) else { return };
-    let (_, mutation) = PendingCas::swap(&afresh.slot, record, None, server.clone(), real::now(false));
+    let (_, mutation) =
+        PendingCas::swap(&afresh.slot, record, Extension::default(), None, server.clone(), real::now(false));
     let call = steps.engine.calls.id(CallData::Mutate(server, mutation));
     let step = |engine: &mut Engine, next: &mut State| {
         if late {

@@ -1,7 +1,7 @@
 //! C-9: converts between a record and its row in the control table: canonical JSON, strict reading, bounded size.
 //! The layouts are in `v1.rs` and `v2.rs`. `payload.schema` says which one a record is written in.
 
-use super::{Payload, RawRow, Record, v1, v2};
+use super::{Extension, Payload, RawRow, Record, v1, v2};
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, FenceToken, Names};
 use crate::types::limits::{
@@ -37,7 +37,7 @@ fn exceeded_limit(bytes: usize) -> usize {
 
 fn newer_content(schema: u64) -> String {
     if schema == u64::from(SCHEMA_VERSION) {
-        "the record uses a feature that this operator does not have, such as retained generations or tables that differ by replica".to_owned()
+        "the record uses a feature that this operator does not have".to_owned()
     } else {
         format!("schema version {schema} is not known to this operator (it knows 1 and {SCHEMA_VERSION})")
     }
@@ -54,14 +54,19 @@ fn schema_of(payload: &str) -> Result<u64, RecordError> {
     schema.as_u64().ok_or(RecordError::Malformed("schema"))
 }
 
-fn read_payload(text: &str) -> Result<Payload, RecordError> {
+fn read_payload(text: &str) -> Result<(Payload, Extension), RecordError> {
     let malformed = |_| RecordError::Malformed("payload");
     let schema = schema_of(text)?;
     match u32::try_from(schema) {
-        Ok(v1::SCHEMA) => v1::read(text).map_err(malformed),
+        Ok(v1::SCHEMA) => Ok((v1::read(text).map_err(malformed)?, Extension::default())),
         Ok(v2::SCHEMA) => serde_json::from_str::<v2::Stored>(text).map_err(malformed)?.try_into(),
         _ => Err(RecordError::UnknownVersion(schema)),
     }
+}
+
+/// A caller that cannot keep the extension must not get the rest: its next write would lose it.
+fn unextended<T>((read, extension): (T, Extension)) -> Result<T, RecordError> {
+    if extension.is_empty() { Ok(read) } else { Err(v2::NEEDS_NEWER_OPERATOR) }
 }
 
 /// Only a format after the first may be longer than the first one's limit.
@@ -74,7 +79,7 @@ fn is_oversized(payload: &str) -> bool {
 impl Serialize for Payload {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if self.schema == v2::SCHEMA {
-            v2::Stored::from(self.clone()).serialize(serializer)
+            v2::Stored::of(self.clone(), &Extension::default()).serialize(serializer)
         } else {
             v1::Stored::serialize(self, serializer)
         }
@@ -84,14 +89,19 @@ impl Serialize for Payload {
 impl<'de> Deserialize<'de> for Payload {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let json = serde_json::Value::deserialize(deserializer)?;
-        read_payload(&json.to_string()).map_err(D::Error::custom)
+        read_payload(&json.to_string()).and_then(unextended).map_err(D::Error::custom)
     }
 }
 
 impl Record {
     /// The columns to write.
     pub fn encode(&self) -> RawRow {
-        let payload = self.payload_text();
+        self.encode_extended(&Extension::default())
+    }
+
+    /// The columns to write, for a record with an extension. Only format 2 can store one.
+    pub fn encode_extended(&self, extension: &Extension) -> RawRow {
+        let payload = self.payload_text(extension);
         RawRow {
             target_key: self.key().to_string(),
             operation_id: self.operation.to_string(),
@@ -103,16 +113,28 @@ impl Record {
         }
     }
 
-    fn payload_text(&self) -> String {
+    fn payload_text(&self, extension: &Extension) -> String {
         // A struct of strings, numbers and lists always serialises.
-        serde_json::to_string(&self.payload).unwrap_or_default()
+        if self.payload.schema == v2::SCHEMA {
+            serde_json::to_string(&v2::Stored::of(self.payload.clone(), extension)).unwrap_or_default()
+        } else {
+            serde_json::to_string(&self.payload).unwrap_or_default()
+        }
     }
 
     /// Reads a row strictly: what it accepts, [`Self::encode`] gives back byte for byte.
     ///
     /// # Errors
-    /// [`RecordError`] (C-9).
+    /// [`RecordError`] (C-9), also for a row that has an [`Extension`].
     pub fn decode(row: &RawRow) -> Result<Self, RecordError> {
+        Self::decode_extended(row).and_then(unextended)
+    }
+
+    /// Like [`Self::decode`], for a caller that keeps the extension.
+    ///
+    /// # Errors
+    /// [`RecordError`] (C-9).
+    pub fn decode_extended(row: &RawRow) -> Result<(Self, Extension), RecordError> {
         if is_oversized(&row.payload) {
             return Err(RecordError::Oversized(row.payload.len()));
         }
@@ -120,7 +142,7 @@ impl Record {
         if digest != row.payload_sha256 {
             return Err(RecordError::DigestMismatch);
         }
-        let payload = read_payload(&row.payload)?;
+        let (payload, extension) = read_payload(&row.payload)?;
         let record = Self {
             operation: Digest::try_from(row.operation_id.clone())
                 .map_err(|_| RecordError::Malformed("operation_id"))?,
@@ -132,10 +154,10 @@ impl Record {
         };
         record.check(row)?;
         // C: canonical JSON. What another writer spells differently may hold what this one would drop.
-        if record.payload_text() != row.payload {
+        if record.payload_text(&extension) != row.payload {
             return Err(RecordError::Malformed("payload (not canonical)"));
         }
-        Ok(record)
+        Ok((record, extension))
     }
 
     fn check(&self, row: &RawRow) -> Result<(), RecordError> {

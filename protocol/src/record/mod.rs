@@ -3,6 +3,7 @@
 pub(crate) mod account;
 mod codec;
 pub(crate) mod effect;
+mod extension;
 mod size;
 pub(crate) mod v1;
 pub(crate) mod v2;
@@ -19,6 +20,7 @@ use crate::types::phase::Phase;
 use serde::{Deserialize, Serialize};
 
 pub use codec::{RecordError, SCHEMA_VERSION};
+pub use extension::{Extension, MemberTables, Retained};
 
 /// A control row as written, typed columns.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

@@ -1,6 +1,6 @@
 //! C-9: how large a record may be, and how large it can become. Admission refuses a record that could outgrow its limit.
 
-use super::{Dispatch, Ending, ErrorNote, Fence, Payload, Recent, Record, VerdictNote, v2};
+use super::{Dispatch, Ending, ErrorNote, Extension, Fence, Payload, Recent, Record, VerdictNote, v2};
 use crate::observation::queue::{Binding, Receipt};
 use crate::sql::quoting::literal;
 use crate::types::canonical::Digest;
@@ -19,10 +19,14 @@ impl Record {
     /// C-9: the payload's size when every list is full, for admission. Format 2 comes close to `max_query_size`, so its
     /// payload is measured as the SQL statement quotes it.
     pub fn worst_case_bytes(&self) -> usize {
+        self.worst_case_bytes_with(&Extension::default())
+    }
+
+    pub(crate) fn worst_case_bytes_with(&self, extension: &Extension) -> usize {
         let full = with_full_lists(&self.payload, self.operation);
         // A struct of strings, numbers and lists always serialises.
         if full.schema == v2::SCHEMA {
-            let stored = v2::Stored::from(full).with_most_retained(&widest_name());
+            let stored = v2::Stored::of(full, extension).with_most_retained(&widest_name());
             statement_bytes(&serde_json::to_string(&stored).unwrap_or_default())
         } else {
             serde_json::to_string(&full).unwrap_or_default().len()

@@ -1,10 +1,11 @@
 //! O-1: record format 2. It stores identities per member, a list of steps, and retained generations.
 //!
-//! The format can hold more than a [`Payload`]: identities that differ by member, retained generations, and the actions and
-//! fields of later versions. A compare-and-swap from a `Payload` would lose those, so such a row is not converted. The reader
-//! gets [`RecordError::UnknownVersion`], and the row stays as it is.
+//! A row is read into a [`Payload`] and an [`Extension`]. A compare-and-swap would lose the actions and fields of later versions,
+//! so a row that has any is not converted. The reader gets [`RecordError::UnknownVersion`], and the row stays as it is.
 
-use super::{Dispatch, ErrorNote, Fence, Owner, Payload, Recent, RecordError, VerdictNote};
+use super::{
+    Dispatch, ErrorNote, Extension, Fence, MemberTables, Owner, Payload, Recent, RecordError, VerdictNote,
+};
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Inventory;
 use crate::observation::queue::{Binding, Receipt};
@@ -17,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The value of `schema` in this format.
 pub(crate) const SCHEMA: u32 = 2;
 
-const NEEDS_NEWER_OPERATOR: RecordError = RecordError::UnknownVersion(SCHEMA as u64);
+pub(super) const NEEDS_NEWER_OPERATOR: RecordError = RecordError::UnknownVersion(SCHEMA as u64);
 
 /// A position in [`Stored::generations`].
 type GenerationIndex = usize;
@@ -104,12 +105,25 @@ struct Retained {
     identities: Vec<Option<GenerationIndex>>,
 }
 
-impl From<Payload> for Stored {
-    fn from(payload: Payload) -> Self {
+impl Stored {
+    pub(super) fn of(payload: Payload, extension: &Extension) -> Self {
+        let mut by_member = extension.by_member.clone();
+        if by_member.is_empty() {
+            let same = MemberTables { predecessor: payload.predecessor, desired: payload.desired };
+            by_member = vec![same; payload.inventory.members.len()];
+        }
         let mut generations = Vec::new();
-        let predecessor = payload.predecessor.map(|old| intern(&mut generations, old));
-        let desired = intern(&mut generations, payload.desired);
-        let members = payload.inventory.members.len();
+        let mut index = |generation: &GenerationIdentity| intern(&mut generations, generation);
+        let predecessor =
+            by_member.iter().map(|tables| tables.predecessor.as_ref().map(&mut index)).collect();
+        let desired = by_member.iter().map(|tables| index(&tables.desired)).collect();
+        let retained = extension.retained.iter().map(|kept| Retained {
+            operation: kept.operation,
+            name: kept.name.clone(),
+            until_ms: kept.until_ms,
+            identities: kept.identities.iter().map(|identity| identity.as_ref().map(&mut index)).collect(),
+        });
+        let retained = retained.collect();
         Self {
             schema: payload.schema,
             owner: payload.owner,
@@ -121,10 +135,10 @@ impl From<Payload> for Stored {
             inventory_digest: payload.inventory_digest,
             inventory: payload.inventory,
             generations,
-            predecessor: vec![predecessor; members],
-            desired: vec![desired; members],
+            predecessor,
+            desired,
             steps: payload.dispatches.into_iter().map(Step::from).collect(),
-            retained: Vec::new(),
+            retained,
             fenced: payload.fenced,
             recent: payload.recent,
             verdicts: payload.verdicts,
@@ -138,16 +152,36 @@ impl From<Payload> for Stored {
     }
 }
 
-impl TryFrom<Stored> for Payload {
+impl TryFrom<Stored> for (Payload, Extension) {
     type Error = RecordError;
 
     fn try_from(stored: Stored) -> Result<Self, RecordError> {
         stored.check()?;
-        if !stored.retained.is_empty() || !stored.unknown.is_empty() {
+        if !stored.unknown.is_empty() {
             return Err(NEEDS_NEWER_OPERATOR);
         }
         let generation = |index: GenerationIndex| stored.generations[index].clone();
-        Ok(Self {
+        let tables = |(old, new): (&Option<GenerationIndex>, &GenerationIndex)| MemberTables {
+            predecessor: old.map(generation),
+            desired: generation(*new),
+        };
+        let mut by_member: Vec<MemberTables> =
+            stored.predecessor.iter().zip(&stored.desired).map(tables).collect();
+        let first = by_member.first().cloned().ok_or(RecordError::Malformed("inventory"))?;
+        if by_member.iter().any(|tables| tables.predecessor.is_some() != first.predecessor.is_some()) {
+            return Err(NEEDS_NEWER_OPERATOR);
+        }
+        if by_member.iter().all(|tables| *tables == first) {
+            by_member.clear();
+        }
+        let retained = stored.retained.into_iter().map(|kept| super::Retained {
+            operation: kept.operation,
+            name: kept.name,
+            until_ms: kept.until_ms,
+            identities: kept.identities.into_iter().map(|index| index.map(generation)).collect(),
+        });
+        let extension = Extension { by_member, retained: retained.collect() };
+        let payload = Payload {
             schema: stored.schema,
             owner: stored.owner,
             root: stored.root,
@@ -157,8 +191,8 @@ impl TryFrom<Stored> for Payload {
             plan_digest: stored.plan_digest,
             inventory_digest: stored.inventory_digest,
             inventory: stored.inventory,
-            predecessor: same_on_all_members(&stored.predecessor)?.map(generation),
-            desired: generation(same_on_all_members(&stored.desired)?),
+            predecessor: first.predecessor,
+            desired: first.desired,
             dispatches: stored.steps.into_iter().map(Dispatch::try_from).collect::<Result<_, _>>()?,
             fenced: stored.fenced,
             recent: stored.recent,
@@ -168,7 +202,8 @@ impl TryFrom<Stored> for Payload {
             updated_ms: stored.updated_ms,
             error: stored.error,
             receipt: stored.receipt,
-        })
+        };
+        Ok((payload, extension))
     }
 }
 
@@ -245,19 +280,11 @@ impl TryFrom<Step> for Dispatch {
     }
 }
 
-fn intern(generations: &mut Vec<GenerationIdentity>, generation: GenerationIdentity) -> GenerationIndex {
-    generations.iter().position(|known| *known == generation).unwrap_or_else(|| {
-        generations.push(generation);
+fn intern(generations: &mut Vec<GenerationIdentity>, generation: &GenerationIdentity) -> GenerationIndex {
+    generations.iter().position(|known| known == generation).unwrap_or_else(|| {
+        generations.push(generation.clone());
         generations.len() - 1
     })
-}
-
-fn same_on_all_members<T: Copy + PartialEq>(by_member: &[T]) -> Result<T, RecordError> {
-    match by_member {
-        [] => Err(RecordError::Malformed("inventory")),
-        [first, others @ ..] if others.iter().all(|other| other == first) => Ok(*first),
-        _ => Err(NEEDS_NEWER_OPERATOR),
-    }
 }
 
 #[cfg(test)]
@@ -280,7 +307,7 @@ mod tests {
         };
         payload.inventory.members = (0..MEMBERS_MAX).map(member).collect();
         payload.desired.zookeeper_path = format!("/clickhouse/tables/{}", "p".repeat(100));
-        let mut stored = Stored::from(with_full_lists(&payload, payload.plan_digest));
+        let mut stored = Stored::of(with_full_lists(&payload, payload.plan_digest), &Extension::default());
         stored.generations = vec![payload.desired; 2 * MEMBERS_MAX];
         stored.predecessor = (0..MEMBERS_MAX).map(Some).collect();
         stored.desired = (MEMBERS_MAX..2 * MEMBERS_MAX).collect();

@@ -4,7 +4,7 @@ use crate::admission::read_failures;
 use crate::authority::control_table::{FacadeSeen, still_there, under_root};
 use crate::authority::read::AuthorityRead;
 use crate::driver::intent::Intent;
-use crate::record::{Record, Slot, VersionedRow};
+use crate::record::{Extension, Record, Slot, VersionedRow};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
@@ -16,6 +16,8 @@ use crate::types::rule::Rule;
 pub(crate) struct SlotRead {
     /// The decoded slot; none = no row.
     pub(crate) slot: Option<Slot>,
+    /// Of that slot.
+    pub(crate) extension: Extension,
     /// A server that answered: the one to write to.
     pub(crate) server: ServerUuid,
     /// A member that did not answer, if any.
@@ -67,11 +69,12 @@ pub(crate) fn judge(intent: &Intent, read: &AuthorityRead, stale_ms: u64) -> Res
             )
         }));
     }
-    let slot = first.as_ref().map(decode).transpose()?;
+    let (slot, extension) = first.as_ref().map(decode).transpose()?.unzip();
+    let extension = extension.unwrap_or_default();
     if let (Some(slot), Some(shown)) = (&slot, shown) {
         listed(intent, slot, shown)?;
     }
-    Ok(SlotRead { slot, server: server.clone(), missing, facades: read.facades.clone() })
+    Ok(SlotRead { slot, extension, server: server.clone(), missing, facades: read.facades.clone() })
 }
 
 /// F-2: whether this read shows that the authority over the intent's operation is lost.
@@ -84,8 +87,8 @@ pub(crate) fn lost_authority(intent: &Intent, read: &AuthorityRead, stale_ms: u6
     }
 }
 
-fn decode(row: &VersionedRow) -> Result<Slot, Finding> {
-    let record = Record::decode(&row.row).map_err(|error| {
+fn decode(row: &VersionedRow) -> Result<(Slot, Extension), Finding> {
+    let (record, extension) = Record::decode_extended(&row.row).map_err(|error| {
         // A row is restored by its key, under its version.
         let (key, version) = (&row.row.target_key, row.version);
         let message = format!(
@@ -93,7 +96,7 @@ fn decode(row: &VersionedRow) -> Result<Slot, Finding> {
         );
         Rule::C9.blocks(ErrorCode::AuthorityMalformed, message)
     })?;
-    Ok(Slot { record, version: row.version })
+    Ok((Slot { record, version: row.version }, extension))
 }
 
 /// F-2: an operation that took the slot is either there or listed, unless the list no longer reaches back.

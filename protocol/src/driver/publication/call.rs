@@ -66,6 +66,24 @@ pub enum Input {
     Sent(SendOutcome),
 }
 
+/// What the driver asks its own shell for. Programs match [`Call`] exhaustively, so a later call is a variant of this.
+#[derive(Debug)]
+pub(crate) enum Next {
+    Call(Call),
+}
+
+/// The result of the last [`Next`].
+#[derive(Debug)]
+pub(crate) enum Reply {
+    Input(Input),
+}
+
+impl From<Call> for Next {
+    fn from(call: Call) -> Self {
+        Self::Call(call)
+    }
+}
+
 /// Time, randomness and the wish to stop, read by the shell for each step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Tick {

@@ -1,6 +1,7 @@
 //! The last decision of a pass: what becomes of the object, also when the record could not be read.
 
 use super::{End, ObjectState, Report, Requeue, RetryStatus, WaitedFor};
+use crate::record::Extension;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -13,6 +14,8 @@ const DEADLINE_PASSED: &str = "admissionDeadlineSeconds passed before dispatch";
 pub struct Conclusion {
     /// How the pass ended, and its evidence.
     pub report: Report,
+    /// Of the last record that the pass read or wrote. That is [`Report::slot`], if the report has one.
+    pub extension: Extension,
     /// C-10: the deadline ended the object before the record could be read. A PREPARED slot may still have to be released.
     pub release_pending: bool,
     /// What the object was waiting for, if the deadline ended it in this pass.
@@ -24,8 +27,13 @@ pub struct Conclusion {
 impl Conclusion {
     /// Applies to the report of a pass what only the object can tell.
     pub fn of(object: &ObjectState, report: Report) -> Self {
-        let mut conclusion =
-            Self { report, release_pending: false, waited_for: None, retry: object.retry.clone() };
+        let mut conclusion = Self {
+            report,
+            extension: Extension::default(),
+            release_pending: false,
+            waited_for: None,
+            retry: object.retry.clone(),
+        };
         conclusion.let_undispatched_go(object);
         conclusion.keep_blocked(object);
         conclusion.apply_deadline(object);

@@ -1,7 +1,7 @@
 //! D-1: what the two names are before the slot is taken. The object's status keeps it, so that an exchange that somebody makes
 //! by hand while the object waits is never undone.
 
-use super::{Call, Driver, State, Tick};
+use super::{Call, Driver, Next, State, Tick};
 use crate::observation::members::{MemberAnswer, MembersAnswer, Scope};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -18,7 +18,7 @@ impl Driver {
     }
 
     /// The slot could not be read. Where the servers answer all the same, somebody can still exchange the tables.
-    pub(super) fn unread(&mut self, finding: Finding, tick: &Tick) -> Call {
+    pub(super) fn unread(&mut self, finding: Finding, tick: &Tick) -> Next {
         let reached = matches!(finding.code, ErrorCode::AuthorityUnavailable | ErrorCode::AuthorityMalformed);
         if reached && self.intent.witnessed.is_none() && !self.intent.deleted {
             return self.wait_outside(vec![finding], tick);
@@ -27,14 +27,14 @@ impl Driver {
     }
 
     /// Ends a pass that no admission was reached in; an object that does not remember both tables yet looks at its names before.
-    pub(super) fn wait_outside(&mut self, findings: Vec<Finding>, tick: &Tick) -> Call {
+    pub(super) fn wait_outside(&mut self, findings: Vec<Finding>, tick: &Tick) -> Next {
         if self.intent.replaces.is_some() && self.intent.publishes.is_some() {
             return self.give_up_all(findings, tick);
         }
         let names = &self.intent.names;
         let ask = self.ask(Scope::Each, vec![names.target.clone(), names.candidate.clone()]);
         self.state = State::LookingFirst(findings);
-        Call::Members(ask)
+        Call::Members(ask).into()
     }
 
     pub(super) fn looked_first(
@@ -42,7 +42,7 @@ impl Driver {
         findings: Vec<Finding>,
         answer: &MembersAnswer,
         tick: &Tick,
-    ) -> Call {
+    ) -> Next {
         self.note_names(answer);
         self.give_up_all(findings, tick)
     }

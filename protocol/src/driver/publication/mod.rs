@@ -27,6 +27,7 @@ mod tracker;
 pub use again::troubled;
 pub(crate) use authority_read::lost_authority;
 pub use call::{Call, Input, Tick};
+pub(crate) use call::{Next, Reply};
 pub use conclusion::Conclusion;
 pub use drop_retry::{AcceptedRetry, RetryStatus};
 pub use object::{ObjectState, WaitedFor};
@@ -35,8 +36,8 @@ pub use retries::Retries;
 pub use review::{Review, Standing, admission_ask, review};
 pub use tracker::Tracker;
 
-use crate::admission::Bound;
 use crate::admission::activity::ActivityAnswer;
+use crate::admission::{Bound, Terms};
 use crate::authority::PendingCas;
 use crate::authority::control_table::FacadeSeen;
 use crate::authority::read::AuthorityRead;
@@ -46,7 +47,7 @@ use crate::observation::generation::GenerationIdentity;
 use crate::observation::members::{MemberAnswer, MembersAnswer};
 use crate::observation::queue::QueueView;
 use crate::receipt::Look;
-use crate::record::{Record, Slot};
+use crate::record::{Extension, Record, Slot};
 use crate::strategy::exchange::classify::Classification;
 use crate::strategy::exchange::replica::MemberState;
 use crate::types::canonical::Digest;
@@ -111,6 +112,7 @@ enum State {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Driver {
     intent: Intent,
+    terms: Terms,
     memory: Memory,
     retries: Retries,
     state: State,
@@ -143,6 +145,8 @@ pub struct Driver {
     server_versions: BTreeMap<ServerUuid, String>,
     /// Last evidence, for the report.
     seen_slot: Option<Slot>,
+    /// Of the record that was last read or written, which is the one that the next write replaces.
+    extension: Extension,
     class: Option<Classification>,
     states: BTreeMap<ServerUuid, MemberState>,
     queues: BTreeMap<u64, QueueView>,
@@ -153,6 +157,7 @@ impl Driver {
     pub fn new(intent: Intent, memory: Memory) -> Self {
         Self {
             intent,
+            terms: Terms::default(),
             memory,
             retries: Retries::default(),
             state: State::Start,
@@ -176,6 +181,7 @@ impl Driver {
             candidate: None,
             server_versions: BTreeMap::new(),
             seen_slot: None,
+            extension: Extension::default(),
             class: None,
             states: BTreeMap::new(),
             queues: BTreeMap::new(),
@@ -184,6 +190,14 @@ impl Driver {
 
     pub(crate) fn with_retries(self, retries: Retries) -> Self {
         Self { retries, ..self }
+    }
+
+    pub(crate) fn with_terms(self, terms: Terms) -> Self {
+        Self { terms, ..self }
+    }
+
+    pub(crate) fn extension(&self) -> &Extension {
+        &self.extension
     }
 
     pub(crate) fn retries(&self) -> &Retries {
@@ -198,7 +212,20 @@ impl Driver {
     /// Takes the result of the last call and gives the next one. Total: an input that does not fit the state ends
     /// the pass without an effect.
     pub fn next(&mut self, input: Input, tick: &Tick) -> Call {
+        match self.step(Reply::Input(input), tick) {
+            Next::Call(call) => call,
+        }
+    }
+
+    /// Like [`Self::next`], for a shell that can perform every call.
+    pub(crate) fn step(&mut self, reply: Reply, tick: &Tick) -> Next {
         let state = std::mem::replace(&mut self.state, State::Done);
+        match reply {
+            Reply::Input(input) => self.take(state, input, tick),
+        }
+    }
+
+    fn take(&mut self, state: State, input: Input, tick: &Tick) -> Next {
         if let Input::Members(answer) = &input {
             self.note_versions(answer);
         }
@@ -217,7 +244,7 @@ impl Driver {
                 self.swap_answered(cas, after, answer, tick)
             }
             (State::SwapReading(cas, after), Input::Exact(read)) => {
-                self.swap_judged(cas.after_read(read), after, tick)
+                self.swap_read_back(cas, read, after, tick)
             }
             (State::Witnessing(slot), Input::Witnessed(shown)) => self.witnessed(slot, shown, tick),
             (State::CheckingQueue(slot, cleanup), Input::Scan(rows)) => {
@@ -268,9 +295,9 @@ impl Driver {
         self.server_versions.extend(answer.members.iter().map(version));
     }
 
-    fn read_slot(&mut self, then: State) -> Call {
+    fn read_slot(&mut self, then: State) -> Next {
         self.state = then;
-        Call::ReadSlot(self.intent.key().to_string())
+        Call::ReadSlot(self.intent.key().to_string()).into()
     }
 
     fn judge(&mut self, read: &AuthorityRead, tick: &Tick) -> Result<authority_read::SlotRead, Finding> {
@@ -280,6 +307,7 @@ impl Driver {
                 self.memory.stale_since = None;
                 self.server = Some(found.server.clone());
                 self.facades.clone_from(&found.facades);
+                self.extension.clone_from(&found.extension);
                 self.forget_settled_refusal(found.slot.as_ref());
                 Ok(found)
             }
@@ -293,7 +321,7 @@ impl Driver {
     }
 
     /// The record of an own, dispatched operation, read once more after a statement or a discarded observation.
-    fn slot_reread(&mut self, read: &AuthorityRead, tick: &Tick) -> Call {
+    fn slot_reread(&mut self, read: &AuthorityRead, tick: &Tick) -> Next {
         match self.judge(read, tick) {
             Err(finding) => self.give_up(finding, tick),
             Ok(found) => match found.slot {
@@ -304,11 +332,11 @@ impl Driver {
     }
 
     /// Ends the pass with a finding. What may pass by itself is waited for within a grace (F-3).
-    fn give_up(&mut self, finding: Finding, tick: &Tick) -> Call {
+    fn give_up(&mut self, finding: Finding, tick: &Tick) -> Next {
         self.give_up_all(vec![finding], tick)
     }
 
-    fn give_up_all(&mut self, findings: Vec<Finding>, tick: &Tick) -> Call {
+    fn give_up_all(&mut self, findings: Vec<Finding>, tick: &Tick) -> Next {
         // C-14: what never showed a version was never dispatched; C-11 frees a slot that it may hold.
         // What was just seen in flight is not forgotten because the object's status was read before its witness.
         let in_flight = self.seen_slot.as_ref().is_some_and(|s| {
@@ -328,11 +356,15 @@ impl Driver {
         Requeue::AfterMs(self.memory.backoff(doublings_max, &tick.random))
     }
 
-    fn halt(&mut self) -> Call {
+    fn halt(&mut self) -> Next {
         self.finish(End::Halted, vec![invariant()], Requeue::Never)
     }
 
-    fn finish(&mut self, end: End, findings: Vec<Finding>, requeue: Requeue) -> Call {
+    fn finish(&mut self, end: End, findings: Vec<Finding>, requeue: Requeue) -> Next {
+        self.finished(end, findings, requeue).into()
+    }
+
+    fn finished(&mut self, end: End, findings: Vec<Finding>, requeue: Requeue) -> Call {
         self.state = State::Done;
         let own = self.seen_slot.take().filter(|s| s.record.operation == self.intent.operation);
         Call::Finish(Box::new(Report {

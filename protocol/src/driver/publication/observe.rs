@@ -5,8 +5,8 @@ use super::explain::explain;
 use super::overdue::Ended;
 use super::prepare::abandoned;
 use super::{
-    After, BACKOFF_DOUBLINGS_MAX, Call, DISPATCHES_PER_PASS_MAX, Driver, End, OBSERVATIONS_PER_PASS_MAX,
-    POLL_DOUBLINGS_MAX, POLLS_OFTEN_MAX, Requeue, State, Tick,
+    After, BACKOFF_DOUBLINGS_MAX, Call, DISPATCHES_PER_PASS_MAX, Driver, End, Next,
+    OBSERVATIONS_PER_PASS_MAX, POLL_DOUBLINGS_MAX, POLLS_OFTEN_MAX, Requeue, State, Tick,
 };
 use crate::authority::read::AuthorityRead;
 use crate::observation::failure::ReadFailure;
@@ -24,7 +24,7 @@ use std::collections::BTreeMap;
 
 impl Driver {
     /// Begins one observation: the queue first, if some dispatch has no stored receipt.
-    pub(super) fn observe(&mut self, slot: Slot, tick: &Tick) -> Call {
+    pub(super) fn observe(&mut self, slot: Slot, tick: &Tick) -> Next {
         // The holder of a permit may have released it meanwhile (C-12): admission's again, not a failure.
         if matches!(slot.record.phase, Phase::Prepared | Phase::Released) {
             return self.finish(End::Waiting, vec![], Requeue::Now);
@@ -42,7 +42,7 @@ impl Driver {
             return self.read_members(slot, BTreeMap::new());
         }
         self.state = State::ObservingQueue(slot);
-        Call::Scan(self.intent.names.cluster.clone(), tokens)
+        Call::Scan(self.intent.names.cluster.clone(), tokens).into()
     }
 
     /// D-5: the wait counts from this observer's first read of the version.
@@ -54,7 +54,7 @@ impl Driver {
         }
     }
 
-    pub(super) fn queue_read(&mut self, slot: Slot, rows: &Result<Vec<QueueRow>, ReadFailure>) -> Call {
+    pub(super) fn queue_read(&mut self, slot: Slot, rows: &Result<Vec<QueueRow>, ReadFailure>) -> Next {
         self.queue_evidence = Some(evidence::queue_digest(rows.as_deref().ok()));
         let record = &slot.record;
         let open = record.payload.dispatches.iter().filter(|d| !d.is_accounted());
@@ -70,11 +70,11 @@ impl Driver {
         self.read_members(slot, queues)
     }
 
-    fn read_members(&mut self, slot: Slot, queues: BTreeMap<u64, QueueView>) -> Call {
+    fn read_members(&mut self, slot: Slot, queues: BTreeMap<u64, QueueView>) -> Next {
         let mut ask = self.ask(Scope::Each, slot.record.all_names());
         ask.health_of = Some(slot.record.payload.names.target.clone());
         self.state = State::ObservingMembers(slot, queues);
-        Call::Members(ask)
+        Call::Members(ask).into()
     }
 
     /// The record was read again: a changed version discards the observation (F).
@@ -85,7 +85,7 @@ impl Driver {
         answer: &MembersAnswer,
         read: &AuthorityRead,
         tick: &Tick,
-    ) -> Call {
+    ) -> Next {
         let again = match self.judge(read, tick) {
             Ok(found) => found.slot,
             Err(finding) => return self.give_up(finding, tick),
@@ -151,7 +151,7 @@ impl Driver {
         }
     }
 
-    fn final_phase(&mut self, phase: Phase) -> Call {
+    fn final_phase(&mut self, phase: Phase) -> Next {
         match phase {
             Phase::Completed => self.finish(End::Succeeded, vec![], Requeue::Never),
             _ => self.finish(End::Failed, vec![abandoned()], Requeue::Never),

@@ -1,6 +1,6 @@
 //! K13: a statement that does not progress is told about, with one more scan than a look takes. Nothing is decided here.
 
-use super::{Call, Driver, End, Requeue};
+use super::{Call, Driver, End, Next, Requeue};
 use crate::authority::read::AuthorityRead;
 use crate::driver::diagnose::{self, StuckCause};
 use crate::observation::backlog::Backlog;
@@ -32,7 +32,7 @@ impl Driver {
         slot: &Slot,
         (answer, read): (&MembersAnswer, &AuthorityRead),
         seen_for_ms: u64,
-    ) -> Call {
+    ) -> Next {
         let waited = diagnose::waited_for(&self.queues).filter(|_| diagnose::is_overdue(seen_for_ms));
         let Some((entry, unfinished)) = waited else {
             return self.finish(ended.0, ended.1, ended.2);
@@ -46,10 +46,10 @@ impl Driver {
             inventory,
         };
         self.state = super::State::Diagnosing(Box::new(overdue));
-        Call::Backlog(self.intent.names.cluster.clone())
+        Call::Backlog(self.intent.names.cluster.clone()).into()
     }
 
-    pub(super) fn diagnosed(&mut self, overdue: Overdue, backlog: Option<&[Backlog]>) -> Call {
+    pub(super) fn diagnosed(&mut self, overdue: Overdue, backlog: Option<&[Backlog]>) -> Next {
         let Overdue { ended, inventory, entry, unfinished, signs } = overdue;
         self.stuck = diagnose::diagnose(&inventory, &entry, &unfinished, &signs, backlog);
         self.finish(ended.0, ended.1, ended.2)

@@ -1,7 +1,7 @@
 //! Up to the first dispatch: who holds the slot (C-8, C-11), admission (B), witness (C-14), D-1, release (C-10).
 
 use super::review::{admission_ask, drifted, expired, held_by};
-use super::{After, BACKOFF_DOUBLINGS_MAX, Call, Driver, End, Held, Requeue, State, Tick};
+use super::{After, BACKOFF_DOUBLINGS_MAX, Call, Driver, End, Held, Next, Requeue, State, Tick};
 use crate::admission::preflight::{self, PreflightAnswer};
 use crate::admission::revalidation::{Revalidation, revalidate};
 use crate::admission::{Bound, admit};
@@ -10,7 +10,7 @@ use crate::authority::control_table::{bound_to, record_format};
 use crate::authority::read::AuthorityRead;
 use crate::driver::intent::release;
 use crate::observation::members::{MembersAnswer, MembersAsk, Scope};
-use crate::record::{Ending, Record, Slot};
+use crate::record::{Ending, Extension, Record, Slot};
 use crate::strategy;
 use crate::strategy::exchange::replica::observe;
 use crate::types::code::ErrorCode;
@@ -20,7 +20,7 @@ use crate::types::phase::Phase;
 use crate::types::rule::Rule;
 
 impl Driver {
-    pub(super) fn slot_read(&mut self, read: &AuthorityRead, tick: &Tick) -> Call {
+    pub(super) fn slot_read(&mut self, read: &AuthorityRead, tick: &Tick) -> Next {
         let found = match self.judge(read, tick) {
             Ok(found) => found,
             Err(finding) => return self.unread(finding, tick),
@@ -35,7 +35,7 @@ impl Driver {
         }
     }
 
-    fn own_slot(&mut self, slot: Slot, missing: Option<Finding>, tick: &Tick) -> Call {
+    fn own_slot(&mut self, slot: Slot, missing: Option<Finding>, tick: &Tick) -> Next {
         self.converged = true;
         match slot.record.phase {
             Phase::Completed if self.intent.witnessed.is_some() => {
@@ -45,7 +45,7 @@ impl Driver {
             Phase::Completed => {
                 let ask = self.ask(Scope::Each, slot.record.all_names());
                 self.state = State::LookingBack(slot);
-                Call::Members(ask)
+                Call::Members(ask).into()
             }
             Phase::Abandoned => self.finish(End::Failed, vec![abandoned()], Requeue::Never),
             Phase::Released => {
@@ -61,7 +61,7 @@ impl Driver {
         }
     }
 
-    fn foreign_slot(&mut self, slot: Slot, missing: Option<Finding>, tick: &Tick) -> Call {
+    fn foreign_slot(&mut self, slot: Slot, missing: Option<Finding>, tick: &Tick) -> Next {
         let listed = slot.record.payload.recent.iter().rev().find(|r| r.operation == self.intent.operation);
         match listed.map(|r| r.ending) {
             // F-2: an operation listed as completed reports success, wherever the slot is now.
@@ -83,17 +83,17 @@ impl Driver {
         let known = owner.kube_uid == self.intent.owner.kube_uid;
         if slot.record.phase == Phase::Prepared && known {
             self.state = State::AskingOwner(slot);
-            return Call::OwnerGone(owner);
+            return Call::OwnerGone(owner).into();
         }
         self.held(&slot, tick)
     }
 
     /// C-11: only a live GET that shows the UID gone opens a PREPARED slot.
-    pub(super) fn owner_answered(&mut self, slot: Slot, gone: Option<bool>, tick: &Tick) -> Call {
+    pub(super) fn owner_answered(&mut self, slot: Slot, gone: Option<bool>, tick: &Tick) -> Next {
         if gone == Some(true) { self.may_take(Some(slot), None, tick) } else { self.held(&slot, tick) }
     }
 
-    fn held(&mut self, slot: &Slot, tick: &Tick) -> Call {
+    fn held(&mut self, slot: &Slot, tick: &Tick) -> Next {
         if let Some(expired) = self.expired() {
             return self.finish(End::Failed, vec![expired], Requeue::Never);
         }
@@ -110,7 +110,7 @@ impl Driver {
     }
 
     /// The slot is free: admission.
-    fn may_take(&mut self, slot: Option<Slot>, missing: Option<Finding>, tick: &Tick) -> Call {
+    fn may_take(&mut self, slot: Option<Slot>, missing: Option<Finding>, tick: &Tick) -> Next {
         if self.intent.deleted {
             return self.finish(End::Gone, vec![], Requeue::Never);
         }
@@ -130,22 +130,28 @@ impl Driver {
             return self.wait_outside(vec![finding], tick);
         }
         self.state = State::Admitting(slot);
-        Call::Members(admission_ask(&self.intent.names))
+        Call::Members(admission_ask(&self.intent.names)).into()
     }
 
     /// C-10: a PREPARED write that got no response could still land and take the slot for a failed object. So the slot is
     /// first taken and released: the late write then no longer matches its version.
-    fn fail_expired(&mut self, slot: Option<Slot>, expired: Finding, tick: &Tick) -> Call {
+    fn fail_expired(&mut self, slot: Option<Slot>, expired: Finding, tick: &Tick) -> Next {
         let version = slot.as_ref().map(|slot| slot.version);
         match self.retries.unanswered_prepare.take() {
-            Some((over, record)) if over == version && record.operation == self.intent.operation => {
-                self.take_slot(slot, Record { fence: FenceToken::draw(&tick.random), ..*record }, tick)
+            Some((over, written)) if over == version && written.0.operation == self.intent.operation => {
+                let (record, extension) = *written;
+                self.take_slot(
+                    slot,
+                    Record { fence: FenceToken::draw(&tick.random), ..record },
+                    extension,
+                    tick,
+                )
             }
             _ => self.finish(End::Failed, vec![expired], Requeue::Never),
         }
     }
 
-    pub(super) fn admission_read(&mut self, slot: Option<Slot>, answer: &MembersAnswer, tick: &Tick) -> Call {
+    pub(super) fn admission_read(&mut self, slot: Option<Slot>, answer: &MembersAnswer, tick: &Tick) -> Next {
         self.note_names(answer);
         let mut against = self.judge_activity(answer);
         let intent = &self.intent;
@@ -174,7 +180,7 @@ impl Driver {
         }
         let ask = preflight::ask(&self.intent.names, &bound);
         self.state = State::Preflighting(slot, bound);
-        Call::Preflight(ask)
+        Call::Preflight(ask).into()
     }
 
     /// B-9 and what else is better known before the slot is taken. Not read again at D-1: none of it can make a
@@ -185,7 +191,7 @@ impl Driver {
         bound: Bound,
         answer: &PreflightAnswer,
         tick: &Tick,
-    ) -> Call {
+    ) -> Next {
         let intent = &self.intent;
         let findings = preflight::judge(&intent.names, &intent.accepted, &bound, answer);
         if findings.first().is_some_and(|worst| worst.severity > Severity::Warn) {
@@ -200,23 +206,24 @@ impl Driver {
             Ok(record) => record,
             Err(finding) => return self.give_up(finding, tick),
         };
-        self.take_slot(slot, record, tick)
+        let extension = Extension { retained: self.extension.retained.clone(), ..Extension::default() };
+        self.take_slot(slot, record, extension, tick)
     }
 
-    fn take_slot(&mut self, slot: Option<Slot>, record: Record, tick: &Tick) -> Call {
+    fn take_slot(&mut self, slot: Option<Slot>, record: Record, extension: Extension, tick: &Tick) -> Next {
         let Some(server) = self.server.clone() else { return self.halt() };
         match slot {
-            Some(slot) => self.swap(&slot, record, After::Prepared, tick),
+            Some(slot) => self.swap_extended(&slot, record, extension, After::Prepared, tick),
             None => {
-                let (cas, mutation) = PendingCas::create(record, server.clone(), tick.now);
+                let (cas, mutation) = PendingCas::create(record, extension, server.clone(), tick.now);
                 self.state = State::Swapping(cas, After::Prepared);
-                Call::Mutate(server, mutation)
+                Call::Mutate(server, mutation).into()
             }
         }
     }
 
     /// PREPARED is ours, just written or found.
-    pub(super) fn prepared(&mut self, slot: Slot, tick: &Tick) -> Call {
+    pub(super) fn prepared(&mut self, slot: Slot, tick: &Tick) -> Next {
         self.converged = true;
         if self.intent.deleted {
             return self.release(&slot, None, tick);
@@ -230,25 +237,25 @@ impl Driver {
         if self.intent.witnessed == Some((self.intent.root, slot.version)) {
             return self.check_queue(slot, None);
         }
-        let shown = Call::Witness(self.intent.root, slot.version);
+        let shown = Call::Witness(self.intent.root, slot.version).into();
         self.state = State::Witnessing(slot);
         shown
     }
 
     /// Nothing is wrong, and nothing may begin now.
-    fn hold(&mut self, held: Held, tick: &Tick) -> Call {
+    fn hold(&mut self, held: Held, tick: &Tick) -> Next {
         self.held = Some(held);
         self.memory.trouble_since = None;
         let wait = self.backoff(BACKOFF_DOUBLINGS_MAX, tick);
         self.finish(End::Waiting, vec![], wait)
     }
 
-    pub(super) fn held_back(&mut self, tick: &Tick) -> Call {
+    pub(super) fn held_back(&mut self, tick: &Tick) -> Next {
         self.hold(if tick.stopping { Held::Stopping } else { Held::Suspended }, tick)
     }
 
     /// C-14: no dispatching CAS without an acknowledged status write.
-    pub(super) fn witnessed(&mut self, slot: Slot, shown: bool, tick: &Tick) -> Call {
+    pub(super) fn witnessed(&mut self, slot: Slot, shown: bool, tick: &Tick) -> Next {
         if shown {
             self.intent.witnessed = Some((self.intent.root, slot.version));
             self.retries.witness_failures = 0;
@@ -263,13 +270,13 @@ impl Driver {
         self.give_up(finding, tick)
     }
 
-    pub(super) fn revalidate(&mut self, slot: Slot) -> Call {
+    pub(super) fn revalidate(&mut self, slot: Slot) -> Next {
         let ask = admission_ask(&self.intent.names);
         self.state = State::Revalidating(slot);
-        Call::Members(ask)
+        Call::Members(ask).into()
     }
 
-    pub(super) fn revalidated(&mut self, slot: Slot, answer: &MembersAnswer, tick: &Tick) -> Call {
+    pub(super) fn revalidated(&mut self, slot: Slot, answer: &MembersAnswer, tick: &Tick) -> Next {
         let against = self.judge_activity(answer).into_iter().next();
         match revalidate(&slot.record, self.intent.declared_internal_replication, answer).and(against) {
             Revalidation::Holds => self.read_slot(State::RevalidatingSlot(slot)),
@@ -279,7 +286,7 @@ impl Driver {
     }
 
     /// D-1, last read before the CAS: every member must read the PREPARED record that was judged.
-    pub(super) fn revalidated_slot(&mut self, slot: &Slot, read: &AuthorityRead, tick: &Tick) -> Call {
+    pub(super) fn revalidated_slot(&mut self, slot: &Slot, read: &AuthorityRead, tick: &Tick) -> Next {
         let found = match self.judge(read, tick) {
             Ok(found) => found,
             Err(finding) => return self.give_up(finding, tick),
@@ -315,14 +322,14 @@ impl Driver {
         self.swap(slot, next, After::Dispatch, tick)
     }
 
-    fn release(&mut self, slot: &Slot, why: Option<Finding>, tick: &Tick) -> Call {
+    fn release(&mut self, slot: &Slot, why: Option<Finding>, tick: &Tick) -> Next {
         match release(slot, tick.now) {
             Some(record) => self.swap(slot, record, After::Released(why), tick),
             None => self.halt(),
         }
     }
 
-    pub(super) fn released(&mut self, why: Option<Finding>, tick: &Tick) -> Call {
+    pub(super) fn released(&mut self, why: Option<Finding>, tick: &Tick) -> Next {
         match why {
             _ if self.intent.deleted => self.finish(End::Gone, vec![], Requeue::Never),
             Some(finding) if finding.code == ErrorCode::AdmissionDeadline => {
@@ -338,7 +345,7 @@ impl Driver {
     }
 
     /// H-2.
-    pub(super) fn looked_back(&mut self, slot: &Slot, answer: &MembersAnswer) -> Call {
+    pub(super) fn looked_back(&mut self, slot: &Slot, answer: &MembersAnswer) -> Next {
         self.states = observe(&slot.record, answer).0;
         let findings = drifted(slot, answer).into_iter().collect();
         self.finish(End::Succeeded, findings, Requeue::Never)

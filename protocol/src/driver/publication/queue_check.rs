@@ -1,6 +1,6 @@
 //! N-7: nothing is dispatched while the DDL queue cannot be read, because only the queue can prove what a statement did.
 
-use super::{After, Call, Driver, State, Tick};
+use super::{After, Call, Driver, Next, State, Tick};
 use crate::observation::failure::ReadFailure;
 use crate::observation::queue::{QueueDoubt, QueueRow, QueueView};
 use crate::observation::unread::read_failure;
@@ -16,14 +16,14 @@ const UNPARSABLE_ENTRY: &str = "SELECT from system.distributed_ddl_queue as the 
 impl Driver {
     /// Runs the scan that would follow the dispatch, for a token that no statement has (epochs start at 1).
     /// `cleanup` is the record to write next; the publication itself goes on with D-1.
-    pub(super) fn check_queue(&mut self, slot: Slot, cleanup: Option<Box<Record>>) -> Call {
+    pub(super) fn check_queue(&mut self, slot: Slot, cleanup: Option<Box<Record>>) -> Next {
         let unused = CorrelationToken::draw(self.intent.operation, Action::Publish, 0, &Random([0; 32]));
         self.state = State::CheckingQueue(slot, cleanup);
-        Call::Scan(self.intent.names.cluster.clone(), vec![unused])
+        Call::Scan(self.intent.names.cluster.clone(), vec![unused]).into()
     }
 
     /// A scan costs thousands of Keeper requests, so it is not repeated if this observation has made one.
-    pub(super) fn check_queue_for_cleanup(&mut self, slot: Slot, next: Box<Record>, tick: &Tick) -> Call {
+    pub(super) fn check_queue_for_cleanup(&mut self, slot: Slot, next: Box<Record>, tick: &Tick) -> Next {
         let scanned = self.queues.values().any(|view| *view != QueueView::Unknown(QueueDoubt::Unreadable));
         if scanned {
             return self.dispatch_cleanup(&slot, *next, tick);
@@ -37,7 +37,7 @@ impl Driver {
         cleanup: Option<Box<Record>>,
         rows: &Result<Vec<QueueRow>, ReadFailure>,
         tick: &Tick,
-    ) -> Call {
+    ) -> Next {
         match (rows, cleanup) {
             (Err(failure), _) => self.queue_unreadable(*failure, tick),
             (_, Some(next)) => self.dispatch_cleanup(&slot, *next, tick),
@@ -45,11 +45,11 @@ impl Driver {
         }
     }
 
-    pub(super) fn dispatch_cleanup(&mut self, slot: &Slot, next: Record, tick: &Tick) -> Call {
+    pub(super) fn dispatch_cleanup(&mut self, slot: &Slot, next: Record, tick: &Tick) -> Next {
         if tick.stopping { self.held_back(tick) } else { self.swap(slot, next, After::Dispatch, tick) }
     }
 
-    pub(super) fn queue_unreadable(&mut self, failure: ReadFailure, tick: &Tick) -> Call {
+    pub(super) fn queue_unreadable(&mut self, failure: ReadFailure, tick: &Tick) -> Next {
         const WAITS: &str = "No statement is sent while system.distributed_ddl_queue cannot be read";
         let finding = if failure == ReadFailure::Lacks(SYNTAX_ERROR) {
             let message = format!(

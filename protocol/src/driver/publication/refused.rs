@@ -4,7 +4,7 @@
 //! one with the same epoch, so it neither uses up an epoch nor leaves a fenced name.
 
 use super::again::is_about_the_way;
-use super::{After, Call, Driver, End, Requeue, State, Tick};
+use super::{After, Call, Driver, End, Next, Requeue, State, Tick};
 use crate::authority::refusal::Refusal;
 use crate::driver::intent::release;
 use crate::observation::failure::ReadFailure;
@@ -80,7 +80,7 @@ impl Driver {
     }
 
     /// Asks the initiator for the entry before `next` is written.
-    pub(super) fn confirm_refusal(&mut self, slot: Slot, next: Record) -> Call {
+    pub(super) fn confirm_refusal(&mut self, slot: Slot, next: Record) -> Next {
         let Some((refusal, _)) = &self.retries.refused else { return self.halt() };
         let tokens = vec![refusal.token.clone()];
         if next.phase == Phase::Released {
@@ -91,7 +91,7 @@ impl Driver {
             return self.pause_after_refusal(vec![]);
         }
         self.state = State::ConfirmingRefusal(slot, Box::new(next));
-        Call::Scan(self.intent.names.cluster.clone(), tokens)
+        Call::Scan(self.intent.names.cluster.clone(), tokens).into()
     }
 
     pub(super) fn refusal_scanned(
@@ -100,7 +100,7 @@ impl Driver {
         next: Record,
         rows: &Result<Vec<QueueRow>, ReadFailure>,
         tick: &Tick,
-    ) -> Call {
+    ) -> Next {
         match rows {
             Err(failure) => self.queue_unreadable(*failure, tick),
             Ok(rows) if !rows.is_empty() => {
@@ -112,12 +112,12 @@ impl Driver {
         }
     }
 
-    pub(super) fn refusal_released(&mut self) -> Call {
+    pub(super) fn refusal_released(&mut self) -> Next {
         let findings = self.retries.refused.take().map(|(_, finding)| finding).into_iter().collect();
         self.pause_after_refusal(findings)
     }
 
-    fn pause_after_refusal(&mut self, findings: Vec<Finding>) -> Call {
+    fn pause_after_refusal(&mut self, findings: Vec<Finding>) -> Next {
         let factor = 2_u64.saturating_pow(self.retries.refusals.saturating_sub(1));
         let pause = PAUSE_FIRST_MS.saturating_mul(factor).min(PAUSE_MAX_MS);
         let end = if pause == PAUSE_MAX_MS { End::Stalled } else { End::Waiting };

@@ -1,8 +1,10 @@
 //! What one pass tells the next about calls that failed.
 
 use crate::authority::refusal::Refusal;
-use crate::record::Record;
+use crate::record::{Extension, Record};
 use crate::types::finding::Finding;
+
+type Written = (Record, Extension);
 
 /// Status writes that may fail in a row before the object gives up its slot. One or two conflicts are normal.
 const WITNESS_FAILURES_MAX: u32 = 3;
@@ -16,7 +18,7 @@ pub struct Retries {
     /// N-6: statements refused in a row.
     pub(super) refusals: u32,
     /// C-10: a PREPARED write that got no response, and the version that it would replace (none for an INSERT).
-    pub(super) unanswered_prepare: Option<(Option<u64>, Box<Record>)>,
+    pub(super) unanswered_prepare: Option<(Option<u64>, Box<Written>)>,
     /// C-14: status writes that failed in a row.
     pub(super) witness_failures: u32,
     /// G-4: the epoch of a failed cleanup statement whose retry somebody requested. Set from the status before each pass.

@@ -1,14 +1,15 @@
 //! One compare-and-swap of the record, what its result leads to, and the statement that only a verified one may send.
 
-use super::{Call, Driver, End, Requeue, State, Tick, again};
+use super::{Call, Driver, End, Next, Requeue, State, Tick, again};
 use crate::authority::{CasResult, DispatchPermit, MutationAnswer, PendingCas};
 use crate::driver::ports::{Order, SendOutcome};
 use crate::receipt::Look;
-use crate::record::{Record, Slot};
+use crate::record::{Extension, Record, Slot, VersionedRow};
 use crate::strategy;
 use crate::strategy::exchange::classify::Classification;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::identity::ServerUuid;
 use crate::types::phase::{Actor, Edge, edge};
 use crate::types::rule::Rule;
 
@@ -28,8 +29,20 @@ pub(super) enum After {
 }
 
 impl Driver {
+    /// Writes the next record of the same operation, with the extension that it has.
+    pub(super) fn swap(&mut self, from: &Slot, record: Record, after: After, tick: &Tick) -> Next {
+        self.swap_extended(from, record, self.extension.clone(), after, tick)
+    }
+
     /// C-3 over the transition table's word: only a dispatching edge can yield a permit.
-    pub(super) fn swap(&mut self, from: &Slot, record: Record, after: After, tick: &Tick) -> Call {
+    pub(super) fn swap_extended(
+        &mut self,
+        from: &Slot,
+        record: Record,
+        extension: Extension,
+        after: After,
+        tick: &Tick,
+    ) -> Next {
         let dispatches = after == After::Dispatch;
         let actor = if after == After::Prepared { Actor::Taker } else { Actor::Own };
         // In RETIRE_DISPATCHING and DROP_DISPATCHING the same phase is a new epoch, or evidence that came late.
@@ -44,9 +57,9 @@ impl Driver {
         if dispatches && statement.is_none() {
             return self.halt();
         }
-        let (cas, mutation) = PendingCas::swap(from, record, statement, server.clone(), tick.now);
+        let (cas, mutation) = PendingCas::swap(from, record, extension, statement, server.clone(), tick.now);
         self.state = State::Swapping(cas, after);
-        Call::Mutate(server, mutation)
+        Call::Mutate(server, mutation).into()
     }
 
     pub(super) fn swap_answered(
@@ -55,20 +68,36 @@ impl Driver {
         after: After,
         answer: MutationAnswer,
         tick: &Tick,
-    ) -> Call {
+    ) -> Next {
         if let Some(result) = cas.after_answer(answer) {
             if after == After::Prepared && matches!(result, CasResult::OutcomeUnknown) {
                 let over = self.seen_slot.as_ref().map(|slot| slot.version);
-                self.retries.unanswered_prepare = Some((over, Box::new(cas.record())));
+                self.retries.unanswered_prepare =
+                    Some((over, Box::new((cas.record(), cas.extension().clone()))));
             }
             return self.swap_judged(result, after, tick);
         }
         let (server, key) = cas.exact_read();
         self.state = State::SwapReading(cas, after);
-        Call::ReadExact(server, key)
+        Call::ReadExact(server, key).into()
     }
 
-    pub(super) fn swap_judged(&mut self, result: CasResult, after: After, tick: &Tick) -> Call {
+    pub(super) fn swap_read_back(
+        &mut self,
+        cas: PendingCas,
+        read: Option<(ServerUuid, Option<VersionedRow>)>,
+        after: After,
+        tick: &Tick,
+    ) -> Next {
+        let extension = cas.extension().clone();
+        let result = cas.after_read(read);
+        if matches!(result, CasResult::Verified(..)) {
+            self.extension = extension;
+        }
+        self.swap_judged(result, after, tick)
+    }
+
+    fn swap_judged(&mut self, result: CasResult, after: After, tick: &Tick) -> Next {
         let (slot, permit) = match result {
             CasResult::Verified(slot, permit) => (*slot, permit),
             CasResult::Conflict => {
@@ -115,15 +144,15 @@ impl Driver {
         }
     }
 
-    fn send(&mut self, slot: Slot, permit: DispatchPermit) -> Call {
+    fn send(&mut self, slot: Slot, permit: DispatchPermit) -> Next {
         let order = Order { statement: permit.statement().clone() };
         self.dispatched += 1;
         self.state = State::Sending(slot);
-        Call::Send(permit, order)
+        Call::Send(permit, order).into()
     }
 
     /// D-3: whatever the answer, the queue is looked up.
-    pub(super) fn sent(&mut self, slot: &Slot, outcome: SendOutcome, tick: &Tick) -> Call {
+    pub(super) fn sent(&mut self, slot: &Slot, outcome: SendOutcome, tick: &Tick) -> Next {
         match outcome {
             SendOutcome::Answered | SendOutcome::Unknown => self.read_slot(State::Rereading),
             SendOutcome::OneShotViolation => self.halt(),

@@ -12,6 +12,7 @@ use crate::authority::{CasResult, MutationAnswer, Now, PendingCas};
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
 use crate::driver::{Memory, Requeue};
 use crate::observation::members::{MembersAsk, Scope};
+use crate::record::Extension;
 use crate::record::{Record, Slot, VersionedRow};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -178,7 +179,8 @@ where
     let Some(server) = afresh.members.members.first().map(|m| m.server_uuid.clone()) else {
         return wait(Rule::B2.waits(ErrorCode::EndpointUnavailable, "no replica responded"), memory);
     };
-    let (cas, mutation) = PendingCas::swap(&afresh.slot, record, None, server.clone(), now);
+    let (cas, mutation) =
+        PendingCas::swap(&afresh.slot, record, Extension::default(), None, server.clone(), now);
     let answer: MutationAnswer = ports.control.mutate(&server, &mutation).await;
     let result = match cas.after_answer(answer) {
         Some(result) => result,

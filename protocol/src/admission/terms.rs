@@ -1,0 +1,6 @@
+//! What a publication and its cluster ask for beyond the fields of release 0.1.0.
+
+/// The default asks for nothing more than that release did.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Terms {}
