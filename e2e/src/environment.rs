@@ -28,6 +28,8 @@ pub struct Options {
     pub shards: usize,
     /// In each shard.
     pub members: usize,
+    /// The number of replicas of each shard, instead of `shards` and `members`.
+    pub replicas_by_shard: Option<Vec<usize>>,
     /// Whether the operator's user and the control database are created.
     pub publisher: bool,
     pub lane: Lane,
@@ -42,6 +44,7 @@ impl Default for Options {
             name: "env".to_owned(),
             shards: 1,
             members: 2,
+            replicas_by_shard: None,
             publisher: true,
             lane: Lane::V25_8,
             chart: ChartInstall::default(),
@@ -77,8 +80,9 @@ impl Environment {
                 return Ok((zookeeper, cluster));
             }
             let zookeeper = ZooKeeper::start(&work.subdir("zookeeper")?).await?;
-            let mut spec =
-                ClusterSpec::sharded(&vec![options.members; options.shards], zookeeper.address(), &dir)?;
+            let even = vec![options.members; options.shards];
+            let shards = options.replicas_by_shard.as_ref().unwrap_or(&even);
+            let mut spec = ClusterSpec::sharded(shards, zookeeper.address(), &dir)?;
             spec.publisher = options.publisher;
             let cluster = ClickHouseCluster::start_spec(spec, options.lane).await?;
             Ok::<_, Error>((zookeeper, cluster))

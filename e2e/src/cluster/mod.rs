@@ -6,6 +6,7 @@ mod config;
 mod external;
 mod faults;
 mod member;
+mod shards;
 mod spec;
 mod tables;
 
@@ -18,6 +19,7 @@ pub use client::{Client, literal, query};
 pub use external::External;
 pub use faults::HOLD_TABLE;
 pub use member::Member;
+pub use shards::{EVERYWHERE, SHARDED};
 pub use spec::{CLUSTER, ClusterSpec, Lane, MemberSpec, OTHER_CLUSTER, PUBLISHER};
 pub use tables::{COLUMNS, ORDER_BY};
 

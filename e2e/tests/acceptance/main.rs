@@ -40,6 +40,7 @@ mod requested;
 mod retention;
 mod scenarios;
 mod selection;
+mod shapes;
 mod some_namespaces;
 mod stage;
 mod stuck;
@@ -67,7 +68,7 @@ fn main() {
     arguments.test_threads =
         Some(if external.is_some() { 1 } else { arguments.test_threads.unwrap_or(stage::AT_ONCE) });
     let runtime = Arc::new(tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap());
-    let stages = Arc::new(stage::Stages::new(external.clone()));
+    let stages = Arc::new(stage::Stages::new(external.clone(), arguments.test_threads.unwrap_or(1)));
     let topics = [
         basics::CASES,
         answers::CASES,
@@ -121,11 +122,11 @@ fn main() {
                 .map(move |lane| (lane, case))
         })
         .enumerate()
-        .map(|(at, (lane, &(name, members, case)))| {
+        .map(|(at, (lane, &(name, shape, case)))| {
             let (runtime, stages) = (Arc::clone(&runtime), Arc::clone(&stages));
             let trial = Trial::test(name, move || {
                 let begun = Instant::now();
-                let run = runtime.block_on(stages.run(members, lane, case));
+                let run = runtime.block_on(stages.run(shape, lane, case));
                 if verbose {
                     // The runner itself tells why a case failed only when all have ended.
                     let said = run.as_ref().map_or_else(ToString::to_string, |()| "ok".to_owned());
@@ -137,7 +138,7 @@ fn main() {
             let trial = trial.with_kind(external.as_ref().map_or(lane.name(), |external| &external.engine));
             // Cases for one kind of stage stay together, the longest first.
             // Neighbours are alike: one that waits for a deadline is played beside others that work.
-            ((lane, members, !name.contains("every"), at % APART), trial)
+            ((lane, shape, !name.contains("every"), at % APART), trial)
         })
         .collect();
     trials.sort_by_key(|(turn, _)| *turn);

@@ -1,6 +1,7 @@
-//! One environment for each number of members and server line, started when first needed, and a database of its own for
+//! One environment for each shape of cluster and server line, started when first needed, and a database of its own for
 //! each case.
 
+use crate::shapes::replicas_by_shard;
 use publication_e2e::cluster::{External, HOLD_TABLE, Lane};
 use publication_e2e::ddl::{DdlEntry, count_kind};
 use publication_e2e::kubernetes::Kind;
@@ -8,9 +9,11 @@ use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, conditio
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{Environment, Error, Options, Result};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::Handle;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, Semaphore};
 
 pub const SOON: Duration = Duration::from_secs(60);
 pub const SPACE: &str = "shop";
@@ -20,6 +23,7 @@ const STATEMENT_TIMEOUT_DEFAULT: u32 = 180;
 pub struct Stage {
     pub env: Environment,
     pub lane: Lane,
+    shape: usize,
     databases: usize,
     /// Of the names of databases; servers that are not ours keep those of earlier runs.
     prefix: String,
@@ -31,17 +35,18 @@ pub struct Stage {
 }
 
 impl Stage {
-    async fn start(members: usize, lane: Lane, external: Option<External>) -> Result<Self> {
+    async fn start(shape: usize, lane: Lane, external: Option<External>) -> Result<Self> {
         let run = external.as_ref().map(|_| format!("{:08x}x", std::process::id())).unwrap_or_default();
-        let name = format!("acceptance-{members}");
-        let options = Options { name, members, lane, external, ..Options::default() };
+        let name = format!("acceptance-{shape}");
+        let replicas_by_shard = Some(replicas_by_shard(shape));
+        let options = Options { name, replicas_by_shard, lane, external, ..Options::default() };
         let mut env = Environment::start(options).await?;
         env.apply_platform().await?;
         env.namespace(SPACE).await?;
         env.start_operator().await?;
         env.wait_cluster_ready(SOON).await?;
         let (prefix, database) = (format!("shop{run}"), String::new());
-        Ok(Self { env, lane, databases: 0, prefix, platform_changed: false, spoilt: false, database })
+        Ok(Self { env, lane, shape, databases: 0, prefix, platform_changed: false, spoilt: false, database })
     }
 
     async fn play(&mut self, case: crate::Case) -> Result<()> {
@@ -149,7 +154,7 @@ impl Stage {
 
     /// How the operator names a member to people.
     pub fn member_name(&self, member: usize) -> String {
-        self.env.cluster.members.get(member).map(|m| m.spec.shown()).unwrap_or_default()
+        self.env.cluster.member_name(member)
     }
 
     /// A target with 3 rows (if wanted) and a candidate with `rows` rows.
@@ -242,30 +247,42 @@ pub struct Stages {
     external: Option<External>,
     /// One environment starts at a time: a port that was free for one must not be found by the next.
     starting: Mutex<()>,
+    /// Stages of several shards are expensive, so the cases of one such shape take turns on a few.
+    turns: Mutex<BTreeMap<(usize, Lane), Arc<Semaphore>>>,
+    threads: usize,
 }
 
 impl Stages {
-    pub fn new(external: Option<External>) -> Self {
-        Self { external, free: Mutex::default(), starting: Mutex::default() }
+    pub fn new(external: Option<External>, threads: usize) -> Self {
+        Self {
+            external,
+            free: Mutex::default(),
+            starting: Mutex::default(),
+            turns: Mutex::default(),
+            threads,
+        }
     }
 
     /// A free stage of this kind, or a new one in the place of a free one of another kind.
-    async fn take(&self, members: usize, lane: Lane) -> Result<Stage> {
+    async fn take(&self, shape: usize, lane: Lane) -> Result<Stage> {
         let mut free = self.free.lock().await;
-        if let Some(at) =
-            free.iter().position(|stage| (stage.env.cluster.members.len(), stage.lane) == (members, lane))
-        {
+        if let Some(at) = free.iter().position(|stage| (stage.shape, stage.lane) == (shape, lane)) {
             return Ok(free.remove(at));
         }
-        let other = free.pop();
+        // The one that has been free for longest: a case may be about to take its turn on the latest.
+        let other = (!free.is_empty()).then(|| free.remove(0));
         drop(free);
         drop(other);
         let _alone = self.starting.lock().await;
-        Stage::start(members, lane, self.external.clone()).await
+        Stage::start(shape, lane, self.external.clone()).await
     }
 
-    pub async fn run(&self, members: usize, lane: Lane, case: crate::Case) -> Result<()> {
-        let mut stage = self.take(members, lane).await?;
+    pub async fn run(&self, shape: usize, lane: Lane, case: crate::Case) -> Result<()> {
+        let stages = if replicas_by_shard(shape).len() > 1 { self.threads.div_ceil(3) } else { self.threads };
+        let new = || Arc::new(Semaphore::new(stages));
+        let turns = Arc::clone(self.turns.lock().await.entry((shape, lane)).or_insert_with(new));
+        let _turn = turns.acquire().await;
+        let mut stage = self.take(shape, lane).await?;
         // A failed case may have left its fault in place, so its stage ends with it.
         stage.play(case).await?;
         if !stage.spoilt {

@@ -1,0 +1,48 @@
+//! The shapes of cluster that a case can ask for, and tables on them.
+//!
+//! A shape has one decimal digit for each shard: its number of replicas.
+
+#![allow(dead_code)]
+
+use crate::looks::{CANDIDATE, TARGET};
+use crate::stage::{Stage, expect};
+use publication_e2e::Result;
+
+pub const ONE_SERVER: usize = 1;
+pub const TWO_BY_ONE: usize = 11;
+pub const TWO_BY_TWO: usize = 22;
+pub const UNEVEN: usize = 21;
+
+pub fn replicas_by_shard(shape: usize) -> Vec<usize> {
+    shape.to_string().bytes().map(|digit| usize::from(digit - b'0')).collect()
+}
+
+impl Stage {
+    /// A sharded target (absent when `target` is empty) and candidate, with so many rows in each shard.
+    pub async fn sharded_tables(&self, target: &[u64], candidate: &[u64]) -> Result<()> {
+        if !target.is_empty() {
+            self.env.cluster.sharded_with_rows(&self.database, TARGET, target, 0).await?;
+        }
+        self.env.cluster.sharded_with_rows(&self.database, CANDIDATE, candidate, 100).await
+    }
+
+    /// Every member serves the rows of its shard, and neither the candidate nor a retired table is left.
+    pub async fn published_by_shard(&self, rows: &[u64]) -> Result<()> {
+        let cluster = &self.env.cluster;
+        let wanted: Vec<u64> = cluster
+            .shards()
+            .iter()
+            .zip(rows)
+            .flat_map(|(members, rows)| vec![*rows; members.len()])
+            .collect();
+        expect("rows of the target by member", &cluster.counts(&self.database, TARGET).await?, &wanted)?;
+        let left = format!(
+            "SELECT name FROM system.tables WHERE database = '{}' AND startsWith(name, '{TARGET}__')",
+            self.database
+        );
+        for member in &cluster.members {
+            expect("tables left", &member.sql(&left).await?.trim(), &"")?;
+        }
+        Ok(())
+    }
+}
