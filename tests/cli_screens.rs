@@ -150,6 +150,7 @@ fn bad_manifests_are_answered_with_field_and_rule() {
         json!({"invocationId": "x".repeat(1_000_000)}),
         json!({"admissionDeadlineSeconds": 0}),
         json!({"sharding": true}),
+        json!({"rows": {"exact": 1, "exactly": 1}}),
         json!({"database": 5}),
     ];
     let lines: Vec<String> = cases

@@ -21,6 +21,8 @@ pub struct Publication {
     pub target: String,
     pub candidate: String,
     pub rows: Value,
+    /// Further spec fields, merged into the others.
+    pub extra: Value,
 }
 
 impl Publication {
@@ -33,6 +35,7 @@ impl Publication {
             target: target.to_owned(),
             candidate: format!("{target}__pub_1"),
             rows: json!({ "exact": rows }),
+            extra: json!({}),
         }
     }
 
@@ -41,8 +44,17 @@ impl Publication {
         self
     }
 
+    /// Sets further spec fields, at any depth.
+    pub fn with(mut self, fields: Value) -> Self {
+        match &mut self.extra {
+            extra if *extra == json!({}) => *extra = fields,
+            extra => merge(extra, &fields),
+        }
+        self
+    }
+
     pub fn manifest(&self) -> Value {
-        json!({
+        let mut manifest = json!({
             "apiVersion": format!("{GROUP}/v1alpha1"),
             "kind": "ClusterPublication",
             "metadata": {"name": self.name, "namespace": self.namespace},
@@ -53,7 +65,23 @@ impl Publication {
                 "candidate": self.candidate,
                 "rows": self.rows,
             },
-        })
+        });
+        merge(&mut manifest["spec"], &self.extra);
+        manifest
+    }
+}
+
+/// Merges objects by key and lists by index. Any other value replaces what was there.
+pub fn merge(into: &mut Value, added: &Value) {
+    match (into, added) {
+        (Value::Object(into), Value::Object(added)) => {
+            added.iter().for_each(|(key, value)| merge(into.entry(key).or_insert(Value::Null), value));
+        }
+        (Value::Array(into), Value::Array(added)) => {
+            into.resize(into.len().max(added.len()), Value::Null);
+            into.iter_mut().zip(added).for_each(|(into, added)| merge(into, added));
+        }
+        (into, added) => *into = added.clone(),
     }
 }
 

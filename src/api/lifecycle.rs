@@ -1,8 +1,8 @@
 //! What an object says about how far it has come, and about its relation to other objects.
 
 use super::{
-    ClusterPublication, ClusterPublicationStatus, ConditionType, ORPHAN_ANNOTATION, Outcome, Phase,
-    PublicationCluster, Word,
+    ClusterPublication, ClusterPublicationStatus, ConditionType, ExtendedCluster, ORPHAN_ANNOTATION, Outcome,
+    Phase, PublicationCluster, Word,
 };
 use kube::ResourceExt;
 use kube::runtime::reflector::ObjectRef;
@@ -46,7 +46,7 @@ impl ClusterPublication {
     }
 
     /// The PublicationCluster that the object names.
-    pub(crate) fn cluster_ref(&self) -> ObjectRef<PublicationCluster> {
+    pub(crate) fn cluster_ref(&self) -> ObjectRef<ExtendedCluster> {
         let reference = &self.spec.cluster_ref;
         ObjectRef::new(&reference.name).within(reference.namespace_or(&self.namespace().unwrap_or_default()))
     }

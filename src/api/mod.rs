@@ -7,14 +7,19 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::CustomResourceExt;
 
+mod extended;
 mod lifecycle;
 pub mod manifests;
 pub mod reason;
+mod schema;
 pub mod v1alpha1;
 pub mod vocabulary;
 
+pub(crate) use extended::Decode;
+pub use extended::{Extended, ExtendedCluster, ExtendedPublication, Extensible};
 pub(crate) use lifecycle::phase_name;
 pub use reason::{Reason, Word};
+pub(crate) use schema::spec_schema;
 pub use v1alpha1::*;
 pub use vocabulary::{ConditionType, Phase, StatementResult};
 
@@ -43,10 +48,14 @@ pub const REQUESTED_AT_ANNOTATION: &str = "clickhouse.dpone.dev/requestedAt";
 /// # Errors
 /// When a generated definition is not valid JSON, which would be a defect of this build.
 pub fn crds() -> Result<Vec<CustomResourceDefinition>, serde_json::Error> {
-    [PublicationCluster::crd(), ClusterPublication::crd(), PublicationVerdict::crd()]
-        .into_iter()
-        .map(without_nullable)
-        .collect()
+    [
+        schema::extended_crd::<PublicationCluster>()?,
+        schema::extended_crd::<ClusterPublication>()?,
+        PublicationVerdict::crd(),
+    ]
+    .into_iter()
+    .map(without_nullable)
+    .collect()
 }
 
 /// Whether a condition is true.

@@ -6,8 +6,12 @@ pub(crate) mod examination;
 #[cfg(test)]
 mod released_tests;
 pub(crate) mod status;
+pub(crate) mod terms;
 
-use crate::api::{self, ClusterPublication, ConditionType, PublicationCluster, is_true};
+use crate::api::{
+    self, AccessAdditions, ClusterPublication, ConditionType, ExtendedCluster, ExtendedPublication,
+    PublicationCluster, is_true,
+};
 use credentials::deadlines;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, Client, ResourceExt};
@@ -28,12 +32,12 @@ use std::collections::{BTreeMap, BTreeSet};
 const INVOCATION_CHARS_MAX: usize = 256;
 const INVOCATION_BYTES_MAX: usize = 512;
 
-/// The platform lets this object publish there.
-pub(crate) async fn admitted(
+/// The platform lets this object publish there. Returns the additions of every access entry that admits it.
+pub(crate) async fn admitted<'a>(
     client: &Client,
     object: &ClusterPublication,
-    cluster: &PublicationCluster,
-) -> Result<(), Finding> {
+    cluster: &'a ExtendedCluster,
+) -> Result<Vec<&'a AccessAdditions>, Finding> {
     let own = object.namespace().unwrap_or_default();
     let namespace = cluster.namespace().unwrap_or_default();
     let database = &object.spec.database;
@@ -43,8 +47,10 @@ pub(crate) async fn admitted(
     } else {
         BTreeMap::new()
     };
-    if rules.iter().any(|rule| rule.admits(&namespace, &own, &labels, database)) {
-        return Ok(());
+    let admits = |at: &usize| rules[*at].admits(&namespace, &own, &labels, database);
+    let admitting: Vec<usize> = (0..rules.len()).filter(admits).collect();
+    if !admitting.is_empty() {
+        return Ok(admitting.into_iter().filter_map(|at| cluster.additions().access.get(at)).collect());
     }
     let message = format!(
         "clusterRef: {namespace}/{} does not let namespace {own} publish database {database}; the platform grants it in spec.access",
@@ -159,7 +165,7 @@ pub(crate) fn invocation(object: &ClusterPublication) -> Result<Invocation, Find
 /// the operation that an object asks for.
 pub(crate) fn intent(
     kube_uid: &str,
-    object: &ClusterPublication,
+    object: &ExtendedPublication,
     cluster: &PublicationCluster,
     root: RootId,
     now_ms: u64,
@@ -167,7 +173,7 @@ pub(crate) fn intent(
     let spec = &object.spec;
     let names = names(object, &cluster.spec.cluster_name)?;
     let rows = rows(object)?;
-    let plan = plan_digest(&spec.candidate, rows);
+    let plan = terms::with_additions(plan_digest(&spec.candidate, rows), object);
     let invocation = invocation(object)?;
     let namespace = object.namespace().unwrap_or_default();
     let created_ms = created_ms(object);

@@ -1,7 +1,7 @@
 //! An object that release 0.1.0 worked on must find its own Keeper record after an upgrade.
 
 use super::intent;
-use crate::api::{ClusterPublication, PublicationCluster};
+use crate::api::{ExtendedPublication, PublicationCluster};
 use publication_protocol::record::Payload;
 use serde_json::Value;
 
@@ -13,7 +13,7 @@ const RECORDS: &str = include_str!("../../tests/fixtures/0.1.0/records.jsonl");
 #[test]
 fn released_objects_keep_their_operation_ids() {
     let cluster: PublicationCluster = serde_json::from_str(CLUSTERS.lines().last().unwrap()).unwrap();
-    let objects: Vec<ClusterPublication> =
+    let objects: Vec<ExtendedPublication> =
         PUBLICATIONS.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     for line in RECORDS.lines() {
         let row: Value = serde_json::from_str(line).unwrap();

@@ -12,7 +12,7 @@ mod shared;
 mod status_size_tests;
 mod verdict;
 
-use crate::api::{ClusterPublication, PublicationCluster, PublicationVerdict};
+use crate::api::{ExtendedCluster, ExtendedPublication, PublicationVerdict};
 use crate::environment::now;
 use crate::kubernetes::crds;
 use crate::kubernetes::leader::{Candidacy, Candidate, Term};
@@ -170,7 +170,7 @@ struct Parts {
     scope: Scope,
     kube_uid: String,
     /// Of which the metrics tell.
-    publications: (Store<ClusterPublication>, Writer<ClusterPublication>),
+    publications: (Store<ExtendedPublication>, Writer<ExtendedPublication>),
     metrics: Arc<Metrics>,
     ready: Arc<health::Readiness>,
     term: Arc<Term>,
@@ -207,29 +207,24 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
     let of_clusters = Arc::new(cluster::Context::new(Arc::clone(&shared), Arc::clone(&of_publications)));
     let at = (&client, &scope);
     let undecodable = || Undecodable::new(&client);
-    let cluster_stream =
-        changes(at, cluster_writer, undecodable(), ready.caches(), |c: &PublicationCluster| {
-            spec_hash(c, cluster::lost_its_finalizer(c).then_some("unguarded"))
-        });
+    let cluster_stream = changes(at, cluster_writer, undecodable(), ready.caches(), |c: &ExtendedCluster| {
+        spec_hash(c, cluster::lost_its_finalizer(c).then_some("unguarded"))
+    });
     let publication_stream = changes(
         at,
         publication_writer,
         shared.caches.undecodable.clone(),
         ready.caches(),
-        |p: &ClusterPublication| intent_hash(p, None),
+        |p: &ExtendedPublication| intent_hash(p, None),
     );
     let (verdicts, verdict_writer) = reflector::store();
     let verdict_stream =
         changes(at, verdict_writer, undecodable(), ready.caches(), |v: &PublicationVerdict| {
             intent_hash(v, None)
         });
-    let cluster_changes =
-        changes(at, watch_writer, undecodable(), ready.caches(), |c: &PublicationCluster| {
-            spec_hash(
-                c,
-                c.status.as_ref().map(|s| format!("{:?}{:?}", s.facade_root, s.conditions)).as_deref(),
-            )
-        });
+    let cluster_changes = changes(at, watch_writer, undecodable(), ready.caches(), |c: &ExtendedCluster| {
+        spec_hash(c, c.status.as_ref().map(|s| format!("{:?}{:?}", s.facade_root, s.conditions)).as_deref())
+    });
 
     let signal = {
         let shared = Arc::clone(&shared);
@@ -260,7 +255,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         )
         .for_each(told);
     let users = publications.clone();
-    let ttls: Mutex<HashMap<ObjectRef<PublicationCluster>, _>> = Mutex::default();
+    let ttls: Mutex<HashMap<ObjectRef<ExtendedCluster>, _>> = Mutex::default();
     let for_publications = Controller::for_stream(publication_stream, publications)
         .with_config(config.clone().concurrency(PUBLICATIONS))
         .watches_stream(cluster_changes, move |cluster| {
@@ -307,11 +302,11 @@ async fn caught(pass: impl Future<Output = kube::Result<Action>>) -> kube::Resul
 
 /// Unfinished publications that name a cluster; with `finished`, the others as well: how long they are kept has changed.
 fn users_of(
-    publications: &Store<ClusterPublication>,
-    cluster: &PublicationCluster,
+    publications: &Store<ExtendedPublication>,
+    cluster: &ExtendedCluster,
     finished: bool,
-) -> Vec<ObjectRef<ClusterPublication>> {
-    let concerns = |p: &&Arc<ClusterPublication>| p.is_of(cluster) && (finished || !p.is_finished());
+) -> Vec<ObjectRef<ExtendedPublication>> {
+    let concerns = |p: &&Arc<ExtendedPublication>| p.is_of(cluster) && (finished || !p.is_finished());
     publications.state().iter().filter(concerns).map(|p| ObjectRef::from_obj(p.as_ref())).collect()
 }
 

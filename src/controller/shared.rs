@@ -1,7 +1,7 @@
 //! What all three controllers use. Each keeps its own state in the `Context` of its folder.
 
 use super::claims::Claims;
-use crate::api::{ClusterPublication, PublicationCluster};
+use crate::api::{ExtendedCluster, ExtendedPublication};
 use crate::environment::now;
 use crate::kubernetes::leader::Term;
 use crate::kubernetes::refused::Refused;
@@ -53,8 +53,8 @@ impl Shared {
 
 /// The watched objects, and what tells whether they are current.
 pub(crate) struct Caches {
-    pub(crate) clusters: Store<PublicationCluster>,
-    pub(crate) publications: Store<ClusterPublication>,
+    pub(crate) clusters: Store<ExtendedCluster>,
+    pub(crate) publications: Store<ExtendedPublication>,
     /// The publications that are missing from the cache because they do not decode.
     pub(crate) undecodable: Undecodable,
     /// Whether every cache has its first list.
@@ -99,16 +99,16 @@ impl StopFlag {
 /// Asks a controller to reconcile an object now. A send fails only after that controller has ended, and is then ignored.
 #[derive(Debug, Clone)]
 pub(crate) struct Wakeups {
-    publications: UnboundedSender<ObjectRef<ClusterPublication>>,
-    after_verdict: UnboundedSender<ObjectRef<ClusterPublication>>,
-    clusters: UnboundedSender<ObjectRef<PublicationCluster>>,
+    publications: UnboundedSender<ObjectRef<ExtendedPublication>>,
+    after_verdict: UnboundedSender<ObjectRef<ExtendedPublication>>,
+    clusters: UnboundedSender<ObjectRef<ExtendedCluster>>,
 }
 
 /// The receiving ends of [`Wakeups`].
 pub(crate) struct Woken {
-    pub(crate) publications: UnboundedReceiver<ObjectRef<ClusterPublication>>,
-    pub(crate) after_verdict: UnboundedReceiver<ObjectRef<ClusterPublication>>,
-    pub(crate) clusters: UnboundedReceiver<ObjectRef<PublicationCluster>>,
+    pub(crate) publications: UnboundedReceiver<ObjectRef<ExtendedPublication>>,
+    pub(crate) after_verdict: UnboundedReceiver<ObjectRef<ExtendedPublication>>,
+    pub(crate) clusters: UnboundedReceiver<ObjectRef<ExtendedCluster>>,
 }
 
 impl Wakeups {
@@ -120,17 +120,17 @@ impl Wakeups {
         )
     }
 
-    pub(crate) fn publication(&self, object: &ClusterPublication) {
+    pub(crate) fn publication(&self, object: &ExtendedPublication) {
         let _ = self.publications.unbounded_send(ObjectRef::from_obj(object));
     }
 
     /// G-4: a verdict that concerns this publication took effect.
-    pub(crate) fn after_verdict(&self, object: &ClusterPublication) {
+    pub(crate) fn after_verdict(&self, object: &ExtendedPublication) {
         let _ = self.after_verdict.unbounded_send(ObjectRef::from_obj(object));
     }
 
     /// A publication saw something else than the cluster's status says.
-    pub(crate) fn cluster(&self, cluster: ObjectRef<PublicationCluster>) {
+    pub(crate) fn cluster(&self, cluster: ObjectRef<ExtendedCluster>) {
         let _ = self.clusters.unbounded_send(cluster);
     }
 }

@@ -5,7 +5,9 @@ use super::merged::merged;
 use super::scope::Scope;
 use super::undecodable::Undecodable;
 use super::watch_backoff::with_backoff;
-use crate::api::{ClusterPublication, ClusterPublicationStatus, PublicationCluster, PublicationVerdict};
+use crate::api::{
+    ClusterPublicationStatus, Decode, ExtendedCluster, ExtendedPublication, PublicationVerdict,
+};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use k8s_openapi::NamespaceResourceScope;
@@ -22,14 +24,14 @@ const PAGE_SIZE: u32 = 50;
 const WATCH_SECONDS: u32 = 60;
 
 /// What a store need not keep of an object.
-pub(crate) trait Pruned {
+pub(crate) trait Pruned: Decode {
     fn prune(&mut self) {}
 }
 
-impl Pruned for PublicationCluster {}
+impl Pruned for ExtendedCluster {}
 impl Pruned for PublicationVerdict {}
 
-impl Pruned for ClusterPublication {
+impl Pruned for ExtendedPublication {
     /// Of a finished one nothing is read but how and when it ended, and under which facade (B-6). There may be thousands.
     fn prune(&mut self) {
         if !self.is_finished() {
@@ -230,7 +232,7 @@ mod tests {
     #[test]
     fn of_a_finished_publication_stays_how_it_ended_and_its_witness() {
         let kept = |outcome: &str| {
-            let mut object: ClusterPublication = serde_json::from_value(serde_json::json!({
+            let mut object: ExtendedPublication = serde_json::from_value(serde_json::json!({
                 "apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "ClusterPublication",
                 "metadata": {"name": "p", "namespace": "shop", "annotations": {"a": "b"}},
                 "spec": {
@@ -244,7 +246,7 @@ mod tests {
             }))
             .unwrap();
             object.prune();
-            (object.metadata.annotations.is_some(), object.status.unwrap())
+            (object.metadata.annotations.is_some(), object.into_released().status.unwrap())
         };
         let (annotated, status) = kept("Succeeded");
         assert_eq!((annotated, status.replicas_committed), (false, None));

@@ -6,7 +6,7 @@
 //! meanwhile.
 
 use super::written::Written;
-use crate::api::{ClusterPublication, FINALIZER, IN_USE_FINALIZER, PublicationCluster};
+use crate::api::{ExtendedCluster, ExtendedPublication, FINALIZER, IN_USE_FINALIZER};
 use kube::api::{Patch, PatchParams};
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Resource, ResourceExt};
@@ -128,11 +128,11 @@ pub(crate) trait Guarded: Resource<Scope = NamespaceResourceScope, DynamicType =
     const FINALIZER: &'static str;
 }
 
-impl Guarded for ClusterPublication {
+impl Guarded for ExtendedPublication {
     const FINALIZER: &'static str = FINALIZER;
 }
 
-impl Guarded for PublicationCluster {
+impl Guarded for ExtendedCluster {
     const FINALIZER: &'static str = IN_USE_FINALIZER;
 }
 

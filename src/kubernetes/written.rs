@@ -59,9 +59,9 @@ fn number<K: Resource>(object: &K) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::ClusterPublication;
+    use crate::api::ExtendedPublication;
 
-    fn at(version: &str) -> ClusterPublication {
+    fn at(version: &str) -> ExtendedPublication {
         let mut object = crate::telemetry::census::tests::object("orders", 1, &serde_json::json!({}));
         object.metadata.resource_version = Some(version.to_owned());
         object

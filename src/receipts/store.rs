@@ -2,7 +2,7 @@
 //!
 //! Nothing depends on them: what cannot be kept is said in the log, and the publication's end is told without it.
 
-use crate::api::{ClusterPublication, PublicationCluster, PublicationVerdict};
+use crate::api::{ClusterPublication, ExtendedCluster, PublicationVerdict};
 use crate::environment::now;
 use crate::kubernetes::writes::MANAGER;
 use crate::receipts::{config_map, document, list, list_name, listed, name, with};
@@ -26,12 +26,12 @@ const PAUSES: [Duration; 3] = [Duration::from_millis(300), Duration::from_secs(1
 /// Writes receipts, as many as each PublicationCluster asks to keep.
 pub(crate) struct ReceiptStore {
     client: Client,
-    clusters: Store<PublicationCluster>,
+    clusters: Store<ExtendedCluster>,
     lists: Lists,
 }
 
 impl ReceiptStore {
-    pub(crate) fn new(client: Client, clusters: Store<PublicationCluster>) -> Self {
+    pub(crate) fn new(client: Client, clusters: Store<ExtendedCluster>) -> Self {
         Self { client, clusters, lists: Lists::default() }
     }
 
@@ -55,7 +55,7 @@ impl ReceiptStore {
     }
 
     async fn keep(&self, (namespace, cluster): (&str, &str), scene: Scene<'_>) -> kube::Result<()> {
-        let found = self.clusters.get(&ObjectRef::<PublicationCluster>::new(cluster).within(namespace));
+        let found = self.clusters.get(&ObjectRef::<ExtendedCluster>::new(cluster).within(namespace));
         let max = found.map_or(0, |cluster| cluster.spec.history.receipts_max);
         let Some(max) = usize::try_from(max).ok().filter(|max| *max > 0) else { return Ok(()) };
         let maps: Api<ConfigMap> = Api::namespaced(self.client.clone(), namespace);

@@ -2,7 +2,7 @@
 //! just started says the same, and nothing is left of an object that is gone.
 
 use super::health::Readiness;
-use crate::api::{ClusterPublication, ConditionType, Outcome, Phase, Reason, Word};
+use crate::api::{ConditionType, ExtendedPublication, Outcome, Phase, Reason, Word};
 use kube::runtime::reflector::Store;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelSet};
@@ -21,7 +21,7 @@ pub(crate) const OTHER: &str = "Other";
 
 /// Counts the objects in the cache, once it has its first list.
 pub(crate) struct Census {
-    publications: Store<ClusterPublication>,
+    publications: Store<ExtendedPublication>,
     ready: Arc<Readiness>,
 }
 
@@ -52,7 +52,7 @@ struct Counts {
 }
 
 impl Census {
-    pub(crate) fn new(publications: Store<ClusterPublication>, ready: Arc<Readiness>) -> Self {
+    pub(crate) fn new(publications: Store<ExtendedPublication>, ready: Arc<Readiness>) -> Self {
         Self { publications, ready }
     }
 }
@@ -64,7 +64,7 @@ impl fmt::Debug for Census {
 }
 
 impl Counts {
-    fn of<'a>(objects: impl Iterator<Item = &'a ClusterPublication>) -> Self {
+    fn of<'a>(objects: impl Iterator<Item = &'a ExtendedPublication>) -> Self {
         let mut counts = Self::default();
         let words = Words::known();
         for object in objects {
@@ -73,7 +73,7 @@ impl Counts {
         counts
     }
 
-    fn add(&mut self, object: &ClusterPublication, words: &Words) {
+    fn add(&mut self, object: &ExtendedPublication, words: &Words) {
         let status = object.status.clone().unwrap_or_default();
         let labels = StateLabels {
             phase: known(&words.phases, status.phase.as_deref()),

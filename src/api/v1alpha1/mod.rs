@@ -1,6 +1,7 @@
 //! Version `v1alpha1` of the three kinds.
 
 mod access;
+mod additions;
 mod cluster;
 mod common;
 mod publication;
@@ -9,6 +10,7 @@ mod rules;
 mod verdict;
 
 pub use access::{AccessRule, DatabasePattern, NamespaceFrom, NamespacePolicy};
+pub use additions::{AcceptAdditions, AccessAdditions, ClusterAdditions, PublicationAdditions, RowAdditions};
 pub use cluster::{
     Accept, Auth, CaRef, CaRefKind, ClusterError, Declare, DependentKind, History, Member, MemberStatus,
     PublicationCluster, PublicationClusterSpec, PublicationClusterStatus, Tls,

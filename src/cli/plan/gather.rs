@@ -3,18 +3,18 @@
 
 use super::assemble::Seen;
 use super::manifest;
-use crate::api::{ClusterPublication, ConditionType, Outcome, PublicationCluster, is_true};
+use crate::api::{ConditionType, ExtendedCluster, ExtendedPublication, Outcome, is_true};
 use crate::cli::note::{CHECK_KUBECONFIG, Level, Note};
 use crate::cli::output::causes;
 use crate::clickhouse::{Authority, Connection, MemberCatalog};
 use crate::cluster_access::credentials::connect_as_caller;
-use crate::cluster_access::{self, accepted, admitted, no_cluster, not_going, root};
+use crate::cluster_access::{self, accepted, admitted, no_cluster, not_going, root, terms};
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::{Api, Client, ResourceExt};
 use publication_protocol::activity::{self, ActivityAnswer};
-use publication_protocol::admission::{admit, read_failure};
+use publication_protocol::admission::{Terms, admit, read_failure};
 use publication_protocol::canonical::Digest;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{Review, Standing, admission_ask, review};
@@ -29,13 +29,13 @@ use publication_protocol::rule::Rule;
 use std::sync::Arc;
 
 /// Reads everything about an object; a finding ends only what depends on it.
-pub(super) async fn gather(client: Result<&Client, &str>, mut object: ClusterPublication) -> Seen {
+pub(super) async fn gather(client: Result<&Client, &str>, mut object: ExtendedPublication) -> Seen {
     let spec = object.spec.clone();
     let publication = format!("{}/{}", object.namespace().unwrap_or_default(), object.name_any());
     let mut seen =
         Seen { publication, tables: Some([spec.database, spec.target, spec.candidate]), ..Seen::default() };
     seen.rows = cluster_access::rows(&object).ok();
-    let wrong = manifest::check(&object);
+    let wrong = [manifest::check(&object), terms::check(&object)].concat();
     if !wrong.is_empty() {
         seen.notes.extend(wrong.iter().map(|finding| Note::of(finding, false)));
         return seen;
@@ -50,16 +50,16 @@ pub(super) async fn gather(client: Result<&Client, &str>, mut object: ClusterPub
     live(client, &mut object, &mut seen).await;
     let blocked = object.status.as_ref().filter(|status| status.outcome == Some(Outcome::Blocked));
     seen.stopped = blocked.and_then(|status| status.error.clone());
-    if let Some(cluster) = cluster(client, &object, &mut seen).await {
-        members(client, &object, &cluster, &mut seen).await;
+    if let Some((cluster, terms)) = cluster(client, &object, &mut seen).await {
+        members(client, &object, &cluster, &terms, &mut seen).await;
     }
     seen
 }
 
 /// An object that exists already: its identity and age are the operation's.
-async fn live(client: &Client, object: &mut ClusterPublication, seen: &mut Seen) {
+async fn live(client: &Client, object: &mut ExtendedPublication, seen: &mut Seen) {
     let namespace = object.namespace().unwrap_or_default();
-    let api: Api<ClusterPublication> = Api::namespaced(client.clone(), &namespace);
+    let api: Api<ExtendedPublication> = Api::namespaced(client.clone(), &namespace);
     let found = match object.metadata.name.clone() {
         Some(name) => api.get_opt(&name).await.unwrap_or_else(|error| {
             seen.notes.push(unread(&format!("ClusterPublication {namespace}/{name}"), &said(&error)));
@@ -68,9 +68,12 @@ async fn live(client: &Client, object: &mut ClusterPublication, seen: &mut Seen)
         None => None,
     };
     // What a file says of these is of the object that it was exported from, and that may be gone.
-    (object.metadata.uid, object.status) = (None, None);
+    object.metadata.uid = None;
+    object.status = None;
     match found {
-        Some(found) if found.spec == object.spec => *object = found,
+        Some(found) if found.spec == object.spec && found.additions() == object.additions() => {
+            *object = found;
+        }
         Some(_) => {
             // What is planned is made after it, under another name.
             object.metadata.creation_timestamp = Some(Time(Timestamp::now()));
@@ -84,13 +87,13 @@ async fn live(client: &Client, object: &mut ClusterPublication, seen: &mut Seen)
 
 async fn cluster(
     client: &Client,
-    object: &ClusterPublication,
+    object: &ExtendedPublication,
     seen: &mut Seen,
-) -> Option<PublicationCluster> {
+) -> Option<(ExtendedCluster, Terms)> {
     let own = object.namespace().unwrap_or_default();
     let reference = &object.spec.cluster_ref;
     let namespace = reference.namespace_or(&own);
-    let api: Api<PublicationCluster> = Api::namespaced(client.clone(), namespace);
+    let api: Api<ExtendedCluster> = Api::namespaced(client.clone(), namespace);
     let found = match api.get_opt(&reference.name).await {
         Ok(Some(found)) => found,
         Ok(None) => {
@@ -104,18 +107,24 @@ async fn cluster(
         }
     };
     seen.cluster = Some(format!("{namespace}/{} ({})", reference.name, found.spec.cluster_name));
-    if let Err(finding) = admitted(client, object, &found).await {
+    let entries = admitted(client, object, &found).await.unwrap_or_else(|finding| {
         seen.notes.push(Note::of(&finding, finding.severity == Severity::Wait));
-    }
+        Vec::new()
+    });
+    let terms = terms::terms(object, &found, &entries).unwrap_or_else(|finding| {
+        seen.notes.push(Note::of(&finding, false));
+        Terms::default()
+    });
     seen.notes.extend(not_going(object, &found).err().map(|finding| Note::of(&finding, false)));
     seen.notes.extend(suspended(&found).into_iter().chain(not_ready(&found)));
-    Some(found)
+    Some((found, terms))
 }
 
 async fn members(
     client: &Client,
-    object: &ClusterPublication,
-    cluster: &PublicationCluster,
+    object: &ExtendedPublication,
+    cluster: &ExtendedCluster,
+    _terms: &Terms,
     seen: &mut Seen,
 ) {
     let names = match cluster_access::names(object, &cluster.spec.cluster_name) {
@@ -150,7 +159,7 @@ async fn members(
 
 /// Without a facade there is no slot, and the rest is judged all the same.
 async fn unslotted(
-    cluster: &PublicationCluster,
+    cluster: &ExtendedCluster,
     names: &Names,
     catalog: &MemberCatalog,
     answer: &MembersAnswer,
@@ -223,8 +232,8 @@ async fn keep(seen: &mut Seen, catalog: &MemberCatalog, ask: &MembersAsk, answer
 
 async fn intent(
     client: &Client,
-    object: &ClusterPublication,
-    cluster: &PublicationCluster,
+    object: &ExtendedPublication,
+    cluster: &ExtendedCluster,
     seen: &mut Seen,
 ) -> Result<Intent, Finding> {
     let root = root(cluster)?;
@@ -260,18 +269,18 @@ fn orphan(intent: &Intent, shown: &Review) -> Option<Owner> {
 }
 
 async fn gone(client: &Client, owner: &Owner) -> Option<bool> {
-    let api: Api<ClusterPublication> = Api::namespaced(client.clone(), &owner.namespace);
+    let api: Api<ExtendedPublication> = Api::namespaced(client.clone(), &owner.namespace);
     let found = api.get_opt(&owner.name).await.ok()?;
     Some(found.and_then(|o| o.uid()).as_deref() != Some(owner.uid.as_str()))
 }
 
-fn suspended(cluster: &PublicationCluster) -> Option<Note> {
+fn suspended(cluster: &ExtendedCluster) -> Option<Note> {
     let message = "the PublicationCluster is suspended. The operator starts no new publications until its spec.suspend is set to false";
     cluster.spec.suspend.then(|| plain(Level::Wait, message))
 }
 
 /// Trouble of the cluster that does not keep its facade from being used.
-fn not_ready(cluster: &PublicationCluster) -> Option<Note> {
+fn not_ready(cluster: &ExtendedCluster) -> Option<Note> {
     let conditions = &cluster.status.as_ref()?.conditions;
     let not =
         |kind: ConditionType| conditions.iter().find(|c| c.type_ == kind.as_str() && c.status == "False");

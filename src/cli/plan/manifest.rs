@@ -1,6 +1,8 @@
 //! The manifest of `plan`: read strictly, since the API server is not asked.
 
-use crate::api::{self, ClusterPublication, ClusterPublicationSpec};
+use crate::api::{
+    self, ClusterPublication, ClusterPublicationSpec, Decode, ExtendedPublication, PublicationAdditions,
+};
 use crate::cluster_access::{invocation, names, rows};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
@@ -9,15 +11,25 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 const KIND: &str = "ClusterPublication";
-const SPEC_FIELDS: [&str; 7] =
-    ["clusterRef", "database", "target", "candidate", "rows", "invocationId", "admissionDeadlineSeconds"];
 const DEADLINE_SECONDS_MAX: i64 = 2_592_000;
 
 /// The one ClusterPublication of a YAML or JSON text; other documents in it are passed over.
 ///
 /// # Errors
-/// `SPEC_INVALID`, naming field and rule.
+/// `SPEC_INVALID`, naming field and rule. A field that [`ClusterPublication`] cannot hold is refused, not dropped.
 pub fn parse(text: &str) -> Result<ClusterPublication, Vec<Finding>> {
+    let object = parse_extended(text)?;
+    match object.added_fields() {
+        None => Ok(object.into_released()),
+        Some(_) => Err(vec![invalid("spec: has fields that only parse_extended returns".to_owned())]),
+    }
+}
+
+/// Like [`parse`], with every field of the CRD.
+///
+/// # Errors
+/// `SPEC_INVALID`, naming field and rule.
+pub fn parse_extended(text: &str) -> Result<ExtendedPublication, Vec<Finding>> {
     let mut found = Vec::new();
     for document in serde_yaml::Deserializer::from_str(text) {
         let value = Value::deserialize(document)
@@ -36,21 +48,38 @@ pub fn parse(text: &str) -> Result<ClusterPublication, Vec<Finding>> {
     if value["apiVersion"] != version.as_str() {
         return Err(vec![invalid(format!("apiVersion: must be {version}"))]);
     }
-    let fields = value["spec"].as_object().into_iter().flatten().map(|(field, _)| field);
-    if let Some(unknown) = fields.into_iter().find(|field| !SPEC_FIELDS.contains(&field.as_str())) {
-        return Err(vec![invalid(format!("spec.{unknown}: unknown field"))]);
+    let schema = api::spec_schema::<ClusterPublication>().unwrap_or_default();
+    if let Some(unknown) = unknown_field("spec", &value["spec"], &schema) {
+        return Err(vec![invalid(format!("{unknown}: unknown field"))]);
     }
-    serde_json::from_value(value.clone()).map_err(|error| {
+    ExtendedPublication::decode(value).map_err(|error| {
         let fields = wrong_fields(&value["spec"]);
-        if fields.is_empty() { vec![invalid(format!("the object is invalid: {error}"))] } else { fields }
+        let whole = || invalid(format!("the object is invalid: {error}"));
+        if fields.is_empty() { vec![whole()] } else { fields }
     })
+}
+
+/// The path of the first field that the schema lacks, at any depth.
+fn unknown_field(path: &str, value: &Value, schema: &Value) -> Option<String> {
+    match (value, schema["properties"].as_object()) {
+        (Value::Object(fields), Some(known)) => fields.iter().find_map(|(name, field)| {
+            let path = format!("{path}.{name}");
+            known.get(name).map_or_else(|| Some(path.clone()), |schema| unknown_field(&path, field, schema))
+        }),
+        (Value::Array(items), _) => items
+            .iter()
+            .enumerate()
+            .find_map(|(at, item)| unknown_field(&format!("{path}[{at}]"), item, &schema["items"])),
+        _ => None,
+    }
 }
 
 /// serde does not say where it stopped: each field is tried by itself among good ones.
 fn wrong_fields(spec: &Value) -> Vec<Finding> {
     let good =
         json!({"clusterRef": {"name": "a"}, "database": "a", "target": "a", "candidate": "a", "rows": {}});
-    let reads = |spec: &Value| serde_json::from_value::<ClusterPublicationSpec>(spec.clone());
+    let reads =
+        |spec: &Value| ClusterPublicationSpec::deserialize(spec).and(PublicationAdditions::deserialize(spec));
     let required = good.as_object().into_iter().flatten().map(|(field, _)| field.as_str());
     let missing = required.filter(|field| spec.get(field).is_none());
     let missing = missing.map(|field| invalid(format!("spec.{field}: is missing")));

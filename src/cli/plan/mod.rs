@@ -43,7 +43,7 @@ pub(super) fn main(args: &Args) -> ExitCode {
 
 fn report(args: &Args) -> Result<Report, Box<dyn std::error::Error>> {
     let text = read(&args.filename).map_err(|e| format!("{}: {e}", shown(&args.filename)))?;
-    let mut object = match manifest::parse(&text) {
+    let mut object = match manifest::parse_extended(&text) {
         Ok(object) => object,
         Err(findings) => return Ok(assemble(unreadable(shown(&args.filename), &findings))),
     };

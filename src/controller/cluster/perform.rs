@@ -4,7 +4,7 @@ use super::Context;
 use super::observe::Replicas;
 use super::resolve::Resolved;
 use super::status::{Examined, Observed, project};
-use crate::api::ClusterPublication;
+use crate::api::ExtendedPublication;
 use crate::clickhouse::catalog::probe::{ServerProbe, probe};
 use crate::clickhouse::{Authority, BootstrapOutcome, Connection, DistributedDdl, MemberCatalog};
 use crate::cluster_access::{self, examination::facade_facts};
@@ -63,7 +63,7 @@ struct Port<'a> {
     connection: Arc<Connection>,
     ddl: DistributedDdl,
     /// The publications as they were listed, by UID. A status is written only over that version.
-    listed: Mutex<HashMap<String, Arc<ClusterPublication>>>,
+    listed: Mutex<HashMap<String, Arc<ExtendedPublication>>>,
 }
 
 impl ClusterPort for Port<'_> {
@@ -148,10 +148,10 @@ impl ClusterPort for Port<'_> {
 
 impl Port<'_> {
     /// The cluster's publications, from the API server. `None` if a request fails or an object does not decode.
-    async fn list(&self) -> Option<Vec<ClusterPublication>> {
+    async fn list(&self) -> Option<Vec<ExtendedPublication>> {
         let shared = &self.ctx.shared;
         let mut found = Vec::new();
-        for api in shared.scope.apis::<Listed<ClusterPublication>>(&shared.client) {
+        for api in shared.scope.apis::<Listed<ExtendedPublication>>(&shared.client) {
             let mut params = ListParams::default().limit(PAGE_SIZE);
             loop {
                 let page = api.list(&params).await.ok()?;
@@ -168,6 +168,6 @@ impl Port<'_> {
     }
 }
 
-fn full_name(object: &ClusterPublication) -> String {
+fn full_name(object: &ExtendedPublication) -> String {
     format!("{}/{}", object.namespace().unwrap_or_default(), object.name_any())
 }

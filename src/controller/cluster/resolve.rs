@@ -2,7 +2,7 @@
 
 use super::guard::InUse;
 use super::observe::Replicas;
-use crate::api::{ClusterPublication, PublicationCluster};
+use crate::api::{ExtendedCluster, ExtendedPublication};
 use crate::cluster_access::examination::facade_facts;
 use crate::cluster_access::status::stage;
 use crate::controller::shared::Caches;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 /// A PublicationCluster at the start of a reconcile.
 pub(super) struct Resolved<'a> {
-    pub(super) object: &'a PublicationCluster,
+    pub(super) object: &'a ExtendedCluster,
     pub(super) uid: String,
     /// Every write of this reconcile fails if somebody else has changed the object.
     pub(super) version: Version,
@@ -25,7 +25,7 @@ pub(super) struct Resolved<'a> {
     pub(super) deleted: bool,
     pub(super) has_finalizer: bool,
     /// The cluster's publications. They are read once, so that the whole reconcile sees the same ones.
-    pub(super) publications: Vec<Arc<ClusterPublication>>,
+    pub(super) publications: Vec<Arc<ExtendedPublication>>,
     pub(super) in_use: InUse,
     /// B-6: the roots that publications of this cluster have shown.
     published_under: BTreeSet<RootId>,
@@ -36,7 +36,7 @@ pub(super) struct Resolved<'a> {
 impl<'a> Resolved<'a> {
     /// `None` while the caches cannot be trusted. B-6 asks whether a publication has ever shown a root, and an empty cache
     /// would say no.
-    pub(super) fn of(object: &'a PublicationCluster, caches: &Caches) -> Option<Self> {
+    pub(super) fn of(object: &'a ExtendedCluster, caches: &Caches) -> Option<Self> {
         if !caches.ready.is_ready() || caches.written.is_ahead_of(object) {
             return None;
         }

@@ -4,7 +4,7 @@ use super::scheduling::concurrency::ConcurrencyLimiter;
 use super::scheduling::pending_releases::PendingReleases;
 use super::scheduling::turns::JustEnded;
 use super::status::phase_time::Entered;
-use crate::api::ClusterPublication;
+use crate::api::ExtendedPublication;
 use crate::controller::per_object::PerObject;
 use crate::controller::shared::Shared;
 use kube::runtime::events::{Recorder, Reporter};
@@ -49,13 +49,13 @@ impl Context {
     }
 
     /// G-4: a verdict that concerns this object took effect.
-    pub(crate) fn verdict_took_effect(&self, object: &ObjectRef<ClusterPublication>) {
+    pub(crate) fn verdict_took_effect(&self, object: &ObjectRef<ExtendedPublication>) {
         if let Some(uid) = &object.extra.uid {
             self.new_verdict.set(uid, true);
         }
     }
 
-    pub(super) fn status_is_unwritable(&self, object: &ClusterPublication) -> bool {
+    pub(super) fn status_is_unwritable(&self, object: &ExtendedPublication) -> bool {
         let uid = object.metadata.uid.as_deref();
         uid.is_some_and(|uid| self.remembered.is(uid, |known| known.tracker.status_is_unwritable()))
     }

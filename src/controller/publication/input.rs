@@ -2,7 +2,7 @@
 
 use super::status::stages;
 use crate::api::{
-    ClusterPublication, ClusterPublicationStatus, ConditionType, Outcome, Phase, PublicationCluster,
+    ClusterPublicationStatus, ConditionType, ExtendedCluster, ExtendedPublication, Outcome, Phase,
     REQUESTED_AT_ANNOTATION, is_true,
 };
 use crate::cluster_access::{deadline_ms, deadline_passed};
@@ -33,9 +33,9 @@ pub(super) enum Stage {
 
 /// The input of one reconcile.
 pub(super) struct Input {
-    pub(super) object: Arc<ClusterPublication>,
+    pub(super) object: Arc<ExtendedPublication>,
     pub(super) uid: String,
-    pub(super) cluster: ObjectRef<PublicationCluster>,
+    pub(super) cluster: ObjectRef<ExtendedCluster>,
     /// The status before this reconcile.
     pub(super) status: ClusterPublicationStatus,
     pub(super) stage: Stage,
@@ -54,7 +54,7 @@ pub(super) struct Input {
 }
 
 impl Input {
-    pub(super) fn new(object: Arc<ClusterPublication>, written: &Arc<Written>, now_ms: u64) -> Self {
+    pub(super) fn new(object: Arc<ExtendedPublication>, written: &Arc<Written>, now_ms: u64) -> Self {
         let status = object.status.clone().unwrap_or_default();
         let state = state(&object, &status, now_ms);
         let stage = match (object.is_finished(), has_finalizer(object.as_ref()), state.deleted) {
@@ -80,7 +80,7 @@ impl Input {
 
     /// G-4: a digest of what a person can change to have a failed DROP retried, apart from `requestedAt`. The status stores
     /// it, so every release must compute it in the same way.
-    pub(super) fn digest(&self, cluster: &PublicationCluster) -> String {
+    pub(super) fn digest(&self, cluster: &ExtendedCluster) -> String {
         let mut annotations = self.object.annotations().clone();
         annotations.remove(REQUESTED_AT_ANNOTATION);
         let all = format!("{annotations:?}/{:?}/{:?}", self.object.labels(), cluster.metadata.generation);
@@ -88,7 +88,7 @@ impl Input {
     }
 }
 
-fn state(object: &ClusterPublication, status: &ClusterPublicationStatus, now_ms: u64) -> ObjectState {
+fn state(object: &ExtendedPublication, status: &ClusterPublicationStatus, now_ms: u64) -> ObjectState {
     let error = status.error.as_ref();
     let code =
         error.and_then(|error| ErrorCode::ALL.iter().copied().find(|code| code.as_str() == error.code));
@@ -122,7 +122,7 @@ fn state(object: &ClusterPublication, status: &ClusterPublicationStatus, now_ms:
     state
 }
 
-fn requested_at(object: &ClusterPublication) -> Option<String> {
+fn requested_at(object: &ExtendedPublication) -> Option<String> {
     let value = object.annotations().get(REQUESTED_AT_ANNOTATION).filter(|value| !value.is_empty())?;
     Some(match value.len() {
         ..=REQUESTED_AT_BYTES_MAX => value.clone(),

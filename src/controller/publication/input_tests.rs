@@ -1,5 +1,5 @@
 use super::*;
-use crate::api::FINALIZER;
+use crate::api::{FINALIZER, PublicationCluster};
 use publication_protocol::rule::Rule;
 use serde_json::{Value, json};
 
@@ -97,7 +97,8 @@ fn the_ready_condition_says_what_the_object_waits_for() {
 #[test]
 fn the_digest_is_that_of_release_0_1_0_and_ignores_requested_at() {
     let spec = json!({"clusterName": "main", "controlDatabase": "p", "members": [], "auth": {"secretRef": {"name": "s"}}});
-    let mut cluster = PublicationCluster::new("analytics", serde_json::from_value(spec).unwrap());
+    let mut cluster: ExtendedCluster =
+        PublicationCluster::new("analytics", serde_json::from_value(spec).unwrap()).into();
     cluster.metadata.generation = Some(2);
     let digest = |annotations| {
         read(&json!({"/metadata/annotations": annotations, "/metadata/labels": {"c": "d"}}), 0)

@@ -2,7 +2,7 @@
 
 use super::scheduling::pending_releases::PendingReleases;
 use super::status;
-use crate::api::ClusterPublication;
+use crate::api::ExtendedPublication;
 use crate::controller::claims::Claims;
 use crate::kubernetes::scope::Scope;
 use crate::kubernetes::writes::{Version, apply_status_over};
@@ -18,7 +18,7 @@ use std::sync::Arc;
 pub(crate) struct ObjectOwners {
     pub(crate) client: Client,
     pub(crate) scope: Scope,
-    pub(crate) object: Arc<ClusterPublication>,
+    pub(crate) object: Arc<ExtendedPublication>,
     /// UID of the PublicationCluster.
     pub(crate) cluster: String,
     pub(crate) claims: Arc<Claims>,
@@ -51,7 +51,7 @@ impl Owners for ObjectOwners {
         if !self.scope.holds(&owner.namespace) {
             return None;
         }
-        let api: Api<ClusterPublication> = Api::namespaced(self.client.clone(), &owner.namespace);
+        let api: Api<ExtendedPublication> = Api::namespaced(self.client.clone(), &owner.namespace);
         match api.get_opt(&owner.name).await {
             Ok(found) => {
                 let found = found.filter(|object| object.uid().as_deref() == Some(owner.uid.as_str()));

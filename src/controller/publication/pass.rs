@@ -69,7 +69,7 @@ async fn drive(
         environment: &System,
     };
     let request = Request {
-        terms: publication_protocol::admission::Terms::default(),
+        terms: operation.terms.clone(),
         object: &input.state,
         intent: operation.intent.clone(),
         inputs_digest: input.digest(&operation.cluster),

@@ -6,7 +6,7 @@ use super::reprobe::probe_cluster;
 use super::resolve::{Resolved, resolve};
 use super::scheduling::turns::wake_next;
 use super::{Context, expiry, log, pass};
-use crate::api::ClusterPublication;
+use crate::api::ExtendedPublication;
 use crate::environment::now;
 use crate::kubernetes::writes::{Finalizer, has_finalizer, set_finalizer};
 use futures::TryFutureExt;
@@ -25,12 +25,12 @@ const LIMIT_RETRY: Duration = Duration::from_millis(500);
 const DEADLINE_SLACK_MS: u64 = 50;
 
 /// Reconciles one object.
-pub(crate) async fn reconcile(object: Arc<ClusterPublication>, ctx: Arc<Context>) -> kube::Result<Action> {
+pub(crate) async fn reconcile(object: Arc<ExtendedPublication>, ctx: Arc<Context>) -> kube::Result<Action> {
     let span = log::span(&object);
     by_stage(object, &ctx).inspect_err(crate::controller::log::failed).instrument(span).await
 }
 
-async fn by_stage(object: Arc<ClusterPublication>, ctx: &Context) -> kube::Result<Action> {
+async fn by_stage(object: Arc<ExtendedPublication>, ctx: &Context) -> kube::Result<Action> {
     let caches = &ctx.shared.caches;
     // An empty cache would say that there is no such cluster, and nobody else in the queue.
     if !caches.ready.is_ready() || caches.written.is_ahead_of(object.as_ref()) {
@@ -91,7 +91,7 @@ async fn advance(input: &Input, ctx: &Context) -> kube::Result<Action> {
 
 /// B-6: ends an object whose records the platform gave up.
 pub(crate) async fn end_lost(
-    object: &Arc<ClusterPublication>,
+    object: &Arc<ExtendedPublication>,
     ctx: &Context,
     finding: Finding,
 ) -> kube::Result<()> {

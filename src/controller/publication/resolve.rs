@@ -3,18 +3,21 @@
 use super::input::Input;
 use super::scheduling::turns;
 use super::{Context, log};
-use crate::api::PublicationCluster;
+use crate::api::ExtendedCluster;
+use crate::cluster_access::terms::terms;
 use crate::cluster_access::{self, admitted, no_cluster, not_going};
 use crate::controller::shared::Shared;
 use kube::{Api, ResourceExt};
+use publication_protocol::admission::Terms;
 use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::intent::Intent;
 use std::sync::Arc;
 
 /// An operation, and the cluster to run it on.
 pub(super) struct Operation {
-    pub(super) cluster: Arc<PublicationCluster>,
+    pub(super) cluster: Arc<ExtendedCluster>,
     pub(super) intent: Intent,
+    pub(super) terms: Terms,
 }
 
 /// The result of [`resolve`].
@@ -33,37 +36,42 @@ impl Resolved {
 
 pub(super) async fn resolve(input: &Input, ctx: &Context) -> Resolved {
     match permitted_cluster(input, &ctx.shared).await {
-        Ok((cluster, denied)) => {
+        Ok(Permitted { cluster, denied, terms }) => {
             let examined = cluster.status.as_ref().and_then(|status| status.observed_generation);
             let cluster_unexamined = examined != cluster.metadata.generation;
-            Resolved { operation: operation(input, ctx, cluster, denied), cluster_unexamined }
+            Resolved { operation: operation(input, ctx, cluster, denied, terms), cluster_unexamined }
         }
         Err(finding) => Resolved { operation: Err(finding), cluster_unexamined: false },
     }
 }
 
-/// The cluster, if it lets the object publish. C-10: an object that has lost its access still gets the cluster, with the
-/// finding, to release a prepared slot that others would wait for.
-async fn permitted_cluster(
-    input: &Input,
-    shared: &Shared,
-) -> Result<(Arc<PublicationCluster>, Option<Finding>), Finding> {
-    let cluster = cluster(input, shared).await?;
-    match admitted(&shared.client, &input.object, &cluster).await {
-        Ok(()) => Ok((cluster, None)),
-        Err(denied) if denied.severity == Severity::Block && input.prepared => Ok((cluster, Some(denied))),
-        Err(finding) => Err(finding),
-    }
+struct Permitted {
+    cluster: Arc<ExtendedCluster>,
+    denied: Option<Finding>,
+    terms: Terms,
 }
 
-async fn cluster(input: &Input, shared: &Shared) -> Result<Arc<PublicationCluster>, Finding> {
+/// The cluster, if it lets the object publish. C-10: an object that has lost its access still gets the cluster, with the
+/// finding, to release a prepared slot that others would wait for.
+async fn permitted_cluster(input: &Input, shared: &Shared) -> Result<Permitted, Finding> {
+    let cluster = cluster(input, shared).await?;
+    let (entries, denied) = match admitted(&shared.client, &input.object, &cluster).await {
+        Ok(entries) => (entries, None),
+        Err(denied) if denied.severity == Severity::Block && input.prepared => (Vec::new(), Some(denied)),
+        Err(finding) => return Err(finding),
+    };
+    let terms = terms(&input.object, &cluster, &entries)?;
+    Ok(Permitted { cluster, denied, terms })
+}
+
+async fn cluster(input: &Input, shared: &Shared) -> Result<Arc<ExtendedCluster>, Finding> {
     let (namespace, name) = (input.cluster.namespace.as_deref().unwrap_or_default(), &input.cluster.name);
     shared.scope.covers(namespace, name)?;
     if let Some(cached) = shared.caches.clusters.get(&input.cluster) {
         return Ok(cached);
     }
     // Two watches have no common order, so the cache may lack a cluster that was applied together with the object.
-    let api: Api<PublicationCluster> = Api::namespaced(shared.client.clone(), namespace);
+    let api: Api<ExtendedCluster> = Api::namespaced(shared.client.clone(), namespace);
     // If the GET fails, the cache's answer stands.
     let found = api.get_opt(name).await.unwrap_or_default();
     // An invalid name such as `a?` becomes part of the URL and returns the object `a`.
@@ -75,13 +83,14 @@ async fn cluster(input: &Input, shared: &Shared) -> Result<Arc<PublicationCluste
 fn operation(
     input: &Input,
     ctx: &Context,
-    cluster: Arc<PublicationCluster>,
+    cluster: Arc<ExtendedCluster>,
     denied: Option<Finding>,
+    terms: Terms,
 ) -> Result<Operation, Finding> {
     let object = &input.object;
     not_going(object, &cluster)?;
     let root = cluster_access::root(&cluster)?;
     let intent = cluster_access::intent(&ctx.shared.kube_uid, object, &cluster, root, input.begun_ms)?;
     log::identify(object, &intent.operation.to_string());
-    Ok(Operation { cluster, intent: Intent { behind: turns::behind(ctx, object), denied, ..intent } })
+    Ok(Operation { cluster, intent: Intent { behind: turns::behind(ctx, object), denied, ..intent }, terms })
 }

@@ -1,6 +1,6 @@
 //! Limits the reconciles that run on one PublicationCluster, so that replicas that do not answer delay no other cluster.
 
-use crate::api::PublicationCluster;
+use crate::api::ExtendedCluster;
 use kube::runtime::reflector::ObjectRef;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -11,11 +11,11 @@ const OF_ONE_CLUSTER: usize = 8;
 
 /// One semaphore for each PublicationCluster that has a reconcile running.
 #[derive(Debug, Default)]
-pub(crate) struct ConcurrencyLimiter(Mutex<HashMap<ObjectRef<PublicationCluster>, Arc<Semaphore>>>);
+pub(crate) struct ConcurrencyLimiter(Mutex<HashMap<ObjectRef<ExtendedCluster>, Arc<Semaphore>>>);
 
 impl ConcurrencyLimiter {
     /// A permit for one reconcile, or none if the cluster is at its limit.
-    pub(crate) fn try_acquire(&self, cluster: ObjectRef<PublicationCluster>) -> Option<OwnedSemaphorePermit> {
+    pub(crate) fn try_acquire(&self, cluster: ObjectRef<ExtendedCluster>) -> Option<OwnedSemaphorePermit> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|_, places| places.available_permits() < OF_ONE_CLUSTER);
         let places = all.entry(cluster).or_insert_with(|| Arc::new(Semaphore::new(OF_ONE_CLUSTER)));

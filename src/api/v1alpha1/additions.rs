@@ -1,0 +1,52 @@
+//! The spec fields that were added after release 0.1.0, nested as in the spec. See [`Extended`](crate::api::Extended).
+//!
+//! Every field is optional and is not serialised while it is unset. The CRD then has no default for it, and the plan digest of
+//! an object that does not use it stays the same (O-1).
+
+use kube::KubeSchema;
+use serde::{Deserialize, Serialize};
+
+/// Further fields of a ClusterPublication's `spec`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct PublicationAdditions {
+    /// Further fields of `rows`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub rows: RowAdditions,
+}
+
+/// Further fields of `spec.rows`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct RowAdditions {}
+
+/// Further fields of a PublicationCluster's `spec`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct ClusterAdditions {
+    /// Further fields of each entry of `access`, at the same index.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub access: Vec<AccessAdditions>,
+    /// Further fields of `accept`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub accept: AcceptAdditions,
+}
+
+/// Further fields of `spec.accept`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct AcceptAdditions {}
+
+/// Further fields of an entry of `spec.access`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct AccessAdditions {}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}

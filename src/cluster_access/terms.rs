@@ -1,0 +1,32 @@
+//! From the spec fields that were added after release 0.1.0 to what the protocol asks for.
+
+use crate::api::{AccessAdditions, ExtendedCluster, ExtendedPublication};
+use publication_protocol::admission::Terms;
+use publication_protocol::canonical::{Canonical, Digest};
+use publication_protocol::finding::Finding;
+
+/// What the object and its cluster ask for beyond the intent. `entries` are the entries of `spec.access` that admit the
+/// object, in their order.
+pub(crate) fn terms(
+    object: &ExtendedPublication,
+    _cluster: &ExtendedCluster,
+    _entries: &[&AccessAdditions],
+) -> Result<Terms, Finding> {
+    if let Some(invalid) = check(object).into_iter().next() {
+        return Err(invalid);
+    }
+    let terms = Terms::default();
+    Ok(terms)
+}
+
+/// What the additions of a manifest can have wrong by themselves. `plan` asks no API server, so this repeats the CRD's rules.
+pub(crate) fn check(_object: &ExtendedPublication) -> Vec<Finding> {
+    Vec::new()
+}
+
+/// O-1: the plan digest covers every addition that the object uses. Without any it is that of release 0.1.0.
+pub(super) fn with_additions(plan: Digest, object: &ExtendedPublication) -> Digest {
+    let Some(mut added) = object.added_fields() else { return plan };
+    added.sort_all_objects();
+    Canonical::new("plan-additions/v1").bytes(plan.bytes()).text(&added.to_string()).digest()
+}
