@@ -11,7 +11,7 @@ use publication_protocol::generation::{NotAGeneration, TableFact};
 use publication_protocol::identity::{RowExpectation, TableUuid};
 use publication_protocol::phase::Phase;
 use publication_protocol::ports::{Health, MembersAnswer, ReadFailure, Silence};
-use publication_protocol::remedies::{CANDIDATE_DIFFERS, TARGET_DIFFERS, TARGET_UUIDS};
+use publication_protocol::remedies::{CANDIDATE_DIFFERS, TARGET_DIFFERS};
 use publication_protocol::revalidation::{Revalidation, revalidate};
 
 pub type Change = fn(&mut MembersAnswer);
@@ -79,12 +79,6 @@ fn wrong_topologies_k07_k08() {
         refused(&[(change, code, rule, Block, named)])
     };
     block(
-        |a| a.members.iter_mut().for_each(|m| m.view[1].shard = 2),
-        UnsupportedTopology,
-        "B-1",
-        &["2 shards"],
-    );
-    block(
         |a| a.members.iter_mut().for_each(|m| m.view[1].replica = 1),
         UnsupportedTopology,
         "B-1",
@@ -100,12 +94,6 @@ fn wrong_topologies_k07_k08() {
     block(off, UnsupportedTopology, "B-1", &["internal_replication"]);
     let lacking: Change = |a| a.members.iter_mut().for_each(|m| m.view[0].internal_replication = None);
     block(lacking, UnsupportedTopology, "B-1", &["internal_replication"]);
-    block(
-        |a| a.members.iter_mut().for_each(|m| m.view.truncate(1)),
-        UnsupportedTopology,
-        "B-1",
-        &["1 replicas"],
-    );
     block(
         |a| a.members.iter_mut().for_each(|m| m.view.clear()),
         UnsupportedTopology,
@@ -251,13 +239,17 @@ fn mixed_and_colliding_generations_k04_k27() {
     // K27: it is the live table.
     let finding = found(mixed);
     assert_eq!(finding.remedy, Some(TARGET_DIFFERS), "{finding:?}");
-    // Created server by server, under one path: an exchange on one of them would make what it is taken for.
-    assert_eq!(found(|a| another_uuid(a, TARGET)).remedy, Some(TARGET_UUIDS));
-    assert_eq!(found(|a| another_uuid(a, CANDIDATE)).remedy, Some(CANDIDATE_DIFFERS), "it can be built anew");
+    // P-3: created server by server, under one path.
+    for name in [TARGET, CANDIDATE] {
+        let mut answer = admissible(2);
+        another_uuid(&mut answer, name);
+        assert!(admit(&names(), RowExpectation::Exact(10), false, &answer).is_ok(), "{name}");
+    }
     let mixed: Change = |a| {
         a.members[1].tables.insert(CANDIDATE.into(), fact(7, 2));
     };
     block(mixed, CandidateInvalid, &["replica 2", "not the same table"]);
+    assert_eq!(found(mixed).remedy, Some(CANDIDATE_DIFFERS), "it can be built anew");
     let same: Change = |a| {
         for (at, member) in a.members.iter_mut().enumerate() {
             member.tables.insert(CANDIDATE.into(), fact(OLD, at as u32 + 1));

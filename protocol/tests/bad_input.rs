@@ -105,8 +105,6 @@ fn clusters() {
     };
     let said = all(&[
         ("no such cluster", UnsupportedTopology, |a| each(a, |m| m.view.clear())),
-        ("two shards", UnsupportedTopology, |a| each(a, |m| m.view[1].shard = 2)),
-        ("one replica", UnsupportedTopology, |a| each(a, |m| m.view.truncate(1))),
         ("too many replicas", UnsupportedTopology, |a| {
             each(a, |m| m.view = view(MEMBERS_MAX as u32 + 1, 1));
         }),
@@ -233,8 +231,8 @@ fn generations() {
         ("no target on one member", TargetInvalid, |a| put(second(a), TARGET, TableFact::Absent)),
         ("another candidate on one member", CandidateInvalid, |a| put(second(a), CANDIDATE, fact(7, 2))),
         ("another target on one member", TargetInvalid, |a| put(second(a), TARGET, fact(7, 2))),
-        ("another target's engine on one member", TargetInvalid, |a| {
-            differs(a, TARGET, |identity| identity.engine_digest = Digest::of_bytes(b"other"));
+        ("another candidate's engine on one member", CandidateInvalid, |a| {
+            differs(a, CANDIDATE, |identity| identity.engine_digest = Digest::of_bytes(b"other"));
         }),
         ("other columns of the target on one member", TargetInvalid, |a| {
             differs(a, TARGET, |identity| identity.schema_digest = Digest::of_bytes(b"other"));

@@ -133,7 +133,8 @@ fn what_admission_would_not_bind_is_no_receipt() {
         flaws(&receipt_of(record, 7))
     };
     assert_eq!(with(|_| {}), "");
-    assert_eq!(with(|p| p.inventory.members.truncate(1)), "InventoryMismatch");
+    assert_eq!(with(|p| p.inventory.members.truncate(1)), "");
+    assert_eq!(with(|p| p.inventory.members.clear()), "InventoryMismatch");
     assert_eq!(with(|p| p.inventory.members[2].replica = 1), "InventoryMismatch");
     assert_eq!(with(|p| p.inventory.members[2].server_uuid = server(1)), "InventoryMismatch");
     let same = |change: fn(&mut GenerationIdentity, &GenerationIdentity)| {

@@ -155,7 +155,8 @@ fn receipts() -> Vec<Document> {
 fn every_receipt_is_of_the_published_schema_and_uses_all_of_it() {
     let schema = schema();
     let mut validator = Validator { schema: schema.clone(), used: BTreeSet::new() };
-    for document in receipts() {
+    let sharded = crate::shard_records::receipt_of_two_shards().1;
+    for document in receipts().into_iter().map(Into::into).chain([sharded]) {
         let value: Value = serde_json::from_str(&document.to_json()).unwrap();
         assert_eq!(validator.check(&schema, &value, ""), Ok(()));
     }
@@ -194,6 +195,7 @@ fn every_finding_is_on_the_page() {
     let page = include_str!("../../docs/operations/receipts.md");
     let sources = [
         include_str!("../src/receipt/mod.rs"),
+        include_str!("../src/receipt/extended.rs"),
         include_str!("../src/receipt/live.rs"),
         include_str!("../src/receipt/verify.rs"),
         include_str!("../src/receipt/verify/members.rs"),

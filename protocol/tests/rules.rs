@@ -36,6 +36,8 @@ mod requested;
 mod retries;
 mod revalidation;
 mod review;
+mod shard_admission;
+mod shard_records;
 mod slot;
 mod slot_reads;
 mod statements;

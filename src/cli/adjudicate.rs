@@ -218,8 +218,8 @@ async fn look(args: &Args, cluster: &Cluster) -> Result<(Basis, Answer), Failure
         let inventory = Some(inventory.digest().to_string());
         return answer(Basis { slot: None, evidence: seen.digest().to_string(), inventory }, None, binding);
     };
-    let found = find(cluster, database, target).await?;
-    let report = report::of(cluster.name(), database, target, &found);
+    let (found, extension) = find(cluster, database, target).await?;
+    let report = report::of_extended(cluster.name(), database, target, &found, &extension);
     let Found::Slot(seen) = found else {
         let shown = screen::table(&report);
         return Err(

@@ -7,7 +7,7 @@ use publication_protocol::admission::inventory;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::facade::FacadeFact;
 use publication_protocol::finding::Finding;
-use publication_protocol::inventory::{Inventory, member_name};
+use publication_protocol::inventory::{Inventory, row_name};
 use publication_protocol::ports::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
 use publication_protocol::preflight::{ENTRY_FORMAT_MIN, old_entries, versions};
 use publication_protocol::rule::Rule;
@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 pub(crate) fn member_of(server: &ServerProbe) -> String {
     let mut own = server.view.iter().filter(|row| row.is_local);
     match (own.next(), own.next()) {
-        (Some(row), None) => member_name(&row.host, row.port, row.replica),
+        (Some(row), None) => row_name(&server.view, row),
         _ => format!("{}:{} (no is_local row in system.clusters)", server.host_name, server.tcp_port),
     }
 }

@@ -9,13 +9,15 @@ use publication_protocol::finding::Finding;
 /// object, in their order.
 pub(crate) fn terms(
     object: &ExtendedPublication,
-    _cluster: &ExtendedCluster,
+    cluster: &ExtendedCluster,
     _entries: &[&AccessAdditions],
 ) -> Result<Terms, Finding> {
     if let Some(invalid) = check(object).into_iter().next() {
         return Err(invalid);
     }
-    let terms = Terms::default();
+    let mut terms = Terms::default();
+    terms.allow_empty_shards = object.additions().rows.allow_empty_shards;
+    terms.unreplicated_targets = cluster.additions().accept.unreplicated_targets;
     Ok(terms)
 }
 

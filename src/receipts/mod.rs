@@ -6,7 +6,7 @@ use crate::api::GROUP;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::ResourceExt;
 use publication_protocol::canonical::{Canonical, Digest};
-use publication_protocol::receipt::Document;
+use publication_protocol::receipt::{Document, ExtendedDocument};
 use serde_json::{Value, json};
 
 /// Where the document is in its ConfigMap.
@@ -38,8 +38,12 @@ pub fn list_name(cluster: &str) -> String {
     format!("{PREFIX}s-{}", digest.short())
 }
 
-/// The ConfigMap to apply.
+/// The ConfigMap to apply, for a receipt without an extension.
 pub fn config_map(document: &Document) -> Value {
+    config_map_of(&document.clone().into())
+}
+
+pub(crate) fn config_map_of(document: &ExtendedDocument) -> Value {
     let owner = &document.account.owner;
     json!({
         "apiVersion": "v1",
@@ -57,9 +61,14 @@ pub fn config_map(document: &Document) -> Value {
     })
 }
 
-/// The document in a ConfigMap; none = there is none that can be read.
+/// The document in a ConfigMap; none = there is none that can be read, or it has an extension.
 pub fn document(found: &ConfigMap) -> Option<Document> {
     Document::parse(found.data.as_ref()?.get(DOCUMENT_KEY)?).ok()
+}
+
+/// The receipt in a ConfigMap; none = there is none that can be read.
+pub(crate) fn receipt_in(found: &ConfigMap) -> Option<ExtendedDocument> {
+    ExtendedDocument::parse(found.data.as_ref()?.get(DOCUMENT_KEY)?).ok()
 }
 
 /// Names in a list. What is no receipt's name is not ours, and is never removed.

@@ -5,14 +5,14 @@
 use crate::api::{ClusterPublication, ExtendedCluster, PublicationVerdict};
 use crate::environment::now;
 use crate::kubernetes::writes::MANAGER;
-use crate::receipts::{config_map, document, list, list_name, listed, name, with};
+use crate::receipts::{config_map_of, list, list_name, listed, name, receipt_in, with};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{DeleteParams, Patch, PatchParams};
 use kube::runtime::reflector::{ObjectRef, Store};
 use kube::{Api, Client, ResourceExt};
 use publication_protocol::driver::Report;
-use publication_protocol::receipt::{Scene, of};
-use publication_protocol::record::Slot;
+use publication_protocol::receipt::{Scene, of_extended};
+use publication_protocol::record::{Extension, Slot};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -36,32 +36,49 @@ impl ReceiptStore {
     }
 
     /// Of a pass that ended something, if its operation holds the slot.
-    pub(crate) async fn keep_of_report(&self, object: &ClusterPublication, report: &Report) {
+    pub(crate) async fn keep_of_report(
+        &self,
+        object: &ClusterPublication,
+        report: &Report,
+        extension: &Extension,
+    ) {
         let own = object.namespace().unwrap_or_default();
         let reference = &object.spec.cluster_ref;
         let (namespace, cluster) = (reference.namespace_or(&own), reference.name.as_str());
         let shown = format!("{namespace}/{cluster}");
         if let Some(scene) = Scene::of_report(report, shown, OPERATOR_VERSION, now().wall_ms) {
-            tried(namespace, (WITHIN, &PAUSES), || self.keep((namespace, cluster), scene.clone())).await;
+            tried(namespace, (WITHIN, &PAUSES), || self.keep((namespace, cluster), scene.clone(), extension))
+                .await;
         }
     }
 
     /// Of a verdict that took effect: the publication's object may be gone.
-    pub(crate) async fn keep_of_verdict(&self, object: &PublicationVerdict, slot: &Slot) {
+    pub(crate) async fn keep_of_verdict(
+        &self,
+        object: &PublicationVerdict,
+        slot: &Slot,
+        extension: &Extension,
+    ) {
         let namespace = object.namespace().unwrap_or_default();
         let cluster = object.spec.cluster_ref.name.as_str();
         let scene = Scene::of_slot(slot, format!("{namespace}/{cluster}"), OPERATOR_VERSION, now().wall_ms);
-        tried(&namespace, (WITHIN, &PAUSES), || self.keep((&namespace, cluster), scene.clone())).await;
+        tried(&namespace, (WITHIN, &PAUSES), || self.keep((&namespace, cluster), scene.clone(), extension))
+            .await;
     }
 
-    async fn keep(&self, (namespace, cluster): (&str, &str), scene: Scene<'_>) -> kube::Result<()> {
+    async fn keep(
+        &self,
+        (namespace, cluster): (&str, &str),
+        scene: Scene<'_>,
+        extension: &Extension,
+    ) -> kube::Result<()> {
         let found = self.clusters.get(&ObjectRef::<ExtendedCluster>::new(cluster).within(namespace));
         let max = found.map_or(0, |cluster| cluster.spec.history.receipts_max);
         let Some(max) = usize::try_from(max).ok().filter(|max| *max > 0) else { return Ok(()) };
         let maps: Api<ConfigMap> = Api::namespaced(self.client.clone(), namespace);
         let list = self.lists.of(namespace, cluster);
         let _one_at_a_time = list.lock().await;
-        put(&maps, cluster, max, scene).await
+        put(&maps, cluster, max, scene, extension).await
     }
 }
 
@@ -114,14 +131,20 @@ where
 }
 
 /// The receipt first, then the list, which says what is over the limit: whoever dies between the two does both again.
-async fn put(maps: &Api<ConfigMap>, cluster: &str, max: usize, scene: Scene<'_>) -> kube::Result<()> {
+async fn put(
+    maps: &Api<ConfigMap>,
+    cluster: &str,
+    max: usize,
+    scene: Scene<'_>,
+    extension: &Extension,
+) -> kube::Result<()> {
     let own = name(&scene.slot.record.operation);
     let earlier = maps.get_opt(&own).await?;
-    let earlier = earlier.as_ref().and_then(document);
-    let receipt = of(scene, earlier.as_ref());
+    let earlier = earlier.as_ref().and_then(receipt_in);
+    let receipt = of_extended(scene, extension, earlier.as_ref());
     let params = PatchParams::apply(MANAGER).force();
     if earlier.as_ref() != Some(&receipt) {
-        maps.patch(&own, &params, &Patch::Apply(config_map(&receipt))).await?;
+        maps.patch(&own, &params, &Patch::Apply(config_map_of(&receipt))).await?;
     }
     let before = maps.get_opt(&list_name(cluster)).await?;
     let listed = listed(before.as_ref());

@@ -1,6 +1,6 @@
 use super::*;
 use crate::build::record_in;
-use crate::receipts::DOCUMENT_KEY;
+use crate::receipts::{DOCUMENT_KEY, document};
 use http::{Method, Request, Response};
 use http_body_util::BodyExt;
 use kube::Client;
@@ -116,7 +116,14 @@ fn name_of(operation: u8) -> String {
 }
 
 async fn keep_one(maps: &Maps, slot: &Slot, max: usize) -> kube::Result<()> {
-    put(&maps.api(), "analytics", max, Scene::of_slot(slot, "platform/analytics".into(), "0.1.0", 9)).await
+    put(
+        &maps.api(),
+        "analytics",
+        max,
+        Scene::of_slot(slot, "platform/analytics".into(), "0.1.0", 9),
+        &Extension::default(),
+    )
+    .await
 }
 
 /// The receipt is there before the list names it, and none is listed but through that list.

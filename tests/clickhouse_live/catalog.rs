@@ -4,7 +4,7 @@ use super::{Live, WITHIN, ask};
 use publication_e2e::cluster::{CLUSTER, PUBLISHER};
 use publication_e2e::poll::{Seen, eventually};
 use publication_operator::clickhouse::{Connection, MemberCatalog, MemberProcesses};
-use publication_protocol::generation::{NotAGeneration, TableFact};
+use publication_protocol::generation::TableFact;
 use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk, Processes, ReadFailure, Scope};
 use std::sync::Arc;
 
@@ -77,8 +77,7 @@ fn check_members(live: &Live, answer: &MembersAnswer, hostile: &[&str]) {
             assert_eq!(fact.identity(), answer.members[0].tables[*name].identity());
         }
         assert_eq!(member.tables["absent"], TableFact::Absent);
-        let plain = TableFact::Other(NotAGeneration::Engine("MergeTree".into()));
-        assert_eq!(member.tables["plain"], plain);
+        assert_eq!(member.tables["plain"].identity().map(|plain| plain.zookeeper_path.as_str()), Some(""));
     }
 }
 

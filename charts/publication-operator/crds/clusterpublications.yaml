@@ -113,6 +113,9 @@ spec:
                   Number of rows the candidate must have on every replica: either `exact`, or one or both of `min` and
                   `max`. Use `{exact: 0}` to publish an empty table.
                 properties:
+                  allowEmptyShards:
+                    description: Publish although the candidate is empty on a shard where the target has data. Without it, the publication waits.
+                    type: boolean
                   exact:
                     description: Exactly this number.
                     format: int64

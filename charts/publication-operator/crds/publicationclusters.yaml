@@ -64,6 +64,9 @@ spec:
                     maxItems: 16
                     type: array
                     x-kubernetes-list-type: set
+                  unreplicatedTargets:
+                    description: Replace a plain MergeTree target in a shard of several replicas. Each replica's own rows are dropped with it.
+                    type: boolean
                   untestedVersions:
                     description: ClickHouse versions outside the tested range that you accept, as `MAJOR.MINOR`.
                     items:
@@ -228,7 +231,7 @@ spec:
                     type: integer
                 type: object
               members:
-                description: The replicas of the cluster, one endpoint each. Fewer than two replicas give UNSUPPORTED_TOPOLOGY.
+                description: The replicas of all shards of the cluster, one endpoint each.
                 items:
                   description: One replica of the cluster.
                   properties:

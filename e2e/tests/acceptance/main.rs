@@ -41,6 +41,9 @@ mod retention;
 mod scenarios;
 mod selection;
 mod shapes;
+mod shard_faults;
+mod shard_layouts;
+mod shards;
 mod some_namespaces;
 mod stage;
 mod stuck;
@@ -109,6 +112,9 @@ fn main() {
         first_time::CASES,
         scenarios::CASES,
         keeper_lost::CASES,
+        shards::CASES,
+        shard_layouts::CASES,
+        shard_faults::CASES,
     ];
     let verbose = arguments.nocapture;
     let cases = topics.concat();

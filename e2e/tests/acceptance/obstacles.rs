@@ -212,7 +212,6 @@ pub const WRONG_DATABASES: &[Refusal] = &[
 
 /// B-1, K07, K08: topologies.
 pub const WRONG_TOPOLOGIES: &[Refusal] = &[
-    refusal(Reshaped(|spec| spec.members[1].shard = "02".to_owned()), "UNSUPPORTED_TOPOLOGY", &["2 shards"]),
     refusal(
         Reshaped(|spec| spec.internal_replication = false),
         "UNSUPPORTED_TOPOLOGY",

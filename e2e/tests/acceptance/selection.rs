@@ -79,6 +79,8 @@ const FULL_ONLY: &[&str] = &[
     "one_of_three_killed",
     "receipt_of_a_verdict",
     "retire_arrives_late",
+    "shards_of_one_replica",
+    "shards_partial_swap_and_verdict",
     "stuck_dead_member_is_named",
     "stuck_host_that_is_not_local_is_named",
     "stuck_keeper_is_named",

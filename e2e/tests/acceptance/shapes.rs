@@ -2,8 +2,6 @@
 //!
 //! A shape has one decimal digit for each shard: its number of replicas.
 
-#![allow(dead_code)]
-
 use crate::looks::{CANDIDATE, TARGET};
 use crate::stage::{Stage, expect};
 use publication_e2e::Result;

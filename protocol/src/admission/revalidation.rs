@@ -1,8 +1,9 @@
 //! D-1: right before the dispatch, the members are read again and judged against what PREPARED bound.
 
-use crate::admission::{admit, read_failures};
+use crate::admission::layout::whole;
+use crate::admission::{Admitted, Terms, admit_with, read_failures};
 use crate::observation::members::MembersAnswer;
-use crate::record::Record;
+use crate::record::{Extension, MemberTables, Record};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::remedies;
@@ -31,17 +32,32 @@ impl Revalidation {
     }
 }
 
-/// D-1.
+/// [`revalidate_with`] no extension and the default terms.
 pub fn revalidate(
     record: &Record,
     declared_internal_replication: bool,
+    answer: &MembersAnswer,
+) -> Revalidation {
+    revalidate_with(record, &Extension::default(), declared_internal_replication, &Terms::default(), answer)
+}
+
+/// D-1.
+pub fn revalidate_with(
+    record: &Record,
+    extension: &Extension,
+    declared_internal_replication: bool,
+    terms: &Terms,
     answer: &MembersAnswer,
 ) -> Revalidation {
     if let Some(finding) = read_failures(&answer.failures) {
         return Revalidation::Unreadable(finding);
     }
     let p = &record.payload;
-    match admit(&p.names, p.rows, declared_internal_replication, answer) {
+    let recorded = extension.tables(p);
+    let differs = |now: &Admitted, differs: fn(&MemberTables, &MemberTables) -> bool| {
+        now.by_member.iter().zip(&recorded).any(|(now, then)| differs(now, then))
+    };
+    match admit_with(&p.names, p.rows, declared_internal_replication, terms, answer) {
         // C-10: a member that did not answer is waited for, with or without a failure to show for it.
         Err(findings) => match findings.into_iter().next() {
             Some(finding) if finding.is_about(Rule::B2) => Revalidation::Unreadable(finding),
@@ -51,23 +67,36 @@ pub fn revalidate(
         Ok(bound) if bound.inventory.digest() != p.inventory_digest => {
             changed("members: the set of replicas changed after the publication was admitted")
         }
-        Ok(bound) if bound.predecessor != p.predecessor => {
+        Ok(bound) if differs(&bound, |now, then| now.predecessor != then.predecessor) => {
             changed("target: the table changed after the publication was admitted")
         }
-        Ok(bound) if bound.desired != p.desired => {
+        Ok(bound) if differs(&bound, |now, then| now.desired != then.desired) => {
             changed("candidate: the table changed after the publication was admitted")
         }
-        Ok(bound) => extra_replica(bound.inventory.members.len(), answer)
-            .map_or(Revalidation::Holds, Revalidation::Changed),
+        // P-2: only preflight reads the target's size, so a shard that may have been emptied since is admitted anew.
+        Ok(bound) if !bound.empty_shards.is_empty() && bound.row_count != p.row_count => {
+            let message =
+                "rows: the candidate's row count changed after it was admitted, and a shard is empty";
+            Revalidation::Changed(Rule::P2.waits(ErrorCode::RowCountMismatch, message))
+        }
+        Ok(bound) => extra_replica(&bound, answer).map_or(Revalidation::Holds, Revalidation::Changed),
     }
 }
 
 /// K08.
-fn extra_replica(members: usize, answer: &MembersAnswer) -> Option<Finding> {
-    let found = answer.members.iter().filter_map(|m| m.health.as_ref()).map(|h| h.total_replicas).max()?;
-    (found > members as u64).then(|| {
-        let message = format!("candidate: {found} replicas in Keeper, the cluster has {members}");
-        Rule::D1.waits(ErrorCode::CandidateInvalid, message).remedied(remedies::EXTRA_REPLICA)
+fn extra_replica(admitted: &Admitted, answer: &MembersAnswer) -> Option<Finding> {
+    let groups = admitted.groups();
+    groups.iter().find_map(|group| {
+        let own = answer.members.iter().filter(|its| group.iter().any(|m| m.server_uuid == its.server_uuid));
+        let found = own.filter_map(|m| m.health.as_ref()).map(|h| h.total_replicas).max()?;
+        (found > group.len() as u64).then(|| {
+            let message = format!(
+                "candidate: {found} replicas in Keeper, {} has {}",
+                whole(&groups, group),
+                group.len()
+            );
+            Rule::D1.waits(ErrorCode::CandidateInvalid, message).remedied(remedies::EXTRA_REPLICA)
+        })
     })
 }
 

@@ -3,4 +3,9 @@
 /// The default asks for nothing more than that release did.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
-pub struct Terms {}
+pub struct Terms {
+    /// P-2: `rows.allowEmptyShards`.
+    pub allow_empty_shards: bool,
+    /// P-3: `accept.unreplicatedTargets`.
+    pub unreplicated_targets: bool,
+}

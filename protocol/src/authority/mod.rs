@@ -103,7 +103,7 @@ impl PendingCas {
         server: ServerUuid,
         begun: Now,
     ) -> (Self, Mutation) {
-        let record = record.sealed();
+        let record = record.sealed(&extension);
         let written = record.encode_extended(&extension);
         let mutation = Mutation::Insert(written.clone());
         (Self { record, extension, written, version: 0, server, dispatch: None, begun }, mutation)
@@ -118,7 +118,7 @@ impl PendingCas {
         server: ServerUuid,
         begun: Now,
     ) -> (Self, Mutation) {
-        let record = record.sealed();
+        let record = record.sealed(&extension);
         let written = record.encode_extended(&extension);
         let expected = Predicate {
             version: from.version,

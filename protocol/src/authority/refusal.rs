@@ -1,7 +1,6 @@
 //! N-6: the error responses which show that the initiator never put a statement into the DDL queue.
 
 use crate::authority::Redeemed;
-use crate::observation::inventory::Member;
 use crate::record::Record;
 use crate::sql::parse::Ddl;
 use crate::types::code::ErrorCode::{self, AccessDenied, CapabilityMissing, EndpointUnavailable};
@@ -84,7 +83,7 @@ impl Refusal {
     /// What status shows.
     pub(crate) fn finding(&self, record: &Record) -> Finding {
         let (number, code, remedy) = self.error;
-        let replica = record.payload.inventory.by_uuid(&self.server).map(Member::name).unwrap_or_default();
+        let replica = record.payload.inventory.name_of_server(&self.server);
         let verb = self.verb;
         let target = &record.payload.names.target;
         let message = format!(

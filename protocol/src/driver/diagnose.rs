@@ -4,7 +4,7 @@
 use crate::authority::read::AuthorityRead;
 use crate::observation::backlog::{Backlog, EntryState};
 use crate::observation::failure::ReadFailure;
-use crate::observation::inventory::{Inventory, Member};
+use crate::observation::inventory::{Inventory, Member, place};
 use crate::observation::members::{MemberAnswer, MembersAnswer};
 use crate::observation::queue::{HostResult, QueueView};
 use crate::types::identity::ServerUuid;
@@ -130,11 +130,14 @@ impl StuckCause {
 
 impl std::fmt::Display for Blocking {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let sharded = self.unfinished.iter().any(|(member, _)| member.shard > 1);
         let on: Vec<String> = self
             .unfinished
             .iter()
             .take(MEMBERS_NAMED_MAX)
-            .map(|(member, state)| format!("replica {} {}", member.replica, state.as_str()))
+            .map(|(member, state)| {
+                format!("{} {}", place(sharded.then_some(member.shard), member.replica), state.as_str())
+            })
             .collect();
         let more = more(self.unfinished.len());
         write!(f, "it waits behind {} (created {} ago; {}{more})", self.entry, age(self.age_s), on.join(", "))
@@ -181,13 +184,22 @@ impl Stuck {
 
     /// The whole of it in one line.
     pub fn message(&self) -> String {
+        self.message_naming(Member::name)
+    }
+
+    /// The same, with every member's shard if the inventory has several.
+    pub fn message_in(&self, inventory: &Inventory) -> String {
+        self.message_naming(|member| inventory.name_of(member))
+    }
+
+    fn message_naming(&self, name: impl Fn(&Member) -> String) -> String {
         let each: Vec<String> = self
             .members
             .iter()
             .take(MEMBERS_NAMED_MAX)
             .map(|waited| {
                 let rule = waited.causes.first().map_or(Rule::F.id(), StuckCause::rule);
-                format!("{}: {} ({rule})", waited.member.name(), waited.line())
+                format!("{}: {} ({rule})", name(&waited.member), waited.line())
             })
             .collect();
         let (all, each) = (self.members.len(), each.join(", "));
@@ -309,7 +321,7 @@ fn blocking_entry(inventory: &Inventory, older: &Backlog, rows: &[Backlog]) -> B
     let on = rows.iter().filter(|row| row.entry == older.entry);
     let mut unfinished: Vec<(Member, EntryState)> =
         on.filter_map(|row| Some((inventory.by_endpoint(&row.host, row.port)?.clone(), row.state))).collect();
-    unfinished.sort_by_key(|(member, _)| member.replica);
+    unfinished.sort_by_key(|(member, _)| (member.shard, member.replica));
     unfinished.dedup();
     Blocking { entry: older.entry.clone(), here: older.state, age_s: older.age_s, unfinished }
 }

@@ -1,10 +1,10 @@
 //! What is asked for, and the records that follow from it.
 
-use crate::admission::Bound;
+use crate::admission::Admitted;
 use crate::admission::preflight::Accepted;
 use crate::authority::Now;
 use crate::observation::generation::GenerationIdentity;
-use crate::record::{Ending, Owner, Payload, Recent, Record, Slot};
+use crate::record::{Ending, Extension, MemberTables, Owner, Payload, Recent, Record, Slot};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -61,27 +61,31 @@ impl Intent {
         target_key(self.root, &self.names.cluster, &self.names.database, &self.names.target)
     }
 
-    /// PREPARED in this record format, for a free slot or over a final one (C-2, C-8, H-3).
+    /// PREPARED in this record format, for a free slot or over a final one (C-2, C-8, H-3). `earlier` is that slot's extension.
     ///
     /// # Errors
     /// A finding of B-7 or C-9, or `INTERNAL_INVARIANT`.
     pub(crate) fn prepare(
         &self,
         over: Option<&Slot>,
-        bound: Bound,
+        earlier: &Extension,
+        admitted: Admitted,
         format: u32,
         now: Now,
         random: &Random,
-    ) -> Result<Record, Finding> {
+    ) -> Result<(Record, Extension), Finding> {
         if let Some(slot) = over
             && edge(Actor::Taker, slot.record.phase, Phase::Prepared) != Some(Edge::TakeOver)
         {
             return Err(invariant());
         }
         self.check_slot(over)?;
-        self.check_direction(over, &bound)?;
-        check_path(over, &bound)?;
-        let record = Record {
+        let Admitted { bound, by_member, .. } = admitted;
+        let before = over.map(|slot| earlier.tables(&slot.record.payload)).unwrap_or_default();
+        let is_own = over.is_some_and(|slot| slot.record.operation == self.operation);
+        self.check_direction(if is_own { &before } else { &[] }, &by_member)?;
+        check_path(&before, &by_member)?;
+        let mut record = Record {
             operation: self.operation,
             fence: FenceToken::draw(random),
             phase: Phase::Prepared,
@@ -109,14 +113,23 @@ impl Intent {
                 receipt: None,
             },
         };
-        let (bytes, limit) = (record.worst_case_bytes(), record.bytes_max());
+        let mut extension = Extension { retained: earlier.retained.clone(), ..Extension::default() };
+        if let Some(slot) = over {
+            extension.realign(&slot.record.payload.inventory, &record.payload.inventory);
+        }
+        extension.bind(&mut record.payload, by_member);
+        if !record.can_store(&extension) {
+            let message = "the operator has not yet upgraded the control table's binding row, which this publication needs; retrying";
+            return Err(Rule::O2.waits(ErrorCode::AuthorityUnavailable, message));
+        }
+        let (bytes, limit) = (record.worst_case_bytes_with(&extension), record.bytes_max());
         if bytes > limit {
             let message = format!(
                 "the Keeper record could grow to {bytes} bytes, {limit} allowed; use shorter host names or fewer replicas"
             );
             return Err(Rule::C9.blocks(ErrorCode::UnsupportedTopology, message));
         }
-        Ok(record)
+        Ok((record, extension))
     }
 
     /// B-7 (m), C-9, api: what the slot's history refuses.
@@ -152,16 +165,16 @@ impl Intent {
 
     /// D-1: an object never brings back the table that it was to replace. Somebody who exchanged the names by hand while it
     /// waited would lose the new generation.
-    fn check_direction(&self, over: Option<&Slot>, bound: &Bound) -> Result<(), Finding> {
-        let own = over.map(|slot| &slot.record).filter(|record| record.operation == self.operation);
-        let prepared = own.and_then(|record| record.payload.predecessor.as_ref()).map(|old| &old.uuid);
+    fn check_direction(&self, prepared: &[MemberTables], now: &[MemberTables]) -> Result<(), Finding> {
         let (target, candidate) = (&self.names.target, &self.names.candidate);
-        let published = bound.predecessor.as_ref().map(|now| &now.uuid);
-        let message = if [prepared, self.replaces.as_ref()].contains(&Some(&bound.desired.uuid)) {
+        let was_target = |uuid: &TableUuid| {
+            self.replaces.as_ref() == Some(uuid) || predecessors(prepared).any(|old| old.uuid == *uuid)
+        };
+        let message = if now.iter().any(|tables| was_target(&tables.desired.uuid)) {
             format!(
                 "candidate: {candidate} is the table that was the target before; somebody exchanged them, and publishing it would restore the old data"
             )
-        } else if published.is_some() && published == self.publishes.as_ref() {
+        } else if predecessors(now).any(|published| Some(&published.uuid) == self.publishes.as_ref()) {
             format!(
                 "target: {target} is the table that was this object's candidate before; somebody exchanged them, and publishing {candidate} would undo that"
             )
@@ -179,18 +192,18 @@ impl Intent {
     }
 }
 
+fn predecessors(by_member: &[MemberTables]) -> impl Iterator<Item = &GenerationIdentity> {
+    by_member.iter().filter_map(|tables| tables.predecessor.as_ref())
+}
+
 /// G-3: what the last publication replaced is dropped, but a server removes it from Keeper minutes later, with all that lies
 /// below its path.
-fn check_path(over: Option<&Slot>, bound: &Bound) -> Result<(), Finding> {
-    let last = over.and_then(|slot| slot.record.payload.predecessor.as_ref());
+fn check_path(before: &[MemberTables], now: &[MemberTables]) -> Result<(), Finding> {
     let below = |old: &GenerationIdentity| {
-        bound
-            .desired
-            .zookeeper_path
-            .strip_prefix(&old.zookeeper_path)
-            .is_some_and(|rest| rest.starts_with('/'))
+        let rests = now.iter().map(|tables| tables.desired.zookeeper_path.strip_prefix(&old.zookeeper_path));
+        old.is_replicated() && rests.flatten().any(|rest| rest.starts_with('/'))
     };
-    if !last.is_some_and(below) {
+    if !predecessors(before).any(below) {
         return Ok(());
     }
     let message = "candidate: its replication path is below that of a table that was replaced earlier, and could be deleted from Keeper with it";

@@ -26,6 +26,16 @@ pub(super) fn light() -> Vec<Config> {
         },
         Config { members: 3, faults: 1, crash: true, coarse: true, ..base("n3_w1") },
         Config {
+            members: 3,
+            sharded: true,
+            faults: 1,
+            loss: true,
+            refuse: true,
+            crash: true,
+            coarse: true,
+            ..base("n3_w1_two_shards")
+        },
+        Config {
             faults: 1,
             deletion: true,
             permit: true,
@@ -102,6 +112,21 @@ pub(super) fn heavy() -> Vec<Config> {
             ..verdict("n2_two_operations_verdict")
         },
         Config { members: 3, faults: 1, refuse: true, loss: true, coarse: true, ..verdict("n3_w1_verdict") },
+        Config {
+            sharded: true,
+            reprint: true,
+            refuse: true,
+            loss: true,
+            coarse: true,
+            ..verdict("n2_w1_two_shards_verdict")
+        },
+        Config {
+            sharded: true,
+            twice: true,
+            undo: true,
+            refuse: true,
+            ..base("n2_w1_two_shards_double_execution")
+        },
         Config {
             reprint: true,
             refuse: true,

@@ -66,6 +66,7 @@ pub(crate) struct Stmt {
 #[derive(Debug)]
 pub(crate) struct Engine {
     pub(crate) intents: Vec<Intent>,
+    pub(crate) sharded: bool,
     pub(crate) drivers: Interner<Driver>,
     pub(crate) retries: Interner<Retries>,
     pub(crate) calls: Interner<CallData>,
@@ -80,10 +81,11 @@ pub(crate) struct Engine {
 }
 
 impl Engine {
-    pub(crate) fn new(operations: u8, one_name: bool) -> Self {
+    pub(crate) fn new(operations: u8, one_name: bool, sharded: bool) -> Self {
         let candidate = |op| real::candidate(if one_name { 0 } else { op });
         Self {
             intents: (0..operations).filter_map(|op| real::intent(op, &candidate(op))).collect(),
+            sharded,
             drivers: Interner::new(),
             retries: Interner::new(),
             calls: Interner::new(),
@@ -94,6 +96,10 @@ impl Engine {
             steps: HashMap::new(),
             reached: BTreeSet::new(),
         }
+    }
+
+    pub(crate) fn shape(&self, members: usize) -> real::Shape {
+        real::Shape { members, sharded: self.sharded }
     }
 
     /// A new pass and its first call.
@@ -255,7 +261,8 @@ impl Engine {
         if let Some(known) = self.records.get(&row) {
             return Ok(known.clone());
         }
-        let record = Record::decode(&self.rows.get(row).row).map_err(|e| format!("C-9: {e}"))?;
+        let (record, _) =
+            Record::decode_extended(&self.rows.get(row).row).map_err(|e| format!("C-9: {e}"))?;
         self.reached.insert(format!("phase {}", record.phase));
         let record = Rc::new(record);
         self.records.insert(row, record.clone());

@@ -83,7 +83,7 @@ pub(crate) fn real(engine: &mut Engine, key: &InputKey) -> Result<Input, String>
             CallData::Preflight(ask) => {
                 let has = |id: &u32| engine.tables.get(*id).iter().any(|(name, _)| name == &ask.target);
                 let target = found.iter().flatten().all(has);
-                let mut answer = real::unobstructed(ask, found.len(), target);
+                let mut answer = real::unobstructed(ask, engine.shape(found.len()), target);
                 for (at, _) in found.iter().enumerate().filter(|(_, f)| f.is_none()) {
                     answer.failures.push(FailedRead {
                         endpoint: real::label(at),
@@ -118,7 +118,7 @@ pub(crate) fn real(engine: &mut Engine, key: &InputKey) -> Result<Input, String>
 
 fn slot(engine: &Engine, rows: &[Option<Option<u32>>], bound: u8) -> Result<AuthorityRead, String> {
     let mut read = AuthorityRead::default();
-    let inventory = real::inventory(usize::from(bound)).ok_or("no such server")?;
+    let inventory = real::inventory(engine.shape(bound.into())).ok_or("no such server")?;
     for (at, row) in rows.iter().enumerate() {
         match row {
             Some(row) => {
@@ -137,7 +137,7 @@ pub(super) fn members(
     ask: &MembersAsk,
     found: &[Option<u32>],
 ) -> Result<MembersAnswer, String> {
-    let mut answer = MembersAnswer::default();
+    let (mut answer, shape) = (MembersAnswer::default(), engine.shape(found.len()));
     for (at, tables) in found.iter().enumerate() {
         let Some(tables) = tables else {
             answer.failures.push((real::label(at), ReadFailure::Unavailable));
@@ -146,10 +146,11 @@ pub(super) fn members(
         let tables = engine.tables.get(*tables);
         let at_name = |name: &String| tables.iter().find(|(n, _)| n == name).map(|(_, g)| *g);
         let there = |name: &Option<String>| name.as_ref().is_some_and(|n| at_name(n).is_some());
-        let mut member = real::answer(found.len(), at).ok_or("no such server")?;
-        member.tables = ask.names.iter().map(|name| (name.clone(), real::fact(at_name(name), at))).collect();
-        member.health = there(&ask.health_of).then(|| real::healthy(found.len()));
-        member.count = there(&ask.count_of).then_some(10);
+        let mut member = real::answer(shape, at).ok_or("no such server")?;
+        member.tables =
+            ask.names.iter().map(|name| (name.clone(), real::fact(shape, at_name(name), at))).collect();
+        member.health = there(&ask.health_of).then(|| real::healthy(shape.peers(at).count()));
+        member.count = there(&ask.count_of).then_some(shape.rows());
         answer.members.push(member);
     }
     if ask.scope == Scope::Cluster && !answer.failures.is_empty() {

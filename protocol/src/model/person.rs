@@ -14,10 +14,9 @@ use crate::admission::inventory;
 use crate::authority::{Mutation, PendingCas};
 use crate::evidence;
 use crate::identity::{Action, CANDIDATE_INFIX, RETIRED_INFIX};
-use crate::record::Extension;
 use crate::record::{Record, Slot};
 use crate::sqltext::{Ddl, Statement, TableName};
-use crate::verdict::{Afresh, Decision, Verdict, judge};
+use crate::verdict::{Afresh, Decision, Verdict, judge_extended};
 
 /// Names that no statement of ours ever says begin with this.
 const KEPT: &str = "kept_";
@@ -157,7 +156,7 @@ fn decisions(steps: &Steps<'_>, record: &Record) -> Vec<Decision> {
         all.push(Decision::Rebaselined);
     }
     if drifted(steps.state, record)
-        && let Some(inventory) = real::inventory(steps.state.members.len())
+        && let Some(inventory) = real::inventory(steps.engine.shape(steps.state.members.len()))
     {
         all.push(Decision::Rebound(inventory.digest()));
     }
@@ -207,15 +206,20 @@ fn decide(steps: &mut Steps<'_>, op: usize, decision: &Decision, late: bool) {
         decision: decision.clone(),
         evidence: afresh.digest(),
     };
-    let Ok(record) = judge(&verdict, &afresh, real::now(false)) else { return };
-    if late && judge(&verdict, &Afresh { deadlines_past: false, ..afresh.clone() }, real::now(false)).is_ok()
-    {
+    let Some(Ok((_, extension))) =
+        state.row().map(|row| Record::decode_extended(&steps.engine.rows.get(row).row))
+    else {
+        return;
+    };
+    let judge = |afresh: &Afresh| judge_extended(&verdict, afresh, &extension, real::now(false));
+    let Ok((record, extension)) = judge(&afresh) else { return };
+    if late && judge(&Afresh { deadlines_past: false, ..afresh.clone() }).is_ok() {
         return;
     }
     steps.engine.reached.insert(format!("verdict {} on {}", decision.as_str(), afresh.slot.record.phase));
     let Some(server) = real::server(0) else { return };
     let (_, mutation) =
-        PendingCas::swap(&afresh.slot, record, Extension::default(), None, server.clone(), real::now(false));
+        PendingCas::swap(&afresh.slot, record, extension, None, server.clone(), real::now(false));
     let call = steps.engine.calls.id(CallData::Mutate(server, mutation));
     let step = |engine: &mut Engine, next: &mut State| {
         if late {
@@ -251,7 +255,7 @@ fn afresh(engine: &mut Engine, state: &State, late: bool) -> Option<Afresh> {
 fn rebinds(steps: &mut Steps<'_>, mutation: &Mutation) -> Option<u8> {
     let now = steps.engine.record(steps.state.row()?).ok()?;
     let (Mutation::Insert(row) | Mutation::Update { row, .. }) = mutation;
-    let members = Record::decode(row).ok()?.payload.inventory.members.len();
+    let members = Record::decode_extended(row).ok()?.0.payload.inventory.members.len();
     (members != now.payload.inventory.members.len()).then_some(members as u8)
 }
 

@@ -56,11 +56,45 @@ pub(crate) fn server(at: usize) -> Option<ServerUuid> {
     ServerUuid::parse(&format!("00000000-0000-0000-0000-{:012}", at + 1))
 }
 
-fn view(members: usize, local: usize) -> Vec<ClusterRow> {
-    (0..members)
+/// How the members are spread. Sharded: the first member is shard 1, and all others are shard 2. Every member then has its own
+/// UUID for each generation, and every shard its own path.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Shape {
+    pub(crate) members: usize,
+    pub(crate) sharded: bool,
+}
+
+impl Shape {
+    /// Shard and replica number.
+    fn place(self, at: usize) -> (u32, u32) {
+        if self.sharded && at > 0 { (2, at as u32) } else { (1, at as u32 + 1) }
+    }
+
+    /// The members of this one's shard.
+    pub(crate) fn peers(self, at: usize) -> impl Iterator<Item = usize> {
+        (0..self.members).filter(move |other| self.place(*other).0 == self.place(at).0)
+    }
+
+    /// Rows of a table on each member; there are ten in all.
+    pub(crate) fn rows(self) -> u64 {
+        if self.sharded { 5 } else { 10 }
+    }
+
+    fn generation(self, n: u8, at: usize) -> Option<GenerationIdentity> {
+        let mut identity = generation(n)?;
+        if self.sharded && at > 0 {
+            identity.uuid = TableUuid::parse(&format!("11111111-0000-0000-{at:04}-{:012}", plain(n)))?;
+            identity.zookeeper_path.push_str("-shard-2");
+        }
+        Some(identity)
+    }
+}
+
+fn view(shape: Shape, local: usize) -> Vec<ClusterRow> {
+    (0..shape.members)
         .map(|n| ClusterRow {
-            shard: 1,
-            replica: n as u32 + 1,
+            shard: shape.place(n).0,
+            replica: shape.place(n).1,
             host: host(n),
             port: 9000,
             is_local: n == local,
@@ -70,11 +104,12 @@ fn view(members: usize, local: usize) -> Vec<ClusterRow> {
 }
 
 /// The members that the facade is bound to.
-pub(crate) fn inventory(members: usize) -> Option<Inventory> {
+pub(crate) fn inventory(shape: Shape) -> Option<Inventory> {
     let member = |n: usize| {
-        Some(Member { shard: 1, replica: n as u32 + 1, host: host(n), port: 9000, server_uuid: server(n)? })
+        let (shard, replica) = shape.place(n);
+        Some(Member { shard, replica, host: host(n), port: 9000, server_uuid: server(n)? })
     };
-    let members = (0..members).map(member).collect::<Option<_>>()?;
+    let members = (0..shape.members).map(member).collect::<Option<_>>()?;
     Some(Inventory { cluster: "c".into(), members })
 }
 
@@ -110,8 +145,8 @@ pub(crate) fn plain(n: u8) -> u8 {
     n % REPRINTED
 }
 
-pub(crate) fn fact(n: Option<u8>, at: usize) -> TableFact {
-    match n.and_then(generation) {
+pub(crate) fn fact(shape: Shape, n: Option<u8>, at: usize) -> TableFact {
+    match n.and_then(|n| shape.generation(n, at)) {
         Some(identity) => TableFact::Generation {
             identity,
             replica_name: format!("r{}", at + 1),
@@ -135,11 +170,11 @@ pub(crate) fn healthy(members: usize) -> Health {
 }
 
 /// One member's answer, without tables.
-pub(crate) fn answer(members: usize, at: usize) -> Option<crate::ports::MemberAnswer> {
+pub(crate) fn answer(shape: Shape, at: usize) -> Option<crate::ports::MemberAnswer> {
     Some(crate::ports::MemberAnswer {
         server_uuid: server(at)?,
         server_version: "25.8".into(),
-        view: view(members, at),
+        view: view(shape, at),
         database_engine: Some("Atomic".into()),
         tables: std::collections::BTreeMap::new(),
         health: None,
@@ -204,7 +239,7 @@ pub(crate) fn render(statement: &Statement) -> String {
 }
 
 /// Nothing stands in the way of any operation; that is for other tests.
-pub(crate) fn unobstructed(ask: &PreflightAsk, members: usize, target: bool) -> PreflightAnswer {
+pub(crate) fn unobstructed(ask: &PreflightAsk, shape: Shape, target: bool) -> PreflightAnswer {
     let table = |database: &str, table: &str| TableName { database: database.into(), table: table.into() };
     let mut names = vec![ask.candidate.clone()];
     if target {
@@ -238,8 +273,8 @@ pub(crate) fn unobstructed(ask: &PreflightAsk, members: usize, target: bool) -> 
                 .map(|name| ReplicaSet {
                     table: name.clone(),
                     own: format!("r{}", at + 1),
-                    total: members as u64,
-                    names: (0..members).map(|n| format!("r{}", n + 1)).collect(),
+                    total: shape.peers(at).count() as u64,
+                    names: shape.peers(at).map(|n| format!("r{}", n + 1)).collect(),
                 })
                 .collect(),
             limits: Limits {
@@ -251,7 +286,7 @@ pub(crate) fn unobstructed(ask: &PreflightAsk, members: usize, target: bool) -> 
         })
     };
     PreflightAnswer {
-        members: (0..members).filter_map(facts).collect(),
+        members: (0..shape.members).filter_map(facts).collect(),
         failures: vec![],
         facade: table("publication", "publication_authority"),
         backlog: vec![],

@@ -113,6 +113,8 @@ pub(crate) struct State {
 pub(crate) struct Config {
     pub(crate) name: &'static str,
     pub(crate) members: usize,
+    /// Two shards, and other identities on each member (see [`real::Shape`]).
+    pub(crate) sharded: bool,
     /// By worker: the operation it works for.
     pub(crate) workers: Vec<u8>,
     pub(crate) absent_target: bool,

@@ -16,9 +16,9 @@ pub struct GenerationIdentity {
     pub engine_digest: Digest,
     /// Digest of columns, keys, indices, projections and constraints.
     pub schema_digest: Digest,
-    /// Keeper ensemble, from `system.replicas`.
+    /// Keeper ensemble, from `system.replicas`; empty for a plain MergeTree table.
     pub zookeeper_name: String,
-    /// Replication path, from `system.replicas`.
+    /// Replication path, from `system.replicas`; empty for a plain MergeTree table.
     pub zookeeper_path: String,
 }
 
@@ -44,6 +44,17 @@ impl GenerationIdentity {
             (Part::Schema, self.schema_digest == other.schema_digest),
         ];
         parts.into_iter().filter(|(_, same)| !same).map(|(part, _)| part).collect()
+    }
+
+    /// P-1: false for a plain MergeTree table.
+    pub fn is_replicated(&self) -> bool {
+        !self.zookeeper_path.is_empty()
+    }
+
+    /// P-1: whether two members that have these tables are in one replica group.
+    pub fn replicates_with(&self, other: &Self) -> bool {
+        self.is_replicated()
+            && (&self.zookeeper_name, &self.zookeeper_path) == (&other.zookeeper_name, &other.zookeeper_path)
     }
 
     /// J-5: the same table, whatever a server prints for it now.
@@ -87,7 +98,7 @@ pub struct TableRow {
 }
 
 /// Replication facts of one table on one member.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Replication {
     /// Keeper ensemble.
     pub zookeeper_name: String,
@@ -102,7 +113,7 @@ pub struct Replication {
 pub enum TableFact {
     /// Nothing has the name.
     Absent,
-    /// A replicated table, identified.
+    /// A table of the MergeTree family, identified.
     Generation {
         /// Its identity.
         identity: GenerationIdentity,
@@ -128,7 +139,7 @@ impl TableFact {
 /// Why something with the name is not a generation.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum NotAGeneration {
-    /// Not of the `Replicated*MergeTree` family.
+    /// Not of the MergeTree family.
     Engine(String),
     /// The catalog's text cannot be parsed.
     Unparseable,
@@ -138,38 +149,49 @@ pub enum NotAGeneration {
     NotInReplicas,
 }
 
-/// Reads one catalog row; total: whatever does not parse is said to be no generation.
+/// [`identify`] for a caller that takes replicated tables only.
 pub fn table_fact(row: &TableRow) -> TableFact {
-    if !(row.engine.starts_with("Replicated") && row.engine.ends_with("MergeTree")) {
-        return TableFact::Other(NotAGeneration::Engine(row.engine.clone()));
+    if row.engine.starts_with("Replicated") {
+        identify(row)
+    } else {
+        TableFact::Other(NotAGeneration::Engine(row.engine.clone()))
     }
-    let Some(uuid) = TableUuid::parse(&row.uuid) else {
-        return TableFact::Other(NotAGeneration::NoUuid);
+}
+
+/// Reads one catalog row; total: whatever does not parse is said to be no generation.
+pub fn identify(row: &TableRow) -> TableFact {
+    generation(row).unwrap_or_else(TableFact::Other)
+}
+
+fn generation(row: &TableRow) -> Result<TableFact, NotAGeneration> {
+    // SharedMergeTree keeps its data in common with other servers, and no catalog says with which.
+    if !row.engine.ends_with("MergeTree") || row.engine.starts_with("Shared") {
+        return Err(NotAGeneration::Engine(row.engine.clone()));
+    }
+    let replicated = row.engine.starts_with("Replicated");
+    let uuid = TableUuid::parse(&row.uuid).ok_or(NotAGeneration::NoUuid)?;
+    let engine = match replicated {
+        true => EngineFull::parse(&row.engine_full, &uuid),
+        false => {
+            tokenize(&row.engine_full).map(|normalised| EngineFull { normalised, path_macros: Vec::new() })
+        }
     };
-    let (Some(engine), Some(elements)) =
-        (EngineFull::parse(&row.engine_full, &uuid), table_elements(&row.create_query))
-    else {
-        return TableFact::Other(NotAGeneration::Unparseable);
-    };
-    let Some(replication) = &row.replication else {
-        return TableFact::Other(NotAGeneration::NotInReplicas);
+    let (engine, elements) =
+        engine.zip(table_elements(&row.create_query)).ok_or(NotAGeneration::Unparseable)?;
+    let Replication { zookeeper_name, zookeeper_path, replica_name } = match replicated {
+        true => row.replication.clone().ok_or(NotAGeneration::NotInReplicas)?,
+        false => Replication::default(),
     };
     let mut schema = Canonical::new("schema/v1").text(&fingerprint(&elements));
     for key in &row.keys {
-        let Some(tokens) = tokenize(key) else { return TableFact::Other(NotAGeneration::Unparseable) };
-        schema = schema.text(&fingerprint(&tokens));
+        schema = schema.text(&fingerprint(&tokenize(key).ok_or(NotAGeneration::Unparseable)?));
     }
-    TableFact::Generation {
-        identity: GenerationIdentity {
-            uuid,
-            engine_digest: engine.digest(),
-            schema_digest: schema.digest(),
-            zookeeper_name: replication.zookeeper_name.clone(),
-            zookeeper_path: replication.zookeeper_path.clone(),
-        },
-        replica_name: replication.replica_name.clone(),
+    let (engine_digest, schema_digest) = (engine.digest(), schema.digest());
+    Ok(TableFact::Generation {
+        identity: GenerationIdentity { uuid, engine_digest, schema_digest, zookeeper_name, zookeeper_path },
+        replica_name,
         path_macros: engine.path_macros,
-    }
+    })
 }
 
 /// A parsed and normalised `engine_full` of the replicated family (K03).

@@ -1,4 +1,4 @@
-//! B-1, B-2, A-5: the expected members of one shard, and agreement among them.
+//! B-1, B-2, A-5: the expected members of a cluster, and agreement among them.
 
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::ServerUuid;
@@ -8,8 +8,11 @@ use crate::types::rule::Rule;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
+mod shards;
 mod views;
-use views::{differs, shape, unanswered, who};
+pub(crate) use shards::place;
+pub use shards::{member_label, row_name};
+use views::{Row, differs, label, shape, unanswered, who};
 
 /// One expected replica.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -27,15 +30,15 @@ pub struct Member {
     pub server_uuid: ServerUuid,
 }
 
-/// How a member is named to people, in every message and on every screen.
+/// How a member of a cluster of one shard is named to people.
 pub fn member_name(host: &str, port: u16, replica: u32) -> String {
     format!("{host}:{port} (replica {replica})")
 }
 
 impl Member {
-    /// How it is named to people.
+    /// How it is named to people. It cannot know whether shard 1 is the only one, so prefer [`Inventory::name_of`].
     pub fn name(&self) -> String {
-        member_name(&self.host, self.port, self.replica)
+        member_label(&self.host, self.port, (self.shard > 1).then_some(self.shard), self.replica)
     }
 
     /// Host and native port: what names it in the DDL queue.
@@ -44,7 +47,7 @@ impl Member {
     }
 }
 
-/// The members of one shard, ordered by replica number.
+/// The members of a cluster, ordered by shard and replica number.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Inventory {
     /// Cluster name.
@@ -85,13 +88,13 @@ pub enum InventoryError {
     /// No server knows the cluster.
     #[error("no replica has the cluster {0} in system.clusters; check clusterName and remote_servers")]
     UnknownCluster(String),
-    /// Not exactly one shard.
-    #[error("clusterName: {0} shards (shard_num) in remote_servers; exactly one is supported")]
+    /// Too many shards.
+    #[error("clusterName: {0} shards (shard_num) in remote_servers; at most {MEMBERS_MAX} are supported")]
     Shards(usize),
-    /// Too few or too many replicas.
-    #[error("clusterName: {0} replicas (replica_num) in remote_servers; 2 to {MEMBERS_MAX} are supported")]
+    /// Too many replicas, over all shards.
+    #[error("clusterName: {0} replicas in remote_servers; at most {MEMBERS_MAX} are supported")]
     Replicas(usize),
-    /// Two rows share replica number or endpoint.
+    /// Two rows share their place or their endpoint.
     #[error("clusterName: {0} is listed twice in remote_servers, by number or by endpoint; list it once")]
     DuplicateReplica(String),
     /// Replicas would be written one by one.
@@ -234,7 +237,7 @@ impl Inventory {
     }
 
     fn attribute(cluster: &str, views: &[MemberView]) -> Result<Self, InventoryError> {
-        let mut members: BTreeMap<u32, Member> = BTreeMap::new();
+        let mut members: BTreeMap<(u32, u32), Member> = BTreeMap::new();
         // By server, not as the answers came: each look names the same one.
         let ordered: BTreeMap<&ServerUuid, &MemberView> = views.iter().map(|v| (&v.server_uuid, v)).collect();
         for view in ordered.into_values() {
@@ -251,9 +254,9 @@ impl Inventory {
                 server_uuid: view.server_uuid.clone(),
             };
             // Two servers that take one row for themselves: the other row's member never answered.
-            if let Some(other) = members.insert(own.replica, member) {
+            if let Some(other) = members.insert((own.shard, own.replica), member) {
                 return Err(InventoryError::OneRowTwice {
-                    row: other.name(),
+                    row: row_name(&view.rows, own),
                     one: other.server_uuid.to_string(),
                     other: view.server_uuid.to_string(),
                     missing: unanswered(views),
@@ -290,27 +293,27 @@ impl Inventory {
     }
 }
 
-fn check_shape(
-    rows: &[(u32, u32, String, u16, Option<bool>)],
-    declared_internal_replication: bool,
-) -> Result<(), InventoryError> {
+fn check_shape(rows: &[Row], declared_internal_replication: bool) -> Result<(), InventoryError> {
     let shards: BTreeSet<u32> = rows.iter().map(|r| r.0).collect();
-    if shards.len() != 1 {
+    if shards.len() > MEMBERS_MAX {
         return Err(InventoryError::Shards(shards.len()));
     }
-    if !(2..=MEMBERS_MAX).contains(&rows.len()) {
+    if rows.len() > MEMBERS_MAX {
         return Err(InventoryError::Replicas(rows.len()));
     }
-    let (mut numbers, mut endpoints) = (BTreeSet::new(), BTreeSet::new());
-    for (_, replica, host, port, _) in rows {
-        if !numbers.insert(replica) || !endpoints.insert((host, port)) {
-            return Err(InventoryError::DuplicateReplica(member_name(host, *port, *replica)));
+    let name = |row: &Row| label(row, shards.len() > 1);
+    let (mut places, mut endpoints) = (BTreeSet::new(), BTreeSet::new());
+    for row @ (shard, replica, host, port, _) in rows {
+        if !places.insert((shard, replica)) || !endpoints.insert((host, port)) {
+            return Err(InventoryError::DuplicateReplica(name(row)));
         }
     }
-    if let Some((_, replica, host, port, _)) = rows.iter().find(|row| row.4 == Some(false)) {
-        return Err(InventoryError::InternalReplication(member_name(host, *port, *replica)));
+    // A shard of one member has nobody to write twice.
+    let replicated = || rows.chunk_by(|a, b| a.0 == b.0).filter(|shard| shard.len() > 1).flatten();
+    if let Some(row) = replicated().find(|row| row.4 == Some(false)) {
+        return Err(InventoryError::InternalReplication(name(row)));
     }
-    if !declared_internal_replication && rows.iter().any(|row| row.4.is_none()) {
+    if !declared_internal_replication && replicated().any(|row| row.4.is_none()) {
         return Err(InventoryError::InternalReplicationNotShown);
     }
     Ok(())

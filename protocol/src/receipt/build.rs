@@ -2,9 +2,9 @@
 
 use super::history::{Look, merged, words};
 use super::seen::{Observed, SeenMember, proved, seen_member, state_of};
-use super::{Account, Document, SCHEMA_VERSION, account};
+use super::{Account, Document, ExtendedDocument, SCHEMA_VERSION, account};
 use crate::observation::inventory::Member;
-use crate::record::Slot;
+use crate::record::{Extension, Slot};
 use crate::strategy::exchange::classify::Classification;
 use crate::strategy::exchange::replica::MemberState;
 use crate::types::canonical::Digest;
@@ -61,8 +61,17 @@ impl<'a> Scene<'a> {
     }
 }
 
-/// The document. What an earlier one of the same operation knew is kept; one of a newer version of the record stands.
+/// [`of_extended`] for a record without an extension.
 pub fn of(scene: Scene<'_>, earlier: Option<&Document>) -> Document {
+    of_extended(scene, &Extension::default(), earlier.cloned().map(Into::into).as_ref()).document
+}
+
+/// The document. What an earlier one of the same operation knew is kept; one of a newer version of the record stands.
+pub fn of_extended(
+    scene: Scene<'_>,
+    extension: &Extension,
+    earlier: Option<&ExtendedDocument>,
+) -> ExtendedDocument {
     let Scene {
         publication_cluster,
         slot,
@@ -80,6 +89,7 @@ pub fn of(scene: Scene<'_>, earlier: Option<&Document>) -> Document {
     if let Some(newer) = earlier.filter(|earlier| earlier.record_version > slot.version) {
         return newer.clone();
     }
+    let earlier = earlier.map(|earlier| &earlier.document);
     let (classification, cause) = words(class);
     let look = Observed {
         at_ms: now_ms,
@@ -87,10 +97,10 @@ pub fn of(scene: Scene<'_>, earlier: Option<&Document>) -> Document {
         classification: classification.clone(),
         cause: cause.clone(),
         evidence,
-        members: members(&account, seen),
+        members: members(&account, extension, seen),
     };
     let observed = match account.phase {
-        Phase::Completed => completed(&account, look, looked_at.is_some(), earlier),
+        Phase::Completed => completed(&account, extension, look, looked_at.is_some(), earlier),
         _ => Some(look).filter(|look| !look.members.is_empty()),
     };
     let now = last_look(slot, looked_at, (classification, cause), evidence, now_ms);
@@ -118,15 +128,19 @@ pub fn of(scene: Scene<'_>, earlier: Option<&Document>) -> Document {
         operator_version: operator_version.to_owned(),
         server_versions,
     };
-    document.sealed()
+    ExtendedDocument { document, extension: extension.clone() }.sealed()
 }
 
 /// Every member, in the order of the inventory; empty = nobody looked.
-fn members(account: &Account, seen: &BTreeMap<ServerUuid, MemberState>) -> Vec<SeenMember> {
+fn members(
+    account: &Account,
+    extension: &Extension,
+    seen: &BTreeMap<ServerUuid, MemberState>,
+) -> Vec<SeenMember> {
     let expected = account.members.iter().filter(|_| !seen.is_empty());
     let one = |member: &Member| {
         let state = seen.get(&member.server_uuid).unwrap_or(&MemberState::Unobserved);
-        seen_member(account, &member.server_uuid, state)
+        seen_member(account, extension, &member.server_uuid, state)
     };
     expected.map(one).collect()
 }
@@ -135,6 +149,7 @@ fn members(account: &Account, seen: &BTreeMap<ServerUuid, MemberState>) -> Vec<S
 /// record. Members that joined since (J-4) were no part of that proof: of them only a look tells.
 fn completed(
     account: &Account,
+    extension: &Extension,
     look: Observed,
     looked: bool,
     earlier: Option<&Document>,
@@ -143,7 +158,7 @@ fn completed(
     let still_fits = |told: &&Observed| {
         told.members
             .iter()
-            .all(|m| state_of(m).is_some_and(|s| *m == seen_member(account, &m.server_uuid, &s)))
+            .all(|m| state_of(m).is_some_and(|s| *m == seen_member(account, extension, &m.server_uuid, &s)))
     };
     if let Some(told) = told.and_then(|told| told.observed.as_ref()).filter(still_fits) {
         return Some(told.clone());
@@ -153,7 +168,7 @@ fn completed(
     }
     let state = proved(account);
     let proof = account.members.iter().map(|m| (m.server_uuid.clone(), state.clone())).collect();
-    Some(Observed { at_ms: account.updated_ms, members: members(account, &proof), ..look })
+    Some(Observed { at_ms: account.updated_ms, members: members(account, extension, &proof), ..look })
 }
 
 /// The version that the document is about. What was found at an older one is that one's, and led to this one.

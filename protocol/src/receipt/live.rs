@@ -1,9 +1,10 @@
 //! A receipt against the cluster as it is: what Keeper says of the operation, and what the members serve.
 
-use super::{Document, Flaw, account};
+use super::{Document, ExtendedDocument, Flaw, account};
 use crate::observation::generation::TableFact;
+use crate::observation::inventory::Inventory;
 use crate::observation::members::MembersAnswer;
-use crate::record::{Ending, Recent, Slot};
+use crate::record::{Ending, Extension, Recent, Slot};
 use crate::types::limits::RECENT_OPERATIONS_MAX;
 use crate::types::phase::Phase;
 
@@ -16,12 +17,24 @@ pub struct Live {
     pub drifted: Vec<Flaw>,
 }
 
-/// Compares. `slot`: of the receipt's target; none = Keeper has no such record.
+/// [`compare_extended`] for a receipt and a record without an extension.
 pub fn compare(document: &Document, slot: Option<&Slot>, members: &MembersAnswer) -> Live {
+    compare_extended(&document.clone().into(), slot, &Extension::default(), members)
+}
+
+/// Compares. `slot`: of the receipt's target; none = Keeper has no such record. `extension` is that slot's.
+pub fn compare_extended(
+    document: &ExtendedDocument,
+    slot: Option<&Slot>,
+    extension: &Extension,
+    members: &MembersAnswer,
+) -> Live {
     let mut live = Live::default();
     match slot {
         None => live.contradicted.push(Flaw::new("RecordMissing", "Keeper has no record of this target")),
-        Some(slot) if slot.record.operation == document.account.operation => own(document, slot, &mut live),
+        Some(slot) if slot.record.operation == document.account.operation => {
+            own(document, slot, extension, &mut live);
+        }
         Some(slot) => listed(document, slot, &mut live),
     }
     if document.account.phase == Phase::Completed {
@@ -31,7 +44,7 @@ pub fn compare(document: &Document, slot: Option<&Slot>, members: &MembersAnswer
 }
 
 /// The operation still holds the slot.
-fn own(document: &Document, slot: &Slot, live: &mut Live) {
+fn own(document: &Document, slot: &Slot, extension: &Extension, live: &mut Live) {
     let told = document.record_version;
     if slot.version > told {
         let message = format!(
@@ -39,7 +52,7 @@ fn own(document: &Document, slot: &Slot, live: &mut Live) {
             slot.version
         );
         live.drifted.push(Flaw::new("RecordMovedOn", message));
-    } else if slot.version < told || account(&slot.record).digest() != document.account_digest {
+    } else if slot.version < told || account(&slot.record).digest_with(extension) != document.account_digest {
         let message = format!("version {} of the Keeper record does not match the receipt", slot.version);
         live.contradicted.push(Flaw::new("RecordDiffers", message));
     }
@@ -89,25 +102,27 @@ fn is_of(document: &Document, recent: &Recent) -> bool {
 }
 
 /// H-2: every member of the receipt still serves what was published.
-fn served(document: &Document, members: &MembersAnswer, live: &mut Live) {
+fn served(document: &ExtendedDocument, members: &MembersAnswer, live: &mut Live) {
     let account = &document.account;
+    let inventory = Inventory { cluster: account.names.cluster.clone(), members: account.members.clone() };
     for member in &account.members {
+        let desired = document.tables_of(&member.server_uuid).desired;
         let answers = members.members.iter().find(|answer| answer.server_uuid == member.server_uuid);
         let fact = answers.and_then(|answer| answer.tables.get(&account.names.target));
         let found = match fact {
-            Some(fact) if fact.identity() == Some(&account.desired) => continue,
+            Some(fact) if fact.identity() == Some(&desired) => continue,
             None => ("MemberSilent", "does not respond".to_owned()),
             Some(TableFact::Absent) => ("IdentityDrift", "has no such table".to_owned()),
             Some(TableFact::Other(_)) => {
-                ("IdentityDrift", "has a target that is not a replicated table".to_owned())
+                ("IdentityDrift", "has a target that is not a MergeTree table".to_owned())
             }
-            Some(TableFact::Generation { identity, .. }) if identity.same_table(&account.desired) => {
+            Some(TableFact::Generation { identity, .. }) if identity.same_table(&desired) => {
                 ("DefinitionDrift", "has this table with a different definition".to_owned())
             }
             Some(TableFact::Generation { identity, .. }) => {
                 ("IdentityDrift", format!("has the table {}", identity.uuid))
             }
         };
-        live.drifted.push(Flaw::new(found.0, format!("{} {}", member.name(), found.1)));
+        live.drifted.push(Flaw::new(found.0, format!("{} {}", inventory.name_of(member), found.1)));
     }
 }

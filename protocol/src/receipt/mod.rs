@@ -5,6 +5,7 @@
 //! the rest (no CAS is made for it), so that a receipt that was changed afterwards differs from what Keeper says.
 
 mod build;
+mod extended;
 mod history;
 mod live;
 mod seen;
@@ -13,12 +14,13 @@ mod verify;
 pub use crate::record::account::{Account, Sent, account};
 pub use crate::released::receipt_items::history;
 pub(crate) use build::last_look;
-pub use build::{Scene, of};
+pub use build::{Scene, of, of_extended};
+pub use extended::ExtendedDocument;
 pub(crate) use history::words;
 pub use history::{HISTORY_MAX, Look, merged};
-pub use live::{Live, compare};
+pub use live::{Live, compare, compare_extended};
 pub use seen::{Identity, Observed, SeenMember};
-pub use verify::{Flaw, verify};
+pub use verify::{Flaw, verify, verify_extended};
 
 use crate::record::account::digest_of;
 use crate::types::canonical::{Canonical, Digest};
@@ -27,7 +29,7 @@ use crate::types::limits::VERDICTS_MAX;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Version of the document's schema; a reader refuses a newer one.
+/// The schema of a [`Document`], whose reader refuses a newer one. [`ExtendedDocument`] reads the next one too.
 pub const SCHEMA_VERSION: u32 = 1;
 
 /// The document.
@@ -113,30 +115,6 @@ impl Document {
     /// # Errors
     /// The flaw that makes it unreadable.
     pub fn parse(text: &str) -> Result<Self, Flaw> {
-        let json: serde_json::Value = serde_json::from_str(text).map_err(|e| {
-            Flaw::new(
-                "NotADocument",
-                format!("the receipt is not JSON (get it with `receipt NAME -o json`): {e}"),
-            )
-        })?;
-        let schema = json.get("schema").and_then(serde_json::Value::as_u64);
-        match schema {
-            Some(schema) if schema == u64::from(SCHEMA_VERSION) => {}
-            Some(newer) => {
-                let message = format!(
-                    "the receipt has schema {newer}, but this binary reads schema {SCHEMA_VERSION}; use a newer binary"
-                );
-                return Err(Flaw::new("UnknownSchema", message));
-            }
-            None => return Err(Flaw::new("NotADocument", "the receipt has no schema version")),
-        }
-        let document: Self = serde_json::from_value(json.clone()).map_err(|e| {
-            Flaw::new("NotADocument", format!("the receipt does not match the published schema: {e}"))
-        })?;
-        // What this reader would drop, it must not vouch for.
-        if serde_json::to_value(&document).ok().as_ref() != Some(&json) {
-            return Err(Flaw::new("NotADocument", "the receipt has fields that are not in the schema"));
-        }
-        Ok(document)
+        ExtendedDocument::parse_up_to(SCHEMA_VERSION, text).map(|receipt| receipt.document)
     }
 }

@@ -2,6 +2,7 @@
 
 use super::Account;
 use crate::observation::generation::GenerationIdentity;
+use crate::record::{Extension, MemberTables};
 use crate::strategy::exchange::replica::{Found, MemberState, Mismatch};
 use crate::types::canonical::Digest;
 use crate::types::identity::{ServerUuid, TableUuid};
@@ -61,11 +62,11 @@ impl Identity {
 }
 
 /// What the target is on a member in this state; `None` = not known.
-pub(super) fn target_in(account: &Account, state: &MemberState) -> Option<Identity> {
+fn target_in(own: &MemberTables, state: &MemberState) -> Option<Identity> {
     match state {
-        MemberState::Pending => account.predecessor.as_ref().map(Identity::of),
+        MemberState::Pending => own.predecessor.as_ref().map(Identity::of),
         MemberState::Committed | MemberState::Retired(_) | MemberState::Cleaned => {
-            Some(Identity::of(&account.desired))
+            Some(Identity::of(&own.desired))
         }
         MemberState::Unobserved | MemberState::Unknown(_) => None,
     }
@@ -76,12 +77,18 @@ pub(super) fn proved(account: &Account) -> MemberState {
     MemberState::proved(account.predecessor.is_some())
 }
 
-pub(super) fn seen_member(account: &Account, server: &ServerUuid, state: &MemberState) -> SeenMember {
+pub(super) fn seen_member(
+    account: &Account,
+    extension: &Extension,
+    server: &ServerUuid,
+    state: &MemberState,
+) -> SeenMember {
+    let own = account.tables_of(extension, server);
     SeenMember {
         server_uuid: server.clone(),
         state: state.as_str().to_owned(),
-        before: account.predecessor.as_ref().map(Identity::of),
-        after: target_in(account, state),
+        before: own.predecessor.as_ref().map(Identity::of),
+        after: target_in(&own, state),
         retired_as: match state {
             MemberState::Retired(name) => Some(name.clone()),
             _ => None,

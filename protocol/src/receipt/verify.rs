@@ -5,7 +5,7 @@ mod members;
 mod order;
 mod steps;
 
-use super::Document;
+use super::{Document, ExtendedDocument};
 use crate::observation::inventory::Inventory;
 use crate::types::identity::Names;
 use std::fmt;
@@ -43,24 +43,32 @@ impl Flaws {
     }
 }
 
-/// Everything that is wrong; empty = the receipt holds.
+/// [`verify_extended`] for a receipt without an extension.
 pub fn verify(document: &Document) -> Vec<Flaw> {
+    verify_extended(&document.clone().into())
+}
+
+/// Everything that is wrong; empty = the receipt holds.
+pub fn verify_extended(document: &ExtendedDocument) -> Vec<Flaw> {
     let mut flaws = Flaws::default();
     seals(document, &mut flaws);
     bound(document, &mut flaws);
+    tables(document, &mut flaws);
     steps::check(&document.account, &mut flaws);
     order::check(document, &mut flaws);
     members::check(document, &mut flaws);
     flaws.0
 }
 
-fn seals(document: &Document, flaws: &mut Flaws) {
+fn seals(document: &ExtendedDocument, flaws: &mut Flaws) {
     flaws.unless(document.digest == document.seal(), "DigestMismatch", || {
         "the receipt does not match its digest".into()
     });
-    flaws.unless(document.account_digest == document.account.digest(), "AccountDigestMismatch", || {
-        "`account` does not match `accountDigest`".into()
-    });
+    flaws.unless(
+        document.account_digest == document.account.digest_with(&document.extension),
+        "AccountDigestMismatch",
+        || "`account` does not match `accountDigest`".into(),
+    );
 }
 
 /// B, A-8: what admission would not have bound.
@@ -72,21 +80,36 @@ fn bound(document: &Document, flaws: &mut Flaws) {
         valid.err().map(|e| format!("{e} (A-8)")).unwrap_or_default()
     });
     let inventory = Inventory { cluster: names.cluster.clone(), members: account.members.clone() };
-    let numbers: std::collections::BTreeSet<_> = account.members.iter().map(|m| m.replica).collect();
+    let numbers: std::collections::BTreeSet<_> =
+        account.members.iter().map(|m| (m.shard, m.replica)).collect();
     let servers: std::collections::BTreeSet<_> = account.members.iter().map(|m| &m.server_uuid).collect();
     let count = account.members.len();
-    let whole = count >= 2 && numbers.len() == count && servers.len() == count;
+    let whole = count >= 1 && numbers.len() == count && servers.len() == count;
     flaws.unless(whole && inventory.digest() == account.inventory_digest, "InventoryMismatch", || {
         "the replicas do not match the inventory digest (A-5, B-1)".into()
     });
     flaws.unless(account.rows.admits(account.row_count), "RowCountOutside", || {
         format!("{} rows do not meet the expectation (B-8)", account.row_count)
     });
-    let distinct = account.predecessor.as_ref().is_none_or(|old| {
-        let new = &account.desired;
-        old.uuid != new.uuid
-            && (&old.zookeeper_name, &old.zookeeper_path) != (&new.zookeeper_name, &new.zookeeper_path)
+}
+
+/// B-7, P-3: each member is bound to its own two tables, and no table is both old and new.
+fn tables(document: &ExtendedDocument, flaws: &mut Flaws) {
+    let (account, listed) = (&document.account, &document.extension.by_member);
+    let complete = listed.first().is_none_or(|first| {
+        listed.len() == account.members.len()
+            && (&first.predecessor, &first.desired) == (&account.predecessor, &account.desired)
+            && listed.iter().all(|own| own.predecessor.is_some() == first.predecessor.is_some())
     });
+    flaws.unless(complete, "IdentitiesMissing", || {
+        "`extension.byMember` does not give the tables of every replica, or contradicts `account` (P-3)"
+            .into()
+    });
+    let all: Vec<_> = account.members.iter().map(|member| document.tables_of(&member.server_uuid)).collect();
+    let distinct = all
+        .iter()
+        .filter_map(|own| own.predecessor.as_ref())
+        .all(|old| all.iter().all(|own| old.uuid != own.desired.uuid && !old.replicates_with(&own.desired)));
     flaws.unless(distinct, "SameGeneration", || {
         "the old and the new table have the same UUID or replication path (B-7)".into()
     });

@@ -1,11 +1,11 @@
 //! The part of an audit receipt that comes from the Keeper record. Every write of the record stores its digest.
 
-use super::{Dispatch, Owner, Record, VerdictNote};
+use super::{Dispatch, Extension, MemberTables, Owner, Record, VerdictNote};
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Member;
 use crate::observation::queue::{Binding, Receipt};
 use crate::types::canonical::{Canonical, Digest};
-use crate::types::identity::{Action, Names, RootId, RowExpectation};
+use crate::types::identity::{Action, Names, RootId, RowExpectation, ServerUuid};
 use crate::types::phase::Phase;
 use serde::{Deserialize, Serialize};
 
@@ -35,9 +35,9 @@ pub struct Account {
     pub inventory_digest: Digest,
     /// The bound members.
     pub members: Vec<Member>,
-    /// What the target was on every member; none = absent.
+    /// What the target was on the first member; none = absent.
     pub predecessor: Option<GenerationIdentity>,
-    /// What the target was to be.
+    /// What the target was to be there.
     pub desired: GenerationIdentity,
     /// Every dispatch, oldest first.
     pub dispatches: Vec<Sent>,
@@ -84,6 +84,17 @@ impl Account {
     /// What the authority record holds of this account.
     pub fn digest(&self) -> Digest {
         digest_of("receipt-account/v1", self)
+    }
+
+    /// The same, of a record that has this extension.
+    pub fn digest_with(&self, extension: &Extension) -> Digest {
+        if extension.is_empty() { self.digest() } else { digest_of("receipt-account/v2", &(self, extension)) }
+    }
+
+    /// P-3: one member's tables.
+    pub fn tables_of(&self, extension: &Extension, server: &ServerUuid) -> MemberTables {
+        let first = || MemberTables { predecessor: self.predecessor.clone(), desired: self.desired.clone() };
+        extension.own(&self.members, server).cloned().unwrap_or_else(first)
     }
 }
 

@@ -169,7 +169,7 @@ impl Record {
         if Names::new(&names.cluster, &names.database, &names.target, &names.candidate).is_err() {
             return Err(RecordError::Malformed("names"));
         }
-        if p.inventory.digest() != p.inventory_digest || p.inventory.members.len() < 2 {
+        if p.inventory.digest() != p.inventory_digest || p.inventory.members.is_empty() {
             return Err(RecordError::Malformed("inventory"));
         }
         let epochs_match = p.dispatches.iter().map(|d| d.epoch).eq(1..=self.epoch);

@@ -1,21 +1,31 @@
 //! O-1: what a record in format 2 holds beside its [`super::Payload`], whose fields are fixed by release 0.1.0.
 
+use super::Payload;
 use crate::observation::generation::GenerationIdentity;
+use crate::observation::inventory::{Inventory, Member};
 use crate::types::canonical::Digest;
+use crate::types::identity::ServerUuid;
+use serde::{Deserialize, Serialize};
 
 /// Read and written together with a record. It is empty in format 1.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+///
+/// Audit receipts show it as it serialises, and their digests cover that. So a field is left out while it is empty.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Extension {
     /// Each member's tables, in the order of the inventory. The payload has those of the first member. Empty when every
     /// member has the same.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub by_member: Vec<MemberTables>,
     /// Replaced generations that are kept for a rollback, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub retained: Vec<Retained>,
 }
 
 /// The two tables of an operation on one member.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[non_exhaustive]
 pub struct MemberTables {
     /// What the target was; none = absent.
@@ -25,7 +35,8 @@ pub struct MemberTables {
 }
 
 /// A replaced generation that stays under its retired name.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Retained {
     /// The operation that replaced it.
@@ -42,5 +53,47 @@ impl Extension {
     /// Whether the payload says everything.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
+    }
+
+    /// P-3: each member's tables, in the order of the inventory.
+    pub fn tables(&self, payload: &Payload) -> Vec<MemberTables> {
+        payload.inventory.members.iter().map(|member| self.tables_of(payload, &member.server_uuid)).collect()
+    }
+
+    /// P-3: one member's tables. A server that is no member is measured against the first member's.
+    pub fn tables_of(&self, payload: &Payload, server: &ServerUuid) -> MemberTables {
+        self.own(&payload.inventory.members, server).cloned().unwrap_or_else(|| MemberTables {
+            predecessor: payload.predecessor.clone(),
+            desired: payload.desired.clone(),
+        })
+    }
+
+    pub(crate) fn own(&self, members: &[Member], server: &ServerUuid) -> Option<&MemberTables> {
+        self.by_member.get(members.iter().position(|member| member.server_uuid == *server)?)
+    }
+
+    /// P-1: the replica groups of the new table.
+    pub fn groups<'a>(&self, payload: &'a Payload) -> Vec<Vec<&'a Member>> {
+        payload.inventory.groups(self.tables(payload).iter().map(|tables| &tables.desired))
+    }
+
+    /// Binds each member of the payload's inventory to its tables, in the one form that the record is read back in.
+    pub(crate) fn bind(&mut self, payload: &mut Payload, by_member: Vec<MemberTables>) {
+        if let Some(first) = by_member.first() {
+            (payload.predecessor, payload.desired) = (first.predecessor.clone(), first.desired.clone());
+        }
+        let differ = by_member.windows(2).any(|pair| pair[0] != pair[1]);
+        self.by_member = if differ { by_member } else { Vec::new() };
+    }
+
+    /// Puts the lists that outlive an inventory into the order of the next one. A server that is new has nothing.
+    pub(crate) fn realign(&mut self, from: &Inventory, to: &Inventory) {
+        for kept in &mut self.retained {
+            let of = |member: &Member| {
+                let at = from.members.iter().position(|old| old.server_uuid == member.server_uuid)?;
+                kept.identities.get(at)?.clone()
+            };
+            kept.identities = to.members.iter().map(of).collect();
+        }
     }
 }

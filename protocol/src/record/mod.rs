@@ -249,8 +249,8 @@ pub struct Slot {
 
 impl Record {
     /// With the digest of its receipt: what every CAS writes.
-    pub(crate) fn sealed(mut self) -> Self {
-        self.payload.receipt = Some(account::account(&self).digest());
+    pub(crate) fn sealed(mut self, extension: &Extension) -> Self {
+        self.payload.receipt = Some(account::account(&self).digest_with(extension));
         self
     }
 

@@ -11,6 +11,11 @@ use crate::types::limits::{
 };
 
 impl Record {
+    /// Format 1 has no place for an extension.
+    pub(crate) fn can_store(&self, extension: &Extension) -> bool {
+        self.payload.schema == v2::SCHEMA || extension.is_empty()
+    }
+
     /// The size limit of this record's format.
     pub(crate) fn bytes_max(&self) -> usize {
         if self.payload.schema == v2::SCHEMA { RECORD_V2_BYTES_MAX } else { RECORD_BYTES_MAX }

@@ -9,7 +9,7 @@ pub(crate) mod exchange;
 use crate::authority::Now;
 use crate::observation::members::MembersAnswer;
 use crate::observation::queue::QueueView;
-use crate::record::{Dispatch, Record};
+use crate::record::{Dispatch, Extension, Record};
 use crate::sql::parse::Statement;
 use crate::types::finding::Finding;
 use crate::types::identity::{Action, Names, Random};
@@ -31,8 +31,13 @@ pub(crate) trait Strategy {
     fn statement(&self, record: &Record, dispatch: &Dispatch) -> Option<Statement>;
 
     /// What the replicas' answers and the DDL queue prove about the record.
-    fn evidence(&self, record: &Record, answer: &MembersAnswer, queues: BTreeMap<u64, QueueView>)
-    -> Evidence;
+    fn evidence(
+        &self,
+        record: &Record,
+        extension: &Extension,
+        answer: &MembersAnswer,
+        queues: BTreeMap<u64, QueueView>,
+    ) -> Evidence;
 
     /// The next step after the first dispatch, including cleanup.
     fn decide(

@@ -45,7 +45,7 @@ pub const TOKEN_BYTES_MAX: usize = 200;
 pub const NAME_BYTES_MAX: usize = 200;
 /// K02: a dropped table's metadata file is `<db>.<table>.<uuid>.sql` and may have 255 bytes.
 pub const ESCAPED_NAME_BYTES_MAX: usize = 255 - 1 - 1 - 36 - 4;
-/// Members of one shard.
+/// Members of a cluster, over all its shards.
 pub const MEMBERS_MAX: usize = 64;
 
 /// Deadlines that depend on the cluster's statement timeout.

@@ -4,7 +4,7 @@
 /// B-3.
 pub const DATABASE: &str = "Create the database as `Atomic` on every replica, or create a new object with the correct `spec.database`.";
 
-/// B-7: a view, a Distributed table, a MergeTree of one server.
+/// B-7: a view, a Distributed table.
 pub const TARGET_KIND: &str = "Create a new object (specs are immutable) whose target is a Replicated*MergeTree table or does not exist yet.";
 
 /// K27.
@@ -13,8 +13,8 @@ pub const TARGET_MISSING: &str = "Restore the target on that replica with the sa
 /// K27.
 pub const TARGET_DIFFERS: &str = "Make the target the same on every replica: finish or revert the half-done swap by hand (docs/operations/recovery.md, PARTIAL_TERMINAL), or undo the ALTER that ran on one replica. Do not drop the table on any replica: readers use it.";
 
-/// K27: replicas that were created one by one are no mixed state, and an exchange on one of them would make one.
-pub const TARGET_UUIDS: &str = "Publish to another target that is created `ON CLUSTER`, and move readers to it. This table was created separately on each replica, so its UUIDs differ. There is no half-done swap to fix.";
+/// P-3: the UUIDs of target and candidate are crossed between shards.
+pub const TARGET_UUIDS: &str = "Finish or revert the swap by hand on the shards that differ (docs/operations/recovery.md, PARTIAL_TERMINAL). Do not drop the table on any replica: readers use it.";
 
 /// K04: not even by an exchange.
 pub const TARGET_PATH: &str = "ClickHouse refuses to rename this table, so no publication can replace it. Publish to another target whose Keeper path uses `{uuid}`, and move readers to it.";
@@ -39,6 +39,27 @@ pub const NO_UUID: &str =
 
 /// B-7: of target or candidate.
 pub const NOT_STARTED: &str = "Check that replica's log to see why the table did not start replicating. The operator continues once the table is in system.replicas.";
+
+/// P-1.
+pub(crate) const UNREPLICATED_CANDIDATE: &str = "Build a candidate under a new name with a Replicated*MergeTree engine. A plain MergeTree engine is allowed only in a shard of one replica.";
+
+/// P-1.
+pub(crate) const PARTLY_SHARED: &str = "Give every shard its own `{shard}` macro. A table needs one Keeper path for each shard, or one path for all of them.";
+
+/// P-1.
+pub(crate) const PATH_WITH_SHARD: &str = "Build a candidate under a new name with `{shard}` in its Keeper path. To change how a table is spread over the shards, publish to a new target.";
+
+/// P-1.
+pub(crate) const PATH_WITHOUT_SHARD: &str = "Build a replicated candidate under a new name without `{shard}` in its Keeper path. To change how a table is spread over the shards, publish to a new target.";
+
+/// P-2.
+pub(crate) const SHARD_ROWS: &str = "Load the missing rows into each shard, for example through a Distributed table over the candidate. If the expectation is wrong, create a new object: `rows` is the sum over all shards.";
+
+/// P-2.
+pub(crate) const EMPTY_SHARD: &str = "Load that shard's rows, for example through a Distributed table over the candidate. If the shard is meant to be empty, create a new object with `rows.allowEmptyShards: true`.";
+
+/// P-3.
+pub(crate) const UNREPLICATED_TARGET: &str = "Each replica may have rows that the others lack, and the publication drops them all. If that is intended, set `accept.unreplicatedTargets: true` in the PublicationCluster.";
 
 /// B-8: Keeper keeps the count, and it only grows.
 pub const LOST_PARTS: &str =

@@ -111,6 +111,12 @@ pub enum Rule {
     O1,
     #[strum(serialize = "O-2")]
     O2,
+    #[strum(serialize = "P-1")]
+    P1,
+    #[strum(serialize = "P-2")]
+    P2,
+    #[strum(serialize = "P-3")]
+    P3,
 }
 
 impl Rule {

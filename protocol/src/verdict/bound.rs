@@ -4,12 +4,13 @@ use super::{Afresh, complete, refuse};
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::MembersAnswer;
-use crate::record::Record;
-use crate::strategy::exchange::replica::{MemberState, observe};
+use crate::record::{Extension, MemberTables, Record};
+use crate::strategy::exchange::replica::{MemberState, observe_extended};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
+use std::collections::BTreeSet;
 
 /// J-4: whether the members as they are now are exactly the inventory that the verdict names.
 ///
@@ -36,7 +37,11 @@ pub fn named_inventory(wanted: &Digest, now: &Result<Inventory, Finding>) -> Res
 }
 
 /// J-4: replaces the inventory and what follows from it, nothing else.
-pub(super) fn rebound(afresh: &Afresh, wanted: &Digest) -> Result<Record, Finding> {
+pub(super) fn rebound(
+    afresh: &Afresh,
+    extension: &mut Extension,
+    wanted: &Digest,
+) -> Result<Record, Finding> {
     let record = &afresh.slot.record;
     let inventory = named_inventory(wanted, &afresh.inventory)?;
     if inventory == record.payload.inventory {
@@ -44,9 +49,12 @@ pub(super) fn rebound(afresh: &Afresh, wanted: &Digest) -> Result<Record, Findin
     }
     let mut next = record.clone();
     keep_host_sets(&mut next, &inventory);
+    let by_member = inventory.members.iter().map(|member| inherited(afresh, extension, member)).collect();
+    extension.realign(&record.payload.inventory, &inventory);
     next.payload.inventory_digest = inventory.digest();
     next.payload.inventory = inventory;
-    no_member_is_unclear(afresh, &next)?;
+    extension.bind(&mut next.payload, by_member);
+    no_member_is_unclear(afresh, &next, extension)?;
     let host_bytes: usize = next
         .payload
         .dispatches
@@ -54,13 +62,45 @@ pub(super) fn rebound(afresh: &Afresh, wanted: &Digest) -> Result<Record, Findin
         .flat_map(|d| d.hosts.iter().flatten())
         .map(|host| host.len() + 3)
         .sum();
-    if next.worst_case_bytes() + host_bytes > next.bytes_max() {
+    if next.worst_case_bytes_with(extension) + host_bytes > next.bytes_max() {
         return Err(refuse(
             Rule::C9,
             "with this set of replicas the Keeper record could exceed its size limit",
         ));
     }
     Ok(next)
+}
+
+/// P-3: a server that stays keeps its tables. A new one is bound to those of a former member of its shard: the one whose tables
+/// it has, or else the first. It is never bound to a table that the record does not know.
+fn inherited(afresh: &Afresh, extension: &Extension, member: &Member) -> MemberTables {
+    let payload = &afresh.slot.record.payload;
+    let of = |member: &Member| extension.tables_of(payload, &member.server_uuid);
+    if payload.inventory.by_uuid(&member.server_uuid).is_some() {
+        return of(member);
+    }
+    let found: Vec<&GenerationIdentity> = identities(&afresh.members, member).collect();
+    // The same table counts once, and once more if it is printed alike.
+    let fit = |tables: &MemberTables| -> usize {
+        let pairs = tables
+            .predecessor
+            .iter()
+            .chain([&tables.desired])
+            .flat_map(|own| found.iter().map(move |it| (own, *it)));
+        pairs.map(|(own, it)| usize::from(own.same_table(it)) + usize::from(own == it)).sum()
+    };
+    let peers = payload.inventory.members.iter().filter(|peer| peer.shard == member.shard);
+    // `max_by_key` keeps the last of equals.
+    peers.rev().map(of).max_by_key(fit).unwrap_or_else(|| of(member))
+}
+
+/// The generations that a member has under any name of the operation.
+fn identities<'a>(
+    answer: &'a MembersAnswer,
+    member: &Member,
+) -> impl Iterator<Item = &'a GenerationIdentity> {
+    let its = answer.members.iter().filter(|its| its.server_uuid == member.server_uuid);
+    its.flat_map(|its| its.tables.values()).filter_map(TableFact::identity)
 }
 
 /// An entry without a receipt is judged by the hosts that it was sent to.
@@ -81,16 +121,19 @@ fn keep_host_sets(next: &mut Record, inventory: &Inventory) {
 
 /// No member of the new inventory may be UNKNOWN or UNOBSERVED. A final operation says nothing about tables any more; and how
 /// they are printed is for J-5, which needs the new inventory first.
-fn no_member_is_unclear(afresh: &Afresh, next: &Record) -> Result<(), Finding> {
-    let printed = as_printed(next, &afresh.members);
-    let (states, drift) = observe(printed.as_ref().unwrap_or(next), &afresh.members);
+fn no_member_is_unclear(afresh: &Afresh, next: &Record, extension: &Extension) -> Result<(), Finding> {
+    let printed = as_printed(next, extension, &afresh.members);
+    let (record, extension) =
+        printed.as_ref().map_or((next, extension), |(record, extension)| (record, extension));
+    let (states, drift) = observe_extended(record, extension, &afresh.members);
     if let Some(drift) = drift {
         return Err(refuse(Rule::J4, drift.0));
     }
     for member in &next.payload.inventory.members {
+        let name = next.payload.inventory.name_of(member);
         match states.get(&member.server_uuid) {
             None | Some(MemberState::Unobserved) => {
-                let message = format!("{} does not respond; Rebound needs every replica", member.name());
+                let message = format!("{name} does not respond; Rebound needs every replica");
                 return Err(Rule::J4.waits(ErrorCode::VerdictStale, message));
             }
             Some(MemberState::Unknown(mismatch)) if !next.phase.is_final() => {
@@ -98,10 +141,8 @@ fn no_member_is_unclear(afresh: &Afresh, next: &Record) -> Result<(), Finding> {
                     return Err(differently);
                 }
                 let message = format!(
-                    "{} has the wrong table under {} ({:?}); first restore this publication's tables on that replica",
-                    member.name(),
-                    mismatch.name,
-                    mismatch.found
+                    "{name} has the wrong table under {} ({:?}); first restore this publication's tables on that replica",
+                    mismatch.name, mismatch.found
                 );
                 return Err(refuse(Rule::J4, message));
             }
@@ -112,41 +153,51 @@ fn no_member_is_unclear(afresh: &Afresh, next: &Record) -> Result<(), Finding> {
 }
 
 /// J-5.
-pub(super) fn rebaselined(afresh: &Afresh) -> Result<Record, Finding> {
+pub(super) fn rebaselined(afresh: &Afresh, extension: &mut Extension) -> Result<Record, Finding> {
     complete(afresh)?;
     let record = &afresh.slot.record;
-    let next = as_printed(record, &afresh.members)?;
-    let states = observe(&next, &afresh.members).0;
-    if next == *record || states.values().any(|s| matches!(s, MemberState::Unknown(_))) {
+    let (next, printed) = as_printed(record, extension, &afresh.members)?;
+    let states = observe_extended(&next, &printed, &afresh.members).0;
+    if (&next, &printed) == (record, &*extension)
+        || states.values().any(|s| matches!(s, MemberState::Unknown(_)))
+    {
         return Err(refuse(
             Rule::J5,
             "the tables differ from the Keeper record in more than how their definition is printed",
         ));
     }
+    *extension = printed;
     Ok(next)
 }
 
-/// The record with the digests that the same tables have now.
-fn as_printed(record: &Record, members: &MembersAnswer) -> Result<Record, Finding> {
-    let mut next = record.clone();
-    let payload = &mut next.payload;
-    for recorded in std::iter::once(&mut payload.desired).chain(&mut payload.predecessor) {
-        let identities =
-            members.members.iter().flat_map(|m| m.tables.values()).filter_map(TableFact::identity);
-        let mut same: Vec<&GenerationIdentity> =
-            identities.filter(|found| found.same_table(recorded)).collect();
-        same.sort();
-        same.dedup();
-        match same.as_slice() {
-            [] => {}
-            [one] => *recorded = (*one).clone(),
-            _ => {
-                return Err(refuse(
-                    Rule::J5,
-                    "replicas print the same table definition differently; upgrade them to the same version first",
-                ));
-            }
+/// The record with the digests that the same tables have now. Members that were bound to one identity must still agree on it.
+fn as_printed(
+    record: &Record,
+    extension: &Extension,
+    answer: &MembersAnswer,
+) -> Result<(Record, Extension), Finding> {
+    let bound = extension.tables(&record.payload);
+    let printed = |recorded: &GenerationIdentity| {
+        let members = record.payload.inventory.members.iter().zip(&bound);
+        let holders =
+            members.filter(|(_, own)| own.desired == *recorded || own.predecessor.as_ref() == Some(recorded));
+        let found = holders.flat_map(|(member, _)| identities(answer, member));
+        let same: BTreeSet<&GenerationIdentity> = found.filter(|found| found.same_table(recorded)).collect();
+        if same.len() > 1 {
+            return Err(refuse(
+                Rule::J5,
+                "replicas print the same table definition differently; upgrade them to the same version first",
+            ));
         }
+        Ok(same.first().copied().unwrap_or(recorded).clone())
+    };
+    let mut by_member = Vec::new();
+    for own in &bound {
+        let desired = printed(&own.desired)?;
+        by_member
+            .push(MemberTables { predecessor: own.predecessor.as_ref().map(printed).transpose()?, desired });
     }
-    Ok(next)
+    let (mut next, mut extension) = (record.clone(), extension.clone());
+    extension.bind(&mut next.payload, by_member);
+    Ok((next, extension))
 }

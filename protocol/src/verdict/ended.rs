@@ -2,18 +2,18 @@
 
 use super::{Afresh, complete, refuse};
 use crate::observation::generation::{GenerationIdentity, TableFact};
-use crate::observation::inventory::Member;
+use crate::observation::inventory::{Inventory, Member};
 use crate::observation::queue::{HostResult, QueueRow, QueueView, host_result};
-use crate::record::{Dispatch, Fence, Record};
+use crate::record::{Dispatch, Extension, Fence, MemberTables, Record};
 use crate::strategy::dispatches::fold_older;
-use crate::strategy::exchange::replica::{MemberState, observe};
+use crate::strategy::exchange::replica::{MemberState, observe_extended};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
 
 /// J-2 (m).
-pub(super) fn ended(afresh: &Afresh, to: Phase) -> Result<Record, Finding> {
+pub(super) fn ended(afresh: &Afresh, extension: &Extension, to: Phase) -> Result<Record, Finding> {
     // The table lets a verdict keep a final phase (J-3..J-5); this decision is not about those.
     if afresh.slot.record.phase.is_final() {
         return Err(refuse(Rule::J2, "the operation has already ended; there is nothing to decide"));
@@ -22,7 +22,7 @@ pub(super) fn ended(afresh: &Afresh, to: Phase) -> Result<Record, Finding> {
     absorb_receipts(&mut next, afresh);
     next.phase = to;
     complete(afresh)?;
-    if to == Phase::Abandoned && nothing_moved(afresh, &next) {
+    if to == Phase::Abandoned && nothing_moved(afresh, extension, &next) {
         return Ok(next);
     }
     names_are_gone(afresh)?;
@@ -32,11 +32,10 @@ pub(super) fn ended(afresh: &Afresh, to: Phase) -> Result<Record, Finding> {
         return Err(Rule::J2.waits(ErrorCode::VerdictStale, message));
     }
     let targets = targets(afresh);
-    let desired = &next.payload.desired;
+    let bound = extension.tables(&next.payload);
     let fits = match to {
-        Phase::Completed => targets.iter().all(|t| *t == Some(desired)),
-        // However the desired table is printed now, it is published while the target is it.
-        _ => targets.iter().all(|t| Some(t) == targets.first() && t.is_none_or(|t| !t.same_table(desired))),
+        Phase::Completed => targets.iter().zip(&bound).all(|(t, own)| *t == Some(&own.desired)),
+        _ => is_one_other_table(&next.payload.inventory, &targets, &bound),
     };
     if !fits || has_other_tables(afresh) {
         return Err(refuse(
@@ -69,10 +68,10 @@ fn absorb_receipts(next: &mut Record, afresh: &Afresh) {
 }
 
 /// The exception of J-2: one entry, terminal on every member, everything pending: nothing can be late.
-fn nothing_moved(afresh: &Afresh, absorbed: &Record) -> bool {
+fn nothing_moved(afresh: &Afresh, extension: &Extension, absorbed: &Record) -> bool {
     let record = &afresh.slot.record;
     let accounted = absorbed.last_dispatch().is_some_and(Dispatch::is_accounted);
-    let (states, drift) = observe(record, &afresh.members);
+    let (states, drift) = observe_extended(record, extension, &afresh.members);
     record.phase.is_dispatched()
         && accounted
         && drift.is_none()
@@ -86,12 +85,7 @@ fn names_are_gone(afresh: &Afresh) -> Result<(), Finding> {
     for answer in &afresh.members.members {
         for name in record.all_names().iter().filter(|name| *name != target) {
             if !matches!(answer.tables.get(name), None | Some(TableFact::Absent)) {
-                let member = record
-                    .payload
-                    .inventory
-                    .by_uuid(&answer.server_uuid)
-                    .map(Member::name)
-                    .unwrap_or_default();
+                let member = record.payload.inventory.name_of_server(&answer.server_uuid);
                 let message = format!(
                     "{name} still exists on {member}, and a late statement could move it; first rename it ON CLUSTER to a name of your own"
                 );
@@ -131,9 +125,32 @@ fn nothing_unfinished(afresh: &Afresh, of_interest: impl Fn(&QueueRow) -> bool) 
     }
 }
 
+/// The target on each member, in the order of the inventory.
 fn targets(afresh: &Afresh) -> Vec<Option<&GenerationIdentity>> {
-    let target = &afresh.slot.record.payload.names.target;
-    afresh.members.members.iter().map(|m| m.tables.get(target).and_then(TableFact::identity)).collect()
+    let payload = &afresh.slot.record.payload;
+    let target = |member: &Member| {
+        let its = afresh.members.members.iter().find(|its| its.server_uuid == member.server_uuid)?;
+        its.tables.get(&payload.names.target)?.identity()
+    };
+    payload.inventory.members.iter().map(target).collect()
+}
+
+/// J-2, P-3: no member serves the new table, and all serve what they did before, or one table with one UUID, or none.
+fn is_one_other_table(
+    inventory: &Inventory,
+    targets: &[Option<&GenerationIdentity>],
+    bound: &[MemberTables],
+) -> bool {
+    // However the desired table is printed now, it is published while the target is it.
+    let published = targets.iter().flatten().any(|t| bound.iter().any(|own| t.same_table(&own.desired)));
+    let as_before = targets.iter().zip(bound).all(|(t, own)| *t == own.predecessor.as_ref());
+    let is_one = inventory.members.windows(2).zip(targets.windows(2)).all(|(members, pair)| {
+        match members[0].shard == members[1].shard {
+            true => pair[0] == pair[1],
+            false => pair[0].map(|t| &t.uuid) == pair[1].map(|t| &t.uuid),
+        }
+    });
+    !published && (as_before || is_one)
 }
 
 /// Something under the target's name that is no generation at all.

@@ -49,7 +49,7 @@ fn result_text(result: HostResult) -> String {
     }
 }
 
-/// The evidence digest (J-1).
+/// The evidence digest (J-1). The record's version and fence stand for its extension.
 pub fn digest(slot: &Slot, queue: Digest, answer: &MembersAnswer) -> Digest {
     let record = &slot.record;
     let mut digest = record_digest(slot).bytes(queue.bytes());

@@ -10,7 +10,7 @@ use crate::authority::Now;
 use crate::observation::inventory::Inventory;
 use crate::observation::members::MembersAnswer;
 use crate::observation::queue::QueueRow;
-use crate::record::{Ending, Record, Slot, VerdictNote};
+use crate::record::{Ending, Extension, Record, Slot, VerdictNote};
 use crate::strategy::exchange::replica::{MemberState, observe};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -80,11 +80,25 @@ impl Afresh {
     }
 }
 
+/// [`judge_extended`] for a record without an extension.
+///
+/// # Errors
+/// The finding, also when the new record would need an extension.
+pub fn judge(verdict: &Verdict, afresh: &Afresh, now: Now) -> Result<Record, Finding> {
+    let (record, extension) = judge_extended(verdict, afresh, &Extension::default(), now)?;
+    if extension.is_empty() { Ok(record) } else { Err(cannot_store()) }
+}
+
 /// J-1..J-5: the record to store, or why the verdict is refused. A `Wait` finding may pass by itself.
 ///
 /// # Errors
 /// The finding.
-pub fn judge(verdict: &Verdict, afresh: &Afresh, now: Now) -> Result<Record, Finding> {
+pub fn judge_extended(
+    verdict: &Verdict,
+    afresh: &Afresh,
+    extension: &Extension,
+    now: Now,
+) -> Result<(Record, Extension), Finding> {
     let record = &afresh.slot.record;
     if record.operation != verdict.operation {
         return Err(over(record, verdict.operation));
@@ -98,18 +112,22 @@ pub fn judge(verdict: &Verdict, afresh: &Afresh, now: Now) -> Result<Record, Fin
         let message = "the evidence has changed since the verdict was written; run `inspect` again and create a new verdict";
         return Err(Rule::J1.blocks(ErrorCode::VerdictStale, message));
     }
+    let mut extension = extension.clone();
     let mut next = match &verdict.decision {
         Decision::Committed | Decision::NotApplied if record.phase == Phase::Prepared => {
             prepared(record, &verdict.decision)?
         }
-        Decision::Committed => ended(afresh, Phase::Completed)?,
-        Decision::NotApplied => ended(afresh, Phase::Abandoned)?,
+        Decision::Committed => ended(afresh, &extension, Phase::Completed)?,
+        Decision::NotApplied => ended(afresh, &extension, Phase::Abandoned)?,
         Decision::NameCleared(name) => cleared(afresh, name)?,
-        Decision::Rebound(inventory) => rebound(afresh, inventory)?,
-        Decision::Rebaselined => rebaselined(afresh)?,
+        Decision::Rebound(inventory) => rebound(afresh, &mut extension, inventory)?,
+        Decision::Rebaselined => rebaselined(afresh, &mut extension)?,
     };
     if edge(Actor::Verdict, record.phase, next.phase) != Some(Edge::Verdict) {
         return Err(refuse(Rule::H1, "this decision is not allowed in the operation's current phase"));
+    }
+    if !next.can_store(&extension) {
+        return Err(cannot_store());
     }
     next.payload.updated_ms = now.wall_ms;
     next.payload.error = None;
@@ -121,7 +139,14 @@ pub fn judge(verdict: &Verdict, afresh: &Afresh, now: Now) -> Result<Record, Fin
     });
     let surplus = next.payload.verdicts.len().saturating_sub(VERDICTS_MAX);
     next.payload.verdicts.drain(..surplus);
-    Ok(next)
+    Ok((next, extension))
+}
+
+fn cannot_store() -> Finding {
+    refuse(
+        Rule::O1,
+        "this Keeper record cannot hold tables that differ by replica; restore the same table on every replica",
+    )
 }
 
 fn refuse(rule: Rule, message: impl Into<String>) -> Finding {
@@ -155,7 +180,7 @@ fn prepared(record: &Record, decision: &Decision) -> Result<Record, Finding> {
     Ok(Record { phase: Phase::Released, ..record.clone() })
 }
 
-/// Every bound member answered, once, and the inventory is the bound one.
+/// Every bound member answered, once, and the inventory is the bound one. Which tables it has does not matter here.
 fn complete(afresh: &Afresh) -> Result<(), Finding> {
     let record = &afresh.slot.record;
     let (states, drift) = observe(record, &afresh.members);
@@ -170,7 +195,10 @@ fn complete(afresh: &Afresh) -> Result<(), Finding> {
         .find(|m| states.get(&m.server_uuid) == Some(&MemberState::Unobserved));
     match silent {
         Some(member) => {
-            let message = format!("{} does not respond; a verdict needs every replica", member.name());
+            let message = format!(
+                "{} does not respond; a verdict needs every replica",
+                record.payload.inventory.name_of(member)
+            );
             Err(Rule::J2.waits(ErrorCode::VerdictStale, message))
         }
         None => Ok(()),

@@ -7,6 +7,7 @@ pub mod facts;
 pub mod ports;
 pub mod proof;
 pub mod run;
+pub mod shards;
 pub mod stepper;
 pub mod verdicts;
 pub mod world;

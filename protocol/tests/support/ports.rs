@@ -2,7 +2,7 @@
 
 use super::build::TARGET;
 use super::world::{Fault, Inner, World};
-use super::{build, facts};
+use super::{build, facts, shards};
 use publication_protocol::activity::{ActivityAnswer, MemberActivity, RunningQuery};
 use publication_protocol::authority::{DispatchPermit, Mutation, MutationAnswer, MutationOutcome, Now};
 use publication_protocol::facade::BINDING_KEY;
@@ -256,6 +256,9 @@ fn read_members(inner: &mut Inner, ask: &MembersAsk, read: Range<usize>) -> Memb
             count: there(&ask.count_of).then_some(10),
         });
     }
+    if let Some(shape) = inner.shards {
+        shards::spread(shape, &mut answer);
+    }
     answer
 }
 
@@ -280,6 +283,9 @@ fn read_preflight(inner: &mut Inner, ask: &PreflightAsk) -> PreflightAnswer {
         for name in names.chain(facts.replicas.iter_mut().map(|set| &mut set.table)) {
             name.clone_from(if name == TARGET { &ask.target } else { &ask.candidate });
         }
+    }
+    if let Some(shape) = inner.shards {
+        shards::spread_facts(shape, &mut answer);
     }
     answer
 }

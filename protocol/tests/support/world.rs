@@ -193,6 +193,8 @@ pub struct Inner {
     pub initiator_scan: Option<Result<Vec<QueueRow>, ReadFailure>>,
     /// Before each host's name in `system.clusters`.
     pub host_prefix: String,
+    /// The number of replicas of each shard, if the members have tables of their own (see [`super::shards`]).
+    pub shards: Option<&'static [u32]>,
     /// Kind of each port call, in order.
     pub trace: Vec<&'static str>,
     pub violations: Vec<String>,
@@ -250,6 +252,7 @@ impl World {
             scan_failure: None,
             initiator_scan: None,
             host_prefix: String::new(),
+            shards: None,
             trace: Vec::new(),
             violations: Vec::new(),
             others: BTreeMap::new(),
@@ -282,7 +285,10 @@ impl World {
 
     pub fn record(&self) -> Option<Record> {
         let inner = self.lock();
-        inner.slot.last().map(|row| Record::decode(&row.row).expect("the world holds decodable records"))
+        inner
+            .slot
+            .last()
+            .map(|row| Record::decode_extended(&row.row).expect("the world holds decodable records").0)
     }
 
     pub fn phase(&self) -> Option<Phase> {

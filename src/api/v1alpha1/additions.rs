@@ -20,7 +20,11 @@ pub struct PublicationAdditions {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
-pub struct RowAdditions {}
+pub struct RowAdditions {
+    /// Publish although the candidate is empty on a shard where the target has data. Without it, the publication waits.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allow_empty_shards: bool,
+}
 
 /// Further fields of a PublicationCluster's `spec`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -39,7 +43,11 @@ pub struct ClusterAdditions {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
-pub struct AcceptAdditions {}
+pub struct AcceptAdditions {
+    /// Replace a plain MergeTree target in a shard of several replicas. Each replica's own rows are dropped with it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unreplicated_targets: bool,
+}
 
 /// Further fields of an entry of `spec.access`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]

@@ -56,7 +56,7 @@ pub struct PublicationClusterSpec {
     #[x_kube(validation = rules::printable("controlDatabase"))]
     #[x_kube(validation = rules::immutable("controlDatabase", "the control table cannot be moved, so restore the previous value"))]
     pub control_database: String,
-    /// The replicas of the cluster, one endpoint each. Fewer than two replicas give UNSUPPORTED_TOPOLOGY.
+    /// The replicas of all shards of the cluster, one endpoint each.
     #[schemars(length(min = 1, max = 64))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["endpoint".into()]))]
     pub members: Vec<Member>,

@@ -9,11 +9,14 @@ use crate::cluster_access::credentials::{connect_as_caller, deadlines};
 use crate::cluster_access::no_cluster;
 use crate::environment::{System, now};
 use kube::{Api, Client, ResourceExt};
-use publication_protocol::adjudicate::{ClusterAfresh, ClusterName, Ports, SlotName, look, look_at_cluster};
+use publication_protocol::adjudicate::{
+    ClusterAfresh, ClusterName, Ports, SlotName, look_at_cluster, look_extended,
+};
 use publication_protocol::driver::Memory;
 use publication_protocol::finding::Finding;
 use publication_protocol::identity::RootId;
 use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk, Scope};
+use publication_protocol::record::Extension;
 use publication_protocol::verdict::Afresh;
 use std::sync::Arc;
 
@@ -101,8 +104,12 @@ pub enum Found {
     NoSlot(MembersAnswer),
 }
 
-/// Everything that is known under a target's name.
-pub(in crate::cli) async fn find(cluster: &Cluster, database: &str, target: &str) -> Result<Found, Failure> {
+/// Everything that is known under a target's name, and the extension of its record.
+pub(in crate::cli) async fn find(
+    cluster: &Cluster,
+    database: &str,
+    target: &str,
+) -> Result<(Found, Extension), Failure> {
     let spec = &cluster.object.spec;
     let name = SlotName {
         root: cluster.root()?,
@@ -113,9 +120,9 @@ pub(in crate::cli) async fn find(cluster: &Cluster, database: &str, target: &str
     };
     let owned = cluster.ports();
     let mut memory = Memory::default();
-    let seen = look(&name, deadlines(&cluster.object), &mut memory, &owned.lend()).await;
-    if let Some(seen) = seen.map_err(|f| told(&f))? {
-        return Ok(Found::Slot(Box::new(seen)));
+    let seen = look_extended(&name, deadlines(&cluster.object), &mut memory, &owned.lend()).await;
+    if let Some((seen, extension)) = seen.map_err(|f| told(&f))? {
+        return Ok((Found::Slot(Box::new(seen)), extension));
     }
     let ask = MembersAsk {
         scope: Scope::Each,
@@ -125,7 +132,7 @@ pub(in crate::cli) async fn find(cluster: &Cluster, database: &str, target: &str
         health_of: None,
         count_of: None,
     };
-    Ok(Found::NoSlot(owned.catalog.members(&ask).await))
+    Ok((Found::NoSlot(owned.catalog.members(&ask).await), Extension::default()))
 }
 
 fn told(finding: &Finding) -> Failure {

@@ -61,6 +61,6 @@ pub(super) fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
 
 async fn report(args: &Args) -> Result<Report, Failure> {
     let cluster = Cluster::open(&args.at).await?;
-    let found = find(&cluster, &args.database, &args.target).await?;
-    Ok(report::of(cluster.name(), &args.database, &args.target, &found))
+    let (found, extension) = find(&cluster, &args.database, &args.target).await?;
+    Ok(report::of_extended(cluster.name(), &args.database, &args.target, &found, &extension))
 }

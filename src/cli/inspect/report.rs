@@ -7,8 +7,8 @@ use publication_protocol::generation::{NotAGeneration, TableFact};
 use publication_protocol::inventory::Member;
 use publication_protocol::ports::MemberAnswer;
 use publication_protocol::queue::{HostResult, QueueView};
-use publication_protocol::record::{Dispatch, Record};
-use publication_protocol::replica::{MemberState, observe};
+use publication_protocol::record::{Dispatch, Extension, MemberTables, Record};
+use publication_protocol::replica::{MemberState, observe_extended};
 use publication_protocol::verdict::Afresh;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -132,19 +132,30 @@ pub struct Recent {
     pub version: u64,
 }
 
-/// The report of what was read.
+/// The report of what was read, of a record without an extension.
 pub fn of(cluster: String, database: &str, target: &str, found: &Found) -> Report {
+    of_extended(cluster, database, target, found, &Extension::default())
+}
+
+/// The report of what was read.
+pub fn of_extended(
+    cluster: String,
+    database: &str,
+    target: &str,
+    found: &Found,
+    extension: &Extension,
+) -> Report {
     let (slot, without_slot) = match found {
-        Found::Slot(seen) => (Some(slot(seen)), None),
+        Found::Slot(seen) => (Some(slot(seen, extension)), None),
         Found::NoSlot(answer) => (None, Some(bearers(target, answer))),
     };
     Report { cluster, database: database.to_owned(), target: target.to_owned(), slot, without_slot }
 }
 
-fn slot(seen: &Afresh) -> Slot {
+fn slot(seen: &Afresh, extension: &Extension) -> Slot {
     let record = &seen.slot.record;
     let p = &record.payload;
-    let (states, drift) = observe(record, &seen.members);
+    let (states, drift) = observe_extended(record, extension, &seen.members);
     let recent = p.recent.iter().map(|r| Recent {
         operation: r.operation.to_string(),
         candidate: r.candidate.clone(),
@@ -163,7 +174,7 @@ fn slot(seen: &Afresh) -> Slot {
         desired: p.desired.uuid.to_string(),
         dispatches: p.dispatches.iter().map(|d| sent(record, d, seen)).collect(),
         fences: fences(seen),
-        members: members(seen, &states),
+        members: members(seen, extension, &states),
         inventory_digest: p.inventory_digest.to_string(),
         drift: drift.map(|d| d.0),
         inventory_now: seen.inventory.as_ref().ok().map(|i| i.digest().to_string()),
@@ -247,6 +258,7 @@ fn fences(seen: &Afresh) -> Vec<Fenced> {
 
 fn members(
     seen: &Afresh,
+    extension: &Extension,
     states: &BTreeMap<publication_protocol::identity::ServerUuid, MemberState>,
 ) -> Vec<Seen> {
     let record = &seen.slot.record;
@@ -265,7 +277,7 @@ fn members(
                     }
                     seen => state(seen),
                 },
-                tables: answer.map(|a| tables(record, a)).unwrap_or_default(),
+                tables: answer.map(|a| tables(record, extension, a)).unwrap_or_default(),
             }
         })
         .collect();
@@ -273,7 +285,7 @@ fn members(
     all.extend(strangers.map(|answer| Seen {
         member: format!("server {}", answer.server_uuid),
         state: Label::NotRecorded.into(),
-        tables: tables(record, answer),
+        tables: tables(record, extension, answer),
     }));
     all
 }
@@ -285,16 +297,13 @@ fn state(state: &MemberState) -> String {
     }
 }
 
-fn tables(record: &Record, answer: &MemberAnswer) -> BTreeMap<String, String> {
-    record
-        .all_names()
-        .into_iter()
-        .map(|name| (name.clone(), what(record, answer.tables.get(&name))))
-        .collect()
+fn tables(record: &Record, extension: &Extension, answer: &MemberAnswer) -> BTreeMap<String, String> {
+    let own = extension.tables_of(&record.payload, &answer.server_uuid);
+    record.all_names().into_iter().map(|name| (name.clone(), what(&own, answer.tables.get(&name)))).collect()
 }
 
-fn what(record: &Record, fact: Option<&TableFact>) -> String {
-    let (old, desired) = (record.payload.predecessor.as_ref(), &record.payload.desired);
+fn what(own: &MemberTables, fact: Option<&TableFact>) -> String {
+    let (old, desired) = (own.predecessor.as_ref(), &own.desired);
     match fact {
         None => Label::NotReported.into(),
         Some(TableFact::Absent) => "absent".to_owned(),

@@ -14,10 +14,10 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::{Api, Client, ResourceExt};
 use publication_protocol::activity::{self, ActivityAnswer};
-use publication_protocol::admission::{Terms, admit, read_failure};
+use publication_protocol::admission::{Terms, admit_with, read_failure};
 use publication_protocol::canonical::Digest;
 use publication_protocol::code::ErrorCode;
-use publication_protocol::driver::{Review, Standing, admission_ask, review};
+use publication_protocol::driver::{Review, Standing, admission_ask, review_with};
 use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::identity::Names;
 use publication_protocol::intent::Intent;
@@ -124,7 +124,7 @@ async fn members(
     client: &Client,
     object: &ExtendedPublication,
     cluster: &ExtendedCluster,
-    _terms: &Terms,
+    terms: &Terms,
     seen: &mut Seen,
 ) {
     let names = match cluster_access::names(object, &cluster.spec.cluster_name) {
@@ -147,11 +147,11 @@ async fn members(
         Err(finding) => {
             seen.notes.push(Note::of(&finding, false));
             let answer = catalog.members(&ask).await;
-            unslotted(cluster, &names, &catalog, &answer, seen).await;
+            unslotted(cluster, terms, &names, &catalog, &answer, seen).await;
             return keep(seen, &catalog, &ask, answer).await;
         }
     };
-    judge(client, &intent, &connection, seen).await;
+    judge(client, &intent, terms, &connection, seen).await;
     if let Some(answer) = seen.answer.take() {
         keep(seen, &catalog, &ask, answer).await;
     }
@@ -160,13 +160,14 @@ async fn members(
 /// Without a facade there is no slot, and the rest is judged all the same.
 async fn unslotted(
     cluster: &ExtendedCluster,
+    terms: &Terms,
     names: &Names,
     catalog: &MemberCatalog,
     answer: &MembersAnswer,
     seen: &mut Seen,
 ) {
     let declared = cluster.spec.declare.internal_replication;
-    let judged = seen.rows.map(|rows| admit(names, rows, declared, answer));
+    let judged = seen.rows.map(|rows| admit_with(names, rows, declared, terms, answer));
     let mut findings = judged.and_then(Result::err).unwrap_or_default();
     if !answer.failures.is_empty() {
         // Told by `unread`, for each endpoint.
@@ -174,6 +175,7 @@ async fn unslotted(
     }
     preflight(names, declared, catalog, answer, seen).await;
     if let (Some(subject), Some(facts)) = (&seen.subject, &seen.facts) {
+        let subject = seen.rows.map_or_else(|| subject.clone(), |rows| subject.clone().under(rows, terms));
         findings.extend(subject.judge(names, &accepted(&cluster.spec.accept), facts));
     }
     seen.notes.extend(findings.iter().map(|finding| Note::of(finding, false)));
@@ -181,11 +183,17 @@ async fn unslotted(
 
 /// The slot first, then the members, then preflight: as a pass reads them, but for the queue's backlog, which only
 /// `plan` asks for; and a pass ends at the first thing that stands against it.
-async fn judge(client: &Client, intent: &Intent, connection: &Arc<Connection>, seen: &mut Seen) {
+async fn judge(
+    client: &Client,
+    intent: &Intent,
+    terms: &Terms,
+    connection: &Arc<Connection>,
+    seen: &mut Seen,
+) {
     let read = Authority::new(Arc::clone(connection)).read_all(&intent.key().to_string()).await;
     let catalog = MemberCatalog::new(Arc::clone(connection));
     let answer = catalog.members(&admission_ask(&intent.names)).await;
-    let first = review(intent, &read, None, &answer, None);
+    let first = review_with(intent, terms, &read, None, &answer, None);
     let gone = match orphan(intent, &first) {
         Some(owner) => gone(client, &owner).await,
         None => None,
@@ -194,7 +202,7 @@ async fn judge(client: &Client, intent: &Intent, connection: &Arc<Connection>, s
     if !matches!(first.standing, Standing::Over(_) | Standing::UnderWay) {
         preflight(&intent.names, intent.declared_internal_replication, &catalog, &answer, seen).await;
     }
-    seen.review = Some(review(intent, &read, gone, &answer, seen.facts.as_ref()));
+    seen.review = Some(review_with(intent, terms, &read, gone, &answer, seen.facts.as_ref()));
     seen.read = Some(read);
     seen.answer = Some(answer);
 }

@@ -4,14 +4,14 @@ use super::Args;
 use crate::api::ClusterPublication;
 use crate::cli::access::stated;
 use crate::cli::inspect::Failure;
-use crate::receipts::{document, label, name, publication_annotation};
+use crate::receipts::{label, name, publication_annotation, receipt_in};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
 use publication_protocol::canonical::Digest;
-use publication_protocol::receipt::Document;
+use publication_protocol::receipt::ExtendedDocument;
 
-pub(super) async fn receipt(args: &Args) -> Result<Document, Failure> {
+pub(super) async fn receipt(args: &Args) -> Result<ExtendedDocument, Failure> {
     let config = args.access.config().await?;
     let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
     let client = Client::try_from(config)?;
@@ -34,7 +34,11 @@ pub(super) async fn receipt(args: &Args) -> Result<Document, Failure> {
     }
 }
 
-async fn of_operation(client: &Client, platform: &str, operation: Digest) -> Result<Document, Failure> {
+async fn of_operation(
+    client: &Client,
+    platform: &str,
+    operation: Digest,
+) -> Result<ExtendedDocument, Failure> {
     let maps: Api<ConfigMap> = Api::namespaced(client.clone(), platform);
     let name = name(&operation);
     let found = maps.get_opt(&name).await?.ok_or_else(|| {
@@ -44,14 +48,14 @@ async fn of_operation(client: &Client, platform: &str, operation: Digest) -> Res
             operation.short()
         )
     })?;
-    let receipt = document(&found).ok_or_else(|| {
+    let receipt = receipt_in(&found).ok_or_else(|| {
         format!("the ConfigMap {platform}/{name} has no receipt that this version can read")
     })?;
     Ok(receipt)
 }
 
 /// The newest receipt that bears the publication's name.
-async fn of_nobody(client: &Client, platform: &str, publication: &str) -> Result<Document, Failure> {
+async fn of_nobody(client: &Client, platform: &str, publication: &str) -> Result<ExtendedDocument, Failure> {
     let maps: Api<ConfigMap> = Api::namespaced(client.clone(), platform);
     let receipts = maps.list(&ListParams::default().labels(&format!("{}=receipt", label()))).await?;
     let annotation = publication_annotation();
@@ -59,7 +63,7 @@ async fn of_nobody(client: &Client, platform: &str, publication: &str) -> Result
         .items
         .iter()
         .filter(|map| map.annotations().get(&annotation).is_some_and(|of| of == publication))
-        .filter_map(document);
+        .filter_map(receipt_in);
     own.max_by_key(|receipt| receipt.account.updated_ms).ok_or_else(|| {
         format!(
             "there is no ClusterPublication {publication}, and no receipt for it in namespace {platform}. Use -n for its namespace, \

@@ -2,9 +2,9 @@
 
 use crate::cli::access::Access;
 use crate::cli::inspect::{At, Cluster, Failure, Found, find};
-use publication_protocol::receipt::{Document, Live, compare};
+use publication_protocol::receipt::{ExtendedDocument, Live, compare_extended};
 
-pub(super) async fn compared(document: &Document, access: &Access) -> Result<Live, Failure> {
+pub(super) async fn compared(document: &ExtendedDocument, access: &Access) -> Result<Live, Failure> {
     let (namespace, cluster) = document
         .publication_cluster
         .split_once('/')
@@ -17,8 +17,9 @@ pub(super) async fn compared(document: &Document, access: &Access) -> Result<Liv
         return Err(format!("PublicationCluster {} {other}", document.publication_cluster).into());
     }
     let names = &document.account.names;
-    Ok(match find(&cluster, &names.database, &names.target).await? {
-        Found::Slot(seen) => compare(document, Some(&seen.slot), &seen.members),
-        Found::NoSlot(answer) => compare(document, None, &answer),
+    let (found, extension) = find(&cluster, &names.database, &names.target).await?;
+    Ok(match found {
+        Found::Slot(seen) => compare_extended(document, Some(&seen.slot), &extension, &seen.members),
+        Found::NoSlot(answer) => compare_extended(document, None, &extension, &answer),
     })
 }

@@ -9,7 +9,7 @@ use super::access::Access;
 use super::inspect::{Failure, runtime};
 use super::output::{Format, could_not_tell, tell};
 use clap::{Args as ClapArgs, ValueHint};
-use publication_protocol::receipt::{Document, verify};
+use publication_protocol::receipt::{ExtendedDocument, verify_extended};
 use report::{Report, Verdict};
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -54,7 +54,7 @@ pub struct VerifyArgs {
 pub(super) fn main(args: &Args) -> ExitCode {
     let told = runtime().and_then(|runtime| {
         let document = runtime.block_on(find::receipt(args))?;
-        tell(&document, args.output, screen::document)
+        tell(&document, args.output, |receipt| screen::document(receipt))
     });
     told.map_or_else(|error| could_not_tell(&error), |()| ExitCode::SUCCESS)
 }
@@ -73,11 +73,11 @@ pub(super) fn verify_main(args: &VerifyArgs) -> ExitCode {
 
 fn judged(args: &VerifyArgs) -> Result<Report, Failure> {
     let text = read(&args.file)?;
-    let document = match Document::parse(&text) {
+    let document = match ExtendedDocument::parse(&text) {
         Ok(document) => document,
         Err(flaw) => return Ok(Report::unreadable(&flaw)),
     };
-    let flaws = verify(&document);
+    let flaws = verify_extended(&document);
     // A receipt that does not hold by itself names members and targets that nobody should be asked about.
     if !args.live || !flaws.is_empty() {
         return Ok(Report::offline(&document, &flaws));

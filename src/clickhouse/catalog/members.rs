@@ -4,7 +4,7 @@ use crate::clickhouse::rows::{
     Attributed, CatalogRow, ClusterViewRow, CountRow, DatabaseRow, HealthRow, Held, LookRow, MutationRow,
     ReplicationRow,
 };
-use publication_protocol::generation::{Replication, TableFact, TableRow, table_fact};
+use publication_protocol::generation::{Replication, TableFact, TableRow, identify};
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::inventory::ClusterRow;
 use publication_protocol::ports::{Health, MemberAnswer, MembersAsk, ReadFailure};
@@ -33,16 +33,27 @@ fn answer(ask: &MembersAsk, look: LookRow, counts: &[CountRow]) -> Result<Member
     let mutations: Vec<MutationRow> = own(&server, mutations)?;
     let fact = |name: &String| {
         tables.iter().find(|row| row.name == *name).map_or(TableFact::Absent, |row| {
-            table_fact(&table_row(row, replication.iter().find(|row| row.table == *name)))
+            identify(&table_row(row, replication.iter().find(|row| row.table == *name)))
         })
     };
+    let tables: BTreeMap<_, _> = ask.names.iter().map(|name| (name.clone(), fact(name))).collect();
+    let unfinished_mutations = mutations.len() as u64;
+    // P-1: a plain MergeTree table has no row in system.replicas. It is its own only replica.
+    let plain =
+        ask.health_of.as_ref().and_then(|name| tables.get(name)?.identity()).filter(|it| !it.is_replicated());
+    let alone = plain.map(|_| Health {
+        active_replicas: 1,
+        total_replicas: 1,
+        unfinished_mutations,
+        ..Health::default()
+    });
     Ok(MemberAnswer {
         server_uuid: ServerUuid::parse(&server).ok_or(ReadFailure::Malformed)?,
         server_version: version,
         view: views.iter().map(cluster_row).collect(),
         database_engine: databases.into_iter().next().map(|row| row.engine),
-        tables: ask.names.iter().map(|name| (name.clone(), fact(name))).collect::<BTreeMap<_, _>>(),
-        health: health.first().map(|row| judged(row, mutations.len() as u64)),
+        tables,
+        health: health.first().map(|row| judged(row, unfinished_mutations)).or(alone),
         count: counts.iter().find(|count| count.server == server).map(|count| count.rows),
     })
 }

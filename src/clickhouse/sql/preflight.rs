@@ -9,7 +9,7 @@ pub(in crate::clickhouse) fn catalogs(ask: &PreflightAsk) -> Inner {
     let names = [ask.target.as_str(), ask.candidate.as_str()];
     joined([
         ("uses", table_uses(&ask.database, &names)),
-        ("paths", paths(&ask.zookeeper_path, ask.replaced_path.as_deref())),
+        ("paths", own_paths(ask)),
         ("replica_sets", replica_sets(&ask.database, &names)),
         ("limits", limits()),
     ])
@@ -124,13 +124,37 @@ fn grants_where(wildcards: bool, others: &str) -> Inner {
 
 /// K04, G-3: every table of the server under the candidate's replication path, and below the target's.
 pub fn paths(candidate: &str, target: Option<&str>) -> Inner {
-    let same = format!("zookeeper_path = {}", literal(candidate));
-    let below = target.map_or_else(
-        || "0".to_owned(),
-        |target| {
-            format!("startsWith(zookeeper_path, {})", literal(&format!("{}/", target.trim_end_matches('/'))))
-        },
-    );
+    paths_where(&path_is(candidate), &path_below(target))
+}
+
+/// P-1: [`paths`], and the same for the paths that the two tables have in the server's own shard.
+fn own_paths(ask: &PreflightAsk) -> Inner {
+    let of = |table: &str| {
+        let (database, table) = (literal(&ask.database), literal(table));
+        format!(
+            "(SELECT groupArray(zookeeper_path) FROM system.replicas WHERE database = {database} AND table = {table})"
+        )
+    };
+    let (same, below) = (path_is(&ask.zookeeper_path), path_below(ask.replaced_path.as_deref()));
+    paths_where(
+        &format!("({same} OR has({}, zookeeper_path))", of(&ask.candidate)),
+        &format!(
+            "({below} OR arrayExists(old -> startsWith(zookeeper_path, concat(old, '/')), {}))",
+            of(&ask.target)
+        ),
+    )
+}
+
+fn path_is(path: &str) -> String {
+    format!("zookeeper_path = {}", literal(path))
+}
+
+fn path_below(path: Option<&str>) -> String {
+    let prefix = path.map(|path| literal(&format!("{}/", path.trim_end_matches('/'))));
+    prefix.map_or_else(|| "0".to_owned(), |prefix| format!("startsWith(zookeeper_path, {prefix})"))
+}
+
+fn paths_where(same: &str, below: &str) -> Inner {
     Inner(format!(
         "SELECT {SERVER}, database, table, toUInt8({same}) AS same, toUInt8({below}) AS below \
          FROM system.replicas WHERE {same} OR {below}"

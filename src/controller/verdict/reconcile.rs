@@ -18,13 +18,14 @@ use kube::ResourceExt;
 use kube::runtime::controller::Action;
 use kube::runtime::reflector::ObjectRef;
 use publication_protocol::adjudicate::{
-    ClusterName, Outcome, Ports, SlotName, decision, pass, pass_over_cluster, wait,
+    ClusterName, Outcome, Ports, SlotName, decision, pass_extended, pass_over_cluster, wait,
 };
 use publication_protocol::canonical::Digest;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{Memory, Requeue};
 use publication_protocol::finding::Finding;
 use publication_protocol::identity::RootId;
+use publication_protocol::record::Extension;
 use publication_protocol::rule::Rule;
 use publication_protocol::verdict::{Decision, Verdict};
 use std::sync::Arc;
@@ -51,12 +52,12 @@ async fn reconciled(object: Arc<PublicationVerdict>, ctx: Arc<Context>) -> kube:
         return Ok(Action::await_change());
     }
     // The verdict cannot be changed, so only what is wrong with itself refuses it for good.
-    let outcome = match asked(&object) {
-        Err(finding) => Outcome::Refused(finding),
+    let (outcome, extension) = match asked(&object) {
+        Err(finding) => (Outcome::Refused(finding), Extension::default()),
         Ok(asked) => consider(&object, asked, &ctx, &uid).await,
     };
     if let Outcome::Applied(slot) = &outcome {
-        ctx.shared.receipts.keep_of_verdict(&object, slot).await;
+        ctx.shared.receipts.keep_of_verdict(&object, slot, &extension).await;
     }
     // Before the status: a write that fails must not lose it.
     if let Outcome::Halted = &outcome {
@@ -121,11 +122,16 @@ fn asked(object: &PublicationVerdict) -> Result<Asked, Finding> {
 }
 
 /// What stands between the verdict and its evidence, the PublicationCluster's own mistakes included, is waited out.
-async fn consider(object: &PublicationVerdict, asked: Asked, ctx: &Context, uid: &str) -> Outcome {
+async fn consider(
+    object: &PublicationVerdict,
+    asked: Asked,
+    ctx: &Context,
+    uid: &str,
+) -> (Outcome, Extension) {
     let mut memory = ctx.remembered.get(uid);
     let outcome = match judged(object, asked, ctx, &mut memory).await {
         Ok(outcome) => outcome,
-        Err(finding) => wait(finding, &mut memory),
+        Err(finding) => (wait(finding, &mut memory), Extension::default()),
     };
     ctx.remembered.set(uid, memory);
     outcome
@@ -136,7 +142,7 @@ async fn judged(
     asked: Asked,
     ctx: &Context,
     memory: &mut Memory,
-) -> Result<Outcome, Finding> {
+) -> Result<(Outcome, Extension), Finding> {
     let namespace = object.namespace().unwrap_or_default();
     let name = &object.spec.cluster_ref.name;
     let cluster = ctx
@@ -156,7 +162,7 @@ async fn judged(
         environment: &System,
     };
     let declared = cluster.spec.declare.internal_replication;
-    let outcome = match asked {
+    let (outcome, extension) = match asked {
         Asked::Slot { database, target, operation, decision, evidence } => {
             let slot = SlotName {
                 root: shown_root(&cluster)?,
@@ -166,7 +172,7 @@ async fn judged(
                 declared_internal_replication: declared,
             };
             let verdict = Verdict { uid: object.uid().unwrap_or_default(), operation, decision, evidence };
-            pass(&slot, &verdict, deadlines(&cluster), memory, &ports).await
+            pass_extended(&slot, &verdict, deadlines(&cluster), memory, &ports).await
         }
         Asked::Binding { inventory, evidence } => {
             let name = ClusterName {
@@ -174,12 +180,12 @@ async fn judged(
                 cluster: &cluster.spec.cluster_name,
                 declared_internal_replication: declared,
             };
-            pass_over_cluster(name, (inventory, evidence), memory, &ports).await
+            (pass_over_cluster(name, (inventory, evidence), memory, &ports).await, Extension::default())
         }
     };
     ctx.shared.metrics.scanned(ddl.scans());
     control.judge(|_| last_write(&outcome));
-    Ok(outcome)
+    Ok((outcome, extension))
 }
 
 /// J: the root that the status shows, ready or not: a verdict may be what makes it ready again (J-4).

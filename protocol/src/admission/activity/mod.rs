@@ -24,8 +24,11 @@ pub fn judge(names: &Names, inventory: &Inventory, answer: &ActivityAnswer) -> V
     }
     // D-1 refuses endpoints that do not reach exactly the members, so no member goes unasked.
     let its = |member: &Member| answer.members.iter().find(|its| its.server_uuid == member.server_uuid);
-    let members: Vec<(String, &MemberActivity)> =
-        inventory.members.iter().filter_map(|member| Some((member.name(), its(member)?))).collect();
+    let members: Vec<(String, &MemberActivity)> = inventory
+        .members
+        .iter()
+        .filter_map(|member| Some((inventory.name_of(member), its(member)?)))
+        .collect();
     let mut findings = writers::findings(names, &members);
     findings.extend(members.iter().filter_map(|(member, its)| ddl_forbidden(member, &its.settings)));
     findings.sort_by_key(|finding| Reverse(finding.severity));

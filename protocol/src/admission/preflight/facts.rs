@@ -18,7 +18,7 @@ pub struct PreflightAsk {
     pub target: String,
     /// Name of the new generation.
     pub candidate: String,
-    /// Replication path of the candidate (K04).
+    /// Replication path of the candidate (K04). With several shards it is the first one's, and each member adds its own.
     pub zookeeper_path: String,
     /// That of the target: whatever lies below it goes when the old table is dropped.
     pub replaced_path: Option<String>,

@@ -5,6 +5,7 @@ mod columns;
 mod dependents;
 mod facts;
 mod grants;
+mod groups;
 pub mod rights;
 mod subject;
 pub mod versions;
@@ -69,7 +70,7 @@ fn unread(inventory: &Inventory, answer: &PreflightAnswer, to: &Grantee<'_>) -> 
             if answers != 1 {
                 let message = format!(
                     "{} returned {answers} responses to the preflight checks, expected one",
-                    member.name()
+                    inventory.name_of(member)
                 );
                 findings.push(Rule::B2.waits(ErrorCode::EndpointUnavailable, message));
             }
@@ -161,50 +162,6 @@ fn too_large(names: &Names, facts: &MemberFacts, member: &str) -> Option<Finding
     })
 }
 
-/// B-7, K08: the replicas in Keeper are exactly the members' own.
-fn replica_sets(names: &Names, subject: &Subject, members: &[(String, &MemberFacts)]) -> Vec<Finding> {
-    let target = ("target", &names.target, ErrorCode::TargetInvalid);
-    let candidate = ("candidate", &names.candidate, ErrorCode::CandidateInvalid);
-    let target = subject.target_path.is_some().then_some(target);
-    let candidate = subject.path.is_some().then_some(candidate);
-    let mut findings = Vec::new();
-    for (field, name, code) in target.into_iter().chain(candidate) {
-        let of = |facts: &MemberFacts| facts.replicas.iter().find(|set| set.table == *name).cloned();
-        let unread: Vec<&str> =
-            members.iter().filter(|(_, f)| of(f).is_none()).map(|(m, _)| m.as_str()).collect();
-        if !unread.is_empty() {
-            // Without one member's word, another's replica would look like a stranger's.
-            let message = format!("{field}: the replicas of {name} cannot be read on {}", unread.join(", "));
-            findings.push(Rule::B2.waits(ErrorCode::EndpointUnavailable, message));
-            continue;
-        }
-        let own: BTreeSet<String> = members.iter().filter_map(|(_, f)| of(f).map(|set| set.own)).collect();
-        for (member, facts) in members {
-            let Some(set) = of(facts) else { continue };
-            let mut strangers: Vec<&str> =
-                set.names.iter().filter(|n| !own.contains(*n)).map(String::as_str).collect();
-            strangers.sort_unstable();
-            if set.total == members.len() as u64 && strangers.is_empty() {
-                continue;
-            }
-            let who = if strangers.is_empty() {
-                String::new()
-            } else {
-                format!("; not in the cluster: {}", strangers.join(", "))
-            };
-            let message = format!(
-                "{field}: {name} has {} replicas in Keeper, the cluster has {} (read on {member}){who}",
-                set.total,
-                members.len(),
-            );
-            let missing = strangers.is_empty() && set.total < members.len() as u64;
-            let remedy = if missing { remedies::NOT_STARTED } else { remedies::EXTRA_REPLICA };
-            findings.push(Rule::B7.blocks(code, message).remedied(remedy));
-        }
-    }
-    findings
-}
-
 /// An older entry that a statement of ours would wait behind. It is waited for like our own, hence said and not held
 /// against the operation: no finding.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -236,17 +193,17 @@ impl fmt::Display for Older {
 /// K13: each host runs its entries in order. In the order of the members.
 pub fn backlog(inventory: &Inventory, entries: &[Backlog]) -> Vec<Older> {
     let mut members: Vec<&Member> = inventory.members.iter().collect();
-    members.sort_by_key(|member| member.replica);
+    members.sort_by_key(|member| (member.shard, member.replica));
     let mut found: Vec<Older> = Vec::new();
     for member in members {
         let own = entries.iter().filter(|entry| (&entry.host, entry.port) == (&member.host, member.port));
         let Some(oldest) = own.max_by_key(|entry| (entry.age_s, Reverse(&entry.entry))) else { continue };
         if let Some(known) = found.iter_mut().find(|older| older.entry == oldest.entry) {
-            known.members.push(member.name());
+            known.members.push(inventory.name_of(member));
             known.age_s = known.age_s.max(oldest.age_s);
         } else {
             let (entry, age_s) = (oldest.entry.clone(), oldest.age_s);
-            found.push(Older { entry, age_s, members: vec![member.name()] });
+            found.push(Older { entry, age_s, members: vec![inventory.name_of(member)] });
         }
     }
     found

@@ -4,14 +4,17 @@
 use super::rights::{DatabaseScope, Grantee};
 use super::{
     Accepted, ENTRY_FORMAT_MIN, MemberFacts, PreflightAnswer, PreflightAsk, below_target, dependents, grants,
-    old_entries, other_facade, path_taken, replica_sets, too_large, unread, versions,
+    groups, old_entries, other_facade, path_taken, too_large, unread, versions,
 };
-use crate::admission::{Bound, inventory};
+use crate::admission::convergence::{allows_empty_shards, empty_shards};
+use crate::admission::layout::{Layout, Side};
+use crate::admission::{Admitted, Bound, Terms, inventory};
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::MembersAnswer;
+use crate::record::MemberTables;
 use crate::types::finding::Finding;
-use crate::types::identity::Names;
+use crate::types::identity::{Names, RowExpectation};
 use std::cmp::Reverse;
 
 /// Members and names, as far as preflight needs them.
@@ -21,51 +24,76 @@ pub struct Subject {
     pub inventory: Inventory,
     /// Something bears the target's name: it would be exchanged, and dropped.
     pub(super) replaces: bool,
-    /// Replication path of the target; none = it is not one generation on every member.
-    pub(super) target_path: Option<String>,
-    /// Replication path of the candidate; none = it is not one generation on every member.
-    pub(super) path: Option<String>,
+    /// The target on each member; none = it is not one table on every member.
+    target: Option<Vec<GenerationIdentity>>,
+    /// The same of the candidate.
+    candidate: Option<Vec<GenerationIdentity>>,
+    /// P-2: shards in which the candidate has no rows.
+    empty_shards: Vec<u32>,
 }
 
 impl Subject {
-    /// Of what would be bound.
+    /// Of what would be bound, if every member has the same tables.
     pub fn of(bound: &Bound) -> Self {
-        let replaces = bound.predecessor.is_some();
+        let tables = MemberTables { predecessor: bound.predecessor.clone(), desired: bound.desired.clone() };
+        let by_member = vec![tables; bound.inventory.members.len()];
+        Self::of_admitted(&Admitted { bound: bound.clone(), by_member, empty_shards: Vec::new() })
+    }
+
+    /// Of what would be bound.
+    pub fn of_admitted(admitted: &Admitted) -> Self {
+        let tables = || admitted.by_member.iter();
         Self {
-            inventory: bound.inventory.clone(),
-            replaces,
-            target_path: bound.predecessor.as_ref().map(|old| old.zookeeper_path.clone()),
-            path: Some(bound.desired.zookeeper_path.clone()),
+            inventory: admitted.inventory.clone(),
+            replaces: admitted.predecessor.is_some(),
+            target: tables().map(|tables| tables.predecessor.clone()).collect(),
+            candidate: Some(tables().map(|tables| tables.desired.clone()).collect()),
+            empty_shards: admitted.empty_shards.clone(),
         }
     }
 
     /// Of what the members show, admissible or not; none = they do not agree on who they are (B-1, B-2).
     pub fn seen(names: &Names, declared_internal_replication: bool, answer: &MembersAnswer) -> Option<Self> {
         let inventory = inventory(&names.cluster, declared_internal_replication, answer).ok()?;
-        let facts = |name: &String| -> Vec<&TableFact> {
-            answer.members.iter().filter_map(|member| member.tables.get(name)).collect()
+        let fact = |member: &Member, name: &str| {
+            answer.members.iter().find(|its| its.server_uuid == member.server_uuid)?.tables.get(name)
         };
-        let one = |name: &String| -> Option<GenerationIdentity> {
-            let facts = facts(name);
-            let first = facts.first()?.identity()?;
-            let all = facts.len() == inventory.members.len();
-            (all && facts.iter().all(|fact| fact.identity() == Some(first))).then(|| first.clone())
+        // Whether the platform accepts an unreplicated target is for admission to say.
+        let lenient = Terms { unreplicated_targets: true, ..Terms::default() };
+        let one = |side: Side, name: &str| -> Option<Vec<GenerationIdentity>> {
+            let identities =
+                inventory.members.iter().map(|m| fact(m, name)?.identity()).collect::<Option<_>>()?;
+            let layout = Layout { side, name, inventory: &inventory, identities };
+            layout.faults(&lenient).is_empty().then(|| layout.identities.into_iter().cloned().collect())
         };
-        let replaces = facts(&names.target).iter().any(|fact| **fact != TableFact::Absent);
-        let path = |name: &String| one(name).map(|generation| generation.zookeeper_path);
-        let (target_path, path) = (path(&names.target), path(&names.candidate));
-        Some(Self { inventory, replaces, target_path, path })
+        let bears = |member: &Member| fact(member, &names.target).is_some_and(|it| *it != TableFact::Absent);
+        let replaces = inventory.members.iter().any(bears);
+        let (target, candidate) = (one(Side::Target, &names.target), one(Side::Candidate, &names.candidate));
+        let empty_shards = empty_shards(&inventory.groups(candidate.iter().flatten()), answer);
+        Some(Self { inventory, replaces, target, candidate, empty_shards })
+    }
+
+    /// P-2: with what the author allows.
+    #[must_use]
+    pub fn under(mut self, rows: RowExpectation, terms: &Terms) -> Self {
+        if allows_empty_shards(rows, terms) {
+            self.empty_shards.clear();
+        }
+        self
     }
 
     /// What to read, without the queue's backlog.
     pub fn ask(&self, names: &Names) -> PreflightAsk {
+        let path = |table: &Option<Vec<GenerationIdentity>>| {
+            Some(table.as_ref()?.iter().find(|identity| identity.is_replicated())?.zookeeper_path.clone())
+        };
         PreflightAsk {
             cluster: names.cluster.clone(),
             database: names.database.clone(),
             target: names.target.clone(),
             candidate: names.candidate.clone(),
-            zookeeper_path: self.path.clone().unwrap_or_default(),
-            replaced_path: self.target_path.clone(),
+            zookeeper_path: path(&self.candidate).unwrap_or_default(),
+            replaced_path: path(&self.target),
             backlog: false,
         }
     }
@@ -81,12 +109,16 @@ impl Subject {
         }
         // By replica, not as the answers came: each look says the same of the same facts.
         let its = |member: &Member| answer.members.iter().find(|f| f.server_uuid == member.server_uuid);
-        let members: Vec<(String, &MemberFacts)> =
-            self.inventory.members.iter().filter_map(|m| Some((m.name(), its(m)?))).collect();
+        let members: Vec<(String, &MemberFacts)> = self
+            .inventory
+            .members
+            .iter()
+            .filter_map(|m| Some((self.inventory.name_of(m), its(m)?)))
+            .collect();
         findings.extend(dependents::findings(names, &accepted.dependents, &members));
         for (member, facts) in &members {
             findings.extend(grants::missing(names, self.replaces, &to, facts, member));
-            if self.path.is_some() {
+            if self.candidate.is_some() {
                 findings.extend(path_taken(names, facts, member));
             }
             findings.extend(other_facade(facts, &answer.facade, member));
@@ -98,7 +130,16 @@ impl Subject {
                 findings.extend(too_large(names, facts, member));
             }
         }
-        findings.extend(replica_sets(names, self, &members));
+        let tables = [
+            (Side::Target, &names.target, &self.target),
+            (Side::Candidate, &names.candidate, &self.candidate),
+        ];
+        for (side, name, identities) in tables {
+            let identities = identities.as_deref().unwrap_or_default();
+            findings.extend(groups::replica_sets((side, name), identities, &self.inventory, &members));
+        }
+        let emptied = |shard: &u32| groups::emptied(names, *shard, &self.inventory, &members);
+        findings.extend(self.empty_shards.iter().filter_map(emptied));
         findings.extend(versions::findings(&members, &accepted.untested_versions));
         findings.sort_by_key(|finding| Reverse(finding.severity));
         findings

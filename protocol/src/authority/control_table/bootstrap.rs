@@ -33,7 +33,7 @@ pub fn bootstraps(root: RootId, rows: &[QueueRow], inventory: &Inventory) -> Boo
     for row in rows.iter().filter(|row| row.token.starts_with(&prefix)) {
         let member = match (&row.host, row.port) {
             (Some(host), Some(port)) => match inventory.by_endpoint(host, port) {
-                Some(member) => member.name(),
+                Some(member) => inventory.name_of(member),
                 None => continue,
             },
             _ => "a host that the queue does not name".to_owned(),

@@ -3,7 +3,7 @@
 use super::{FACADE_TABLE, FacadeBinding, FacadeTable};
 use crate::authority::read::AuthorityRead;
 use crate::observation::failure::ReadFailure;
-use crate::observation::inventory::{Inventory, Member};
+use crate::observation::inventory::Inventory;
 use crate::record::{Record, VersionedRow};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -80,9 +80,12 @@ pub(crate) fn under_root(root: RootId, read: &AuthorityRead) -> Result<(), Findi
 /// A server for people, by a record that was read with it; by its UUID where there is none.
 fn known(server: &ServerUuid, read: &AuthorityRead) -> String {
     let rows = read.rows.iter().filter_map(|(_, row)| row.as_ref());
-    let mut records = rows.filter_map(|row| Record::decode(&row.row).ok());
-    let name = records.find_map(|record| record.payload.inventory.by_uuid(server).map(Member::name));
-    name.unwrap_or_else(|| format!("server {server}"))
+    let mut records = rows.filter_map(|row| Record::decode_extended(&row.row).ok());
+    let known = records.find(|(record, _)| record.payload.inventory.by_uuid(server).is_some());
+    known.map_or_else(
+        || format!("server {server}"),
+        |(record, _)| record.payload.inventory.name_of_server(server),
+    )
 }
 
 /// B-5 (m): whether the facade, as every member shows it, is one and bound to exactly these members.
@@ -90,7 +93,7 @@ pub(crate) fn bound_to(inventory: &Inventory, facades: &[(ServerUuid, FacadeSeen
     let differs =
         |(_, seen): &&(ServerUuid, FacadeSeen)| seen.table.as_ref().is_none_or(|table| !table.schema_matches);
     if let Some((server, _)) = facades.iter().find(differs) {
-        let member = inventory.by_uuid(server).map_or_else(|| format!("server {server}"), Member::name);
+        let member = inventory.name_of_server(server);
         let message = format!(
             "{member}: the control table {FACADE_TABLE} has a different schema than this operator expects"
         );

@@ -180,7 +180,12 @@ impl Bootstrap {
             QueueView::Terminal { receipt, .. } => {
                 let code = |server| receipt.codes.get(server).copied().unwrap_or_default();
                 refused(
-                    self.task.inventory.members.iter().map(|m| (m.name(), code(&m.server_uuid))).collect(),
+                    self.task
+                        .inventory
+                        .members
+                        .iter()
+                        .map(|m| (self.task.inventory.name_of(m), code(&m.server_uuid)))
+                        .collect(),
                 )
             }
             QueueView::Unknown(QueueDoubt::SeveralEntries) => changed_in_queue("more than once"),

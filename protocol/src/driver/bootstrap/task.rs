@@ -3,7 +3,7 @@
 use super::StartTime;
 use crate::authority::control_table::FacadeFact;
 use crate::driver::intent::Intent;
-use crate::observation::inventory::{Inventory, Member};
+use crate::observation::inventory::Inventory;
 use crate::types::finding::Finding;
 use crate::types::identity::{RootId, ServerUuid};
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,7 +54,7 @@ impl Task {
     }
 
     pub(super) fn replica_name(&self, server: &ServerUuid) -> String {
-        self.inventory.by_uuid(server).map_or_else(|| format!("server {server}"), Member::name)
+        self.inventory.name_of_server(server)
     }
 }
 

@@ -56,8 +56,11 @@ pub(super) fn cleanup_pause(
         _ => false,
     };
     let code = |member: &Member| receipt.codes.get(&member.server_uuid).copied().unwrap_or_default();
-    let failed: Vec<String> =
-        members.iter().filter(bears).map(|m| format!("{} (code {})", m.name(), code(m))).collect();
+    let failed: Vec<String> = members
+        .iter()
+        .filter(bears)
+        .map(|m| format!("{} (code {})", record.payload.inventory.name_of(m), code(m)))
+        .collect();
     let sent = record.payload.dispatches.iter().filter(|d| d.action != Action::Publish).count() as u64;
     if failed.is_empty() || sent >= CLEANUP_EPOCHS_MAX {
         return None;

@@ -37,7 +37,7 @@ pub(super) fn explain(record: &Record, class: Classification, evidence: &Evidenc
             Some(StatementResult::Unfinished) => format!(" ({statement}statement unfinished)"),
             None => String::new(),
         };
-        replicas.push(format!("{} {}{result}", member.name(), describe(state)));
+        replicas.push(format!("{} {}{result}", record.payload.inventory.name_of(member), describe(state)));
     }
     let parts: Vec<String> = (summary(class).map(str::to_owned).into_iter())
         .chain([replicas.join(", ")])

@@ -33,11 +33,11 @@ pub use drop_retry::{AcceptedRetry, RetryStatus};
 pub use object::{ObjectState, WaitedFor};
 pub use report::{End, Held, Memory, Report, Requeue};
 pub use retries::Retries;
-pub use review::{Review, Standing, admission_ask, review};
+pub use review::{Review, Standing, admission_ask, review, review_with};
 pub use tracker::Tracker;
 
 use crate::admission::activity::ActivityAnswer;
-use crate::admission::{Bound, Terms};
+use crate::admission::{Admitted, Terms};
 use crate::authority::PendingCas;
 use crate::authority::control_table::FacadeSeen;
 use crate::authority::read::AuthorityRead;
@@ -79,7 +79,7 @@ enum State {
     /// Admission before the slot is taken.
     Admitting(Option<Slot>),
     /// Admitted so far: what would stand in the way later (B-9).
-    Preflighting(Option<Slot>, Bound),
+    Preflighting(Option<Slot>, Admitted),
     /// Nothing is admitted in this pass, and the object does not remember both tables yet.
     LookingFirst(Vec<Finding>),
     /// C-11.

@@ -99,7 +99,7 @@ impl Driver {
         }
         self.evidence = self.queue_evidence.map(|queue| evidence::digest(&slot, queue, answer));
         let strategy = strategy::of(&slot.record);
-        let evidence = strategy.evidence(&slot.record, answer, queues);
+        let evidence = strategy.evidence(&slot.record, &self.extension, answer, queues);
         let today = self.intent.deadlines;
         // A missing entry is the last one's: what was dispatched before it is settled (G-4).
         let sent = slot.record.last_dispatch().map_or(today, |last| today.of_sent(last.timeout_ms));

@@ -2,9 +2,9 @@
 
 use super::review::{admission_ask, drifted, expired, held_by};
 use super::{After, BACKOFF_DOUBLINGS_MAX, Call, Driver, End, Held, Next, Requeue, State, Tick};
-use crate::admission::preflight::{self, PreflightAnswer};
-use crate::admission::revalidation::{Revalidation, revalidate};
-use crate::admission::{Bound, admit};
+use crate::admission::preflight::{PreflightAnswer, Subject};
+use crate::admission::revalidation::{Revalidation, revalidate_with};
+use crate::admission::{Admitted, admit_with};
 use crate::authority::PendingCas;
 use crate::authority::control_table::{bound_to, record_format};
 use crate::authority::read::AuthorityRead;
@@ -12,7 +12,7 @@ use crate::driver::intent::release;
 use crate::observation::members::{MembersAnswer, MembersAsk, Scope};
 use crate::record::{Ending, Extension, Record, Slot};
 use crate::strategy;
-use crate::strategy::exchange::replica::observe;
+use crate::strategy::exchange::replica::observe_extended;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::FenceToken;
@@ -155,7 +155,8 @@ impl Driver {
         self.note_names(answer);
         let mut against = self.judge_activity(answer);
         let intent = &self.intent;
-        let bound = match admit(&intent.names, intent.rows, intent.declared_internal_replication, answer) {
+        let declared = intent.declared_internal_replication;
+        let bound = match admit_with(&intent.names, intent.rows, declared, &self.terms, answer) {
             Ok(bound) if against.is_empty() => bound,
             Ok(_) => return self.give_up_all(against, tick),
             // They could not be asked through one of them; each can be asked what the names are.
@@ -178,7 +179,7 @@ impl Driver {
         if let Some(older) = self.intent.behind.clone() {
             return self.hold(Held::Behind(older), tick);
         }
-        let ask = preflight::ask(&self.intent.names, &bound);
+        let ask = Subject::of_admitted(&bound).ask(&self.intent.names);
         self.state = State::Preflighting(slot, bound);
         Call::Preflight(ask).into()
     }
@@ -188,12 +189,14 @@ impl Driver {
     pub(super) fn preflight_read(
         &mut self,
         slot: Option<Slot>,
-        bound: Bound,
+        bound: Admitted,
         answer: &PreflightAnswer,
         tick: &Tick,
     ) -> Next {
         let intent = &self.intent;
-        let findings = preflight::judge(&intent.names, &intent.accepted, &bound, answer);
+        let findings = Subject::of_admitted(&bound).judge(&intent.names, &intent.accepted, answer);
+        // A candidate that is still being loaded must not hold up a newer one.
+        self.converged = !findings.iter().any(|finding| finding.is_about(Rule::P2));
         if findings.first().is_some_and(|worst| worst.severity > Severity::Warn) {
             return self.give_up_all(findings, tick);
         }
@@ -202,11 +205,17 @@ impl Driver {
             return self.held_back(tick);
         }
         let format = record_format(&self.facades);
-        let record = match self.intent.prepare(slot.as_ref(), bound, format, tick.now, &tick.random) {
-            Ok(record) => record,
+        let (record, extension) = match self.intent.prepare(
+            slot.as_ref(),
+            &self.extension,
+            bound,
+            format,
+            tick.now,
+            &tick.random,
+        ) {
+            Ok(prepared) => prepared,
             Err(finding) => return self.give_up(finding, tick),
         };
-        let extension = Extension { retained: self.extension.retained.clone(), ..Extension::default() };
         self.take_slot(slot, record, extension, tick)
     }
 
@@ -278,7 +287,8 @@ impl Driver {
 
     pub(super) fn revalidated(&mut self, slot: Slot, answer: &MembersAnswer, tick: &Tick) -> Next {
         let against = self.judge_activity(answer).into_iter().next();
-        match revalidate(&slot.record, self.intent.declared_internal_replication, answer).and(against) {
+        let declared = self.intent.declared_internal_replication;
+        match revalidate_with(&slot.record, &self.extension, declared, &self.terms, answer).and(against) {
             Revalidation::Holds => self.read_slot(State::RevalidatingSlot(slot)),
             Revalidation::Changed(finding) => self.release(&slot, Some(finding), tick),
             Revalidation::Unreadable(finding) => self.give_up(finding, tick),
@@ -346,8 +356,8 @@ impl Driver {
 
     /// H-2.
     pub(super) fn looked_back(&mut self, slot: &Slot, answer: &MembersAnswer) -> Next {
-        self.states = observe(&slot.record, answer).0;
-        let findings = drifted(slot, answer).into_iter().collect();
+        self.states = observe_extended(&slot.record, &self.extension, answer).0;
+        let findings = drifted(slot, &self.extension, answer).into_iter().collect();
         self.finish(End::Succeeded, findings, Requeue::Never)
     }
 

@@ -3,13 +3,13 @@
 use super::authority_read::judge;
 use super::prepare::abandoned;
 use crate::admission::preflight::{PreflightAnswer, Subject};
-use crate::admission::{Bound, admit, read_failures};
+use crate::admission::{Admitted, Bound, Terms, admit_with, read_failures};
 use crate::authority::Now;
 use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
 use crate::driver::intent::Intent;
 use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
-use crate::record::{Ending, SCHEMA_VERSION, Slot};
+use crate::record::{Ending, Extension, SCHEMA_VERSION, Slot};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, Random};
@@ -57,8 +57,7 @@ pub fn admission_ask(names: &Names) -> MembersAsk {
     }
 }
 
-/// Judges everything; a pass stops at the first thing that stands against it. `owner_gone`: C-11, of the slot's owner.
-/// `preflight`: what was read of [`Subject::seen`], admissible or not, so that everything is said at once.
+/// [`review_with`] the default terms.
 pub fn review(
     intent: &Intent,
     read: &AuthorityRead,
@@ -66,27 +65,41 @@ pub fn review(
     answer: &MembersAnswer,
     preflight: Option<&PreflightAnswer>,
 ) -> Review {
+    review_with(intent, &Terms::default(), read, owner_gone, answer, preflight)
+}
+
+/// Judges everything; a pass stops at the first thing that stands against it. `owner_gone`: C-11, of the slot's owner.
+/// `preflight`: what was read of [`Subject::seen`], admissible or not, so that everything is said at once.
+pub fn review_with(
+    intent: &Intent,
+    terms: &Terms,
+    read: &AuthorityRead,
+    owner_gone: Option<bool>,
+    answer: &MembersAnswer,
+    preflight: Option<&PreflightAnswer>,
+) -> Review {
     let mut findings = Vec::new();
-    let (slot, standing) = match judge(intent, read, 0) {
+    let (slot, extension, standing) = match judge(intent, read, 0) {
         Ok(found) => {
             findings.extend(found.missing);
             let standing = standing(intent, found.slot.as_ref(), owner_gone, &mut findings);
-            (found.slot, standing)
+            (found.slot, found.extension, standing)
         }
         Err(finding) => {
             findings.push(finding);
-            (None, Standing::Unread)
+            (None, Extension::default(), Standing::Unread)
         }
     };
     if let Standing::Over(_) | Standing::UnderWay = standing {
         let own = slot.as_ref().filter(|slot| slot.record.operation == intent.operation);
         if standing == Standing::Over(Ending::Completed) {
-            findings.extend(own.and_then(|slot| drifted(slot, answer)));
+            findings.extend(own.and_then(|slot| drifted(slot, &extension, answer)));
         }
         return Review { slot, standing, bound: None, findings };
     }
     findings.extend(expired(intent));
-    let bound = match admit(&intent.names, intent.rows, intent.declared_internal_replication, answer) {
+    let declared = intent.declared_internal_replication;
+    let bound = match admit_with(&intent.names, intent.rows, declared, terms, answer) {
         Ok(bound) => Some(bound),
         Err(found) => {
             // While another operation's statement is on its way the target may differ between members: nobody's fault,
@@ -97,7 +110,7 @@ pub fn review(
             None
         }
     };
-    let subject = Subject::seen(&intent.names, intent.declared_internal_replication, answer);
+    let subject = Subject::seen(&intent.names, declared, answer).map(|seen| seen.under(intent.rows, terms));
     if let (Some(subject), true) = (&subject, standing != Standing::Unread) {
         findings.extend(bound_to(&subject.inventory, &read.facades).err());
     }
@@ -105,7 +118,7 @@ pub fn review(
         findings.extend(subject.judge(&intent.names, &intent.accepted, answer));
     }
     if standing == Standing::Free {
-        findings.extend(refused(intent, slot.as_ref(), bound.clone()));
+        findings.extend(refused(intent, slot.as_ref(), &extension, bound.clone()));
     }
     let mut seen = Vec::new();
     findings.retain(|finding| {
@@ -114,7 +127,7 @@ pub fn review(
         new
     });
     findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
-    Review { slot, standing, bound, findings }
+    Review { slot, standing, bound: bound.map(|admitted| admitted.bound), findings }
 }
 
 /// As [`super::Driver`] takes it: own, foreign or free.
@@ -159,11 +172,12 @@ fn standing(
 }
 
 /// H-2: the target no longer is what a completed operation published, or not every member could say.
-pub(super) fn drifted(slot: &Slot, answer: &MembersAnswer) -> Option<Finding> {
+pub(super) fn drifted(slot: &Slot, extension: &Extension, answer: &MembersAnswer) -> Option<Finding> {
     let payload = &slot.record.payload;
     let target = &payload.names.target;
     let is = |member: &MemberAnswer| {
-        member.tables.get(target).and_then(|fact| fact.identity()) == Some(&payload.desired)
+        let own = extension.tables_of(payload, &member.server_uuid);
+        member.tables.get(target).and_then(|fact| fact.identity()) == Some(&own.desired)
     };
     if answer.members.iter().all(is) {
         return read_failures(&answer.failures).map(|unread| {
@@ -204,7 +218,12 @@ pub(super) fn held_by(slot: &Slot) -> Finding {
 }
 
 /// B-7 (m), C-9, api: what the slot's history and the record's size refuse.
-fn refused(intent: &Intent, slot: Option<&Slot>, bound: Option<Bound>) -> Option<Finding> {
+fn refused(
+    intent: &Intent,
+    slot: Option<&Slot>,
+    extension: &Extension,
+    bound: Option<Admitted>,
+) -> Option<Finding> {
     // A record's size depends on no clock and no token's value.
     let (now, random) = (Now { boot_ms: 0, wall_ms: 0 }, Random([0; 32]));
     match bound {
@@ -212,7 +231,7 @@ fn refused(intent: &Intent, slot: Option<&Slot>, bound: Option<Bound>) -> Option
         // A slot that is taken over by C-11 is PREPARED; the next record is as long over a final one.
         Some(bound) => intent.check_slot(slot).err().or_else(|| {
             let over = slot.filter(|slot| slot.record.phase.is_final());
-            intent.prepare(over, bound, SCHEMA_VERSION, now, &random).err()
+            intent.prepare(over, extension, bound, SCHEMA_VERSION, now, &random).err()
         }),
     }
 }

@@ -12,8 +12,7 @@ use crate::authority::{CasResult, MutationAnswer, Now, PendingCas};
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
 use crate::driver::{Memory, Requeue};
 use crate::observation::members::{MembersAsk, Scope};
-use crate::record::Extension;
-use crate::record::{Record, Slot, VersionedRow};
+use crate::record::{Extension, Record, RecordError, SCHEMA_VERSION, Slot, VersionedRow};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -21,7 +20,7 @@ use crate::types::identity::{CorrelationToken, RootId, target_key};
 use crate::types::limits::Deadlines;
 use crate::types::rule::Rule;
 use crate::verdict::evidence;
-use crate::verdict::{Afresh, Decision, Verdict, judge};
+use crate::verdict::{Afresh, Decision, Verdict, judge_extended};
 
 /// A slot by name, as a verdict or `inspect` names it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -77,10 +76,10 @@ pub struct Ports<'a, C, K, D, P, E> {
     pub environment: &'a E,
 }
 
-/// Everything of a slot, read afresh (F: record, queue, members, record again); none = no such slot.
+/// [`look_extended`] for a caller that knows no extension.
 ///
 /// # Errors
-/// A finding when members disagree, do not answer, or the record moved meanwhile.
+/// The same findings, and one for a record that has an extension.
 pub async fn look<C, K, D, P, E>(
     name: &SlotName,
     deadlines: Deadlines,
@@ -94,8 +93,35 @@ where
     P: Processes,
     E: Environment,
 {
+    match look_extended(name, deadlines, memory, ports).await? {
+        Some((_, extension)) if !extension.is_empty() => {
+            Err(malformed(&RecordError::UnknownVersion(SCHEMA_VERSION.into())))
+        }
+        found => Ok(found.map(|(afresh, _)| afresh)),
+    }
+}
+
+/// Everything of a slot, read afresh (F: record, queue, members, record again); none = no such slot.
+///
+/// # Errors
+/// A finding when members disagree, do not answer, or the record moved meanwhile.
+pub async fn look_extended<C, K, D, P, E>(
+    name: &SlotName,
+    deadlines: Deadlines,
+    memory: &mut Memory,
+    ports: &Ports<'_, C, K, D, P, E>,
+) -> Result<Option<(Afresh, Extension)>, Finding>
+where
+    C: ControlTable,
+    K: Catalog,
+    D: Ddl,
+    P: Processes,
+    E: Environment,
+{
     let key = name.key();
-    let Some(slot) = agreed(name.root, &ports.control.read_all(&key).await)? else { return Ok(None) };
+    let Some((slot, extension)) = agreed(name.root, &ports.control.read_all(&key).await)? else {
+        return Ok(None);
+    };
     let record = &slot.record;
     let now = ports.environment.now();
     if memory.seen.is_none_or(|(version, _)| version != slot.version) {
@@ -106,7 +132,7 @@ where
         if tokens.is_empty() { Some(Vec::new()) } else { ports.ddl.scan(&name.cluster, &tokens).await.ok() };
     let running = running(record, ports.processes).await;
     let members = ports.catalog.members(&ask(name, record)).await;
-    if agreed(name.root, &ports.control.read_all(&key).await)?.as_ref() != Some(&slot) {
+    if agreed(name.root, &ports.control.read_all(&key).await)?.is_none_or(|(again, _)| again != slot) {
         return Err(Rule::F.waits(
             ErrorCode::CasConflict,
             "the Keeper record changed while the operator read the replicas; retrying",
@@ -114,7 +140,7 @@ where
     }
     let deadlines_past = deadlines_past(record, deadlines, memory, now);
     let inventory = inventory(&name.cluster, name.declared_internal_replication, &members);
-    Ok(Some(Afresh { slot, rows, members, inventory, running, deadlines_past }))
+    Ok(Some((Afresh { slot, rows, members, inventory, running, deadlines_past }, extension)))
 }
 
 /// Runs one pass over a verdict.
@@ -132,15 +158,50 @@ where
     P: Processes,
     E: Environment,
 {
-    let afresh = match look(name, deadlines, memory, ports).await {
-        Ok(Some(afresh)) => afresh,
-        Ok(None) => {
-            return Outcome::Refused(
-                Rule::J1.blocks(ErrorCode::VerdictStale, "this target has no Keeper record"),
-            );
+    pass_extended(name, verdict, deadlines, memory, ports).await.0
+}
+
+/// The same, with the extension of the slot in [`Outcome::Applied`].
+pub async fn pass_extended<C, K, D, P, E>(
+    name: &SlotName,
+    verdict: &Verdict,
+    deadlines: Deadlines,
+    memory: &mut Memory,
+    ports: &Ports<'_, C, K, D, P, E>,
+) -> (Outcome, Extension)
+where
+    C: ControlTable,
+    K: Catalog,
+    D: Ddl,
+    P: Processes,
+    E: Environment,
+{
+    let outcome = match look_extended(name, deadlines, memory, ports).await {
+        Ok(Some((afresh, mut extension))) => {
+            let outcome = apply(name, verdict, afresh, &mut extension, memory, ports).await;
+            return (outcome, extension);
         }
-        Err(finding) => return wait(finding, memory),
+        Ok(None) => {
+            Outcome::Refused(Rule::J1.blocks(ErrorCode::VerdictStale, "this target has no Keeper record"))
+        }
+        Err(finding) => wait(finding, memory),
     };
+    (outcome, Extension::default())
+}
+
+async fn apply<C, K, D, P, E>(
+    name: &SlotName,
+    verdict: &Verdict,
+    afresh: Afresh,
+    extension: &mut Extension,
+    memory: &mut Memory,
+    ports: &Ports<'_, C, K, D, P, E>,
+) -> Outcome
+where
+    C: ControlTable,
+    P: Processes,
+    E: Environment,
+{
     let noted = |slot: &Slot| slot.record.payload.verdicts.iter().any(|note| note.uid == verdict.uid);
     if noted(&afresh.slot) {
         return Outcome::Applied(Box::new(afresh.slot));
@@ -149,8 +210,8 @@ where
         return Outcome::AppliedEarlier;
     }
     let now = ports.environment.now();
-    match judge(verdict, &afresh, now) {
-        Ok(record) => {
+    match judge_extended(verdict, &afresh, extension, now) {
+        Ok((record, next)) => {
             // J-4: the binding row first, by its own CAS.
             if matches!(verdict.decision, Decision::Rebound(_))
                 && let Some(outcome) =
@@ -158,7 +219,8 @@ where
             {
                 return outcome;
             }
-            store(&afresh, record, now, memory, ports).await
+            extension.clone_from(&next);
+            store(&afresh, record, next, now, memory, ports).await
         }
         Err(finding) if finding.severity == crate::types::finding::Severity::Wait => wait(finding, memory),
         Err(finding) => Outcome::Refused(finding),
@@ -168,6 +230,7 @@ where
 async fn store<C, K, D, P, E>(
     afresh: &Afresh,
     record: Record,
+    extension: Extension,
     now: Now,
     memory: &mut Memory,
     ports: &Ports<'_, C, K, D, P, E>,
@@ -179,8 +242,7 @@ where
     let Some(server) = afresh.members.members.first().map(|m| m.server_uuid.clone()) else {
         return wait(Rule::B2.waits(ErrorCode::EndpointUnavailable, "no replica responded"), memory);
     };
-    let (cas, mutation) =
-        PendingCas::swap(&afresh.slot, record, Extension::default(), None, server.clone(), now);
+    let (cas, mutation) = PendingCas::swap(&afresh.slot, record, extension, None, server.clone(), now);
     let answer: MutationAnswer = ports.control.mutate(&server, &mutation).await;
     let result = match cas.after_answer(answer) {
         Some(result) => result,
@@ -228,11 +290,14 @@ fn agreed_row(root: RootId, read: &AuthorityRead) -> Result<Option<&VersionedRow
     Ok(first.as_ref())
 }
 
-fn agreed(root: RootId, read: &AuthorityRead) -> Result<Option<Slot>, Finding> {
+fn agreed(root: RootId, read: &AuthorityRead) -> Result<Option<(Slot, Extension)>, Finding> {
     let Some(found) = agreed_row(root, read)? else { return Ok(None) };
-    let record = Record::decode(&found.row)
-        .map_err(|error| Rule::C9.blocks(ErrorCode::AuthorityMalformed, error.to_string()))?;
-    Ok(Some(Slot { record, version: found.version }))
+    let (record, extension) = Record::decode_extended(&found.row).map_err(|error| malformed(&error))?;
+    Ok(Some((Slot { record, version: found.version }, extension)))
+}
+
+fn malformed(error: &RecordError) -> Finding {
+    Rule::C9.blocks(ErrorCode::AuthorityMalformed, error.to_string())
 }
 
 /// J-3: asked only where a fence can be cleared.

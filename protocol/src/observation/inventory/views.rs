@@ -1,50 +1,60 @@
 //! What the members' views say of each other, for people.
 
-use super::{ClusterRow, MemberView, member_name};
+use super::shards::place;
+use super::{ClusterRow, MemberView, member_label};
 use crate::types::identity::ServerUuid;
 use std::collections::BTreeSet;
+
+/// A row without what is not its name.
+fn key(row: &ClusterRow) -> Row {
+    (row.shard, row.replica, row.host.clone(), row.port, None)
+}
+
+fn is_sharded(views: &[MemberView]) -> bool {
+    views.iter().flat_map(|view| &view.rows).any(|row| row.shard > 1)
+}
+
+pub(super) fn label(row: &Row, sharded: bool) -> String {
+    member_label(&row.2, row.3, sharded.then_some(row.0), row.1)
+}
 
 /// A server for people: by its UUID, and by the row that is its own, or that nobody else takes for itself, or by all
 /// that it takes for itself.
 pub(super) fn who(views: &[MemberView], server: &ServerUuid) -> String {
-    let own = |view: &MemberView| -> Vec<(u32, String, u16)> {
-        let local = view.rows.iter().filter(|row| row.is_local);
-        local.map(|row| (row.replica, row.host.clone(), row.port)).collect()
-    };
+    let own =
+        |view: &MemberView| -> Vec<Row> { view.rows.iter().filter(|row| row.is_local).map(key).collect() };
     let (its, others): (Vec<&MemberView>, Vec<&MemberView>) =
         views.iter().partition(|view| view.server_uuid == *server);
     let local: BTreeSet<_> = its.iter().flat_map(|view| own(view)).collect();
     let taken: BTreeSet<_> = others.iter().flat_map(|view| own(view)).collect();
     let rows = views.iter().flat_map(|view| &view.rows);
-    let left: BTreeSet<_> =
-        rows.map(|r| (r.replica, r.host.clone(), r.port)).filter(|row| !taken.contains(row)).collect();
+    let left: BTreeSet<_> = rows.map(key).filter(|row| !taken.contains(row)).collect();
     let one = [&local, &left].into_iter().find(|rows| rows.len() == 1).and_then(BTreeSet::first);
-    if let Some((replica, host, port)) = one {
-        return format!("{host}:{port} (replica {replica}, server {server})");
+    let sharded = is_sharded(views);
+    if let Some((shard, replica, host, port, _)) = one {
+        return format!("{host}:{port} ({}, server {server})", place(sharded.then_some(*shard), *replica));
     }
-    let names: Vec<String> =
-        local.iter().map(|(replica, host, port)| member_name(host, *port, *replica)).collect();
+    let names: Vec<String> = local.iter().map(|row| label(row, sharded)).collect();
     if names.is_empty() { format!("server {server}") } else { format!("server {server} ({})", some(&names)) }
 }
 
 /// Rows that no server takes for its own, as people name them.
 pub(super) fn unanswered(views: &[MemberView]) -> String {
-    let row = |row: &ClusterRow| (row.replica, row.host.clone(), row.port);
     let rows = || views.iter().flat_map(|view| &view.rows);
-    let taken: BTreeSet<_> = rows().filter(|row| row.is_local).map(row).collect();
-    let left: BTreeSet<_> = rows().map(row).filter(|row| !taken.contains(row)).collect();
-    let names: Vec<String> =
-        left.iter().map(|(replica, host, port)| member_name(host, *port, *replica)).collect();
+    let taken: BTreeSet<_> = rows().filter(|row| row.is_local).map(key).collect();
+    let left: BTreeSet<_> = rows().map(key).filter(|row| !taken.contains(row)).collect();
+    let names: Vec<String> = left.iter().map(|row| label(row, is_sharded(views))).collect();
     if names.is_empty() { String::new() } else { format!("; no server responded as {}", some(&names)) }
 }
 
 /// What each of two views has and the other has not.
 pub(super) fn differs(its: &Shape, others: &Shape) -> String {
-    let name = |row: &Row| member_name(&row.2, row.3, row.1);
+    let sharded = its.iter().chain(others).any(|row| row.0 > 1);
+    let name = |row: &Row| label(row, sharded);
     let only = |these: &Shape, those: &Shape| -> Vec<String> {
         let left = these.iter().filter(|row| !those.contains(row));
         left.map(|row| match those.iter().any(|other| name(other) == name(row)) {
-            true => format!("{} in shard {} with internal_replication {}", name(row), row.0, shown(row.4)),
+            true => format!("{} with internal_replication {}", name(row), shown(row.4)),
             false => name(row),
         })
         .collect()
@@ -75,7 +85,7 @@ fn some(names: &[String]) -> String {
 pub(super) type Shape = Vec<Row>;
 
 /// Shard, replica, host, port, `internal_replication`.
-type Row = (u32, u32, String, u16, Option<bool>);
+pub(super) type Row = (u32, u32, String, u16, Option<bool>);
 
 pub(super) fn shape(rows: &[ClusterRow]) -> Shape {
     let mut shape: Shape =

@@ -2,14 +2,14 @@
 
 use super::Flaws;
 use crate::receipt::seen::{SeenMember, proved, seen_member, state_of};
-use crate::receipt::{Account, Document, Observed};
+use crate::receipt::{Document, ExtendedDocument, Observed};
 use crate::strategy::exchange::classify::{Classification, QueueSummary, classify};
 use crate::strategy::exchange::replica::MemberState;
 use crate::types::identity::ServerUuid;
 use crate::types::phase::Phase;
 use std::collections::BTreeSet;
 
-pub(super) fn check(document: &Document, flaws: &mut Flaws) {
+pub(super) fn check(document: &ExtendedDocument, flaws: &mut Flaws) {
     let account = &document.account;
     let members: BTreeSet<&ServerUuid> = account.members.iter().map(|m| &m.server_uuid).collect();
     let strangers = document.server_versions.keys().any(|server| !members.contains(server));
@@ -38,7 +38,7 @@ pub(super) fn check(document: &Document, flaws: &mut Flaws) {
     });
     let states: Vec<Option<MemberState>> = observed.members.iter().map(state_of).collect();
     for (member, state) in observed.members.iter().zip(&states) {
-        let fits = state.as_ref().is_some_and(|state| fits(account, member, state));
+        let fits = state.as_ref().is_some_and(|state| fits(document, member, state));
         flaws.unless(fits, "IdentityContradicted", || {
             format!("the tables listed for {} do not match its state (F)", member.server_uuid)
         });
@@ -53,12 +53,13 @@ pub(super) fn check(document: &Document, flaws: &mut Flaws) {
     classification(document, observed, &states, flaws);
 }
 
-fn fits(account: &Account, member: &SeenMember, state: &MemberState) -> bool {
+fn fits(document: &ExtendedDocument, member: &SeenMember, state: &MemberState) -> bool {
+    let account = &document.account;
     let named = match state {
         MemberState::Retired(name) => account.dispatches.iter().any(|d| d.to.as_ref() == Some(name)),
         _ => true,
     };
-    named && *member == seen_member(account, &member.server_uuid, state)
+    named && *member == seen_member(account, &document.extension, &member.server_uuid, state)
 }
 
 /// F: classified again, where everything that the classifier asks is in the document.

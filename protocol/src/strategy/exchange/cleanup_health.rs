@@ -28,8 +28,10 @@ pub(crate) fn unfit(record: &Record, class: Classification, answer: &MembersAnsw
         let its = answer.members.iter().find(|its| its.server_uuid == member.server_uuid)?;
         let fault =
             its.health.as_ref().map_or_else(|| Some("no row in system.replicas".to_owned()), fault)?;
-        let message =
-            format!("the old table is kept until the new one is healthy: {}: {fault}", member.name());
+        let message = format!(
+            "the old table is kept until the new one is healthy: {}: {fault}",
+            record.payload.inventory.name_of(member)
+        );
         Some(Rule::N4.waits(ErrorCode::CleanupBlocked, message).remedied(KEPT_UNTIL_HEALTHY))
     });
     findings.collect()

@@ -15,7 +15,7 @@ pub(crate) mod step;
 use crate::authority::Now;
 use crate::observation::members::MembersAnswer;
 use crate::observation::queue::QueueView;
-use crate::record::{Dispatch, Record};
+use crate::record::{Dispatch, Extension, Record};
 use crate::sql::parse::Statement;
 use crate::strategy::Strategy;
 use crate::strategy::decision::{Allowance, Evidence, Step};
@@ -49,10 +49,11 @@ impl Strategy for Exchange {
     fn evidence(
         &self,
         record: &Record,
+        extension: &Extension,
         answer: &MembersAnswer,
         queues: BTreeMap<u64, QueueView>,
     ) -> Evidence {
-        let (states, drift) = replica::observe(record, answer);
+        let (states, drift) = replica::observe_extended(record, extension, answer);
         Evidence { states, drift, queues, healthy: cleanup_health::healthy(record, answer) }
     }
 

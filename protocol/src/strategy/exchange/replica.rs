@@ -1,9 +1,9 @@
 //! F: the state of one member, from the identities under every name of the operation.
 
 use crate::observation::generation::{GenerationIdentity, TableFact};
-use crate::observation::inventory::{Inventory, Member, MemberView};
+use crate::observation::inventory::{Inventory, MemberView};
 use crate::observation::members::MembersAnswer;
-use crate::record::Record;
+use crate::record::{Extension, MemberTables, Record};
 use crate::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 
@@ -44,7 +44,7 @@ pub enum Found {
     TextDrift,
     /// A generation that the record does not know.
     Foreign,
-    /// No replicated table.
+    /// No table of the MergeTree family.
     NoGeneration,
 }
 
@@ -65,16 +65,22 @@ impl MemberState {
     }
 }
 
-/// F, per member. Total. An answer that does not speak of every name of the operation is none (B-2).
+/// F, of a member that is bound to the payload's tables.
 pub fn member_state(record: &Record, tables: &BTreeMap<String, TableFact>) -> MemberState {
+    let (predecessor, desired) = (record.payload.predecessor.clone(), record.payload.desired.clone());
+    state_against(record, &MemberTables { predecessor, desired }, tables)
+}
+
+/// F, P-3: of a member that is bound to `own`. Total. An answer that does not speak of every name of the operation is none (B-2).
+fn state_against(record: &Record, own: &MemberTables, tables: &BTreeMap<String, TableFact>) -> MemberState {
     if record.all_names().iter().any(|name| !tables.contains_key(name)) {
         return MemberState::Unobserved;
     }
     let names = &record.payload.names;
     let at = |name: &str| tables.get(name).unwrap_or(&TableFact::Absent);
     let (target, candidate) = (at(&names.target), at(&names.candidate));
-    let desired = Some(&record.payload.desired);
-    let predecessor = record.payload.predecessor.as_ref();
+    let desired = Some(&own.desired);
+    let predecessor = own.predecessor.as_ref();
     let retired: Vec<&str> =
         record.retired_names().map(|(name, _)| name).filter(|name| at(name) != &TableFact::Absent).collect();
     let absent = |fact: &TableFact| fact == &TableFact::Absent;
@@ -90,14 +96,14 @@ pub fn member_state(record: &Record, tables: &BTreeMap<String, TableFact>) -> Me
         [one] if target.identity() == desired && absent(candidate) && is_old(at(one)) => {
             MemberState::Retired((*one).to_owned())
         }
-        _ => MemberState::Unknown(mismatch(record, tables)),
+        _ => MemberState::Unknown(mismatch(record, own, tables)),
     }
 }
 
 /// The name to look at first: a foreign table weighs more than a misplaced one.
-fn mismatch(record: &Record, tables: &BTreeMap<String, TableFact>) -> Mismatch {
+fn mismatch(record: &Record, own: &MemberTables, tables: &BTreeMap<String, TableFact>) -> Mismatch {
     let known: Vec<&GenerationIdentity> =
-        record.payload.predecessor.iter().chain(std::iter::once(&record.payload.desired)).collect();
+        own.predecessor.iter().chain(std::iter::once(&own.desired)).collect();
     let judge = |name: &String| {
         let found = match tables.get(name) {
             None | Some(TableFact::Absent) => Found::Nothing,
@@ -120,9 +126,18 @@ fn mismatch(record: &Record, tables: &BTreeMap<String, TableFact>) -> Mismatch {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Drift(pub String);
 
-/// States of all bound members and whether the inventory drifted, from answers that may be partial.
+/// [`observe_extended`] for a record without an extension.
 pub fn observe(
     record: &Record,
+    answer: &MembersAnswer,
+) -> (BTreeMap<ServerUuid, MemberState>, Option<Drift>) {
+    observe_extended(record, &Extension::default(), answer)
+}
+
+/// States of all bound members and whether the inventory drifted, from answers that may be partial.
+pub fn observe_extended(
+    record: &Record,
+    extension: &Extension,
     answer: &MembersAnswer,
 ) -> (BTreeMap<ServerUuid, MemberState>, Option<Drift>) {
     let bound = &record.payload.inventory;
@@ -135,15 +150,15 @@ pub fn observe(
         let found = if answered.insert(&member.server_uuid) {
             agrees(bound, &view)
         } else {
-            let server = &member.server_uuid;
-            let named = bound.by_uuid(server).map_or_else(|| format!("server {server}"), Member::name);
+            let named = bound.name_of_server(&member.server_uuid);
             Err(Drift(format!("{named} responded twice: two rows or endpoints reach the same server")))
         };
         if let Err(found) = found {
             drift = drift.or(Some(found));
         }
         if let Some(state) = states.get_mut(&member.server_uuid) {
-            *state = member_state(record, &member.tables);
+            let own = extension.tables_of(&record.payload, &member.server_uuid);
+            *state = state_against(record, &own, &member.tables);
         }
     }
     (states, drift)
@@ -169,12 +184,15 @@ fn agrees(bound: &Inventory, view: &MemberView) -> Result<(), Drift> {
     if endpoints != expected {
         return Err(Drift(format!(
             "system.clusters on {} has changed since the publication started",
-            member.name()
+            bound.name_of(member)
         )));
     }
-    let local: Vec<u32> = view.rows.iter().filter(|r| r.is_local).map(|r| r.replica).collect();
-    if local != [member.replica] {
-        return Err(Drift(format!("{} no longer has exactly its own row as is_local", member.name())));
+    let local: Vec<_> = view.rows.iter().filter(|r| r.is_local).map(|r| (r.shard, r.replica)).collect();
+    if local != [(member.shard, member.replica)] {
+        return Err(Drift(format!(
+            "{} no longer has exactly its own row as is_local",
+            bound.name_of(member)
+        )));
     }
     Ok(())
 }

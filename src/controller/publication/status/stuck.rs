@@ -19,7 +19,9 @@ fn stuck_cause(report: &Report) -> Option<&StuckCause> {
 
 /// Reason and message of the conditions, where no error has one.
 pub(crate) fn reason(report: &Report) -> Option<(Reason, String)> {
-    Some((stuck_cause(report)?.into(), report.stuck.as_ref()?.message()))
+    let stuck = report.stuck.as_ref()?;
+    let inventory = report.slot.as_ref().map(|slot| &slot.record.payload.inventory);
+    Some((stuck_cause(report)?.into(), inventory.map_or_else(|| stuck.message(), |it| stuck.message_in(it))))
 }
 
 /// One member's part.

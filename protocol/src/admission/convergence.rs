@@ -1,0 +1,126 @@
+//! B-8, P-2: every replica has all the data of its group, and the groups together have the expected rows.
+
+use super::{Judge, Terms};
+use crate::observation::inventory::Member;
+use crate::observation::members::{Health, MembersAnswer};
+use crate::types::code::ErrorCode;
+use crate::types::identity::RowExpectation;
+use crate::types::remedies;
+use crate::types::rule::Rule;
+
+impl Judge<'_> {
+    /// The rows of the candidate, whose replica groups these are.
+    pub(super) fn convergence(&mut self, rows: RowExpectation, groups: &[Vec<&Member>]) -> Option<u64> {
+        // With one group, each replica's count is the table's, and the finding can name the replica that is off.
+        let whole = (groups.len() == 1).then_some(rows);
+        let counts: Vec<Option<u64>> = groups.iter().map(|group| self.group_rows(group, whole)).collect();
+        let counts: Vec<u64> = counts.into_iter().collect::<Option<_>>()?;
+        let sum = counts.iter().fold(0_u64, |sum, count| sum.saturating_add(*count));
+        if !rows.admits(sum) {
+            // The smallest first, because a status cuts a long message.
+            let mut each: Vec<(u64, &Member)> = counts.into_iter().zip(groups.iter().map(|g| g[0])).collect();
+            each.sort();
+            let each: Vec<String> = each
+                .iter()
+                .map(|(count, member)| format!("{count} on {}", self.inventory.name_of(member)))
+                .collect();
+            let message = format!(
+                "rows: {sum} counted over all shards, expected {}: {}",
+                describe(rows),
+                each.join(", ")
+            );
+            self.findings
+                .push(Rule::P2.waits(ErrorCode::RowCountMismatch, message).remedied(remedies::SHARD_ROWS));
+        }
+        Some(sum)
+    }
+
+    fn group_rows(&mut self, group: &[&Member], whole: Option<RowExpectation>) -> Option<u64> {
+        let expected = group.len() as u64;
+        let mut counts: Vec<(u64, String)> = Vec::new();
+        for (member, answer) in self.members() {
+            if group.iter().all(|its| its.server_uuid != answer.server_uuid) {
+                continue;
+            }
+            // A candidate that is missing is said by B-7; one that is there must have both health and count.
+            let there =
+                answer.tables.get(&self.names.candidate).is_some_and(|fact| fact.identity().is_some());
+            if there && (answer.health.is_none() || answer.count.is_none()) {
+                let message = format!("candidate: health or row count cannot be read on {member}");
+                self.findings.push(Rule::B8.waits(ErrorCode::CandidateNotConverged, message));
+            }
+            let Some(health) = &answer.health else { continue };
+            // K08: too few may still come. One too many is somebody else's or nobody's any more, which no waiting mends:
+            // preflight says whose, D-1 looks again.
+            let own = Health {
+                total_replicas: health.total_replicas.min(expected),
+                active_replicas: health.active_replicas.min(expected),
+                ..health.clone()
+            };
+            if let Some(field) = unhealthy(&own, expected) {
+                let lost = field.starts_with("lost_part_count").then_some(remedies::LOST_PARTS);
+                let message = format!("candidate: {field} on {member}");
+                let finding = Rule::B8.waits(ErrorCode::CandidateNotConverged, message);
+                self.findings.push(finding.remedied(lost));
+            }
+            match (answer.count, whole) {
+                (Some(count), Some(rows)) if !rows.admits(count) => {
+                    let message = format!("rows: {count} counted on {member}, expected {}", describe(rows));
+                    self.findings.push(Rule::B8.waits(ErrorCode::RowCountMismatch, message));
+                }
+                (Some(count), _) => counts.push((count, member)),
+                (None, _) => {}
+            }
+        }
+        if counts.iter().any(|(count, _)| *count != counts[0].0) {
+            let each: Vec<String> =
+                counts.iter().map(|(count, member)| format!("{count} on {member}")).collect();
+            let message = format!("candidate: replicas have different row counts: {}", each.join(", "));
+            self.findings.push(Rule::B8.waits(ErrorCode::CandidateNotConverged, message));
+            return None;
+        }
+        counts.first().map(|(count, _)| *count)
+    }
+}
+
+/// P-2: the shards in which the candidate has no rows. A table of one group has none: `rows` speaks of that very count.
+pub(super) fn empty_shards(groups: &[Vec<&Member>], answer: &MembersAnswer) -> Vec<u32> {
+    let is_empty = |member: &&Member| {
+        answer.members.iter().any(|its| its.server_uuid == member.server_uuid && its.count == Some(0))
+    };
+    let empty = groups.iter().filter(|group| groups.len() > 1 && group.iter().all(is_empty));
+    empty.map(|group| group[0].shard).collect()
+}
+
+/// P-2: whether the author has said that a shard may lose all its rows.
+pub(super) fn allows_empty_shards(rows: RowExpectation, terms: &Terms) -> bool {
+    terms.allow_empty_shards || rows == RowExpectation::Exact(0)
+}
+
+fn describe(rows: RowExpectation) -> String {
+    match rows {
+        RowExpectation::Exact(exact) => format!("exactly {exact}"),
+        RowExpectation::Between { min, max: Some(max) } => format!("{min} to {max}"),
+        RowExpectation::Between { min, max: None } => format!("at least {min}"),
+    }
+}
+
+/// B-8: the first field that is not as a healthy replica has it.
+pub fn unhealthy(h: &Health, members: u64) -> Option<String> {
+    let checks = [
+        (h.readonly, "is_readonly = 1".to_owned()),
+        (h.session_expired, "is_session_expired = 1".to_owned()),
+        (h.keeper_exception, "zookeeper_exception is set".to_owned()),
+        (h.queue_size > 0, format!("queue_size = {}", h.queue_size)),
+        (h.lost_parts > 0, format!("lost_part_count = {}", h.lost_parts)),
+        (h.parts_to_check > 0, format!("parts_to_check = {}", h.parts_to_check)),
+        (h.unfinished_mutations > 0, format!("{} unfinished mutations", h.unfinished_mutations)),
+        (h.total_replicas != members, format!("total_replicas = {} of {members}", h.total_replicas)),
+        (h.active_replicas != members, format!("active_replicas = {} of {members}", h.active_replicas)),
+        (
+            h.log_pointer <= h.log_max_index && h.log_max_index > 0,
+            format!("log_pointer = {} behind {}", h.log_pointer, h.log_max_index),
+        ),
+    ];
+    checks.into_iter().find(|(bad, _)| *bad).map(|(_, field)| field)
+}

@@ -1,0 +1,239 @@
+//! P-3: each member's own tables in the record, in classification, in verdicts and in receipts.
+#![allow(clippy::unwrap_used, clippy::panic)]
+
+use crate::support::build::{CANDIDATE, DEADLINES, NEW, OLD, TARGET, binding_in_format, intent, now, server};
+use crate::support::ports::Worker;
+use crate::support::run::{Operator, until_quiet};
+use crate::support::shards::{TWO_BY_TWO, alter, sharded, sharded_world};
+use crate::support::verdicts::{make_private, served, slot_name, swap_with_private};
+use crate::support::world::{Fault, World};
+use futures::executor::block_on;
+use publication_protocol::adjudicate::{Outcome, Ports, look_extended};
+use publication_protocol::admission::{Terms, inventory};
+use publication_protocol::canonical::Digest;
+use publication_protocol::classify::Classification;
+use publication_protocol::driver::{End, Memory};
+use publication_protocol::finding::Finding;
+use publication_protocol::generation::GenerationIdentity;
+use publication_protocol::ports::MembersAnswer;
+use publication_protocol::receipt::{
+    Document, ExtendedDocument, Scene, compare_extended, of_extended, verify_extended,
+};
+use publication_protocol::record::{Extension, Record};
+use publication_protocol::replica::{MemberState, observe_extended};
+use publication_protocol::revalidation::{Revalidation, revalidate_with};
+use publication_protocol::verdict::{Afresh, Decision, Verdict, judge_extended};
+
+fn see(world: &World) -> (Afresh, Extension) {
+    let w = Worker::new(world);
+    let ports = Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
+    block_on(look_extended(&slot_name(), DEADLINES, &mut Memory::default(), &ports)).unwrap().unwrap()
+}
+
+fn verdict(afresh: &Afresh, decision: Decision) -> Verdict {
+    let operation = afresh.slot.record.operation;
+    Verdict { uid: format!("verdict {decision:?}"), operation, decision, evidence: afresh.digest() }
+}
+
+/// What the verdict would store, which must be read back as it is.
+fn judged(
+    afresh: &Afresh,
+    extension: &Extension,
+    decision: Decision,
+) -> Result<(Record, Extension), Finding> {
+    let next = judge_extended(&verdict(afresh, decision), afresh, extension, now(9))?;
+    assert_eq!(Record::decode_extended(&next.0.encode_extended(&next.1)).as_ref(), Ok(&next));
+    Ok(next)
+}
+
+/// The EXCHANGE has failed on the second shard.
+fn partial() -> World {
+    let world = sharded_world(TWO_BY_TWO, true);
+    for member in &mut world.lock().members[2..] {
+        member.refuses.insert("publish", 60);
+    }
+    assert_eq!(until_quiet(&world, &intent()).class, Some(Classification::PartialTerminal));
+    world
+}
+
+fn states(record: &Record, extension: &Extension, answer: &MembersAnswer) -> Vec<&'static str> {
+    observe_extended(record, extension, answer).0.values().map(MemberState::as_str).collect()
+}
+
+pub fn receipt_of_two_shards() -> (World, ExtendedDocument) {
+    let world = sharded_world(TWO_BY_TWO, true);
+    let mut operator = Operator::default();
+    let done =
+        (0..9).map(|_| operator.pass(&world, &intent())).find(|c| c.report.end == End::Succeeded).unwrap();
+    let scene = Scene::of_report(&done.report, "p/c".into(), "0", world.lock().now.wall_ms).unwrap();
+    let receipt = of_extended(scene, &done.extension, None);
+    (world, receipt)
+}
+
+// proves: P-1, P-3, C-9
+#[test]
+fn every_shape_is_published_with_each_members_own_tables() {
+    let shapes: [&'static [u32]; 5] = [&[1], &[2], &[1, 1], &[2, 1, 3], &[8; 8]];
+    for (shape, existing) in shapes.into_iter().flat_map(|shape| [(shape, true), (shape, false)]) {
+        let world = sharded_world(shape, existing);
+        let report = until_quiet(&world, &intent());
+        assert_eq!(report.end, End::Succeeded, "{shape:?}: {:?}", report.findings);
+        assert!(
+            world
+                .lock()
+                .members
+                .iter()
+                .all(|m| m.tables.values().eq([&NEW]) && m.tables.contains_key(TARGET))
+        );
+        let (afresh, extension) = see(&world);
+        assert_eq!(extension.is_empty(), shape == [1]);
+        assert_eq!(extension.groups(&afresh.slot.record.payload).len(), shape.len());
+    }
+}
+
+// proves: P-3, C-7, G-3
+#[test]
+fn no_fault_at_any_call_swaps_twice_or_drops_wrongly() {
+    let healthy = sharded_world(TWO_BY_TWO, true);
+    until_quiet(&healthy, &intent());
+    let calls = healthy.lock().calls;
+    for (call, fault) in (0..calls).flat_map(|call| [(call, Fault::LostAfter), (call, Fault::CrashAfter)]) {
+        let world = sharded_world(TWO_BY_TWO, true);
+        world.lock().faults.insert(call, fault);
+        // It judges the world after every pass.
+        let served = if until_quiet(&world, &intent()).end == End::Succeeded { NEW } else { OLD };
+        assert_eq!(world.at(TARGET), [Some(served); 4], "{fault:?} at call {call}");
+    }
+}
+
+// proves: P-3, O-2
+#[test]
+fn tables_that_differ_are_not_written_in_the_old_format() {
+    let world = sharded_world(TWO_BY_TWO, true);
+    world.lock().binding[0].row = binding_in_format(1, 4).encode();
+    let report = Operator::default().pass(&world, &intent()).report;
+    assert_eq!((report.end, report.findings[0].rule, world.counts().mutations), (End::Waiting, "O-2", 0));
+}
+
+// proves: P-2, P-3, D-1
+#[test]
+fn the_last_check_looks_at_every_member() {
+    let (mut record, extension) = Record::decode_extended(&partial().lock().slot[0].row).unwrap();
+    record.payload.rows = publication_protocol::identity::RowExpectation::Between { min: 1, max: None };
+    let changed = |change: &dyn Fn(&mut MembersAnswer)| {
+        let mut answer = sharded(TWO_BY_TWO);
+        change(&mut answer);
+        match revalidate_with(&record, &extension, false, &Terms::default(), &answer) {
+            Revalidation::Holds => String::new(),
+            Revalidation::Changed(finding) | Revalidation::Unreadable(finding) => finding.message,
+        }
+    };
+    assert_eq!(changed(&|_| {}), "");
+    for (name, field) in [(TARGET, "target: the table changed"), (CANDIDATE, "candidate: the table changed")]
+    {
+        let rebuilt = changed(&|answer| alter(answer, &[2, 3], name, |it| it.zookeeper_path.push('x')));
+        assert!(rebuilt.starts_with(field), "{rebuilt}");
+    }
+    let emptied = changed(&|answer| answer.members[2..].iter_mut().for_each(|m| m.count = Some(0)));
+    assert!(emptied.contains("a shard is empty"), "{emptied}");
+    let extra = changed(&|answer| answer.members[3].health.as_mut().unwrap().total_replicas = 3);
+    assert!(extra.contains("3 replicas in Keeper, shard 2 has 2"), "{extra}");
+}
+
+// proves: P-3, F, G-2
+#[test]
+fn another_members_table_is_a_foreign_one() {
+    let (Afresh { slot, mut members, .. }, extension) = see(&partial());
+    assert_eq!(states(&slot.record, &extension, &members), ["Committed", "Committed", "Pending", "Pending"]);
+    members.members[3].tables = members.members[0].tables.clone();
+    assert_eq!(states(&slot.record, &extension, &members)[3], "Unknown");
+    // The same replica number in another shard is another row.
+    members.members[2].view = members.members[0].view.clone();
+    assert!(
+        observe_extended(&slot.record, &extension, &members).1.unwrap().0.contains("(shard 2, replica 1)")
+    );
+}
+
+// proves: P-3, J-2
+#[test]
+fn a_verdict_needs_every_shard_and_keeps_the_extension() {
+    for (decision, by_hand) in [(Decision::Committed, [2, 3]), (Decision::NotApplied, [0, 1])] {
+        let world = partial();
+        make_private(&world);
+        let decide = || served(&world, &verdict(&see(&world).0, decision.clone()));
+        let before = see(&world).1;
+        for member in by_hand {
+            assert!(matches!(decide(), Outcome::Refused(finding) if finding.rule == "J-2"));
+            swap_with_private(&world, member);
+        }
+        assert!(matches!(decide(), Outcome::Applied(_)));
+        let (afresh, after) = see(&world);
+        assert_eq!((afresh.slot.record.phase.is_final(), after), (true, before));
+    }
+}
+
+// proves: P-3, J-4
+#[test]
+fn a_new_server_is_bound_to_the_tables_of_its_shard() {
+    let rebound = |like: usize| {
+        let (mut afresh, extension) = see(&partial());
+        let tables = afresh.members.members[like].tables.clone();
+        let replaced = &mut afresh.members.members[2];
+        (replaced.server_uuid, replaced.tables) = (server(9), tables);
+        let now = inventory("c", false, &afresh.members).unwrap();
+        afresh.inventory = Ok(now.clone());
+        let (record, next) = judged(&afresh, &extension, Decision::Rebound(now.digest()))?;
+        assert_eq!(next.tables_of(&record.payload, &server(9)), extension.by_member[like]);
+        assert_eq!(next.by_member[..2], extension.by_member[..2]);
+        Ok::<_, Finding>(())
+    };
+    assert_eq!((rebound(2), rebound(3)), (Ok(()), Ok(())));
+    assert!(rebound(0).unwrap_err().message.contains("(shard 2, replica 1) has the wrong table"));
+}
+
+// proves: P-3, J-5
+#[test]
+fn each_members_tables_are_rebaselined() {
+    let (mut afresh, extension) = see(&partial());
+    assert!(judged(&afresh, &extension, Decision::Rebaselined).is_err());
+    let reprint = |it: &mut GenerationIdentity| it.engine_digest = Digest::of_bytes(b"printed differently");
+    alter(&mut afresh.members, &[2, 3], TARGET, reprint);
+    let (record, next) = judged(&afresh, &extension, Decision::Rebaselined).unwrap();
+    assert_eq!(states(&record, &next, &afresh.members), ["Committed", "Committed", "Pending", "Pending"]);
+}
+
+// proves: P-3, G-5
+#[test]
+fn a_receipt_shows_and_covers_each_members_tables() {
+    let (world, receipt) = receipt_of_two_shards();
+    let (afresh, extension) = see(&world);
+    assert_eq!(
+        (verify_extended(&receipt), afresh.slot.record.payload.receipt),
+        (vec![], Some(receipt.account_digest))
+    );
+    assert_eq!(ExtendedDocument::parse(&receipt.to_json()).as_ref(), Ok(&receipt));
+    assert_eq!(Document::parse(&receipt.to_json()).unwrap_err().name, "UnknownSchema");
+    for (seen, member) in receipt.observed.as_ref().unwrap().members.iter().zip(&afresh.members.members) {
+        assert_eq!(seen.after.as_ref().unwrap().digest, member.tables[TARGET].identity().unwrap().digest());
+    }
+    let flaws =
+        |receipt: &ExtendedDocument| Vec::from_iter(verify_extended(receipt).iter().map(|flaw| flaw.name));
+    let live = |receipt: &ExtendedDocument, members: &MembersAnswer| {
+        let live = compare_extended(receipt, Some(&afresh.slot), &extension, members);
+        Vec::from_iter(live.contradicted.iter().chain(&live.drifted).map(ToString::to_string)).join("; ")
+    };
+    assert_eq!(live(&receipt, &afresh.members), "");
+    let mut moved = afresh.members.clone();
+    moved.members[3].tables = moved.members[0].tables.clone();
+    assert!(live(&receipt, &moved).starts_with("IdentityDrift: h4:9000 (shard 2, replica 2)"));
+
+    let mut changed = receipt.clone();
+    changed.extension.by_member.swap(2, 3);
+    assert!(flaws(&changed).contains(&"AccountDigestMismatch"));
+    let resealed = changed.sealed();
+    assert!(flaws(&resealed).contains(&"IdentityContradicted"));
+    assert!(live(&resealed, &afresh.members).starts_with("RecordDiffers"));
+    let mut short = receipt.clone();
+    short.extension.by_member.pop();
+    assert!(flaws(&short.sealed()).contains(&"IdentitiesMissing"));
+}
