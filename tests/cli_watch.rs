@@ -65,6 +65,19 @@ fn only_members_that_changed_are_told_and_never_too_many() {
 }
 
 #[test]
+fn replicas_with_the_same_number_in_two_shards_are_told_apart() {
+    let mut before = view("running");
+    for (shard, replica) in (1..).zip(&mut before.replicas) {
+        (replica.shard, replica.replica) = (Some(shard), 1);
+    }
+    assert_eq!(line(Duration::ZERO, Some(&before), &before), None);
+    let mut now = before.clone();
+    now.replicas[1].state = "Committed".into();
+    let told = line(Duration::ZERO, Some(&before), &now).unwrap();
+    assert!(told.contains("shard 2 replica 1 Committed") && !told.contains("shard 1"), "{told}");
+}
+
+#[test]
 fn time_is_told_as_people_do() {
     let told = |ms| seconds(Duration::from_millis(ms));
     assert_eq!([told(0), told(1_349), told(99_900)], ["0.0 s", "1.3 s", "99.9 s"]);

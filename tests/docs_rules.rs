@@ -31,7 +31,7 @@ fn every_rule_of_the_protocol_has_one_line() {
         ("J", 5),
         ("N", 7),
         ("O", 2),
-        ("P", 3),
+        ("P", 5),
     ];
     let mut wanted: BTreeSet<String> = ["E", "F", "H", "api"].map(str::to_owned).into();
     wanted.extend(sections.iter().flat_map(|(s, count)| (1..=*count).map(move |n| format!("{s}-{n}"))));

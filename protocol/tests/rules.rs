@@ -10,6 +10,7 @@ mod classification;
 mod cleanup;
 mod codec;
 mod conclusions;
+mod distribution;
 mod explained;
 mod facade;
 mod facade_identity;

@@ -259,7 +259,8 @@ fn spec(args: &Args, basis: &Basis) -> Result<PublicationVerdictSpec, Failure> {
 
 /// Rebound without a slot.
 pub fn binding_view(cluster: &str, binding: &VersionedRow, inventory: &Inventory) -> BindingView {
-    let members = inventory.members.iter().map(|member| (member.name(), member.server_uuid.to_string()));
+    let members =
+        inventory.members.iter().map(|member| (inventory.name_of(member), member.server_uuid.to_string()));
     BindingView {
         cluster: cluster.to_owned(),
         version: binding.version,

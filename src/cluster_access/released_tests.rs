@@ -24,3 +24,23 @@ fn released_objects_keep_their_operation_ids() {
         assert_eq!((today.plan, today.names, today.owner), (stored.plan_digest, stored.names, stored.owner));
     }
 }
+
+// proves: O-1
+#[test]
+fn a_new_spec_field_makes_another_operation() {
+    let cluster: PublicationCluster = serde_json::from_str(CLUSTERS.lines().last().unwrap()).unwrap();
+    let row: Value = serde_json::from_str(RECORDS.lines().next().unwrap()).unwrap();
+    let stored: Payload = serde_json::from_str(row["payload"].as_str().unwrap()).unwrap();
+    let operation = |distribute_by: Value| {
+        let mut json: Value = serde_json::from_str(PUBLICATIONS.lines().next().unwrap()).unwrap();
+        json["spec"]["distributeBy"] = distribute_by;
+        let object: ExtendedPublication = serde_json::from_value(json).unwrap();
+        let written = serde_json::to_value(&object).unwrap();
+        assert_eq!(serde_json::from_value::<ExtendedPublication>(written).unwrap(), object);
+        intent("kube", &object, &cluster, stored.root, 0).unwrap().operation
+    };
+    let by = |table: &str| operation(serde_json::json!({"table": table}));
+    assert_eq!(by("a"), by("a"));
+    assert_ne!(by("a"), by("b"));
+    assert_ne!(by("a"), operation(Value::Null));
+}

@@ -3,7 +3,9 @@
 use crate::api::{AccessAdditions, ExtendedCluster, ExtendedPublication};
 use publication_protocol::admission::Terms;
 use publication_protocol::canonical::{Canonical, Digest};
+use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
+use publication_protocol::rule::Rule;
 
 /// What the object and its cluster ask for beyond the intent. `entries` are the entries of `spec.access` that admit the
 /// object, in their order.
@@ -18,12 +20,18 @@ pub(crate) fn terms(
     let mut terms = Terms::default();
     terms.allow_empty_shards = object.additions().rows.allow_empty_shards;
     terms.unreplicated_targets = cluster.additions().accept.unreplicated_targets;
+    terms.distribute_by = object.additions().distribute_by.as_ref().map(|by| by.table.clone());
     Ok(terms)
 }
 
 /// What the additions of a manifest can have wrong by themselves. `plan` asks no API server, so this repeats the CRD's rules.
-pub(crate) fn check(_object: &ExtendedPublication) -> Vec<Finding> {
-    Vec::new()
+pub(crate) fn check(object: &ExtendedPublication) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    if object.additions().distribute_by.as_ref().is_some_and(|by| !by.is_valid()) {
+        let message = "distributeBy.table: must have 1 to 200 characters and no control characters";
+        findings.push(Rule::Api.blocks(ErrorCode::SpecInvalid, message));
+    }
+    findings
 }
 
 /// O-1: the plan digest covers every addition that the object uses. Without any it is that of release 0.1.0.

@@ -105,6 +105,17 @@ fn fits(what: &str, status: &impl Serialize) {
 
 // proves: K29
 #[test]
+fn sixty_four_shards_fit() {
+    let mut report = full(|_| MemberState::Committed);
+    let members = &mut report.slot.as_mut().unwrap().record.payload.inventory.members;
+    members.iter_mut().for_each(|member| member.shard = member.replica);
+    let status = shown(&ClusterPublicationStatus::default(), &report, 100);
+    fits("shards", &status);
+    assert_eq!(status.replicas[63].shard, Some(64));
+}
+
+// proves: K29
+#[test]
 fn sixty_four_members_with_long_names_and_full_messages_fit() {
     assert_eq!(ALL as usize, MEMBERS_MAX);
     let foreign = |_| MemberState::Unknown(Mismatch { name: "ä".repeat(100), found: Found::NoGeneration });
@@ -184,6 +195,7 @@ fn a_usual_cluster_is_told_in_full() {
 #[test]
 fn a_cluster_of_sixty_four_members_fits() {
     let member = |n: u32| MemberStatus {
+        shard: Some(64),
         replica: n.into(),
         host: host(n),
         port: 65_535,

@@ -98,6 +98,20 @@ spec:
                 x-kubernetes-validations:
                 - message: 'database: must not contain control characters: remove them'
                   rule: '!self.matches(''\\p{Cc}'')'
+              distributeBy:
+                description: Before publishing, proves that every row of the candidate is on the shard that this table's sharding key selects.
+                properties:
+                  table:
+                    description: Name of a Distributed table over the target, in the same database. Its sharding key must be deterministic.
+                    maxLength: 200
+                    minLength: 1
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'distributeBy.table: must not contain control characters: remove them'
+                      rule: '!self.matches(''\\p{Cc}'')'
+                required:
+                - table
+                type: object
               invocationId:
                 description: |-
                   Id of the run that requests the publication, such as a scheduler's run id. Objects in one namespace with the same id,
@@ -378,7 +392,7 @@ spec:
                     type: string
                 type: object
               replicas:
-                description: State of each replica, ordered by replica number.
+                description: State of each replica, ordered by shard and replica number.
                 items:
                   description: Evidence on one replica.
                   properties:
@@ -418,7 +432,11 @@ spec:
                       format: int32
                       type: integer
                     replica:
-                      description: Replica number.
+                      description: Replica number inside its shard.
+                      format: int64
+                      type: integer
+                    shard:
+                      description: Shard number in `system.clusters`. Absent if the cluster has one shard.
                       format: int64
                       type: integer
                     state:

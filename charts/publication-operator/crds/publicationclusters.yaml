@@ -391,7 +391,7 @@ spec:
                 maxLength: 128
                 type: string
               members:
-                description: The replicas listed in `system.clusters`, ordered by replica number.
+                description: The replicas listed in `system.clusters`, ordered by shard and replica number.
                 items:
                   description: One replica as observed.
                   properties:
@@ -408,7 +408,7 @@ spec:
                       description: Whether the replica responded to the last check.
                       type: boolean
                     replica:
-                      description: Replica number in `system.clusters`.
+                      description: Replica number inside its shard.
                       format: int64
                       type: integer
                     serverUuid:
@@ -419,6 +419,10 @@ spec:
                       description: Version of the server that answered.
                       maxLength: 64
                       type: string
+                    shard:
+                      description: Shard number in `system.clusters`. Absent if the cluster has one shard.
+                      format: int64
+                      type: integer
                   required:
                   - host
                   - port

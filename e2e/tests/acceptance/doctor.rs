@@ -130,7 +130,7 @@ async fn blocked(s: &mut Stage) -> Result<()> {
 }
 
 /// Runs the grants that the chart's README prints for the self-test.
-async fn grant_self_test(s: &Stage) -> Result<()> {
+pub async fn grant_self_test(s: &Stage) -> Result<()> {
     let page = include_str!("../../../charts/publication-operator/README.md");
     let block =
         page.split_once("`--self-test`").and_then(|(_, rest)| rest.split("```").nth(1)).unwrap_or_default();

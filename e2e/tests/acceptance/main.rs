@@ -14,6 +14,7 @@ mod busy;
 mod cli;
 mod cluster_edits;
 mod commands;
+mod distribution;
 mod doctor;
 mod drift;
 mod errors;
@@ -96,6 +97,7 @@ fn main() {
         cluster_edits::CASES,
         commands::CASES,
         cli::CASES,
+        distribution::CASES,
         doctor::CASES,
         receipts::CASES,
         verdicts::CASES,

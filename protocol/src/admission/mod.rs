@@ -2,6 +2,7 @@
 
 pub mod activity;
 mod convergence;
+pub mod distribution;
 mod layout;
 pub mod preflight;
 pub mod revalidation;
@@ -257,7 +258,9 @@ impl<'a> Judge<'a> {
                 TableFact::Other(other) => (why_no_generation(other), no_generation(target, other)),
             };
             let message = format!("{field}: {name} {found} on {member}");
-            self.findings.push(Rule::B7.blocks(code, message).remedied(remedy));
+            let distributed = target && matches!(fact, TableFact::Other(other) if other.is_distributed());
+            let rule = if distributed { Rule::P4 } else { Rule::B7 };
+            self.findings.push(rule.blocks(code, message).remedied(remedy));
         }
         let identities = facts.iter().map(|&(_, fact)| fact.identity()).collect::<Option<_>>()?;
         let layout = Layout { side, name, inventory: self.inventory, identities };

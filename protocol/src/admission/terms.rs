@@ -4,6 +4,8 @@
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Terms {
+    /// P-5: `distributeBy.table`.
+    pub distribute_by: Option<String>,
     /// P-2: `rows.allowEmptyShards`.
     pub allow_empty_shards: bool,
     /// P-3: `accept.unreplicatedTargets`.

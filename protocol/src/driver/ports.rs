@@ -1,6 +1,7 @@
 //! The small ports behind which every effect lives. Nothing here retries; what is not surely known is `Unknown`.
 
 use crate::admission::activity::ActivityAnswer;
+use crate::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
 use crate::admission::preflight::{PreflightAnswer, PreflightAsk};
 use crate::authority::read::AuthorityRead;
 use crate::authority::refusal::Refusal;
@@ -57,6 +58,14 @@ pub trait Catalog {
     /// N-2, N-3: the writes in flight, each member at its own endpoint. A catalog that does not implement this reports none.
     fn activity(&self) -> impl Future<Output = ActivityAnswer> + Send {
         std::future::ready(ActivityAnswer::default())
+    }
+    /// P-5: where the candidate's rows belong, on each member. The default answers for none, which proves nothing.
+    fn layouts(&self, _ask: &LayoutAsk) -> impl Future<Output = LayoutAnswer> + Send {
+        std::future::ready(LayoutAnswer::default())
+    }
+    /// P-5: runs each scan on its server. The default runs none, which proves nothing.
+    fn misplaced_rows(&self, _scans: &[Scan]) -> impl Future<Output = ScanAnswer> + Send {
+        std::future::ready(ScanAnswer::default())
     }
 }
 

@@ -132,6 +132,8 @@ where
         let next = driver.step(reply, &tick);
         driver.passed().iter().skip(known).copied().for_each(&written);
         reply = match next {
+            Next::Layouts(ask) => Reply::Layouts(ports.catalog.layouts(&ask).await),
+            Next::MisplacedRows(scans) => Reply::MisplacedRows(ports.catalog.misplaced_rows(&scans).await),
             Next::Call(call) => Reply::Input(match call {
                 Call::ReadSlot(key) => Input::Slot(ports.control.read_all(&key).await),
                 Call::Members(ask) => {

@@ -1,5 +1,6 @@
 //! which generation of a table a name points to.
 
+use crate::sql::distributed::Distributed;
 use crate::sql::parse::{Token, fingerprint, parenthesised, table_elements, tokenize};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::TableUuid;
@@ -149,6 +150,24 @@ pub enum NotAGeneration {
     NotInReplicas,
 }
 
+/// P-4: how [`NotAGeneration::Engine`] begins when it names the local table of a Distributed table.
+const DISTRIBUTED_OVER: &str = "Distributed table over ";
+
+impl NotAGeneration {
+    fn of_engine(row: &TableRow) -> Self {
+        Self::Engine(match Distributed::of_engine(&row.engine_full) {
+            Some(Distributed { local, .. }) => {
+                format!("{DISTRIBUTED_OVER}{}.{}", local.database, local.table)
+            }
+            None => row.engine.clone(),
+        })
+    }
+
+    pub(crate) fn is_distributed(&self) -> bool {
+        matches!(self, Self::Engine(kind) if kind.starts_with(DISTRIBUTED_OVER))
+    }
+}
+
 /// [`identify`] for a caller that takes replicated tables only.
 pub fn table_fact(row: &TableRow) -> TableFact {
     if row.engine.starts_with("Replicated") {
@@ -166,7 +185,7 @@ pub fn identify(row: &TableRow) -> TableFact {
 fn generation(row: &TableRow) -> Result<TableFact, NotAGeneration> {
     // SharedMergeTree keeps its data in common with other servers, and no catalog says with which.
     if !row.engine.ends_with("MergeTree") || row.engine.starts_with("Shared") {
-        return Err(NotAGeneration::Engine(row.engine.clone()));
+        return Err(NotAGeneration::of_engine(row));
     }
     let replicated = row.engine.starts_with("Replicated");
     let uuid = TableUuid::parse(&row.uuid).ok_or(NotAGeneration::NoUuid)?;

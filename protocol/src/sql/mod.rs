@@ -1,4 +1,6 @@
 //! Parsing and quoting of ClickHouse SQL.
 
+pub(crate) mod distributed;
 pub(crate) mod parse;
 pub mod quoting;
+pub(crate) mod sharding_key;

@@ -4,7 +4,10 @@
 /// B-3.
 pub const DATABASE: &str = "Create the database as `Atomic` on every replica, or create a new object with the correct `spec.database`.";
 
-/// B-7: a view, a Distributed table.
+/// P-4.
+pub(crate) const DISTRIBUTED_TARGET: &str = "Create a new object whose target is the local table in the message, with a candidate named after it. The Distributed table then reads the new rows.";
+
+/// B-7: a view, for example.
 pub const TARGET_KIND: &str = "Create a new object (specs are immutable) whose target is a Replicated*MergeTree table or does not exist yet.";
 
 /// K27.

@@ -117,6 +117,10 @@ pub enum Rule {
     P2,
     #[strum(serialize = "P-3")]
     P3,
+    #[strum(serialize = "P-4")]
+    P4,
+    #[strum(serialize = "P-5")]
+    P5,
 }
 
 impl Rule {

@@ -14,6 +14,9 @@ pub struct PublicationAdditions {
     /// Further fields of `rows`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub rows: RowAdditions,
+    /// Before publishing, proves that every row of the candidate is on the shard that this table's sharding key selects.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub distribute_by: Option<super::DistributeBy>,
 }
 
 /// Further fields of `spec.rows`.

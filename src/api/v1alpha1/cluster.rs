@@ -176,7 +176,7 @@ pub struct Accept {
 pub enum DependentKind {
     /// A materialized view that reads from or writes to the table.
     MaterializedView,
-    /// A plain view over the table.
+    /// A plain view over the table, or a Distributed table over it.
     View,
     /// A dictionary whose source is the table.
     Dictionary,
@@ -223,7 +223,7 @@ pub struct PublicationClusterStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub facade_root: Option<String>,
-    /// The replicas listed in `system.clusters`, ordered by replica number.
+    /// The replicas listed in `system.clusters`, ordered by shard and replica number.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub members: Vec<MemberStatus>,
@@ -261,7 +261,10 @@ pub struct ClusterError {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberStatus {
-    /// Replica number in `system.clusters`.
+    /// Shard number in `system.clusters`. Absent if the cluster has one shard.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shard: Option<i64>,
+    /// Replica number inside its shard.
     pub replica: i64,
     /// Host name in `system.clusters`.
     #[schemars(length(max = 256))]

@@ -4,6 +4,7 @@ mod access;
 mod additions;
 mod cluster;
 mod common;
+mod distribution;
 mod publication;
 mod publication_status;
 mod rules;
@@ -16,6 +17,7 @@ pub use cluster::{
     PublicationCluster, PublicationClusterSpec, PublicationClusterStatus, Tls,
 };
 pub use common::{ErrorStatus, LocalClusterRef, MESSAGE_BYTES_MAX, SecretRef};
+pub use distribution::DistributeBy;
 pub use publication::{ClusterPublication, ClusterPublicationSpec, ClusterRef, RowExpectation};
 pub use publication_status::{
     AcceptedRetryStatus, ClusterPublicationStatus, GenerationStatus, Outcome, ReplicaStatementStatus,

@@ -81,7 +81,7 @@ pub struct ClusterPublicationStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16))]
     pub replicas_committed: Option<String>,
-    /// State of each replica, ordered by replica number.
+    /// State of each replica, ordered by shard and replica number.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub replicas: Vec<ReplicaStatus>,
@@ -181,7 +181,10 @@ pub struct StatementStatus {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReplicaStatus {
-    /// Replica number.
+    /// Shard number in `system.clusters`. Absent if the cluster has one shard.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shard: Option<i64>,
+    /// Replica number inside its shard.
     pub replica: i64,
     /// Host name in `system.clusters`.
     #[schemars(length(max = 256))]

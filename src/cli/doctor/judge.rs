@@ -117,9 +117,13 @@ pub(super) fn unreadable(what: &str, why: &str) -> Note {
 }
 
 fn members(seen: &Seen) -> Vec<MemberView> {
-    let mut members: Vec<MemberView> = seen.probes.iter().map(member).collect();
-    members.sort_by(|a, b| (a.server.is_none(), &a.member).cmp(&(b.server.is_none(), &b.member)));
-    members
+    let place = |probe: &EndpointProbe| {
+        let own = probe.answer.as_ref().ok()?.view.iter().find(|row| row.is_local)?;
+        Some((own.shard, own.replica))
+    };
+    let mut probes: Vec<&EndpointProbe> = seen.probes.iter().collect();
+    probes.sort_by_key(|probe| (probe.answer.is_err(), place(probe), &probe.label));
+    probes.into_iter().map(member).collect()
 }
 
 fn member(probe: &EndpointProbe) -> MemberView {

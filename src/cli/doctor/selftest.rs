@@ -150,7 +150,7 @@ impl Run<'_> {
             (Ok(()), _) => "acknowledged".to_owned(),
         };
         let sql = self.tables.scratch().mutation(mutation).text().to_owned();
-        self.steps.push(Step { sql, sent_to: self.first.name(), outcome });
+        self.steps.push(Step { sql, sent_to: self.inventory.name_of(self.first), outcome });
         result.map_err(|(level, why)| (level, format!("a statement on the scratch table was {why}")))
     }
 
@@ -228,7 +228,7 @@ impl Run<'_> {
             ScratchStep::Exchange => "EXCHANGE",
             ScratchStep::DropMap | ScratchStep::DropFirst | ScratchStep::DropSecond => "DROP",
         };
-        self.steps.push(Step { sql, sent_to: self.first.name(), outcome: said.clone() });
+        self.steps.push(Step { sql, sent_to: self.inventory.name_of(self.first), outcome: said.clone() });
         result.map(|_| ()).map_err(|(level, _)| (level, format!("{kind}: {said}")))
     }
 
@@ -260,7 +260,7 @@ impl Run<'_> {
                     let codes = self.inventory.members.iter().map(|member| {
                         format!(
                             "{} code {}",
-                            member.name(),
+                            self.inventory.name_of(member),
                             receipt.codes.get(&member.server_uuid).unwrap_or(&0)
                         )
                     });

@@ -19,7 +19,7 @@ use publication_protocol::facade::{
 };
 use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::identity::{RootId, ServerUuid};
-use publication_protocol::inventory::{Inventory, Member};
+use publication_protocol::inventory::Inventory;
 use publication_protocol::loss::accepted;
 use publication_protocol::ports::{AuthorityRead, ReadFailure};
 use publication_protocol::preflight::rights::Grantee;
@@ -88,7 +88,10 @@ fn endpoints(seen: &Seen, servers: &[ServerProbe], told: &mut Told) {
         told.checks.push(check);
     }
     if told.checks.len() == before {
-        let evidence = format!("{} endpoints respond, each from a different server", seen.probes.len());
+        let evidence = match seen.probes.len() {
+            1 => "the endpoint responds".to_owned(),
+            several => format!("{several} endpoints respond, each from a different server"),
+        };
         told.checks.push(plain(Level::Ok, "endpoints", "B-2", evidence, None));
     }
 }
@@ -104,11 +107,8 @@ fn topology(
         return None;
     }
     let inventory = inventory_of(object, servers);
-    let members = servers.len();
     told.judged("topology", "B-1", inventory.clone().err(), || {
-        format!(
-            "every replica reports one shard with the same {members} replicas and internal_replication on"
-        )
+        inventory.as_ref().map(shape).unwrap_or_default()
     });
     let direct = inventory.ok()?;
     match &seen.through {
@@ -120,6 +120,18 @@ fn topology(
         None => told.unchecked.push(CONNECTIONS),
     }
     Some(direct)
+}
+
+fn shape(inventory: &Inventory) -> String {
+    match (inventory.shards().len(), inventory.members.len()) {
+        (_, 1) => "the cluster is one server".to_owned(),
+        (1, members) => format!(
+            "every replica reports one shard with the same {members} replicas and internal_replication on"
+        ),
+        (shards, members) => {
+            format!("every replica reports the same {shards} shards with {members} replicas in all")
+        }
+    }
 }
 
 /// What each server shows of itself, whoever else answers.
@@ -271,10 +283,8 @@ fn bound(read: &AuthorityRead, inventory: &Inventory) -> Vec<Finding> {
         let message = "the control table has no binding row yet. The operator will write it".to_owned();
         return vec![Rule::B5.waits(ErrorCode::AuthorityUnavailable, message)];
     };
-    let name =
-        |server: &ServerUuid| inventory.by_uuid(server).map_or_else(|| server.to_string(), Member::name);
     let stale = read.rows.iter().filter(|(_, row)| row.as_ref().map(|r| r.version) != Some(newest.version));
-    let stale: Vec<String> = stale.map(|(server, _)| name(server)).collect();
+    let stale: Vec<String> = stale.map(|(server, _)| inventory.name_of_server(server)).collect();
     let stale = (!stale.is_empty()).then(|| {
         let message =
             format!("an older version of the control table's binding row was read on {}", stale.join(", "));

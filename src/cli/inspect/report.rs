@@ -4,7 +4,6 @@ use super::Found;
 use super::unknown::{WithoutSlot, bearers};
 use crate::cli::label::Label;
 use publication_protocol::generation::{NotAGeneration, TableFact};
-use publication_protocol::inventory::Member;
 use publication_protocol::ports::MemberAnswer;
 use publication_protocol::queue::{HostResult, QueueView};
 use publication_protocol::record::{Dispatch, Extension, MemberTables, Record};
@@ -186,7 +185,8 @@ fn slot(seen: &Afresh, extension: &Extension) -> Slot {
 
 fn sent(record: &Record, dispatch: &Dispatch, seen: &Afresh) -> Sent {
     let name = |server: &publication_protocol::identity::ServerUuid| {
-        record.payload.inventory.by_uuid(server).map_or_else(|| server.to_string(), Member::name)
+        let inventory = &record.payload.inventory;
+        inventory.by_uuid(server).map_or_else(|| server.to_string(), |member| inventory.name_of(member))
     };
     let view = seen.rows.as_deref().map(|rows| record.queue_view(dispatch, rows));
     let codes = |codes: &BTreeMap<_, u32>| {
@@ -241,7 +241,8 @@ fn fences(seen: &Afresh) -> Vec<Fenced> {
         let queue = own.map(|row| {
             let host = row.host.as_deref().unwrap_or("?");
             let known = row.port.and_then(|port| record.payload.inventory.by_endpoint(host, port));
-            let host = known.map_or_else(|| host.to_owned(), Member::name);
+            let host =
+                known.map_or_else(|| host.to_owned(), |member| record.payload.inventory.name_of(member));
             format!("{} on {host}: {}", row.entry, row.status.as_deref().unwrap_or("no status"))
         });
         Fenced {
@@ -269,7 +270,7 @@ fn members(
         .map(|member| {
             let answer = seen.members.members.iter().find(|a| a.server_uuid == member.server_uuid);
             Seen {
-                member: member.name(),
+                member: inventory.name_of(member),
                 state: match states.get(&member.server_uuid).unwrap_or(&MemberState::Unobserved) {
                     // F: of an operation that is over the tables need not tell anything any more.
                     seen if record.phase.is_final() && *seen != MemberState::Unobserved => {

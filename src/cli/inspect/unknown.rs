@@ -2,7 +2,7 @@
 
 use crate::cli::label::Label;
 use publication_protocol::generation::{NotAGeneration, TableFact};
-use publication_protocol::inventory::member_name;
+use publication_protocol::inventory::row_name;
 use publication_protocol::ports::{MemberAnswer, MembersAnswer};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -25,15 +25,15 @@ pub struct WithoutSlot {
 pub(super) fn bearers(target: &str, answer: &MembersAnswer) -> WithoutSlot {
     let name = |member: &MemberAnswer| {
         let own = member.view.iter().find(|row| row.is_local);
-        own.map_or_else(
-            || member.server_uuid.to_string(),
-            |row| member_name(&row.host, row.port, row.replica),
-        )
+        own.map_or_else(|| member.server_uuid.to_string(), |row| row_name(&member.view, row))
     };
     let what = |member: &MemberAnswer| match member.tables.get(target) {
         _ if member.database_engine.is_none() => "no such database".to_owned(),
         None => Label::NotReported.into(),
         Some(TableFact::Absent) => "absent".to_owned(),
+        Some(TableFact::Generation { identity, .. }) if !identity.is_replicated() => {
+            format!("a table without replication ({})", identity.uuid)
+        }
         Some(TableFact::Generation { identity, .. }) => format!("a replicated table ({})", identity.uuid),
         Some(TableFact::Other(NotAGeneration::Engine(engine))) => format!("a {engine}"),
         Some(TableFact::Other(_)) => Label::NotReplicated.into(),

@@ -1,6 +1,7 @@
 //! From what was read to the report. Pure.
 
 use super::report::{Generation, MemberView, Report, SlotView, StatementView, Verdict};
+use super::shards::{ShardedReport, Shards, host};
 use crate::api::ErrorStatus;
 use crate::cli::note::{Level, Named, Note, grouped};
 use crate::cli::pages::remedy;
@@ -64,6 +65,15 @@ pub fn unreadable(file: String, findings: &[Finding]) -> Seen {
 
 /// Puts everything together.
 pub fn assemble(seen: Seen) -> Report {
+    assemble_sharded(seen).report
+}
+
+pub(super) fn assemble_sharded(seen: Seen) -> ShardedReport {
+    let shards = seen.each.as_ref().or(seen.answer.as_ref()).map(Shards::of).unwrap_or_default();
+    ShardedReport { report: report(seen, &shards), shards }
+}
+
+fn report(seen: Seen, shards: &Shards) -> Report {
     let facts = seen.each.as_ref().or(seen.answer.as_ref());
     let unread = unread(&seen);
     let resolved = resolved(&seen);
@@ -89,7 +99,7 @@ pub fn assemble(seen: Seen) -> Report {
     };
     seen.review.iter().flat_map(|review| &review.findings).for_each(&mut add);
     unread.iter().for_each(&mut add);
-    let members = facts.map(|answer| members(seen.names.as_ref(), answer)).unwrap_or_default();
+    let members = facts.map(|answer| members(seen.names.as_ref(), answer, shards)).unwrap_or_default();
     let spent = findings.iter().any(|note| note.is(ErrorCode::CandidateNameSpent));
     for note in findings.iter_mut().filter(|note| spent && note.is(ErrorCode::CandidateInvalid)) {
         // Under the spent name it would be refused again.
@@ -104,7 +114,7 @@ pub fn assemble(seen: Seen) -> Report {
     if let ([_], Some(names)) = (statements.as_slice(), &seen.names) {
         findings.push(first_publication(names));
     }
-    let named: Vec<Named> = members.iter().map(named).collect();
+    let named: Vec<Named> = members.iter().map(|member| named(member, shards)).collect();
     let findings = grouped(findings, &named);
     let table = |at: usize| seen.tables.as_ref().map(|names| format!("{}.{}", names[0], names[at]));
     Report {
@@ -184,9 +194,9 @@ fn resolved(seen: &Seen) -> Vec<Finding> {
     resolved
 }
 
-fn named(member: &MemberView) -> Named {
+fn named(member: &MemberView, shards: &Shards) -> Named {
     let others = member.server.iter().chain([&member.host]).cloned().collect();
-    Named { name: member.name(), others }
+    Named { name: shards.name_of(member), others }
 }
 
 /// K13: what a statement would wait behind.
@@ -205,9 +215,10 @@ fn first_publication(names: &Names) -> Note {
     Note { remedy: Some(remedy.to_owned()), ..Note::plain(Level::Warn, "B-7", message) }
 }
 
-fn members(names: Option<&Names>, answer: &MembersAnswer) -> Vec<MemberView> {
-    let mut members: Vec<MemberView> = answer.members.iter().map(|member| view(names, member)).collect();
-    members.sort_by(|a, b| (a.replica, &a.host).cmp(&(b.replica, &b.host)));
+fn members(names: Option<&Names>, answer: &MembersAnswer, shards: &Shards) -> Vec<MemberView> {
+    let mut members: Vec<MemberView> =
+        answer.members.iter().map(|member| view(names, member, answer)).collect();
+    members.sort_by_cached_key(|member| (shards.shard_of(member), member.replica, member.host.clone()));
     members.extend(answer.failures.iter().map(|(endpoint, _)| MemberView {
         replica: None,
         host: endpoint.clone(),
@@ -221,18 +232,32 @@ fn members(names: Option<&Names>, answer: &MembersAnswer) -> Vec<MemberView> {
     members
 }
 
-fn view(names: Option<&Names>, member: &MemberAnswer) -> MemberView {
+/// P-1: how many replicas the member's candidate should have: those of its shard, or all if it is shared across shards.
+fn group_size(candidate: &str, member: &MemberAnswer, answer: &MembersAnswer) -> u64 {
+    let shard = |of: &MemberAnswer| of.view.iter().find(|row| row.is_local).map(|row| row.shard);
+    let table = |of: &MemberAnswer| of.tables.get(candidate)?.identity().cloned();
+    let own = table(member);
+    let shared = |other: &MemberAnswer| {
+        shard(other) != shard(member)
+            && own.as_ref().zip(table(other)).is_some_and(|(a, b)| a.replicates_with(&b))
+    };
+    let everywhere = shard(member).is_none() || answer.members.iter().any(shared);
+    member.view.iter().filter(|row| everywhere || Some(row.shard) == shard(member)).count() as u64
+}
+
+fn view(names: Option<&Names>, member: &MemberAnswer, answer: &MembersAnswer) -> MemberView {
     let own: Option<&ClusterRow> = member.view.iter().find(|row| row.is_local);
     let at =
         |name: fn(&Names) -> &String| names.and_then(|names| member.tables.get(name(names))).map(generation);
     let candidate = at(|names| &names.candidate);
+    let replicas = group_size(names.map_or("", |names| &names.candidate), member, answer);
     let health = match &member.health {
-        Some(health) => unhealthy(health, member.view.len() as u64).unwrap_or_else(|| "healthy".to_owned()),
+        Some(health) => unhealthy(health, replicas).unwrap_or_else(|| "healthy".to_owned()),
         None => "-".to_owned(),
     };
     MemberView {
         replica: own.map(|row| row.replica),
-        host: own.map_or_else(|| member.server_uuid.to_string(), |row| format!("{}:{}", row.host, row.port)),
+        host: own.map_or_else(|| member.server_uuid.to_string(), host),
         server: Some(member.server_uuid.to_string()),
         version: Some(member.server_version.clone()),
         target: at(|names| &names.target),

@@ -152,6 +152,9 @@ async fn members(
         }
     };
     judge(client, &intent, terms, &connection, seen).await;
+    if let Some(bound) = seen.review.as_ref().and_then(|review| review.bound.as_ref()) {
+        seen.notes.extend(super::distribution::notes(&names, terms, bound, &catalog).await);
+    }
     if let Some(answer) = seen.answer.take() {
         keep(seen, &catalog, &ask, answer).await;
     }

@@ -1,17 +1,19 @@
 //! `publication-operator plan -f FILE`: what an admission would say, and the statements that would run. Reads only.
 
 pub mod assemble;
+mod distribution;
 mod gather;
 pub mod manifest;
 pub mod report;
 pub mod screen;
+mod shards;
 
 use super::access::{Access, stated};
 use super::output::{Format, could_not_tell, tell};
-use assemble::{assemble, unreadable};
+use assemble::{assemble_sharded, unreadable};
 use clap::{Args as ClapArgs, ValueHint};
 use kube::Client;
-use report::Report;
+use shards::ShardedReport;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -35,17 +37,17 @@ pub struct Args {
 /// Prints the report; the exit code says admissible (0), blocked (1), waiting (2), could not tell (3).
 pub(super) fn main(args: &Args) -> ExitCode {
     let told = report(args).and_then(|report| {
-        tell(&report, args.output, screen::table)?;
-        Ok(report.verdict.exit_code())
+        tell(&report, args.output, |all| screen::sharded_table(&all.report, &all.shards))?;
+        Ok(report.report.verdict.exit_code())
     });
     told.map_or_else(|error| could_not_tell(&error), ExitCode::from)
 }
 
-fn report(args: &Args) -> Result<Report, Box<dyn std::error::Error>> {
+fn report(args: &Args) -> Result<ShardedReport, Box<dyn std::error::Error>> {
     let text = read(&args.filename).map_err(|e| format!("{}: {e}", shown(&args.filename)))?;
     let mut object = match manifest::parse_extended(&text) {
         Ok(object) => object,
-        Err(findings) => return Ok(assemble(unreadable(shown(&args.filename), &findings))),
+        Err(findings) => return Ok(assemble_sharded(unreadable(shown(&args.filename), &findings))),
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     Ok(runtime.block_on(async {
@@ -54,7 +56,7 @@ fn report(args: &Args) -> Result<Report, Box<dyn std::error::Error>> {
         object.metadata.namespace =
             given.or_else(|| config.as_ref().ok().map(|c| c.default_namespace.clone()));
         let client = config.and_then(|config| Ok(Client::try_from(config)?)).map_err(|why| why.to_string());
-        assemble(gather::gather(client.as_ref().map_err(String::as_str), object).await)
+        assemble_sharded(gather::gather(client.as_ref().map_err(String::as_str), object).await)
     }))
 }
 

@@ -46,7 +46,7 @@ pub struct Generation {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberView {
-    /// Replica number; none = not told.
+    /// Replica number inside its shard; none = not told.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replica: Option<u32>,
     /// Host and native port as in `system.clusters`, or the endpoint of one that did not answer.
@@ -71,7 +71,7 @@ pub struct MemberView {
 }
 
 impl MemberView {
-    /// How it is named to people, here and in every message.
+    /// How it is named to people on a cluster of one shard.
     pub fn name(&self) -> String {
         match self.replica {
             Some(replica) => format!("{} (replica {replica})", self.host),
@@ -139,7 +139,7 @@ pub struct Report {
     /// The slot.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub slot: Option<SlotView>,
-    /// By replica number.
+    /// By shard and replica number.
     pub members: Vec<MemberView>,
     /// Heaviest first; what is alike on several members is one.
     pub findings: Vec<Note>,

@@ -1,14 +1,19 @@
 //! The report for people.
 
 use super::report::{Generation, MemberView, Report, SlotView, Verdict};
+use super::shards::Shards;
 use crate::cli::output::columns;
 use publication_protocol::identity::Action;
 
 const WIDTH: usize = 110;
 const UUID_SHOWN: usize = 8;
 
-/// The whole screen.
+/// The whole screen, for a cluster of one shard.
 pub fn table(report: &Report) -> String {
+    sharded_table(report, &Shards::default())
+}
+
+pub(super) fn sharded_table(report: &Report, shards: &Shards) -> String {
     let mut out = String::new();
     let mut line = |text: String| {
         out.push_str(text.trim_end());
@@ -34,7 +39,7 @@ pub fn table(report: &Report) -> String {
         line(
             "\nReplicas (tables as UUID / definition digest; rows and health are the candidate's)".to_owned(),
         );
-        line(columns("  ", &member_rows(&report.members)));
+        line(columns("  ", &member_rows(&report.members, shards)));
     }
     line("\nFindings".to_owned());
     if report.findings.is_empty() {
@@ -89,11 +94,11 @@ fn slot_line(slot: &SlotView) -> String {
     }
 }
 
-fn member_rows(members: &[MemberView]) -> Vec<[String; 6]> {
+fn member_rows(members: &[MemberView], shards: &Shards) -> Vec<[String; 6]> {
     let heading = ["REPLICA", "VERSION", "TARGET", "CANDIDATE", "ROWS", "HEALTH"];
     let row = |member: &MemberView| {
         [
-            member.name(),
+            shards.name_of(member),
             member.version.clone().unwrap_or_else(dash),
             generation(member.target.as_ref()),
             generation(member.candidate.as_ref()),

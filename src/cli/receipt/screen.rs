@@ -3,6 +3,7 @@
 use super::report::{Report, Verdict};
 use crate::cli::output::{columns, wrapped};
 use k8s_openapi::jiff::Timestamp;
+use publication_protocol::inventory::Inventory;
 use publication_protocol::phase::Phase;
 use publication_protocol::receipt::{Account, Document, Identity, Look, Observed, Sent};
 
@@ -52,7 +53,13 @@ fn statements(account: &Account) -> Vec<[String; 6]> {
     let row = |sent: &Sent| {
         let codes = sent.result.as_ref().map(|result| match result.folded {
             Some(_) => "digest only".to_owned(),
-            None => result.codes.values().map(u32::to_string).collect::<Vec<_>>().join(" "),
+            None => {
+                // In the order of the replicas. A Rebound verdict may have removed a server since, and that comes last.
+                let place = |server| account.members.iter().position(|member| member.server_uuid == server);
+                let mut codes: Vec<_> = result.codes.iter().collect();
+                codes.sort_by_key(|(server, _)| place((*server).clone()).unwrap_or(usize::MAX));
+                codes.iter().map(|(_, code)| code.to_string()).collect::<Vec<_>>().join(" ")
+            }
         });
         [
             sent.epoch.to_string(),
@@ -71,12 +78,12 @@ fn members(document: &Document, observed: &Observed) -> Vec<[String; 5]> {
     let uuid = |identity: &Option<Identity>| {
         identity.as_ref().map_or_else(|| "-".to_owned(), |identity| identity.uuid.to_string())
     };
+    let account = &document.account;
+    let inventory = Inventory { cluster: account.names.cluster.clone(), members: account.members.clone() };
     let row = |seen: &publication_protocol::receipt::SeenMember| {
-        let member = document.account.members.iter().find(|m| m.server_uuid == seen.server_uuid);
         let version = document.server_versions.get(&seen.server_uuid);
         [
-            member
-                .map_or_else(|| seen.server_uuid.to_string(), publication_protocol::inventory::Member::name),
+            inventory.name_of_server(&seen.server_uuid),
             seen.state.clone(),
             uuid(&seen.before),
             uuid(&seen.after),

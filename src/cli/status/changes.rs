@@ -1,6 +1,6 @@
 //! What happens while a publication is watched, a line for each change, as the demo tells it.
 
-use super::screen::{error_part, stuck, stuck_part};
+use super::screen::{error_part, place, stuck, stuck_part};
 use super::view::View;
 use crate::api::ReplicaStatus;
 use std::time::Duration;
@@ -61,13 +61,15 @@ pub fn seconds(duration: Duration) -> String {
 fn members(before: &[ReplicaStatus], now: &[ReplicaStatus]) -> Vec<String> {
     let said = |replica: &ReplicaStatus| (replica.state.clone(), replica.statement.clone());
     let changed = now.iter().filter(|replica| {
-        let old = before.iter().find(|old| old.replica == replica.replica);
+        let old = before.iter().find(|old| (old.shard, old.replica) == (replica.shard, replica.replica));
         old.map(said) != Some(said(replica))
     });
+    // Commas separate the replicas here.
+    let short = |replica: &ReplicaStatus| place(replica).replace(',', "");
     let mut words: Vec<String> = changed
         .map(|replica| match &replica.statement {
-            Some(statement) => format!("replica {} {} {statement}", replica.replica, replica.state),
-            None => format!("replica {} {}", replica.replica, replica.state),
+            Some(statement) => format!("{} {} {statement}", short(replica), replica.state),
+            None => format!("{} {}", short(replica), replica.state),
         })
         .collect();
     if words.len() > MEMBERS_SHOWN {

@@ -95,11 +95,17 @@ fn time(time: Option<&Time>) -> Option<String> {
     time.map(|time| time.0.to_string())
 }
 
+/// `shard 2, replica 1`, or `replica 1` on a cluster of one shard.
+pub(super) fn place(replica: &ReplicaStatus) -> String {
+    let shard = replica.shard.map(|shard| format!("shard {shard}, ")).unwrap_or_default();
+    format!("{shard}replica {}", replica.replica)
+}
+
 fn replica_rows(replicas: &[ReplicaStatus]) -> Vec<[String; 5]> {
     let heading = ["REPLICA", "STATE", "STATEMENT", "CODE", "MESSAGE"];
     let row = |replica: &ReplicaStatus| {
         [
-            format!("{}:{} (replica {})", replica.host, replica.port, replica.replica),
+            format!("{}:{} ({})", replica.host, replica.port, place(replica)),
             replica.state.clone(),
             replica.statement.clone().unwrap_or_else(|| "-".to_owned()),
             replica.exception_code.map_or_else(|| "-".to_owned(), |code| code.to_string()),

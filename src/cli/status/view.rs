@@ -37,7 +37,7 @@ pub struct View {
     /// As `2/2`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replicas_committed: Option<String>,
-    /// By replica number.
+    /// By shard and replica number.
     pub replicas: Vec<ReplicaStatus>,
     /// The publishing statement.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -2,6 +2,7 @@
 
 mod activity;
 pub mod checkup;
+mod distribution;
 mod members;
 mod preflight;
 pub mod probe;
@@ -16,6 +17,7 @@ use futures::future::{join_all, try_join_all};
 use futures::try_join;
 use members::answers;
 use publication_protocol::activity::ActivityAnswer;
+use publication_protocol::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
 use publication_protocol::generation::TableFact;
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::ports::{Catalog, MemberAnswer, MembersAnswer, MembersAsk, ReadFailure, Scope};
@@ -217,6 +219,14 @@ impl Catalog for MemberCatalog {
 
     async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
         self.read_preflight(ask).await
+    }
+
+    async fn layouts(&self, ask: &LayoutAsk) -> LayoutAnswer {
+        distribution::layouts(&self.connection, ask).await
+    }
+
+    async fn misplaced_rows(&self, scans: &[Scan]) -> ScanAnswer {
+        distribution::scans(&self.connection, scans).await
     }
 
     async fn activity(&self) -> ActivityAnswer {

@@ -13,11 +13,13 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 mod activity;
+mod distribution;
 mod entries;
 mod preflight;
 mod scratch;
 
 pub(super) use activity::activity;
+pub(super) use distribution::{layout, misplaced_rows};
 pub(super) use preflight::{catalogs, definitions_with_tables};
 
 pub use entries::{all_ours, bootstraps, queue};

@@ -26,11 +26,11 @@ pub(in crate::clickhouse) fn definitions_with_tables(ask: &PreflightAsk) -> Inne
     ))
 }
 
-/// Views and dictionaries, of any database, whose text may name the target or a name that begins like it, or is not shown. The
+/// Views, dictionaries and Distributed tables, of any database, whose text may name the target or a name that begins like it, or is not shown. The
 /// condition only spares the answer texts that cannot; whether a text refers to a name is told by its tokens. And every
 /// facade, which a probe of the cluster may not have been allowed to see (B-5).
 pub fn definitions(target: &str) -> Inner {
-    let kinds = "(engine LIKE '%View' OR engine = 'Dictionary')";
+    let kinds = "(engine LIKE '%View' OR engine IN ('Dictionary', 'Distributed'))";
     let part = plain_part(target);
     let names = if part.is_empty() {
         String::new()

@@ -49,7 +49,9 @@ async fn probe_all(
     let probes = probe(&connection).await;
     let answered_ms = now().boot_ms;
     observed.members = probes.iter().map(member).collect();
-    observed.members.sort_by(|a, b| (a.replica, &a.host, a.port).cmp(&(b.replica, &b.host, b.port)));
+    observed
+        .members
+        .sort_by(|a, b| (a.shard, a.replica, &a.host, a.port).cmp(&(b.shard, b.replica, &b.host, b.port)));
     let servers = answers(probes)?;
     let inventory = inventory_of(cluster, &servers)?;
     let through_a_replica = MemberCatalog::new(Arc::clone(&connection)).members(&reach(cluster)).await;
@@ -87,6 +89,9 @@ fn member(probe: &EndpointProbe) -> MemberStatus {
     };
     let own = server.view.iter().find(|row| row.is_local);
     MemberStatus {
+        shard: own
+            .filter(|own| server.view.iter().any(|row| row.shard != own.shard))
+            .map(|own| own.shard.into()),
         replica: own.map_or(0, |row| row.replica.into()),
         host: cut(own.map_or(probe.label.as_str(), |row| &row.host), HOST_BYTES_MAX),
         port: own.map_or_else(|| server.tcp_port.into(), |row| row.port.into()),

@@ -14,10 +14,25 @@ enum Readable {
     Always,
 }
 
-struct Column {
-    name: String,
-    data_type: String,
+pub(in crate::admission) struct Column {
+    pub(in crate::admission) name: String,
+    pub(in crate::admission) data_type: String,
+    /// Neither ALIAS nor EPHEMERAL.
+    pub(in crate::admission) stored: bool,
     readable: Readable,
+}
+
+impl Column {
+    pub(super) fn is_readable(&self) -> bool {
+        self.readable != Readable::Never
+    }
+}
+
+/// The columns in a table's CREATE statement; `None` if it shows none.
+pub(in crate::admission) fn columns_of(create_query: &str) -> Option<Vec<Column>> {
+    let columns: Vec<Column> =
+        split_list(&table_elements(create_query)?).into_iter().filter_map(column).collect();
+    (!columns.is_empty()).then_some(columns)
 }
 
 /// The target's columns that the candidate lacks, gives another type, or hides; `None` when there are no two tables to compare.
@@ -25,9 +40,7 @@ pub(super) fn lost(names: &Names, facts: &MemberFacts) -> Option<Vec<String>> {
     let of = |table: &String| -> Option<Vec<Column>> {
         let found =
             facts.definitions.iter().find(|d| d.name.database == names.database && d.name.table == *table)?;
-        let columns: Vec<Column> =
-            split_list(&table_elements(&found.create_query)?).into_iter().filter_map(column).collect();
-        (!columns.is_empty()).then_some(columns)
+        columns_of(&found.create_query)
     };
     let (target, candidate) = (of(&names.target)?, of(&names.candidate)?);
     let kept = |old: &Column| {
@@ -55,5 +68,6 @@ fn column(element: &[Token]) -> Option<Column> {
         Some(kind) if kind.is_word("MATERIALIZED") || kind.is_word("ALIAS") => Readable::ByName,
         _ => Readable::Always,
     };
-    Some(Column { name: name.clone(), data_type: fingerprint(data_type), readable })
+    let stored = readable != Readable::Never && !clauses.first().is_some_and(|kind| kind.is_word("ALIAS"));
+    Some(Column { name: name.clone(), data_type: fingerprint(data_type), stored, readable })
 }

@@ -8,6 +8,7 @@
 //! candidate's (to retire the predecessor, or to publish where there is no target).
 
 use super::{Definition, DependentKind, MemberFacts, columns};
+use crate::sql::distributed;
 use crate::sql::parse::{TableName, Token, parenthesised, tokenize};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -124,8 +125,8 @@ fn of_definitions<'a>(
     let refused = table.table == names.candidate && facts.limits.checks_references;
     // A view under the name itself is no dependent: its kind is refused.
     let others = facts.definitions.iter().filter(|definition| definition.name != *table);
-    // Target and candidate are listed for their columns only.
-    let others = others.filter(|definition| !definition.engine.ends_with("MergeTree"));
+    // Target and candidate are listed for their columns only, and Distributed tables are judged by P-4.
+    let others = others.filter(|its| !its.engine.ends_with("MergeTree") && its.engine != distributed::ENGINE);
     let lost = if table.table == names.target { columns::lost(names, facts) } else { None };
     let defined = others.flat_map(move |definition| {
         let loads = loading(&table.table, facts).any(|dependent| dependent == definition.name);

@@ -155,7 +155,7 @@ pub struct MemberFacts {
     pub server_uuid: ServerUuid,
     /// `version()`.
     pub server_version: String,
-    /// Views and dictionaries whose text may name target or candidate, and those two tables themselves (N-5).
+    /// Views, dictionaries and Distributed tables whose text may name target or candidate, and those two tables themselves (N-5).
     pub definitions: Vec<Definition>,
     /// Dictionaries without a CREATE.
     pub configured: Vec<ConfiguredDictionary>,

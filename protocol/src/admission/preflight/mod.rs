@@ -1,8 +1,9 @@
 //! B-4, B-7, B-9, K04, K08, K17, K19, K21: what an admitted operation would run into later, judged before the slot is
 //! taken. A pure judgement over facts of every member.
 
-mod columns;
+pub(super) mod columns;
 mod dependents;
+mod distributed;
 mod facts;
 mod grants;
 mod groups;

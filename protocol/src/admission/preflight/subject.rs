@@ -116,6 +116,7 @@ impl Subject {
             .filter_map(|m| Some((self.inventory.name_of(m), its(m)?)))
             .collect();
         findings.extend(dependents::findings(names, &accepted.dependents, &members));
+        findings.extend(super::distributed::findings(names, &accepted.dependents, &members));
         for (member, facts) in &members {
             findings.extend(grants::missing(names, self.replaces, &to, facts, member));
             if self.candidate.is_some() {

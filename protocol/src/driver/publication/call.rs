@@ -1,6 +1,7 @@
 //! What the driver asks its shell for, and what it is given: one call, one input.
 
 use super::Report;
+use crate::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
 use crate::admission::preflight::{PreflightAnswer, PreflightAsk};
 use crate::authority::read::AuthorityRead;
 use crate::authority::{DispatchPermit, Mutation, MutationAnswer, Now};
@@ -69,12 +70,16 @@ pub enum Input {
 /// What the driver asks its own shell for. Programs match [`Call`] exhaustively, so a later call is a variant of this.
 #[derive(Debug)]
 pub(crate) enum Next {
+    Layouts(LayoutAsk),
+    MisplacedRows(Vec<Scan>),
     Call(Call),
 }
 
 /// The result of the last [`Next`].
 #[derive(Debug)]
 pub(crate) enum Reply {
+    Layouts(LayoutAnswer),
+    MisplacedRows(ScanAnswer),
     Input(Input),
 }
 

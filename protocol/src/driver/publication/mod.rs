@@ -9,6 +9,7 @@ mod again;
 mod authority_read;
 mod call;
 mod conclusion;
+mod distribution;
 mod drop_retry;
 mod explain;
 mod first_look;
@@ -78,6 +79,8 @@ enum State {
     ReadingSlot,
     /// Admission before the slot is taken.
     Admitting(Option<Slot>),
+    /// P-5.
+    Distribution(Box<distribution::Step>),
     /// Admitted so far: what would stand in the way later (B-9).
     Preflighting(Option<Slot>, Admitted),
     /// Nothing is admitted in this pass, and the object does not remember both tables yet.
@@ -214,6 +217,7 @@ impl Driver {
     pub fn next(&mut self, input: Input, tick: &Tick) -> Call {
         match self.step(Reply::Input(input), tick) {
             Next::Call(call) => call,
+            _ => self.finished(End::Halted, vec![invariant()], Requeue::Never),
         }
     }
 
@@ -221,6 +225,8 @@ impl Driver {
     pub(crate) fn step(&mut self, reply: Reply, tick: &Tick) -> Next {
         let state = std::mem::replace(&mut self.state, State::Done);
         match reply {
+            Reply::Layouts(answer) => self.layouts_read(state, &answer, tick),
+            Reply::MisplacedRows(answer) => self.rows_scanned(state, &answer, tick),
             Reply::Input(input) => self.take(state, input, tick),
         }
     }

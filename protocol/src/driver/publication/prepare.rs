@@ -179,6 +179,10 @@ impl Driver {
         if let Some(older) = self.intent.behind.clone() {
             return self.hold(Held::Behind(older), tick);
         }
+        self.prove_distribution(slot, bound)
+    }
+
+    pub(super) fn preflight(&mut self, slot: Option<Slot>, bound: Admitted) -> Next {
         let ask = Subject::of_admitted(&bound).ask(&self.intent.names);
         self.state = State::Preflighting(slot, bound);
         Call::Preflight(ask).into()
@@ -289,7 +293,7 @@ impl Driver {
         let against = self.judge_activity(answer).into_iter().next();
         let declared = self.intent.declared_internal_replication;
         match revalidate_with(&slot.record, &self.extension, declared, &self.terms, answer).and(against) {
-            Revalidation::Holds => self.read_slot(State::RevalidatingSlot(slot)),
+            Revalidation::Holds => self.confirm_distribution(slot),
             Revalidation::Changed(finding) => self.release(&slot, Some(finding), tick),
             Revalidation::Unreadable(finding) => self.give_up(finding, tick),
         }
@@ -332,7 +336,7 @@ impl Driver {
         self.swap(slot, next, After::Dispatch, tick)
     }
 
-    fn release(&mut self, slot: &Slot, why: Option<Finding>, tick: &Tick) -> Next {
+    pub(super) fn release(&mut self, slot: &Slot, why: Option<Finding>, tick: &Tick) -> Next {
         match release(slot, tick.now) {
             Some(record) => self.swap(slot, record, After::Released(why), tick),
             None => self.halt(),

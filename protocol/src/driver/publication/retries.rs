@@ -2,6 +2,7 @@
 
 use crate::authority::refusal::Refusal;
 use crate::record::{Extension, Record};
+use crate::types::canonical::Digest;
 use crate::types::finding::Finding;
 
 type Written = (Record, Extension);
@@ -15,6 +16,8 @@ pub struct Retries {
     /// N-6: a refused statement that the record still waits for. Whatever refused it (a query limit, a changed password)
     /// often refuses the next reads and writes too, so this has to outlive the pass.
     pub(super) refused: Option<(Refusal, Finding)>,
+    /// P-5: the version of the candidate and its sharding key whose rows were all on the right shard.
+    pub(super) distribution_proved: Option<Digest>,
     /// N-6: statements refused in a row.
     pub(super) refusals: u32,
     /// C-10: a PREPARED write that got no response, and the version that it would replace (none for an INSERT).

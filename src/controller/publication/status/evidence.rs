@@ -104,6 +104,7 @@ fn replicas(
             })
         });
         ReplicaStatus {
+            shard: record.payload.inventory.is_sharded().then_some(member.shard.into()),
             replica: member.replica.into(),
             host: cut(&member.host, MESSAGE_BYTES_MAX),
             port: member.port.into(),

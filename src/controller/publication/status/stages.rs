@@ -11,7 +11,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{End, Held};
 use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::inventory::member_name;
+use publication_protocol::inventory::member_label;
 use publication_protocol::phase::Phase;
 use publication_protocol::queue::QueueView;
 use publication_protocol::record::Record;
@@ -313,7 +313,8 @@ fn outcomes(record: &Record, facts: &Facts<'_>, room: Room) -> String {
     }
     let one = |m: &publication_protocol::inventory::Member| {
         let state = states.get(&m.server_uuid).unwrap_or(&MemberState::Unobserved);
-        format!("{} {}", member_name(&cut(&m.host, room.host), m.port, m.replica), state.as_str())
+        let shard = record.payload.inventory.is_sharded().then_some(m.shard);
+        format!("{} {}", member_label(&cut(&m.host, room.host), m.port, shard, m.replica), state.as_str())
     };
     let all: Vec<String> = record.payload.inventory.members.iter().map(one).collect();
     let all: Vec<&str> = all.iter().map(String::as_str).collect();

@@ -1,0 +1,238 @@
+//! P-5: `distributeBy` proves that each row of the candidate is on the shard where a Distributed table would have put it.
+//!
+//! [`Distribution::of`] judges the definitions and says what to scan, and [`Distribution::judge`] judges the scans.
+
+mod facts;
+
+pub use crate::sql::sharding_key::ShardingKey;
+pub use facts::{Layout, LayoutAnswer, LayoutAsk, Scan, ScanAnswer, Scanned};
+
+use crate::admission::preflight::columns::{Column, columns_of};
+use crate::admission::{Terms, read_failure, read_failures};
+use crate::observation::failure::{ReadFailure, Silence};
+use crate::observation::inventory::{Inventory, Member};
+use crate::sql::distributed::Distributed;
+use crate::sql::parse::TableName;
+use crate::types::canonical::{Canonical, Digest};
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::Names;
+use crate::types::remedies::SAME_VIEW;
+use crate::types::rule::Rule;
+
+const FIX_TABLE: &str = "Create that Distributed table over the target on every replica, with a supported sharding key (docs/guides/shards.md), or create a new object with another `spec.distributeBy`.";
+const FIX_COLUMN: &str = "Give the candidate the columns of the sharding key as stored columns, with the types that the Distributed table has.";
+const FIX_ROWS: &str = "Empty the candidate on every shard, and load it through a Distributed table that has the same cluster and sharding key.";
+const GRANT: &str = "distributeBy reads system.parts and system.macros. Run the statements that `publication-operator grants` prints.";
+const TOO_SLOW: &str = "The operator retries. If the scan never ends in time, publish with a new object that has no `spec.distributeBy`.";
+
+/// The Distributed engine accepts no other type of key.
+const KEY_TYPES: [&str; 9] =
+    ["Bool", "Int8", "Int16", "Int32", "Int64", "UInt8", "UInt16", "UInt32", "UInt64"];
+const TIMEOUT_EXCEEDED: u32 = 159;
+
+/// What to read, if the publication asks for the proof.
+pub fn ask(names: &Names, terms: &Terms) -> Option<LayoutAsk> {
+    Some(LayoutAsk {
+        cluster: names.cluster.clone(),
+        database: names.database.clone(),
+        distributed: terms.distribute_by.clone()?,
+        candidate: names.candidate.clone(),
+    })
+}
+
+/// Where the candidate's rows belong.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Distribution {
+    distributed: String,
+    /// Each with the name of its replica.
+    scans: Vec<(String, Scan)>,
+    version: Digest,
+}
+
+impl Distribution {
+    /// Judges the Distributed table and the candidate's columns on every member.
+    ///
+    /// # Errors
+    /// The first finding against them.
+    pub fn of(
+        names: &Names,
+        ask: &LayoutAsk,
+        inventory: &Inventory,
+        answer: &LayoutAnswer,
+    ) -> Result<Self, Finding> {
+        if let Some(unread) = read_failures(&answer.failures) {
+            let denied = answer.failures.iter().any(|(_, failure)| *failure == ReadFailure::AccessDenied);
+            return Err(if denied { unread.remedied(GRANT) } else { unread });
+        }
+        let mut members = Vec::new();
+        for member in &inventory.members {
+            let name = inventory.name_of(member);
+            let layout = answer.members.get(&member.server_uuid);
+            let layout = layout.ok_or_else(|| read_failure(&name, ReadFailure::Unavailable))?;
+            let key = key_on(names, &ask.distributed, layout, &name)?;
+            members.push(Seen { member, name, layout, key });
+        }
+        agree(&ask.distributed, &members)?;
+
+        let mut version = Canonical::new("distribution/v1");
+        let mut scans = Vec::new();
+        // The replicas of a shard have converged (B-8), so the first stands for all.
+        for shard in members.chunk_by(|a, b| a.member.shard == b.member.shard) {
+            let Seen { name, layout, .. } = &shard[0];
+            let scan = shard[0].scan(names)?;
+            let contents = (layout.tables.get(&names.candidate), &layout.versions);
+            version = version.text(&format!("{scan:?}{contents:?}"));
+            scans.push((name.clone(), scan));
+        }
+        Ok(Self { distributed: ask.distributed.clone(), scans, version: version.digest() })
+    }
+
+    /// One for each shard.
+    pub fn scans(&self) -> Vec<Scan> {
+        self.scans.iter().map(|(_, scan)| scan.clone()).collect()
+    }
+
+    /// Covers everything that the scans depend on: the key, the weights, and the candidate with its contents. It is only
+    /// compared within one process.
+    pub(crate) fn version(&self) -> Digest {
+        self.version
+    }
+
+    /// One finding for each shard that was not proved right, worst first.
+    pub fn judge(&self, answer: &ScanAnswer) -> Vec<Finding> {
+        let of = |(member, scan): &(String, Scan)| match answer
+            .get(&scan.server)
+            .unwrap_or(&Err(ReadFailure::Unavailable))
+        {
+            Ok(scanned) => self.misplaced(member, scanned),
+            Err(failure) => Some(unscanned(member, *failure)),
+        };
+        let mut findings: Vec<Finding> = self.scans.iter().filter_map(of).collect();
+        findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
+        findings
+    }
+
+    fn misplaced(&self, member: &str, scanned: &Scanned) -> Option<Finding> {
+        let Scanned { key_type, rows, misplaced } = scanned;
+        if !KEY_TYPES.contains(&key_type.as_str()) {
+            let what = format!("has a sharding key of type {key_type}, not an integer of up to 64 bits,");
+            return Some(unusable(&self.distributed, &what, member));
+        }
+        (*misplaced > 0).then(|| {
+            let message = format!(
+                "distributeBy: {misplaced} of {rows} rows of the candidate on {member} belong to another shard, by the sharding key of {}",
+                self.distributed
+            );
+            Rule::P5.blocks(ErrorCode::CandidateInvalid, message).remedied(FIX_ROWS)
+        })
+    }
+}
+
+struct Seen<'a> {
+    member: &'a Member,
+    name: String,
+    layout: &'a Layout,
+    key: ShardingKey,
+}
+
+impl Seen<'_> {
+    /// Each shard has as many remainders as its weight, in the order of the shards.
+    fn scan(&self, names: &Names) -> Result<Scan, Finding> {
+        let (weights, shard) = (&self.layout.weights, self.member.shard);
+        let up_to = |last: u32| weights.range(..=last).map(|(_, weight)| u64::from(*weight)).sum::<u64>();
+        let (end, total_weight) = (up_to(shard), up_to(u32::MAX));
+        let Some(own) = weights.get(&shard).filter(|_| total_weight > 0) else {
+            let message = format!("distributeBy: system.clusters on {} gives no shard a weight", self.name);
+            return Err(Rule::P5.blocks(ErrorCode::TargetInvalid, message).remedied(SAME_VIEW));
+        };
+        Ok(Scan {
+            server: self.member.server_uuid.clone(),
+            table: TableName { database: names.database.clone(), table: names.candidate.clone() },
+            key: self.key.clone(),
+            total_weight,
+            remainders: end - u64::from(*own)..end,
+        })
+    }
+}
+
+/// A reader may use the Distributed table of any member, so all of them must select the same shard.
+fn agree(distributed: &str, members: &[Seen<'_>]) -> Result<(), Finding> {
+    let Some((first, others)) = members.split_first() else { return Ok(()) };
+    if let Some(other) = others.iter().find(|other| other.key != first.key) {
+        let what = format!("has one sharding key on {} and another", first.name);
+        return Err(unusable(distributed, &what, &other.name));
+    }
+    if let Some(other) = others.iter().find(|other| other.layout.weights != first.layout.weights) {
+        let message =
+            format!("distributeBy: the shards have other weights on {} than on {}", other.name, first.name);
+        return Err(Rule::P5.blocks(ErrorCode::TargetInvalid, message).remedied(SAME_VIEW));
+    }
+    Ok(())
+}
+
+/// The sharding key, if this member's table is a Distributed table over the target and the candidate has the key's columns.
+fn key_on(names: &Names, distributed: &str, layout: &Layout, member: &str) -> Result<ShardingKey, Finding> {
+    let refuse = |what: &str| unusable(distributed, what, member);
+    let (_, create) = layout.tables.get(distributed).ok_or_else(|| refuse("is missing"))?;
+    let Distributed { cluster, local, key } =
+        Distributed::of_create(create).ok_or_else(|| refuse("is not a Distributed table"))?;
+    if (&local.database, &local.table) != (&names.database, &names.target) {
+        return Err(refuse(&format!("is over {}.{}, not over the target,", local.database, local.table)));
+    }
+    let cluster =
+        layout.macros.iter().fold(cluster, |text, (name, value)| text.replace(&format!("{{{name}}}"), value));
+    if cluster != names.cluster {
+        return Err(refuse(&format!("uses the cluster {cluster}, not {},", names.cluster)));
+    }
+    let key = key.ok_or_else(|| refuse("has no sharding key"))?;
+    let key = ShardingKey::parse(&key).map_err(|why| refuse(&format!("has a sharding key that {why},")))?;
+
+    let candidate = layout.tables.get(&names.candidate).and_then(|(_, create)| columns_of(create));
+    let (candidate, own) = (candidate.unwrap_or_default(), columns_of(create).unwrap_or_default());
+    for name in key.columns() {
+        // Another type hashes differently. An ALIAS is more of the author's SQL, which the operator's user would evaluate.
+        let stored = |columns: &[Column]| {
+            columns
+                .iter()
+                .find(|column| column.name == *name && column.stored)
+                .map(|column| column.data_type.clone())
+        };
+        let wanted = stored(&own)
+            .ok_or_else(|| refuse(&format!("has a sharding key whose {name} is not a stored column")))?;
+        if stored(&candidate) != Some(wanted) {
+            let message = format!(
+                "distributeBy: the candidate on {member} does not store column {name} with the type that it has in {distributed}"
+            );
+            return Err(Rule::P5.blocks(ErrorCode::CandidateInvalid, message).remedied(FIX_COLUMN));
+        }
+    }
+    Ok(key)
+}
+
+fn unusable(distributed: &str, what: &str, member: &str) -> Finding {
+    let message = format!("distributeBy.table: {distributed} {what} on {member}");
+    Rule::P5.blocks(ErrorCode::TargetInvalid, message).remedied(FIX_TABLE)
+}
+
+fn unscanned(member: &str, failure: ReadFailure) -> Finding {
+    let waits = |what: &str| {
+        Rule::P5.waits(
+            ErrorCode::CandidateInvalid,
+            format!("distributeBy: the scan of the candidate on {member} {what}"),
+        )
+    };
+    match failure {
+        ReadFailure::NoAnswer(Silence::TimedOut | Silence::Server(TIMEOUT_EXCEEDED)) => {
+            waits("did not end in time").remedied(TOO_SLOW)
+        }
+        ReadFailure::NoTable => waits("found no such table"),
+        other => read_failure(member, other),
+    }
+}
+
+/// D-1: the scans no longer prove anything.
+pub(crate) fn outdated() -> Finding {
+    let message = "distributeBy: the candidate, sharding key or weights may have changed since the rows were checked; checking again";
+    Rule::P5.waits(ErrorCode::CandidateInvalid, message)
+}

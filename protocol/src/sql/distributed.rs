@@ -1,0 +1,50 @@
+//! The engine clause of a Distributed table.
+
+use super::parse::{TableName, Token, parenthesised, split_list, tokenize};
+
+/// The name of the engine.
+pub(crate) const ENGINE: &str = "Distributed";
+
+/// The arguments of `Distributed(cluster, database, table[, key[, policy]])`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Distributed {
+    /// As written: it may contain macros.
+    pub(crate) cluster: String,
+    /// The table on each shard.
+    pub(crate) local: TableName,
+    pub(crate) key: Option<Vec<Token>>,
+}
+
+impl Distributed {
+    /// From `system.tables.engine_full`.
+    pub(crate) fn of_engine(engine_full: &str) -> Option<Self> {
+        Self::of_tokens(&tokenize(engine_full)?)
+    }
+
+    /// From `system.tables.create_table_query`.
+    pub(crate) fn of_create(create_query: &str) -> Option<Self> {
+        let tokens = tokenize(create_query)?;
+        let list = tokens.iter().position(|token| *token == Token::Symbol('('))?;
+        let behind = list + parenthesised(&tokens[list..])?.len() + 2;
+        match &tokens[behind..] {
+            [keyword, Token::Symbol('='), engine @ ..] if keyword.is_word("ENGINE") => {
+                Self::of_tokens(engine)
+            }
+            _ => None,
+        }
+    }
+
+    fn of_tokens(tokens: &[Token]) -> Option<Self> {
+        let (_, rest) = tokens.split_first().filter(|(engine, _)| engine.is_word(ENGINE))?;
+        let arguments = split_list(parenthesised(rest)?);
+        let name = |at: usize| match *arguments.get(at)? {
+            [Token::Text(name) | Token::Word(name) | Token::Quoted(name)] => Some(name.clone()),
+            _ => None,
+        };
+        Some(Self {
+            cluster: name(0)?,
+            local: TableName { database: name(1)?, table: name(2)? },
+            key: arguments.get(3).map(|key| key.to_vec()),
+        })
+    }
+}
