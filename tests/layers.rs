@@ -129,7 +129,7 @@ fn operator_folders_import_only_earlier_ones() {
 
 #[test]
 fn clickhouse_folders_import_only_earlier_ones() {
-    let order = ["sql", "rows", "transport", "ddl", "catalog", "authority", "scratch"];
+    let order = ["sql", "rows", "transport", "ddl", "catalog", "authority", "scratch", "author"];
     assert_order("src/clickhouse", "crate::clickhouse::", &order);
 }
 

@@ -15,10 +15,12 @@ pub mod output;
 pub mod pages;
 pub mod plan;
 mod proxy;
+mod publish;
 pub mod receipt;
 pub mod rules;
 pub mod run;
 pub mod status;
+mod submit;
 pub mod words;
 
 use crate::api::manifests;
@@ -58,6 +60,9 @@ enum Command {
         #[arg(long)]
         out: Option<PathBuf>,
     },
+    /// Publish a table, or the result of a query, and wait for the outcome.
+    #[command(after_help = submit::EXIT_CODES)]
+    Publish(Box<publish::Args>),
     /// Check whether a publication would be admitted, and show the statements that would run. Read-only.
     #[command(after_help = "Exit code: 0 admissible, 1 blocked, 2 waiting, 3 could not tell.")]
     Plan(plan::Args),
@@ -125,6 +130,7 @@ pub fn main(cli: Cli) -> ExitCode {
         }
         Command::Run(args) => return run::main(args),
         Command::Crds { out } => print_crds(out),
+        Command::Publish(args) => return publish::main(&args),
         Command::Plan(args) => return plan::main(&args),
         Command::Status(args) => return status::main(&args),
         Command::Explain(args) => return explain::main(&args),

@@ -4,6 +4,7 @@
 //! one-shot transport (C-4). Nothing here decides or keeps a server's text. The only thing that is ever sent again is a read
 //! that a server refused because too many queries were running.
 
+pub(crate) mod author;
 mod authority;
 pub(crate) mod catalog;
 pub(crate) mod ddl;

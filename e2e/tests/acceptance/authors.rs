@@ -17,7 +17,7 @@ pub const CASES: &[(&str, usize, Case)] =
 /// A ServiceAccount with the chart's role for authors in a namespace of its own.
 pub struct Author {
     space: String,
-    kubeconfig: String,
+    pub kubeconfig: String,
 }
 
 impl Author {

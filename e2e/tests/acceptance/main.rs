@@ -35,6 +35,7 @@ mod outages;
 mod own_clusters;
 mod page;
 mod profiles;
+mod publish;
 mod receipts;
 mod refusals;
 mod requested;
@@ -98,6 +99,7 @@ fn main() {
         commands::CASES,
         cli::CASES,
         distribution::CASES,
+        publish::CASES,
         doctor::CASES,
         receipts::CASES,
         verdicts::CASES,

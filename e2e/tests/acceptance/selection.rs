@@ -77,6 +77,8 @@ const FULL_ONLY: &[&str] = &[
     "no_doubtful_evidence_reaches_the_drop",
     "one_of_three_fails",
     "one_of_three_killed",
+    "publish_checks_the_cluster_first",
+    "publish_on_one_server",
     "receipt_of_a_verdict",
     "retire_arrives_late",
     "shards_of_one_replica",

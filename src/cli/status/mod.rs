@@ -4,7 +4,7 @@ pub mod changes;
 pub mod live;
 pub mod screen;
 pub mod view;
-mod watch;
+pub(super) mod watch;
 
 use super::access::{Access, stated};
 use super::output::{COULD_NOT_TELL, Format, could_not_tell, tell};
@@ -60,7 +60,8 @@ async fn show(args: &Args) -> Result<Option<Outcome>, Failure> {
     let object = api.get_opt(&args.name).await?.ok_or_else(missing)?;
     let view = View::of(&object);
     if args.watch {
-        return watch::follow(args, api, view, missing).await;
+        let following = watch::Following { name: &args.name, output: args.output, as_a_task: false };
+        return watch::follow(following, api, view, missing, std::future::pending()).await;
     }
     tell(&view, args.output, screen::table)?;
     Ok(view.outcome)

@@ -1,10 +1,10 @@
 //! `status --watch`: a publication, followed to its end.
 
+use super::Failure;
 use super::changes::{change, heading, seconds};
 use super::live::{Size, fitted, frame, left};
 use super::screen;
 use super::view::View;
-use super::{Args, Failure};
 use crate::api::{ClusterPublication, Outcome};
 use crate::cli::colour::draws;
 use crate::cli::output::{Format, for_people, put, render, screen as lines};
@@ -17,9 +17,18 @@ use std::time::{Duration, Instant};
 /// Between two pictures of a terminal on which nothing changed but the time.
 const TICK: Duration = Duration::from_secs(1);
 
+/// What to follow, and for whom.
+#[derive(Clone, Copy)]
+pub(in crate::cli) struct Following<'a> {
+    pub name: &'a str,
+    pub output: Format,
+    /// For a scheduler: Blocked ends the watch too, and JSON or YAML is one document at the end.
+    pub as_a_task: bool,
+}
+
 /// What it looked like so far.
 struct Watch<'a> {
-    args: &'a Args,
+    args: Following<'a>,
     /// Drawn over itself.
     live: bool,
     begun: Instant,
@@ -29,20 +38,22 @@ struct Watch<'a> {
     lined: bool,
 }
 
-/// Until it has Succeeded or Failed, or nobody reads any more.
-pub(super) async fn follow(
-    args: &Args,
+/// Until it has Succeeded or Failed, `stop` is ready, or nobody reads any more.
+pub(in crate::cli) async fn follow(
+    args: Following<'_>,
     api: Api<ClusterPublication>,
     first: View,
     missing: impl Fn() -> Failure,
+    stop: impl Future<Output = ()>,
 ) -> Result<Option<Outcome>, Failure> {
     let live = args.output == Format::Table && draws();
     let mut watch =
         Watch { args, live, begun: Instant::now(), shown: None, happened: Vec::new(), lined: false };
     let mut read = watch.next(first)?;
-    let mut changes = watch_object(api, &args.name).default_backoff().boxed();
+    let mut changes = watch_object(api, args.name).default_backoff().boxed();
     let mut tick = tokio::time::interval(TICK);
     let mut silent = false;
+    let mut stop = std::pin::pin!(stop);
     while read && !watch.is_final() {
         tokio::select! {
             found = changes.next() => match found {
@@ -60,6 +71,7 @@ pub(super) async fn follow(
                 Some(Err(error)) => return Err(error.into()),
                 None => return Err("the watch ended".into()),
             },
+            () = &mut stop => break,
             _ = tick.tick(), if live => read = watch.draw(silent)?,
         }
     }
@@ -79,7 +91,8 @@ fn passes(error: &Error) -> bool {
 
 impl Watch<'_> {
     fn is_final(&self) -> bool {
-        self.shown.as_ref().is_some_and(View::is_final)
+        let ends = |view: &View| view.is_final() || (self.args.as_a_task && view.outcome.is_some());
+        self.shown.as_ref().is_some_and(ends)
     }
 
     /// Says whether anybody reads.
@@ -90,6 +103,9 @@ impl Watch<'_> {
         let before = self.shown.replace(view);
         let Some(now) = &self.shown else { return Ok(true) };
         if self.args.output != Format::Table {
+            if self.args.as_a_task {
+                return Ok(true);
+            }
             let text = render(now, self.args.output, screen::table)?;
             let apart = if self.args.output == Format::Yaml { "---\n" } else { "" };
             return Ok(put(&format!("{apart}{text}"))?);
@@ -126,9 +142,13 @@ impl Watch<'_> {
 
     /// The whole status stays.
     fn end(&self) -> Result<(), Failure> {
-        let (Some(now), Format::Table) = (&self.shown, self.args.output) else { return Ok(()) };
-        let status = render(now, Format::Table, screen::table)?;
-        if self.live {
+        let Some(now) = &self.shown else { return Ok(()) };
+        let status = render(now, self.args.output, screen::table)?;
+        if self.args.output != Format::Table {
+            if self.args.as_a_task {
+                put(&status)?;
+            }
+        } else if self.live {
             let happened = match self.happened.as_slice() {
                 [] => String::new(),
                 lines => format!("\n{}{}", heading(), lines.concat()),

@@ -1,0 +1,119 @@
+//! `publish --query`: check, create, load, and only then create the ClusterPublication.
+//!
+//! Each attempt loads a table with a random name, and only that attempt can put the name into an object. So a table whose
+//! load was cut short is never published, and an attempt that drops its table cannot harm another.
+
+use super::{Args, platform, progress};
+use crate::api::ClusterPublication;
+use crate::cli::access::stated;
+use crate::cli::submit::{Stop, Submission, note};
+use crate::clickhouse::author::{Candidate, Error, Query, Route, Session, Target};
+use k8s_openapi::jiff::Timestamp;
+use publication_protocol::identity::{CANDIDATE_INFIX, Names};
+use serde_json::{Value, json};
+use std::io::IsTerminal;
+
+impl From<Error> for Stop {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Refused(why) => Self::Refused(why),
+            Error::Unavailable(why) => Self::Unknown(why),
+        }
+    }
+}
+
+pub(super) async fn build_and_create(
+    args: &Args,
+    submission: &Submission<'_>,
+    query: &str,
+) -> Result<ClusterPublication, Stop> {
+    let session = args.connection.session()?;
+    let name = fresh_name(args)?;
+    let (target, route, query) =
+        submission.unless_interrupted(check(args, submission, &session, &name, query)).await?;
+    let candidate = Candidate::new(&session, &target, &route, &name);
+    note(&format!("Loading {}.", candidate.shown()));
+    let built = async {
+        // Not interrupted: the CREATE could otherwise reach the servers after the DROP.
+        candidate.create().await?;
+        submission.unless_interrupted(load(args, &candidate, &query)).await
+    };
+    let rows = match built.await {
+        Ok(rows) => rows,
+        Err(stop) => {
+            discard(&candidate).await;
+            return Err(stop);
+        }
+    };
+    let created = submission.create(json!({"candidate": name, "rows": rows})).await;
+    match &created {
+        Ok(object) if object.spec.candidate == name => {}
+        Ok(_) => {
+            note("Another run with this id was first. Following its publication.");
+            discard(&candidate).await;
+        }
+        Err(Stop::Refused(_)) => discard(&candidate).await,
+        Err(Stop::Unknown(_)) => {
+            note(&format!("Keeping {}, because the operator may be publishing it.", candidate.shown()));
+        }
+    }
+    created
+}
+
+fn fresh_name(args: &Args) -> Result<String, Stop> {
+    let day = Timestamp::now().strftime("%Y%m%d");
+    let name = format!("{}{CANDIDATE_INFIX}{day}_{:016x}", args.target, rand::random::<u64>());
+    // The cluster's name is checked where it comes from.
+    let names = Names::new("cluster", &args.options.database, &args.target, &name);
+    names.map(|names| names.candidate).map_err(|error| Stop::Refused(error.to_string()))
+}
+
+/// Finds, without writing anything, whatever would make the load useless.
+async fn check(
+    args: &Args,
+    submission: &Submission<'_>,
+    session: &Session,
+    candidate: &str,
+    query: &str,
+) -> Result<(Target, Route, Query), Stop> {
+    submission.rehearse(json!({"candidate": candidate, "rows": args.terms.rows(json!({"min": 0}))})).await?;
+    let platform = platform::check(&args.options, submission).await?;
+    let cluster = platform.as_ref().map(|platform| platform.cluster_name.clone());
+    let cluster = cluster.or_else(|| stated(args.connection.clickhouse_cluster.as_ref()));
+    let target = Target::read(session, cluster.as_deref(), &args.options.database, &args.target).await?;
+    if platform.is_some_and(|platform| !platform.servers.iter().all(|s| target.servers().any(|own| own == s)))
+    {
+        return Err(Stop::Refused(format!(
+            "the ClickHouse URL leads to other servers than those of PublicationCluster {}",
+            args.options.cluster.name
+        )));
+    }
+    if let Some((option, column)) = args.terms.columns().find(|(_, column)| !target.has_column(column)) {
+        return Err(Stop::Refused(format!("{option}: {} has no column {column:?}", args.target)));
+    }
+    let route = Route::find(session, &target, args.terms.distribute_by.as_deref()).await?;
+    let query = Query::check(session, &target, query).await?;
+    Ok((target, route, query))
+}
+
+/// Gives `spec.rows`.
+async fn load(args: &Args, candidate: &Candidate<'_>, query: &Query) -> Result<Value, Stop> {
+    // A scheduler keeps standard error in its log, where no row value belongs.
+    let with_values = std::io::stderr().is_terminal();
+    tokio::select! {
+        loaded = candidate.load(query, args.max_source_bytes, with_values) => loaded?,
+        never = progress::show(candidate) => match never {},
+    }
+    let loaded = candidate.count().await?;
+    note(&format!("Loaded {} rows.", loaded.rows));
+    args.terms.rows_of(&loaded)
+}
+
+async fn discard(candidate: &Candidate<'_>) {
+    match candidate.discard().await {
+        Ok(()) => note(&format!("Dropped {}.", candidate.shown())),
+        Err(Error::Refused(why) | Error::Unavailable(why)) => {
+            note(&format!("warning: {why}. It will never be published, so drop it yourself if it remains."));
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! `publication-operator publish`: creates a ClusterPublication and follows it. With a query, it first builds the candidate.
+
+mod build;
+mod connection;
+mod platform;
+mod progress;
+mod terms;
+
+use super::submit::{self, Options, Stop, Submission};
+use clap::{ArgGroup, ValueHint};
+use serde_json::json;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+const SOURCE: &str = "Source (exactly one of the first three)";
+
+#[derive(Debug, clap::Args)]
+#[command(group = ArgGroup::new("source").required(true).args(["candidate", "query", "query_file"]))]
+pub(super) struct Args {
+    /// The table that readers query. On shards, it is the local table.
+    #[arg(long, value_name = "NAME")]
+    target: String,
+    #[command(flatten)]
+    options: Options,
+    /// A loaded table named TARGET__pub_SUFFIX. Needs --rows, --min-rows or --max-rows.
+    #[arg(long, value_name = "NAME", requires = "expectation", help_heading = SOURCE)]
+    candidate: Option<String>,
+    /// A SELECT that gives the new rows. Its columns are matched to the target's by name.
+    #[arg(long, value_name = "SQL", allow_hyphen_values = true, help_heading = SOURCE)]
+    query: Option<String>,
+    /// A file with that SELECT; `-` reads standard input.
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = SOURCE)]
+    query_file: Option<PathBuf>,
+    /// Fail if the query reads more uncompressed bytes than this, such as 500M or 20Gi.
+    #[arg(long, value_name = "BYTES", value_parser = bytes, conflicts_with = "candidate", help_heading = SOURCE)]
+    max_source_bytes: Option<u64>,
+    #[command(flatten)]
+    terms: terms::Terms,
+    #[command(flatten)]
+    connection: connection::Connection,
+}
+
+pub(super) fn main(args: &Args) -> ExitCode {
+    submit::run(publish(args))
+}
+
+async fn publish(args: &Args) -> Result<u8, Stop> {
+    let query = match &args.query_file {
+        Some(file) => Some(read("--query-file", file)?),
+        None => args.query.clone(),
+    };
+    let mut fields = args.terms.fields()?;
+    if let Some(candidate) = &args.candidate {
+        fields["candidate"] = json!(candidate);
+    }
+    let submission =
+        Submission::new(&args.options, &args.target, fields, query.as_deref().as_slice()).await?;
+    let object = match (submission.earlier().await?, &query) {
+        (Some(object), _) => object,
+        (None, Some(query)) => build::build_and_create(args, &submission, query).await?,
+        (None, None) => submission.create(json!({})).await?,
+    };
+    submission.follow(&object).await
+}
+
+/// The text of a file, or of standard input for `-`.
+fn read(option: &str, file: &Path) -> Result<String, Stop> {
+    let text = if file == Path::new("-") {
+        std::io::read_to_string(std::io::stdin())
+    } else {
+        std::fs::read_to_string(file)
+    };
+    text.map_err(|error| Stop::Refused(format!("{option}: cannot read {}: {error}", file.display())))
+}
+
+/// ClickHouse takes 0 for no limit, so it is refused.
+fn bytes(text: &str) -> Result<u64, String> {
+    let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
+    let unit = unit.strip_suffix('B').unwrap_or(unit);
+    let (unit, base) = unit.strip_suffix('i').map_or((unit, 1000_u64), |unit| (unit, 1024));
+    let factor =
+        ["", "K", "M", "G", "T"].iter().zip(0..).find(|(known, _)| **known == unit).map(|(_, n)| base.pow(n));
+    let bytes =
+        number.parse::<u64>().ok().zip(factor).and_then(|(number, factor)| number.checked_mul(factor));
+    bytes
+        .filter(|bytes| *bytes > 0)
+        .ok_or_else(|| "write a size above 0, such as 1000000, 500M or 20Gi".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sizes_are_decimal_or_binary_and_never_zero() {
+        assert_eq!(["7", "2K", "2KiB", "3Gi"].map(bytes), [Ok(7), Ok(2000), Ok(2048), Ok(3 << 30)]);
+        for bad in ["", "0", "0G", "-1", "1.5G", "1X", "99999999999T"] {
+            assert!(bytes(bad).is_err(), "{bad}");
+        }
+    }
+}

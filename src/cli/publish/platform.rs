@@ -1,0 +1,57 @@
+//! What the PublicationCluster says before a load. Reading it is optional, and its Secret is never read.
+
+use crate::api::{self, AccessRule, ConditionType, PublicationCluster};
+use crate::cli::submit::{Options, Stop, Submission, note};
+use k8s_openapi::api::core::v1::Namespace;
+use kube::{Api, ResourceExt};
+
+/// The servers that the operator publishes on.
+pub(super) struct Platform {
+    pub cluster_name: String,
+    /// `serverUUID()` of each.
+    pub servers: Vec<String>,
+}
+
+/// Stops if the operator would not take the publication now. None if the author may not read the PublicationCluster.
+pub(super) async fn check(options: &Options, submission: &Submission<'_>) -> Result<Option<Platform>, Stop> {
+    let (client, namespace) = (submission.client(), submission.namespace());
+    let home = options.cluster.namespace_or(namespace);
+    let shown = format!("PublicationCluster {home}/{}", options.cluster.name);
+    let cluster = match Api::<PublicationCluster>::namespaced(client.clone(), home)
+        .get_opt(&options.cluster.name)
+        .await
+    {
+        Ok(Some(cluster)) => cluster,
+        Ok(None) => {
+            return Err(Stop::Refused(format!("{shown} does not exist. Pass --cluster NAMESPACE/NAME")));
+        }
+        Err(kube::Error::Api(status)) if status.code == 403 => {
+            note(&format!("You may not read {shown}, so only ClickHouse is checked before the load."));
+            return Ok(None);
+        }
+        Err(error) => return Err(error.into()),
+    };
+    let labels =
+        Api::<Namespace>::all(client.clone()).get(namespace).await.ok().map(|found| found.labels().clone());
+    let admits = |rule: &AccessRule| match &labels {
+        None if rule.namespaces.needs_labels() => rule.databases.iter().any(|d| d.matches(&options.database)),
+        _ => rule.admits(home, namespace, &labels.clone().unwrap_or_default(), &options.database),
+    };
+    if !cluster.spec.access.iter().any(admits) {
+        return Err(Stop::Refused(format!(
+            "{shown} does not allow the namespace {namespace} to publish to the database {}. Ask the platform team to add it to spec.access",
+            options.database
+        )));
+    }
+    if cluster.spec.suspend {
+        return Err(Stop::Unknown(format!("{shown} is suspended. Try again when it is resumed")));
+    }
+    let status = cluster.status.unwrap_or_default();
+    if !api::is_true(&status.conditions, ConditionType::Ready) {
+        let why =
+            status.error.map(|error| format!(": {} ({})", error.message, error.code)).unwrap_or_default();
+        return Err(Stop::Unknown(format!("{shown} is not ready{why}")));
+    }
+    let servers = status.members.into_iter().filter_map(|member| member.server_uuid).collect();
+    Ok(Some(Platform { cluster_name: cluster.spec.cluster_name, servers }))
+}

@@ -1,0 +1,42 @@
+//! One line on a terminal that shows how far a load has come.
+
+use crate::cli::status::changes::seconds;
+use crate::clickhouse::author::{Candidate, Progress};
+use std::convert::Infallible;
+use std::io::{IsTerminal, Write};
+use std::time::{Duration, Instant};
+
+const TICK: Duration = Duration::from_millis(500);
+const CLEAR_LINE: &str = "\r\x1b[K";
+
+/// Removes the line, however the load ends.
+struct Line;
+
+impl Drop for Line {
+    fn drop(&mut self) {
+        draw("");
+    }
+}
+
+/// Runs until it is dropped. Without a terminal it asks nothing and prints nothing.
+pub(super) async fn show(candidate: &Candidate<'_>) -> Infallible {
+    if !std::io::stderr().is_terminal() {
+        return std::future::pending().await;
+    }
+    let (_line, begun) = (Line, Instant::now());
+    loop {
+        tokio::time::sleep(TICK).await;
+        let read = candidate.progress().await.map(|progress| describe(&progress)).unwrap_or_default();
+        draw(&format!("  {}{read}", seconds(begun.elapsed())));
+    }
+}
+
+fn describe(progress: &Progress) -> String {
+    let percent = progress.read_rows.saturating_mul(100).checked_div(progress.total_rows_approx);
+    let percent = percent.map(|percent| format!(", {}%", percent.min(100))).unwrap_or_default();
+    format!(", read {} rows, {} MiB{percent}", progress.read_rows, progress.read_bytes >> 20)
+}
+
+fn draw(text: &str) {
+    let _ = write!(std::io::stderr(), "{CLEAR_LINE}{text}");
+}

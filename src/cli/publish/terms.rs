@@ -1,0 +1,147 @@
+//! The options of `publish` that become spec fields: rows, checks, approval and retention.
+
+use crate::cli::submit::{Stop, duration};
+use crate::clickhouse::author::Loaded;
+use clap::{ArgGroup, Args, ValueHint};
+use serde_json::{Value, json};
+use std::path::PathBuf;
+use std::time::Duration;
+
+const ROWS: &str = "Rows";
+const CHECKS: &str = "Checks, approval and retention";
+
+#[derive(Debug, Args)]
+#[group(skip)]
+#[command(group = ArgGroup::new("expectation").multiple(true).args(["rows", "min_rows", "max_rows"]))]
+pub(super) struct Terms {
+    /// The exact number of rows. With a query, it defaults to the number that was loaded.
+    #[arg(long, value_name = "N", conflicts_with_all = ["min_rows", "max_rows"], help_heading = ROWS)]
+    rows: Option<u64>,
+    /// The least number of rows. With a query, only `--min-rows 0` or `--rows 0` allows an empty result.
+    #[arg(long, value_name = "N", help_heading = ROWS)]
+    min_rows: Option<u64>,
+    /// The greatest number of rows.
+    #[arg(long, value_name = "N", help_heading = ROWS)]
+    max_rows: Option<u64>,
+    /// Allow a shard that has rows now to become empty.
+    #[arg(long, help_heading = ROWS)]
+    allow_empty_shards: bool,
+    /// A Distributed table over the target. The operator verifies that each row is on the shard that it selects.
+    #[arg(long, value_name = "NAME", help_heading = ROWS)]
+    pub distribute_by: Option<String>,
+    /// Check that these comma-separated columns are a unique key. Repeat it for another key.
+    #[arg(long, value_name = "COLUMNS", help_heading = CHECKS)]
+    unique: Vec<String>,
+    /// Check that these comma-separated columns have no NULL.
+    #[arg(long, value_name = "COLUMNS", value_delimiter = ',', help_heading = CHECKS)]
+    not_null: Vec<String>,
+    /// Check that the table loses at most this share of its rows.
+    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(..=100), help_heading = CHECKS)]
+    max_shrink_percent: Option<u8>,
+    /// Check the columns against those of the live table.
+    #[arg(long, value_parser = ["Compatible", "Identical"], help_heading = CHECKS)]
+    schema: Option<String>,
+    /// Check that the replicas of each shard have the same content.
+    #[arg(long, help_heading = CHECKS)]
+    replicas_agree: bool,
+    /// YAML or JSON file with a list of further checks, written as in spec.checks.
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = CHECKS)]
+    checks_file: Option<PathBuf>,
+    /// When a person must approve the publication.
+    #[arg(long, value_name = "WHEN", value_parser = ["None", "Required", "OnWarning"], help_heading = CHECKS)]
+    approval: Option<String>,
+    /// Keep the replaced table for a rollback this long, such as 1d.
+    #[arg(long, value_name = "DURATION", value_parser = duration, help_heading = CHECKS)]
+    retain: Option<Duration>,
+}
+
+impl Terms {
+    /// Only what was asked for, so that a request without new features fits an older CRD.
+    pub(super) fn fields(&self) -> Result<Value, Stop> {
+        let checks = self.checks()?;
+        Ok(present([
+            ("rows", Some(self.rows(json!({})))),
+            ("distributeBy", self.distribute_by.as_ref().map(|table| json!({"table": table}))),
+            ("checks", (!checks.is_empty()).then(|| checks.into())),
+            ("approval", self.approval.as_deref().map(Value::from)),
+            ("retain", self.retain.map(|retain| json!({"seconds": retain.as_secs()}))),
+        ]))
+    }
+
+    /// `spec.rows` as the options give it, or else `counted`.
+    pub(super) fn rows(&self, counted: Value) -> Value {
+        let bounds = [("exact", self.rows), ("min", self.min_rows), ("max", self.max_rows)];
+        let given = bounds.iter().any(|(_, bound)| bound.is_some());
+        self.for_shards(if given {
+            present(bounds.map(|(field, n)| (field, n.map(Value::from))))
+        } else {
+            counted
+        })
+    }
+
+    fn for_shards(&self, mut rows: Value) -> Value {
+        if self.allow_empty_shards {
+            rows["allowEmptyShards"] = true.into();
+        }
+        rows
+    }
+
+    /// `spec.rows` for a loaded candidate. Refuses one that the operator would wait for without end.
+    pub(super) fn rows_of(&self, loaded: &Loaded) -> Result<Value, Stop> {
+        let count = loaded.rows;
+        let (least, most) = (self.rows.or(self.min_rows), self.rows.or(self.max_rows));
+        let refusal = match (least, most, &loaded.emptied) {
+            (None, ..) if count == 0 => {
+                "the query returned no rows. To publish an empty table, pass --min-rows 0".to_owned()
+            }
+            (Some(least), ..) if count < least => {
+                format!("the candidate has {count} rows, but needs at least {least}")
+            }
+            // Merges may still bring other tables down to the bound.
+            (_, Some(most), _) if count > most && loaded.exact => {
+                format!("the candidate has {count} rows, but may have at most {most}")
+            }
+            (.., Some(server)) if count > 0 && !self.allow_empty_shards => format!(
+                "the query returned no rows for the shard of {server}, which has some now. If that is meant, pass --allow-empty-shards"
+            ),
+            _ if loaded.exact || count == 0 => return Ok(self.for_shards(json!({"exact": count}))),
+            _ => return Ok(self.rows(json!({"min": 1, "max": count}))),
+        };
+        Err(Stop::Refused(refusal))
+    }
+
+    /// The columns that checks name, each with its option.
+    pub(super) fn columns(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        let unique = self.unique.iter().flat_map(|key| key.split(',')).map(|column| ("--unique", column));
+        unique.chain(self.not_null.iter().map(|column| ("--not-null", column.as_str())))
+    }
+
+    fn checks(&self) -> Result<Vec<Value>, Stop> {
+        let unique = self.unique.iter().enumerate().map(|(at, key)| {
+            let name = if at == 0 { "unique".to_owned() } else { format!("unique-{}", at + 1) };
+            json!({"name": name, "unique": key.split(',').collect::<Vec<_>>()})
+        });
+        let others = [
+            (!self.not_null.is_empty()).then(|| json!({"name": "not-null", "notNull": self.not_null})),
+            self.max_shrink_percent.map(|percent| json!({"name": "max-shrink", "maxShrinkPercent": percent})),
+            self.schema.as_ref().map(|schema| json!({"name": "schema", "schema": schema})),
+            self.replicas_agree.then(|| json!({"name": "replicas-agree", "replicasAgree": true})),
+        ];
+        let mut checks: Vec<Value> = unique.chain(others.into_iter().flatten()).collect();
+        if let Some(file) = &self.checks_file {
+            let listed: Vec<Value> =
+                serde_yaml::from_str(&super::read("--checks-file", file)?).map_err(|error| {
+                    Stop::Refused(format!("--checks-file: it must be a list of checks: {error}"))
+                })?;
+            if listed.is_empty() {
+                return Err(Stop::Refused("--checks-file: the file lists no check".to_owned()));
+            }
+            checks.extend(listed);
+        }
+        Ok(checks)
+    }
+}
+
+fn present<const N: usize>(fields: [(&str, Option<Value>); N]) -> Value {
+    fields.into_iter().filter_map(|(field, value)| Some((field, value?))).collect()
+}

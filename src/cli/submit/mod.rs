@@ -1,0 +1,318 @@
+//! Creates a ClusterPublication once, and follows it to an exit code that suits a scheduler.
+
+mod options;
+
+pub(super) use options::{Options, duration};
+
+use super::access::stated;
+use super::output::{COULD_NOT_TELL, causes, screen};
+use super::status::view::View;
+use super::status::watch::{Following, follow};
+use super::{Failure, called};
+use crate::api::{self, ClusterPublication, Outcome};
+use futures::FutureExt;
+use futures::future::{BoxFuture, Shared};
+use kube::{Api, Client, Resource, ResourceExt};
+use publication_protocol::canonical::Canonical;
+use serde_json::{Value, json};
+use std::io::Write;
+use std::process::ExitCode;
+use std::time::Duration;
+use tokio::signal::unix::{SignalKind, signal};
+
+/// For `after_help`.
+pub(super) const EXIT_CODES: &str = "Exit code: 0 Succeeded, 1 Failed or refused, 2 not finished yet, 3 could not tell or interrupted, 4 Blocked.";
+const REFUSED: u8 = 1;
+const NOT_FINISHED: u8 = 2;
+const BLOCKED: u8 = 4;
+
+/// Digest of what the command asked for. A repeat resumes only an object with the same one.
+const REQUEST_ANNOTATION: &str = "clickhouse.dpone.dev/request-digest";
+const NAME_PREFIX_MAX: usize = 40;
+const CREATE_ATTEMPTS: u32 = 6;
+const CREATE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Why a command ends without an outcome.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Stop {
+    /// The same command would be refused again.
+    Refused(String),
+    /// A repeat may succeed.
+    Unknown(String),
+}
+
+impl From<Failure> for Stop {
+    fn from(error: Failure) -> Self {
+        Self::Unknown(causes(error.as_ref()))
+    }
+}
+
+impl From<kube::Error> for Stop {
+    fn from(error: kube::Error) -> Self {
+        match &error {
+            kube::Error::Api(status) if matches!(status.code, 400 | 403 | 404 | 413 | 422) => {
+                Self::Refused(format!("the API server refused the request: {}", status.message))
+            }
+            _ => Self::Unknown(format!("the request to the API server failed: {}", causes(&error))),
+        }
+    }
+}
+
+/// Runs a command, and prints why it stopped.
+pub(super) fn run(command: impl Future<Output = Result<u8, Stop>>) -> ExitCode {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let ended =
+        runtime.map_err(|e| Stop::Unknown(e.to_string())).and_then(|runtime| runtime.block_on(command));
+    let (code, why) = match ended {
+        Ok(code) => return ExitCode::from(code),
+        Err(Stop::Refused(why)) => (REFUSED, why),
+        Err(Stop::Unknown(why)) => (COULD_NOT_TELL, why),
+    };
+    note(&format!("error: {why}"));
+    ExitCode::from(code)
+}
+
+/// A line on standard error. A closed stream must not stop a cleanup.
+pub(super) fn note(text: &str) {
+    let _ = std::io::stderr().write_all(screen(&called::now().worded(text)).as_bytes());
+}
+
+/// One request for a publication. While it exists, SIGINT and SIGTERM end only the calls that wait for them.
+pub(super) struct Submission<'a> {
+    options: &'a Options,
+    client: Client,
+    namespace: String,
+    name: String,
+    spec: Value,
+    digest: String,
+    interrupt: Shared<BoxFuture<'static, ()>>,
+}
+
+impl<'a> Submission<'a> {
+    /// `fields` are the spec fields that `options` do not give. `more` is whatever else tells two requests apart.
+    pub(super) async fn new(
+        options: &'a Options,
+        target: &str,
+        fields: Value,
+        more: &[&str],
+    ) -> Result<Self, Stop> {
+        let config = options.access.config().await?;
+        let namespace =
+            stated(options.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
+        let mut spec = fields;
+        spec["clusterRef"] = json!(options.cluster);
+        spec["database"] = json!(options.database);
+        spec["target"] = json!(target);
+        if let Some(id) = &options.invocation_id {
+            spec["invocationId"] = json!(id);
+        }
+        if let Some(deadline) = options.deadline {
+            spec["admissionDeadlineSeconds"] = json!(deadline.as_secs());
+        }
+        let request = Canonical::new("request").text(&spec.to_string());
+        let digest = more.iter().fold(request, |request, text| request.text(text)).digest().to_string();
+        let name = options.name.clone().unwrap_or_else(|| name_of(&spec));
+        let client = Client::try_from(config).map_err(Failure::from)?;
+        let interrupt = interrupt().map_err(Failure::from)?.shared();
+        Ok(Self { options, client, namespace, name, spec, digest, interrupt })
+    }
+
+    pub(super) fn client(&self) -> &Client {
+        &self.client
+    }
+
+    pub(super) fn namespace(&self) -> &str {
+        &self.namespace
+    }
+
+    /// The result of `work`, unless SIGINT or SIGTERM comes first or has come already.
+    pub(super) async fn unless_interrupted<T>(
+        &self,
+        work: impl Future<Output = Result<T, Stop>>,
+    ) -> Result<T, Stop> {
+        tokio::select! {
+            biased;
+            () = self.interrupt.clone() => Err(Stop::Unknown("interrupted by a signal".to_owned())),
+            done = work => done,
+        }
+    }
+
+    /// The object that an earlier run of the same command created.
+    pub(super) async fn earlier(&self) -> Result<Option<ClusterPublication>, Stop> {
+        let found = self.unless_interrupted(self.existing()).await?;
+        if found.is_some() {
+            note(&format!("Resuming ClusterPublication {}.", self.shown()));
+        }
+        Ok(found)
+    }
+
+    /// Asks the API server whether it would accept the object. Stores nothing.
+    pub(super) async fn rehearse(&self, fields: Value) -> Result<(), Stop> {
+        match self.client.request::<Value>(self.post(fields, "&dryRun=All")?).await {
+            Err(error) if !is_taken(&error) => Err(error.into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Creates the object with these further spec fields, or returns the one that another run has just created.
+    /// After [`Stop::Refused`] no object has these fields. After [`Stop::Unknown`] one may.
+    pub(super) async fn create(&self, fields: Value) -> Result<ClusterPublication, Stop> {
+        let mut doubt = None;
+        for attempt in 0..CREATE_ATTEMPTS {
+            tokio::time::sleep(Duration::from_secs(attempt.into())).await;
+            let tried = tokio::time::timeout(CREATE_TIMEOUT, self.create_once(fields.clone())).await;
+            match tried.unwrap_or_else(|_| Err(Stop::Unknown("the API server did not respond".to_owned()))) {
+                Ok(object) => return Ok(object),
+                Err(Stop::Refused(why)) if doubt.is_none() => return Err(Stop::Refused(why)),
+                Err(Stop::Refused(why) | Stop::Unknown(why)) => doubt = Some(why),
+            }
+        }
+        let why = doubt.unwrap_or_default();
+        Err(Stop::Unknown(format!(
+            "cannot tell whether ClusterPublication {} was created: {why}",
+            self.shown()
+        )))
+    }
+
+    /// Shows the object until it has an outcome, and gives the exit code.
+    pub(super) async fn follow(&self, object: &ClusterPublication) -> Result<u8, Stop> {
+        let timeout = async {
+            match self.options.timeout {
+                Some(timeout) => tokio::time::sleep(timeout).await,
+                None => std::future::pending().await,
+            }
+        };
+        let stop = async {
+            tokio::select! {
+                () = self.interrupt.clone() => {}
+                () = timeout => {}
+            }
+        };
+        let following = Following { name: &self.name, output: self.options.output, as_a_task: true };
+        let missing = || Failure::from(format!("ClusterPublication {} was deleted", self.shown()));
+        let outcome = follow(following, self.api(), View::of(object), missing, stop).await?;
+        let watch = format!("publication-operator status {} -n {} --watch", self.name, self.namespace);
+        Ok(match outcome {
+            Some(Outcome::Succeeded) => 0,
+            Some(Outcome::Failed) => REFUSED,
+            Some(Outcome::Blocked) => {
+                note(&format!("The publication is blocked, and continues when the cause is fixed: {watch}"));
+                BLOCKED
+            }
+            None => {
+                note(&format!(
+                    "The publication has not finished, and continues without this command: {watch}"
+                ));
+                NOT_FINISHED
+            }
+        })
+    }
+
+    async fn create_once(&self, fields: Value) -> Result<ClusterPublication, Stop> {
+        match self.client.request(self.post(fields, "")?).await {
+            Ok(object) => Ok(object),
+            Err(error) if is_taken(&error) => self.existing().await?.ok_or_else(|| error.into()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    async fn existing(&self) -> Result<Option<ClusterPublication>, Stop> {
+        match self.api().get_opt(&self.name).await? {
+            Some(object) if object.annotations().get(REQUEST_ANNOTATION) != Some(&self.digest) => {
+                Err(Stop::Refused(format!(
+                    "ClusterPublication {} exists, and was created with another query or other options. \
+                     Repeat the earlier command, use a new --invocation-id or --name, or delete that object",
+                    self.shown()
+                )))
+            }
+            found => Ok(found),
+        }
+    }
+
+    /// Without strict validation, an outdated CRD would silently drop a check or the demand for an approval.
+    fn post(&self, fields: Value, parameters: &str) -> Result<http::Request<Vec<u8>>, Stop> {
+        let mut spec = self.spec.clone();
+        if let (Some(spec), Value::Object(fields)) = (spec.as_object_mut(), fields) {
+            spec.extend(fields);
+        }
+        let object = json!({
+            "apiVersion": format!("{}/{}", api::GROUP, api::VERSION),
+            "kind": "ClusterPublication",
+            "metadata": {"name": self.name, "annotations": {REQUEST_ANNOTATION: self.digest}},
+            "spec": spec,
+        });
+        let path = ClusterPublication::url_path(&(), Some(&self.namespace));
+        http::Request::post(format!("{path}?fieldValidation=Strict{parameters}"))
+            .header(http::header::CONTENT_TYPE, "application/json")
+            .body(object.to_string().into_bytes())
+            .map_err(|_| Stop::Refused(format!("{:?} is not the name of a namespace", self.namespace)))
+    }
+
+    fn api(&self) -> Api<ClusterPublication> {
+        Api::namespaced(self.client.clone(), &self.namespace)
+    }
+
+    fn shown(&self) -> String {
+        format!("{}/{}", self.namespace, self.name)
+    }
+}
+
+fn is_taken(error: &kube::Error) -> bool {
+    matches!(error, kube::Error::Api(status) if status.code == 409)
+}
+
+fn interrupt() -> std::io::Result<BoxFuture<'static, ()>> {
+    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    Ok(Box::pin(async move {
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            _ = terminate.recv() => {}
+        }
+    }))
+}
+
+/// The same for the same invocation id or, without one, the same candidate. Otherwise it is new each time.
+fn name_of(spec: &Value) -> String {
+    let identity = match (spec.get("invocationId"), spec.get("candidate")) {
+        (Some(id), _) => format!("invocation {id}"),
+        (None, Some(candidate)) => format!("candidate {candidate}"),
+        (None, None) => format!("random {}", rand::random::<u128>()),
+    };
+    let table = json!([spec["clusterRef"], spec["database"], spec["target"]]).to_string();
+    let digest = Canonical::new("name").text(&table).text(&identity).digest().to_string();
+    let target = spec["target"].as_str().unwrap_or_default().to_ascii_lowercase();
+    let words: Vec<&str> =
+        target.split(|c: char| !c.is_ascii_alphanumeric()).filter(|w| !w.is_empty()).collect();
+    let prefix: String = words.join("-").chars().take(NAME_PREFIX_MAX).collect();
+    format!("{}-{}", prefix.trim_end_matches('-'), &digest[..16]).trim_start_matches('-').to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn name(database: &str, target: &str, id: &str) -> String {
+        name_of(
+            &json!({"clusterRef": {"name": "c"}, "database": database, "target": target, "invocationId": id}),
+        )
+    }
+
+    #[test]
+    fn the_name_follows_from_table_and_invocation() {
+        assert_eq!(name("shop", "orders", "1"), name("shop", "orders", "1"));
+        assert_ne!(name("shop", "orders", "1"), name("shop", "orders", "2"));
+        assert_ne!(name("shop", "orders", "1"), name("mart", "orders", "1"));
+        assert_ne!(name("shop", "a_b", "1"), name("shop", "a-b", "1"));
+        let anonymous = json!({"target": "orders"});
+        assert_ne!(name_of(&anonymous), name_of(&anonymous));
+    }
+
+    #[test]
+    fn every_table_gets_a_valid_name() {
+        for target in ["_Daily `Orders`", "订单", &"a_".repeat(100)] {
+            let name = name("shop", target, "1");
+            let plain = name.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-');
+            assert!(plain && name.len() <= 63 && !name.starts_with('-'), "{name}");
+        }
+    }
+}

@@ -1,0 +1,186 @@
+//! Creates, loads, counts and drops one candidate.
+
+use super::target::{groups, replicas};
+use super::{Error, Query, Result, Route, Session, Target};
+use publication_protocol::quoting::{identifier, literal};
+use serde::Deserialize;
+
+/// When the INSERT returns, every row is stored once.
+const LOAD: &[(&str, &str)] = &[
+    // A replicated table drops a block that equals an earlier one, even within one INSERT.
+    ("insert_deduplicate", "0"),
+    ("async_insert", "0"),
+    ("distributed_foreground_insert", "1"),
+    // A NULL for a column that takes none is an error, not a zero.
+    ("insert_null_as_default", "0"),
+];
+/// Ends the name of the table that takes the rows first when the cluster has no `internal_replication`.
+const STAGING_SUFFIX: &str = "_rows";
+
+pub(crate) struct Candidate<'a> {
+    session: &'a Session,
+    target: &'a Target,
+    route: &'a Route,
+    /// Random, so whatever has this name is ours.
+    name: &'a str,
+}
+
+/// What the candidate holds after the load.
+pub(crate) struct Loaded {
+    /// Of all shards together.
+    pub rows: u64,
+    /// No merge can lower `rows`.
+    pub exact: bool,
+    /// A server whose shard has rows in the target and none in the candidate.
+    pub emptied: Option<String>,
+}
+
+/// Of a running load.
+#[derive(Deserialize)]
+pub(crate) struct Progress {
+    pub read_rows: u64,
+    pub read_bytes: u64,
+    /// 0 if unknown.
+    pub total_rows_approx: u64,
+}
+
+impl<'a> Candidate<'a> {
+    /// Creates nothing yet.
+    pub(crate) fn new(session: &'a Session, target: &'a Target, route: &'a Route, name: &'a str) -> Self {
+        Self { session, target, route, name }
+    }
+
+    pub(crate) fn shown(&self) -> String {
+        format!("{}.{}", self.target.database, self.name)
+    }
+
+    pub(crate) async fn create(&self) -> Result<()> {
+        let Target { engine, comment, .. } = self.target;
+        let comment =
+            if comment.is_empty() { String::new() } else { format!(" COMMENT {}", literal(comment)) };
+        self.create_table(self.name, &format!("{}{comment}", engine.with_fresh_path())).await?;
+        match self.staging() {
+            Some(staging) => self.create_table(&staging, "MergeTree ORDER BY tuple()").await,
+            None => Ok(()),
+        }
+    }
+
+    /// `with_values` allows error messages that may quote rows.
+    pub(crate) async fn load(
+        &self,
+        query: &Query,
+        source_bytes_max: Option<u64>,
+        with_values: bool,
+    ) -> Result<()> {
+        let staging = self.staging();
+        let into = match self.route {
+            Route::Local => self.target.sibling(self.name),
+            Route::Sharded { cluster, key, .. } => {
+                format!(
+                    "FUNCTION cluster({}, {key})",
+                    self.address(cluster, staging.as_deref().unwrap_or(self.name))
+                )
+            }
+        };
+        let insert =
+            format!("INSERT INTO {into} ({}) SELECT * FROM {}", query.columns.join(", "), query.subquery);
+        let bytes = source_bytes_max.map(|bytes| bytes.to_string());
+        // Otherwise each shard may keep the rows that it read, whatever the sharding key says.
+        let mut settings = vec![("parallel_distributed_insert_select", "0")];
+        settings.extend(bytes.as_deref().map(|bytes| ("max_bytes_to_read", bytes)));
+        self.insert(&insert, &settings, with_values).await?;
+
+        let (Some(staging), Route::Sharded { cluster, .. }) = (staging, self.route) else { return Ok(()) };
+        // Every replica now has its shard's rows in an unreplicated table, and one replica of each shard copies them. The
+        // destination has no sharding key, so a server that would route the rows again refuses instead.
+        let stored =
+            self.target.columns.iter().filter(|c| !matches!(c.default_kind.as_str(), "ALIAS" | "EPHEMERAL"));
+        let columns = stored.map(|column| identifier(&column.name)).collect::<Vec<_>>().join(", ");
+        let (to, from) = (self.address(cluster, self.name), self.address(cluster, &staging));
+        let copy =
+            format!("INSERT INTO FUNCTION cluster({to}) ({columns}) SELECT {columns} FROM cluster({from})");
+        let settings =
+            [("parallel_distributed_insert_select", "2"), ("insert_allow_materialized_columns", "1")];
+        self.insert(&copy, &settings, with_values).await?;
+        self.drop_table(&staging).await
+    }
+
+    /// None when the load is not running, or the user may not read `system.processes`.
+    pub(crate) async fn progress(&self) -> Option<Progress> {
+        let sql = format!(
+            "SELECT read_rows, read_bytes, total_rows_approx FROM system.processes WHERE query_id = {}",
+            literal(self.name)
+        );
+        self.session.rows(&sql, &[]).await.ok()?.pop()
+    }
+
+    /// Replication may still run, so each shard counts with its fullest replica: the one that took the INSERT.
+    pub(crate) async fn count(&self) -> Result<Loaded> {
+        let Target { cluster, database, replicas: live, engine, .. } = self.target;
+        let loaded = replicas(self.session, cluster, database, self.name).await?;
+        let shards = groups(&loaded);
+        if shards != groups(live) {
+            return Err(Error::Refused(format!(
+                "{} is not replicated between the same servers as the target. Check the macros in the target's Keeper path",
+                self.shown()
+            )));
+        }
+        let rows = |shard: &[usize]| shard.iter().map(|at| loaded[*at].row_count).max().unwrap_or(0);
+        let emptied =
+            shards.iter().find(|shard| rows(shard) == 0 && shard.iter().any(|at| live[*at].row_count > 0));
+        Ok(Loaded {
+            rows: shards.iter().map(|shard| rows(shard)).sum(),
+            exact: engine.keeps_rows(),
+            emptied: emptied.map(|shard| loaded[shard[0]].host.clone()),
+        })
+    }
+
+    /// Stops the load and drops the tables. Call it only while no ClusterPublication can name the candidate: after an
+    /// EXCHANGE this name holds the old table.
+    pub(crate) async fn discard(&self) -> Result<()> {
+        // Needs a grant that the user may lack. The DROP then ends the INSERT at its next write.
+        let _ =
+            self.session.execute(&format!("KILL QUERY WHERE query_id = {}", literal(self.name)), &[]).await;
+        let dropped = self.drop_table(self.name).await;
+        match self.staging() {
+            Some(staging) => dropped.and(self.drop_table(&staging).await),
+            None => dropped,
+        }
+    }
+
+    fn staging(&self) -> Option<String> {
+        let needed = matches!(self.route, Route::Sharded { to_every_replica: true, .. });
+        needed.then(|| format!("{}{STAGING_SUFFIX}", self.name))
+    }
+
+    async fn insert(&self, sql: &str, settings: &[(&str, &str)], with_values: bool) -> Result<()> {
+        let own = [("query_id", self.name), ("database", self.target.database.as_str())];
+        let loaded = self.session.load(sql, &[LOAD, &own, settings].concat(), with_values).await;
+        loaded.map_err(|error| error.within(&format!("the load failed (query_id {})", self.name)))
+    }
+
+    async fn create_table(&self, table: &str, engine: &str) -> Result<()> {
+        let (new, like) = (self.target.sibling(table), self.target.sibling(&self.target.table));
+        let sql = format!("CREATE TABLE {new}{} AS {like} ENGINE = {engine}", self.on_cluster());
+        let created = self.session.execute(&sql, &[]).await;
+        created.map_err(|error| error.within(&format!("cannot create {}.{table}", self.target.database)))
+    }
+
+    async fn drop_table(&self, table: &str) -> Result<()> {
+        let sql = format!("DROP TABLE IF EXISTS {}{}", self.target.sibling(table), self.on_cluster());
+        let dropped = self.session.execute(&sql, &[("max_table_size_to_drop", "0")]).await;
+        dropped.map_err(|error| error.within(&format!("cannot drop {}.{table}", self.target.database)))
+    }
+
+    fn on_cluster(&self) -> String {
+        if self.target.in_replicated_database {
+            return String::new();
+        }
+        format!(" ON CLUSTER {}", literal(&self.target.cluster))
+    }
+
+    /// The first arguments of `cluster()`.
+    fn address(&self, cluster: &str, table: &str) -> String {
+        [cluster, &self.target.database, table].map(literal).join(", ")
+    }
+}

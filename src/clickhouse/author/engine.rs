@@ -1,0 +1,112 @@
+//! `system.tables.engine_full`, split so that each part keeps the server's own text.
+
+use publication_protocol::quoting::literal;
+use publication_protocol::sqltext::{Token, tokenize};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Engine {
+    pub name: String,
+    pub arguments: Vec<String>,
+    /// Keys, TTL and settings.
+    clauses: String,
+}
+
+impl Engine {
+    pub(super) fn parse(text: &str) -> Self {
+        let (name, rest) = text.split_at(text.find(['(', ' ']).unwrap_or(text.len()));
+        let (arguments, clauses) = split_arguments(rest).unwrap_or((Vec::new(), rest));
+        Self { name: name.to_owned(), arguments, clauses: clauses.to_owned() }
+    }
+
+    pub(super) fn is_replicated(&self) -> bool {
+        self.name.starts_with("Replicated")
+    }
+
+    /// The value of an argument that is one string or one name.
+    pub(super) fn text(&self, argument: usize) -> Option<String> {
+        match tokenize(self.arguments.get(argument)?)?.as_slice() {
+            [Token::Text(text) | Token::Word(text) | Token::Quoted(text)] => Some(text.clone()),
+            _ => None,
+        }
+    }
+
+    /// Whether `count()` stays the same through every merge.
+    pub(super) fn keeps_rows(&self) -> bool {
+        let has_ttl =
+            tokenize(&self.clauses).is_none_or(|tokens| tokens.contains(&Token::Word("TTL".into())));
+        matches!(self.name.as_str(), "MergeTree" | "ReplicatedMergeTree") && !has_ttl
+    }
+
+    /// The same engine for another table. The Keeper path keeps its macros, so the same servers replicate each other.
+    pub(super) fn with_fresh_path(&self) -> String {
+        let mut arguments = self.arguments.clone();
+        if let Some(path) = self.text(0).filter(|path| self.is_replicated() && !path.contains("{uuid}")) {
+            // Beside the old path: dropping the old table removes everything below it.
+            arguments[0] = literal(&format!("{}_{{uuid}}", path.trim_end_matches('/')));
+        }
+        let arguments =
+            if arguments.is_empty() { String::new() } else { format!("({})", arguments.join(", ")) };
+        format!("{}{arguments}{}", self.name, self.clauses)
+    }
+}
+
+/// The arguments in the parentheses that begin the text, and what follows them.
+fn split_arguments(text: &str) -> Option<(Vec<String>, &str)> {
+    let text = text.strip_prefix('(')?;
+    let (mut arguments, mut start, mut depth, mut quote) = (Vec::new(), 0, 0_usize, None);
+    let mut chars = text.char_indices();
+    while let Some((at, c)) = chars.next() {
+        match (quote, c) {
+            (Some(_), '\\') => drop(chars.next()),
+            (Some(open), _) => quote = (c != open).then_some(open),
+            (None, '\'' | '`' | '"') => quote = Some(c),
+            (None, '(' | '[') => depth += 1,
+            (None, ')' | ']') if depth > 0 => depth -= 1,
+            (None, ',' | ')') if depth == 0 => {
+                arguments.extend(Some(text[start..at].trim().to_owned()).filter(|a| !a.is_empty()));
+                start = at + 1;
+                if c == ')' {
+                    return Some((arguments, &text[start..]));
+                }
+            }
+            (None, _) => {}
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_path_without_uuid_changes() {
+        let fresh = |text: &str| Engine::parse(text).with_fresh_path();
+        for same in
+            ["MergeTree ORDER BY (a, b)", "ReplicatedMergeTree('/t/{uuid}/{shard}', '{replica}') ORDER BY a"]
+        {
+            assert_eq!(fresh(same), same);
+        }
+        assert_eq!(
+            fresh(r"ReplicatedReplacingMergeTree('/t/{shard}/it\'s, (odd/', '{replica}', v) ORDER BY (a, b)"),
+            r"ReplicatedReplacingMergeTree('/t/{shard}/it\'s, (odd_{uuid}', '{replica}', v) ORDER BY (a, b)"
+        );
+        assert_eq!(fresh("ReplacingMergeTree(v) ORDER BY a"), "ReplacingMergeTree(v) ORDER BY a");
+    }
+
+    #[test]
+    fn a_sharding_key_keeps_its_text() {
+        let engine =
+            Engine::parse("Distributed('main', 'shop', 't', cityHash64(`a)`, [1, 2], ','), 'policy')");
+        assert_eq!(engine.arguments[3], "cityHash64(`a)`, [1, 2], ',')");
+        assert_eq!(engine.text(2).as_deref(), Some("t"));
+    }
+
+    #[test]
+    fn merges_and_ttls_can_remove_rows() {
+        let keeps = |text: &str| Engine::parse(text).keeps_rows();
+        assert!(keeps("MergeTree ORDER BY a SETTINGS storage_policy = ' TTL '"));
+        assert!(!keeps("MergeTree ORDER BY a TTL d + toIntervalDay(1)"));
+        assert!(!keeps("SummingMergeTree ORDER BY a"));
+    }
+}

@@ -1,0 +1,35 @@
+//! Builds a candidate for `publish`, as the author's own user. The operator never runs this code.
+
+mod candidate;
+mod engine;
+mod query;
+mod route;
+mod session;
+mod target;
+
+pub(crate) use candidate::{Candidate, Loaded, Progress};
+pub(crate) use query::Query;
+pub(crate) use route::Route;
+pub(crate) use session::{Login, Session};
+pub(crate) use target::Target;
+
+/// Why no candidate can be built. The text is for the author.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Error {
+    /// The same request would fail again.
+    Refused(String),
+    /// A server is away or busy.
+    Unavailable(String),
+}
+
+impl Error {
+    /// Says which step failed.
+    fn within(self, step: &str) -> Self {
+        match self {
+            Self::Refused(why) => Self::Refused(format!("{step}: {why}")),
+            Self::Unavailable(why) => Self::Unavailable(format!("{step}: {why}")),
+        }
+    }
+}
+
+type Result<T> = std::result::Result<T, Error>;

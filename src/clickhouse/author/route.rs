@@ -1,0 +1,80 @@
+//! How rows reach the shard that readers of the Distributed table expect them on.
+
+use super::engine::Engine;
+use super::target::{groups, layout};
+use super::{Error, Result, Session, Target};
+use publication_protocol::quoting::literal;
+use serde::Deserialize;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Route {
+    /// Every server replicates the same rows.
+    Local,
+    /// By the cluster and the sharding key of a Distributed table.
+    Sharded {
+        cluster: String,
+        key: String,
+        /// Without `internal_replication`, a routed INSERT writes to each replica of a shard.
+        to_every_replica: bool,
+    },
+}
+
+#[derive(Deserialize)]
+struct Distributed {
+    name: String,
+    engine_full: String,
+}
+
+impl Route {
+    /// Uses the `chosen` Distributed table, or those over the target if they agree.
+    pub(crate) async fn find(session: &Session, target: &Target, chosen: Option<&str>) -> Result<Self> {
+        let (shown, shards) = (target.shown(), groups(&target.replicas).len());
+        let sql = format!(
+            "SELECT name, engine_full FROM system.tables WHERE database = {} AND engine = 'Distributed' ORDER BY name",
+            literal(&target.database)
+        );
+        let mut routes = Vec::new();
+        for Distributed { name, engine_full } in session.rows(&sql, &[]).await? {
+            let engine = Engine::parse(&engine_full);
+            let over_target = engine.text(1).as_ref() == Some(&target.database)
+                && engine.text(2).as_ref() == Some(&target.table);
+            if over_target && chosen.is_none_or(|chosen| chosen == name) {
+                // A macro, such as {cluster}, stands for the cluster that the table is published on.
+                let cluster = engine
+                    .text(0)
+                    .filter(|name| !name.contains('{'))
+                    .unwrap_or_else(|| target.cluster.clone());
+                routes.extend(engine.arguments.get(3).map(|key| (name, cluster, key.clone())));
+            }
+        }
+        let (name, cluster, key) = match (routes.first(), chosen) {
+            (None, Some(chosen)) => {
+                return Err(Error::Refused(format!(
+                    "{}.{chosen} is not a Distributed table with a sharding key over {shown}",
+                    target.database
+                )));
+            }
+            _ if shards == 1 => return Ok(Self::Local),
+            (None, None) => {
+                return Err(Error::Refused(format!(
+                    "{shown} has {shards} shards, and no Distributed table in its database says which rows go where. Create one over it, with a sharding key"
+                )));
+            }
+            (Some(first), _) => first.clone(),
+        };
+        if let Some((other, ..)) = routes.iter().find(|route| (&route.1, &route.2) != (&cluster, &key)) {
+            return Err(Error::Refused(format!(
+                "the Distributed tables {name} and {other} route the rows of {shown} differently. Choose one with --distribute-by"
+            )));
+        }
+        let layout = layout(session, &cluster).await?;
+        if layout.shards != shards {
+            return Err(Error::Refused(format!(
+                "the Distributed table {name} writes to {} shard(s), but {shown} has {shards}. Choose another with --distribute-by",
+                layout.shards
+            )));
+        }
+        let to_every_replica = layout.internal_replication_off != 0 && layout.servers > layout.shards;
+        Ok(Self::Sharded { cluster, key, to_every_replica })
+    }
+}

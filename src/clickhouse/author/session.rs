@@ -1,0 +1,201 @@
+//! Statements over HTTP as the author. Each is sent once, on a connection of its own.
+
+use super::{Error, Result};
+use crate::clickhouse::transport::Endpoint;
+use crate::clickhouse::transport::error::ServerError;
+use crate::clickhouse::transport::tls::{TlsMaterial, client_config};
+use base64::Engine as _;
+use http_body_util::{BodyExt, Limited};
+use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioExecutor;
+use serde::de::DeserializeOwned;
+use std::time::Duration;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// A load sends nothing until it ends.
+const KEEPALIVE: Duration = Duration::from_secs(30);
+/// Of every statement but a load.
+const TIMEOUT: Duration = Duration::from_secs(90);
+const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+/// Whatever the user's profile says, a statement does all of its work or fails.
+const ALL_OR_NOTHING: &[(&str, &str)] = &[
+    ("wait_end_of_query", "1"),
+    ("http_write_exception_in_output_format", "0"),
+    ("limit", "0"),
+    ("offset", "0"),
+    ("skip_unavailable_shards", "0"),
+    ("use_query_cache", "0"),
+    ("timeout_overflow_mode", "throw"),
+    ("timeout_overflow_mode_leaf", "throw"),
+    ("read_overflow_mode", "throw"),
+    ("read_overflow_mode_leaf", "throw"),
+    ("result_overflow_mode", "throw"),
+    ("group_by_overflow_mode", "throw"),
+    ("sort_overflow_mode", "throw"),
+    ("set_overflow_mode", "throw"),
+    ("join_overflow_mode", "throw"),
+    ("distinct_overflow_mode", "throw"),
+    ("transfer_overflow_mode", "throw"),
+    ("distributed_ddl_output_mode", "throw"),
+    ("distributed_ddl_task_timeout", "60"),
+];
+const AS_JSON: &[(&str, &str)] =
+    &[("default_format", "JSONEachRow"), ("output_format_json_quote_64bit_integers", "0"), ("extremes", "0")];
+
+/// Errors of a server that is busy, away or without Keeper.
+const PASSING: &[u32] = &[32, 159, 202, 209, 210, 225, 236, 241, 242, 252, 279, 319, 341, 394, 519, 529, 999];
+/// Errors about rights and limits, whose messages quote no row.
+const WITHOUT_VALUES: &[u32] = &[158, 159, 164, 202, 243, 252, 307, 452, 497, 516];
+const TOO_MANY_BYTES: u32 = 307;
+
+/// Where to connect, and as whom.
+pub(crate) struct Login {
+    pub url: String,
+    pub user: String,
+    pub password: String,
+    /// PEM. Without it, the public authorities are trusted.
+    pub ca: Option<Vec<u8>>,
+}
+
+pub(crate) struct Session {
+    http: Client<HttpsConnector<HttpConnector>, String>,
+    url: url::Url,
+    label: String,
+    authorization: String,
+}
+
+/// An error that the server reported.
+struct Exception {
+    code: u32,
+    message: String,
+}
+
+impl Exception {
+    fn into_error(self) -> Error {
+        if PASSING.contains(&self.code) {
+            Error::Unavailable(self.message)
+        } else {
+            Error::Refused(self.message)
+        }
+    }
+
+    /// The symbol that ends a message, such as `(CANNOT_PARSE_TEXT)`.
+    fn symbol(&self) -> &str {
+        let last = self.message.rsplit_once('(').and_then(|(_, last)| last.strip_suffix(')'));
+        last.filter(|name| name.bytes().all(|b| b.is_ascii_uppercase() || b == b'_')).unwrap_or("no name")
+    }
+}
+
+impl Session {
+    /// Connects to nothing yet.
+    pub(crate) fn new(login: Login) -> Result<Self> {
+        // The URL is not repeated: it may hold a password.
+        let bad_url =
+            || Error::Refused("the ClickHouse URL must be http(s)://HOST:PORT, without credentials".into());
+        let label = Endpoint::parse(&login.url).ok_or_else(bad_url)?.label().to_owned();
+        let url = url::Url::parse(&login.url).map_err(|_| bad_url())?;
+        if login.user.contains(':') {
+            return Err(Error::Refused("the ClickHouse user's name must not contain a colon".into()));
+        }
+        let tls = client_config(&TlsMaterial { ca_pem: login.ca, client: None });
+        let mut tcp = HttpConnector::new();
+        tcp.enforce_http(false);
+        tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
+        tcp.set_keepalive(Some(KEEPALIVE));
+        let connector = HttpsConnectorBuilder::new()
+            .with_tls_config(tls.map_err(|error| Error::Refused(format!("--ca-file: {error}")))?)
+            .https_or_http()
+            .enable_http1()
+            .wrap_connector(tcp);
+        let http = Client::builder(TokioExecutor::new())
+            .pool_max_idle_per_host(0)
+            .retry_canceled_requests(false)
+            .build(connector);
+        let basic =
+            base64::engine::general_purpose::STANDARD.encode(format!("{}:{}", login.user, login.password));
+        Ok(Self { http, url, label, authorization: format!("Basic {basic}") })
+    }
+
+    /// Host and port.
+    pub(super) fn label(&self) -> &str {
+        &self.label
+    }
+
+    pub(super) async fn rows<T: DeserializeOwned>(
+        &self,
+        sql: &str,
+        settings: &[(&str, &str)],
+    ) -> Result<Vec<T>> {
+        let body = self.bounded(sql, &[AS_JSON, settings].concat()).await?;
+        let rows: serde_json::Result<Vec<T>> = body.lines().map(serde_json::from_str).collect();
+        rows.map_err(|_| Error::Unavailable(format!("{} did not answer with the expected rows", self.label)))
+    }
+
+    pub(super) async fn execute(&self, sql: &str, settings: &[(&str, &str)]) -> Result<()> {
+        self.bounded(sql, settings).await.map(drop)
+    }
+
+    /// An INSERT, which may take any time. A message that could quote a row is given only if `with_values`.
+    pub(super) async fn load(&self, sql: &str, settings: &[(&str, &str)], with_values: bool) -> Result<()> {
+        let mut exception = match self.send(sql, settings).await? {
+            Ok(body) if body.trim().is_empty() => return Ok(()),
+            Ok(body) => self.exception(&body, http::StatusCode::OK)?,
+            Err(exception) => exception,
+        };
+        if !with_values && !WITHOUT_VALUES.contains(&exception.code) {
+            exception.message = format!(
+                "ClickHouse error {} ({}). Its message may quote row values, so it is shown only on a terminal and in system.query_log",
+                exception.code,
+                exception.symbol()
+            );
+        }
+        if exception.code == TOO_MANY_BYTES {
+            exception.message += ". Narrow the query, or raise --max-source-bytes";
+        }
+        Err(exception.into_error())
+    }
+
+    async fn bounded(&self, sql: &str, settings: &[(&str, &str)]) -> Result<String> {
+        let late =
+            |_| Error::Unavailable(format!("{} did not respond within {} s", self.label, TIMEOUT.as_secs()));
+        tokio::time::timeout(TIMEOUT, self.send(sql, settings))
+            .await
+            .map_err(late)??
+            .map_err(Exception::into_error)
+    }
+
+    async fn send(
+        &self,
+        sql: &str,
+        settings: &[(&str, &str)],
+    ) -> Result<std::result::Result<String, Exception>> {
+        let mut url = self.url.clone();
+        url.query_pairs_mut().extend_pairs(ALL_OR_NOTHING).extend_pairs(settings);
+        let request = http::Request::post(url.as_str())
+            .header(http::header::AUTHORIZATION, &self.authorization)
+            .body(sql.to_owned())
+            .map_err(|error| self.silent(&error))?;
+        let response = self.http.request(request).await.map_err(|error| self.silent(&error))?;
+        let status = response.status();
+        let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
+        let body =
+            String::from_utf8_lossy(&body.map_err(|error| self.silent(&*error))?.to_bytes()).into_owned();
+        if status.is_success() { Ok(Ok(body)) } else { self.exception(&body, status).map(Err) }
+    }
+
+    fn exception(&self, body: &str, status: http::StatusCode) -> Result<Exception> {
+        let foreign =
+            || Error::Unavailable(format!("{} gave HTTP {status} and no ClickHouse result", self.label));
+        let code = ServerError::find(body).ok_or_else(foreign)?.code;
+        let message = body.rsplit_once(" (version ").map_or(body, |(message, _)| message);
+        Ok(Exception { code, message: message.trim().to_owned() })
+    }
+
+    fn silent(&self, error: &(dyn std::error::Error + 'static)) -> Error {
+        let cause = std::iter::successors(Some(error), |error| (*error).source()).last().unwrap_or(error);
+        Error::Unavailable(format!("no response from ClickHouse at {}: {cause}", self.label))
+    }
+}
