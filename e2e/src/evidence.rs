@@ -31,11 +31,16 @@ pub fn dispatches(records: &[Record], kind: Option<StatementKind>) -> Vec<&Recor
     records.iter().filter(wanted).collect()
 }
 
-/// Reads of the DDL queue; not those of its columns, by which a server is examined.
+/// In every read of the DDL queue through `system.zookeeper`, and in no other statement.
+pub const QUEUE_IN_KEEPER: &str = "max(pzxid) FROM system.zookeeper";
+/// In every read of the DDL queue's system table.
+pub const QUEUE_TABLE: &str = "FROM system.distributed_ddl_queue";
+
+/// Reads of the DDL queue, from either source; not those of its columns, by which a server is examined.
 pub fn queue_scans(records: &[Record]) -> Vec<&Record> {
     let scans = |r: &&Record| {
         r.statement.kind == StatementKind::Select
-            && r.statement.text.contains("FROM system.distributed_ddl_queue")
+            && [QUEUE_TABLE, QUEUE_IN_KEEPER].iter().any(|source| r.statement.text.contains(source))
     };
     records.iter().filter(scans).collect()
 }

@@ -92,6 +92,15 @@ impl Keeper {
         Ok(rows)
     }
 
+    /// Creates a node, and those above it that are missing.
+    pub async fn create(&self, path: &str, data: &str) -> Result<()> {
+        let (client, options) =
+            (self.client().await?, zk::CreateMode::Persistent.with_acls(zk::Acls::anyone_all()));
+        let (parent, _) = path.rsplit_once('/').context(format!("the parent of {path}"))?;
+        client.mkdir(parent, &options).await.context(format!("create {parent}"))?;
+        client.create(path, data.as_bytes(), &options).await.context(format!("create {path}")).map(|_| ())
+    }
+
     /// Takes a row away, as a Keeper that was restored to a state before it.
     pub async fn forget_row(&self, root: &str, row: &KeeperRow) -> Result<()> {
         let path = format!("{KEEPER_MAP_PREFIX}/{}/data/{}", root.trim_matches('/'), row.znode);

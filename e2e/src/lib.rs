@@ -2,6 +2,7 @@
 //! and the operator as a process of its own. See [`environment::Environment`] for all of it together.
 
 pub mod cluster;
+pub mod cost;
 pub mod ddl;
 pub mod demo;
 mod diagnosis;

@@ -27,8 +27,8 @@ fn an_existing_target_costs_five_mutations_three_statements_four_scans() {
             member_reads: 5,
             // Once, before the slot is taken.
             preflights: 1,
-            // Begin, D-1, and two per statement (before and after the observation).
-            slot_reads: 8,
+            // Begin, D-1, and one at the end of each statement's observation, which begins with the read-back.
+            slot_reads: 5,
         };
         assert_eq!(world.counts(), expected);
         let phases = ["PREPARED", "DISPATCHING", "RETIRE_DISPATCHING", "DROP_DISPATCHING", "COMPLETED"];

@@ -65,7 +65,9 @@ fn the_queue_is_asked_for_what_is_open_and_only_while_it_matters() {
     let world = World::new(2, true);
     let mut stepper = Stepper::new(&world, &intent());
     let send = stepper.until(Input::Begin, |call| matches!(call, Call::Send(..)));
-    let sent = stepper.perform(send);
+    // Without an answer, the record is read again first.
+    drop(stepper.perform(send));
+    let sent = Input::Sent(publication_protocol::ports::SendOutcome::Unknown);
     let completed = Record { phase: Phase::Completed, ..record_in(Phase::DropPending, 2) };
     world.lock().slot.push(VersionedRow { row: completed.encode(), version: 9 });
     let call = stepper.until(sent, is_read);

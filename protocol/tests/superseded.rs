@@ -97,7 +97,7 @@ fn who_finds_another_operation_in_its_slot_does_not_judge_it() {
     taken(&world);
     let report = stepper.finish(sent);
     assert_eq!((report.end, report.requeue, report.class), (End::Waiting, Requeue::Now, None));
-    assert_eq!(world.counts().scans, 1, "only the check before the dispatch (N-7)");
+    assert_eq!(world.counts().scans, 2, "N-7, and the observation that is discarded");
     // The same between the two reads of one observation.
     world.lock().slot.pop();
     let mut stepper = Stepper::new(&world, &intent());
@@ -106,5 +106,5 @@ fn who_finds_another_operation_in_its_slot_does_not_judge_it() {
     taken(&world);
     let report = stepper.finish(seen);
     assert_eq!((report.end, report.requeue, report.class), (End::Waiting, Requeue::Now, None));
-    assert_eq!(world.counts().scans, 2);
+    assert_eq!(world.counts().scans, 3);
 }

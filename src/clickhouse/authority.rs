@@ -38,9 +38,16 @@ impl Authority {
 
 /// What one member shows of a slot and of the facade that it is in.
 #[derive(Debug)]
-struct Seen {
+pub(super) struct Seen {
     row: Option<VersionedRow>,
     facade: FacadeSeen,
+}
+
+impl Seen {
+    pub(super) fn add_to(self, read: &mut AuthorityRead, server: ServerUuid) {
+        read.rows.push((server.clone(), self.row));
+        read.facades.push((server, self.facade));
+    }
 }
 
 impl ControlTable for Authority {
@@ -50,10 +57,7 @@ impl ControlTable for Authority {
         let mut read = AuthorityRead::default();
         for (endpoint, answer) in endpoints.iter().zip(answers) {
             match answer {
-                Ok((server, seen)) => {
-                    read.rows.push((server.clone(), seen.row));
-                    read.facades.push((server, seen.facade));
-                }
+                Ok((server, seen)) => seen.add_to(&mut read, server),
                 Err(failure) => read.failures.push((endpoint.label().to_owned(), failure)),
             }
         }
@@ -104,7 +108,7 @@ fn query_id() -> Option<String> {
 }
 
 /// One row that says who answers, the facade's definition if the catalog shows it, and at most one row of each key.
-fn decode(rows: Vec<SlotRow>, key: &str, database: &str) -> Result<Seen, ReadFailure> {
+pub(super) fn decode(rows: Vec<SlotRow>, key: &str, database: &str) -> Result<Seen, ReadFailure> {
     let (mut witnesses, mut table, mut by_key) = (0, None, BTreeMap::new());
     for row in rows {
         let repeated = match row.found {

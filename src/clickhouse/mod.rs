@@ -1,13 +1,14 @@
 //! ClickHouse over HTTP(S): the protocol's ports `ControlTable`, `Catalog` and `Ddl`.
 //!
 //! A [`Connection`] is built for each pass. Reads are bounded; mutations and distributed statements go over the
-//! one-shot transport (C-4). Nothing here decides or keeps a server's text. The only thing that is ever sent again is a read
-//! that a server refused because too many queries were running.
+//! one-shot transport (C-4). Nothing here decides or keeps a server's text. Only reads are ever sent again: when a server
+//! was running too many queries, or had closed an idle connection.
 
 pub(crate) mod author;
 mod authority;
 pub(crate) mod catalog;
 pub(crate) mod ddl;
+mod nested;
 pub mod rows;
 pub mod scratch;
 pub mod sql;
@@ -17,6 +18,7 @@ pub use crate::released::clickhouse::*;
 pub use authority::Authority;
 pub use catalog::MemberCatalog;
 pub use catalog::processes::MemberProcesses;
+pub use ddl::evidence::keeper::{KeeperQueue, Unproven};
 pub use ddl::{BootstrapOutcome, DistributedDdl};
 pub use transport::connection::{Connection, ConnectionError, ConnectionSpec};
 pub use transport::permit::Clock;

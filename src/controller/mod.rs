@@ -7,6 +7,7 @@ mod health_fixtures;
 mod log;
 mod per_object;
 mod publication;
+mod queues;
 mod shared;
 #[cfg(test)]
 mod status_size_tests;
@@ -201,6 +202,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         stop: StopFlag::new(term),
         wake,
         claims: Arc::default(),
+        queues: queues::Queues::default(),
         refused: Refused::default(),
     });
     let of_publications = Arc::new(publication::Context::new(Arc::clone(&shared)));

@@ -1,6 +1,7 @@
 //! What all three controllers use. Each keeps its own state in the `Context` of its folder.
 
 use super::claims::Claims;
+use super::queues::Queues;
 use crate::api::{ExtendedCluster, ExtendedPublication};
 use crate::environment::now;
 use crate::kubernetes::leader::Term;
@@ -35,6 +36,7 @@ pub(crate) struct Shared {
     pub(crate) wake: Wakeups,
     /// Keeps a cluster from being deleted while a publication starts on it.
     pub(crate) claims: Arc<Claims>,
+    pub(crate) queues: Queues,
     pub(crate) receipts: ReceiptStore,
     /// Backoff after writes that the API server refused.
     pub(crate) refused: Refused,
@@ -121,7 +123,11 @@ impl Wakeups {
     }
 
     pub(crate) fn publication(&self, object: &ExtendedPublication) {
-        let _ = self.publications.unbounded_send(ObjectRef::from_obj(object));
+        self.publication_named(ObjectRef::from_obj(object));
+    }
+
+    pub(crate) fn publication_named(&self, object: ObjectRef<ExtendedPublication>) {
+        let _ = self.publications.unbounded_send(object);
     }
 
     /// G-4: a verdict that concerns this publication took effect.

@@ -11,6 +11,8 @@ mod catalog;
 mod contract;
 mod failures;
 mod health;
+mod keeper_queue;
+mod merged;
 mod newest_engine;
 mod publish;
 
@@ -122,6 +124,8 @@ async fn contract(name: &str, lane: Lane) {
         contract::tokens(&live).await;
         contract::errors(&live).await;
         catalog::members(&live).await;
+        merged::the_record_is_read_after_the_tables(&live).await;
+        merged::absence_is_proved_in_the_same_query(&live).await;
         health::each_column(&live).await;
         health::real_faults(&live).await;
         failures::wrong_password(&live).await;
@@ -132,6 +136,7 @@ async fn contract(name: &str, lane: Lane) {
             publish::publish(&live, target, true).await;
         }
         publish::publish(&live, "first", false).await;
+        keeper_queue::both_sources_agree(&live).await;
         failures::an_entry_is_not_parsed(&live).await;
         failures::members_refuse_each_other(&live).await;
         failures::a_member_is_gone(&mut live).await;

@@ -80,6 +80,11 @@ async fn tables(live: &Live) {
         let health = member.health.as_ref().unwrap();
         assert_eq!((member.count, health.total_replicas, health.queue_size), (Some(10), 1, 0));
     }
+    let names = vec!["orders".into(), "orders__retired_0".into()];
+    let (answer, read) = catalog
+        .members_then_slot(&MembersAsk { names, database: "shop".into(), ..super::ask(Scope::Each) }, "key")
+        .await;
+    assert_eq!(read.map(|read| read.rows.len()), Some(1), "one query gives all of it: {answer:?}");
     let present = catalog.borne("shop", &["orders", "absent"], &["orders"]).await.unwrap();
     assert_eq!(present[0].1, ["orders"]);
     assert_eq!(MemberProcesses::new(live.connection()).running(&["nobody".into()]).await, Some(false));
@@ -117,7 +122,8 @@ async fn queue(live: &Live) {
          ('query-2', 'main', map(), '127.0.0.1', {port}, 'Inactive', NULL, NULL)"
     );
     live.cluster.sql(0, &insert).await.unwrap();
-    let ddl = DistributedDdl::new(live.connection(), clock());
+    // N-8: this engine has no system.zookeeper, so the probe fails and the table answers.
+    let ddl = DistributedDdl::new(live.connection(), clock()).through(std::sync::Arc::default());
     for rows in [ddl.scan(CLUSTER, &tokens).await, ddl.all_ours().await, ddl.bootstraps().await] {
         let Ok([row]) = rows.as_deref() else { panic!("{rows:?}") };
         let result = host_result(row.status.as_deref(), row.exception_code, row.exception_text);

@@ -426,7 +426,7 @@ data:
           "id": 18,
           "type": "timeseries",
           "title": "Scans of the DDL queue",
-          "description": "Each reads the whole queue from Keeper.",
+          "description": "Through system.zookeeper or system.distributed_ddl_queue.",
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "gridPos": {"h": 8, "w": 8, "x": 16, "y": 28},
           "fieldConfig": {"defaults": {"unit": "ops"}, "overrides": []},

@@ -2,6 +2,7 @@
 //! table, and the real server executes the result.
 
 use crate::cluster::literal;
+use crate::evidence::QUEUE_IN_KEEPER;
 
 /// Stands for the condition that selects the servers on which the overlay applies.
 const HERE: &str = "{here}";
@@ -63,6 +64,10 @@ impl Overlay {
 
     pub(super) fn rewrite(&self, query: &str) -> String {
         let source = self.source.replace(HERE, &self.here);
+        // The operator reads the queue's table only if it cannot read the queue in Keeper.
+        if self.table == "system.distributed_ddl_queue" && query.contains(QUEUE_IN_KEEPER) {
+            return query.replace("FROM system.zookeeper ", "FROM system.no_zookeeper ");
+        }
         query.replace(&format!("FROM {} ", self.table), &format!("FROM {source} "))
     }
 }

@@ -62,10 +62,14 @@ async fn existing_target(s: &mut Stage) -> Result<()> {
 }
 
 /// 5 writes of the authority, a scan before the swap (N-7) and one for each statement.
-/// Late answers, of a busy member say, cost more.
+/// N-8 may add a listing of the queue, or a probe. Late answers, of a busy member say, cost more.
 pub fn within_budget(records: &[Record]) -> Result<()> {
     let late = few_writes(records)?;
-    expect("queue scans, unless an answer was late", &(late || queue_scans(records).len() == 4), &true)
+    expect(
+        "queue scans, unless an answer was late",
+        &(late || (4..=6).contains(&queue_scans(records).len())),
+        &true,
+    )
 }
 
 /// Whether a statement for all members had no answer in time, as on a busy machine: then there is more to say and to store.

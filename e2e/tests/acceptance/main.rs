@@ -47,6 +47,7 @@ mod shard_faults;
 mod shard_layouts;
 mod shards;
 mod some_namespaces;
+mod speed;
 mod stage;
 mod stuck;
 mod upgrade;
@@ -80,6 +81,7 @@ fn main() {
         faults::CASES,
         requested::CASES,
         stuck::CASES,
+        speed::CASES,
         drift::CASES,
         busy::CASES,
         profiles::CASES,

@@ -6,10 +6,10 @@ use crate::receipts::{receipt, verified};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::cluster::{PUBLISHER, query};
 use publication_e2e::error::Context;
-use publication_e2e::evidence::queue_scans;
+use publication_e2e::evidence::{QUEUE_IN_KEEPER, queue_scans};
 use publication_e2e::keeper::DDL_QUEUE;
 use publication_e2e::poll::{Seen, eventually};
-use publication_e2e::proxy::{Fault, StatementKind};
+use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use publication_e2e::{Error, Result};
 use serde_json::{Value, json};
 use zookeeper_client::{Acls, CreateMode};
@@ -166,8 +166,10 @@ async fn relayed(s: &mut Stage) -> Result<()> {
 }
 
 /// Somebody else's statement is longer than `max_query_size`. 24.8 then cannot show its queue; later lines can.
-// proves: N-7
+// proves: N-7, N-8
 async fn unreadable_queue(s: &mut Stage) -> Result<()> {
+    // A changed spec makes the operator probe both sources of evidence while it still can.
+    s.statement_timeout(179).await?;
     s.tables(true, 5).await?;
     let (generations, member) = (s.generations().await?, s.env.cluster.member(0)?);
     let long = format!("CREATE VIEW default.long ON CLUSTER main AS SELECT '{}' AS x", "x".repeat(300_000));
@@ -178,6 +180,7 @@ async fn unreadable_queue(s: &mut Stage) -> Result<()> {
     let readable = member.sql("SELECT count() FROM system.distributed_ddl_queue").await.is_ok();
     let is_24_8 = member.sql("SELECT version()").await?.starts_with("24.8.");
     expect("24.8 reads the queue", &(is_24_8 && readable), &false)?;
+    let in_keeper = s.env.rule(Rule::new(Fault::Exception(497)).containing(QUEUE_IN_KEEPER).lasting())?;
     s.env.publish(&s.publication(5)).await?;
     if !readable {
         s.status("N-7 with error 62", |o| says(&o["status"], "(N-7)") && says(&o["status"], "error 62"))
@@ -187,9 +190,13 @@ async fn unreadable_queue(s: &mut Stage) -> Result<()> {
         s.nudged_until("more tries", SOON, |_| scans() > before + 4).await?;
         s.expect_entries(0, 0, 0).await?;
         s.expect_tables(&[generations.before(), generations.before()]).await?;
-        s.env.keeper().forget_in_queue([foreign.name]).await?;
     }
-    succeeds(s, 1, 1).await
+    // N-8 does not parse other people's statements.
+    in_keeper.remove();
+    s.nudge().await?;
+    let published = succeeds(s, 1, 1).await;
+    s.env.keeper().forget_in_queue([foreign.name]).await?;
+    published
 }
 
 /// The RENAME and then the DROP fail once on member 1. The protocol's own tests check the lengths of the pauses.

@@ -4,9 +4,9 @@
 use crate::Case;
 use crate::looks::{CANDIDATE, Generations, TARGET, text};
 use crate::stage::{SOON, SPACE, Stage, expect};
-use publication_e2e::evidence::check_one_shot;
+use publication_e2e::evidence::{QUEUE_IN_KEEPER, QUEUE_TABLE, check_one_shot};
 use publication_e2e::poll::{Seen, eventually};
-use publication_e2e::proxy::{Fault, Overlay, Rule, StatementKind};
+use publication_e2e::proxy::{Fault, Installed, Overlay, Rule, StatementKind};
 use publication_e2e::{Error, Result};
 use serde_json::Value;
 
@@ -232,13 +232,12 @@ async fn every_doubt(s: &mut Stage) -> Result<()> {
         unproved(s, doubt.what, doubt.cause).await?;
     }
     // First the one, then the other: between the two the queue would show what happened.
-    let broken = s
-        .env
-        .rule(Rule::new(Fault::Exception(341)).containing("FROM system.distributed_ddl_queue").lasting())?;
+    let fail = |source| s.env.rule(Rule::new(Fault::Exception(341)).containing(source).lasting());
+    let broken = [fail(QUEUE_TABLE)?, fail(QUEUE_IN_KEEPER)?];
     s.env.clear_overlay();
     unproved(s, "a queue that cannot be read", "QueueUnreadable").await?;
     s.expect_tables(&[generations.after(), generations.after()]).await?;
-    broken.remove();
+    broken.iter().for_each(Installed::remove);
     s.nudge().await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(5).await?;

@@ -53,6 +53,16 @@ pub trait ControlTable {
 pub trait Catalog {
     /// Reads; several queries, no snapshot.
     fn members(&self, ask: &MembersAsk) -> impl Future<Output = MembersAnswer> + Send;
+    /// Like [`Self::members`], when [`ControlTable::read_all`] of `key` comes next. A catalog may give that answer too, if every
+    /// member read the same row after its tables. The default never does.
+    fn members_then_slot(
+        &self,
+        ask: &MembersAsk,
+        _key: &str,
+    ) -> impl Future<Output = (MembersAnswer, Option<AuthorityRead>)> + Send {
+        let members = self.members(ask);
+        async { (members.await, None) }
+    }
     /// What an admitted operation would run into later (B-4, B-7, B-9), each member at its own endpoint.
     fn preflight(&self, ask: &PreflightAsk) -> impl Future<Output = PreflightAnswer> + Send;
     /// N-2, N-3: the writes in flight, each member at its own endpoint. A catalog that does not implement this reports none.

@@ -291,6 +291,11 @@ impl CorrelationToken {
         &self.0
     }
 
+    /// N-7: whether this is the token that no statement has, which is looked up only to try the queue.
+    pub fn is_unused(&self) -> bool {
+        self.0.strip_suffix(&"0".repeat(32)).is_some_and(|head| head.ends_with(":publish:0:"))
+    }
+
     /// The query_id of the dispatch (D-2): derived, so that a running statement can be found by it.
     pub fn query_id(&self) -> String {
         format!("{TOKEN_PREFIX}-{}", &Canonical::new("query-id/v1").text(&self.0).digest().to_string()[..32])

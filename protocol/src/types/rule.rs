@@ -107,6 +107,8 @@ pub enum Rule {
     N6,
     #[strum(serialize = "N-7")]
     N7,
+    #[strum(serialize = "N-8")]
+    N8,
     #[strum(serialize = "O-1")]
     O1,
     #[strum(serialize = "O-2")]

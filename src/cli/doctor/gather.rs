@@ -1,7 +1,7 @@
 //! Reads for `doctor`, with the caller's rights: the object, its Secret, then what an examination reads of the members.
 
 use super::judge::{Seen, named, plain, unreadable};
-use super::selftest;
+use super::{evidence, selftest};
 use crate::api::PublicationCluster;
 use crate::cli::access::stated;
 use crate::cli::inspect::At;
@@ -82,6 +82,7 @@ async fn members(connection: &Arc<Connection>, object: &PublicationCluster, seen
     seen.entries =
         DistributedDdl::new(Arc::clone(connection), Arc::new(now)).bootstraps().await.unwrap_or_default();
     seen.checkup = Some(checkup(connection).await);
+    seen.notes.extend(evidence::source(connection).await);
     let activity = MemberCatalog::new(Arc::clone(connection)).activity().await;
     seen.notes.extend(profile(seen, &activity));
 }

@@ -4,6 +4,7 @@ mod activity;
 pub mod checkup;
 mod distribution;
 mod members;
+mod merged;
 mod preflight;
 pub mod probe;
 pub(super) mod processes;
@@ -13,14 +14,16 @@ use super::sql;
 use super::transport::Endpoint;
 use super::transport::connection::Connection;
 use crate::clickhouse::transport::ask::From;
-use futures::future::{join_all, try_join_all};
+use futures::future::try_join_all;
 use futures::try_join;
 use members::answers;
 use publication_protocol::activity::ActivityAnswer;
 use publication_protocol::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
 use publication_protocol::generation::TableFact;
 use publication_protocol::identity::ServerUuid;
-use publication_protocol::ports::{Catalog, MemberAnswer, MembersAnswer, MembersAsk, ReadFailure, Scope};
+use publication_protocol::ports::{
+    AuthorityRead, Catalog, MemberAnswer, MembersAnswer, MembersAsk, ReadFailure, Scope,
+};
 use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
 use std::sync::Arc;
 
@@ -96,16 +99,7 @@ impl MemberCatalog {
     }
 
     async fn each(&self, ask: &MembersAsk) -> MembersAnswer {
-        let endpoints = self.connection.endpoints();
-        let found = join_all(endpoints.iter().map(|endpoint| self.one(endpoint, ask))).await;
-        let mut answer = MembersAnswer::default();
-        for (endpoint, found) in endpoints.iter().zip(found) {
-            match found {
-                Ok(member) => answer.members.push(member),
-                Err(failure) => answer.failures.push((endpoint.label().to_owned(), failure)),
-            }
-        }
-        answer
+        self.each_then_slot(ask, None).await.0
     }
 
     async fn everywhere(
@@ -214,6 +208,13 @@ impl Catalog for MemberCatalog {
         match ask.scope {
             Scope::Cluster => self.through_one(ask).await,
             Scope::Each => self.each(ask).await,
+        }
+    }
+
+    async fn members_then_slot(&self, ask: &MembersAsk, key: &str) -> (MembersAnswer, Option<AuthorityRead>) {
+        match ask.scope {
+            Scope::Cluster => (self.members(ask).await, None),
+            Scope::Each => self.each_then_slot(ask, Some(key)).await,
         }
     }
 

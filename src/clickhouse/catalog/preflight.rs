@@ -2,7 +2,9 @@
 //! settings are those of the user there. Rows only: the protocol judges.
 
 use super::MemberCatalog;
+use super::merged::is_worth_splitting;
 use crate::clickhouse::ddl::evidence::EvidenceReader;
+use crate::clickhouse::nested::{Nested, rows};
 use crate::clickhouse::rows::{
     Attributed, CatalogsRow, ColumnRow, ConfiguredRow, DefinitionRow, GrantRow, LimitRow, PathRow, PolicyRow,
     Read, ReplicaSetRow, UseRow,
@@ -11,7 +13,7 @@ use crate::clickhouse::sql::{self, Inner};
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::ask::From;
 use crate::clickhouse::transport::connection::Connection;
-use clickhouse::{RowOwned, RowRead};
+use clickhouse::{Row, RowOwned, RowRead};
 use futures::future::join_all;
 use futures::join;
 use publication_protocol::facade::FACADE_TABLE;
@@ -23,6 +25,7 @@ use publication_protocol::preflight::{
     PreflightAsk, ReplicaSet, TableUse,
 };
 use publication_protocol::sqltext::TableName;
+use serde::Deserialize;
 
 /// What reads take: the catalogs; beside that, some have a right of their own.
 pub(in crate::clickhouse) const SELECT_SYSTEM: &[Right] = &[Right::ReadSystem];
@@ -99,11 +102,63 @@ pub(in crate::clickhouse) fn failed(
     FailedRead { endpoint: endpoint.label().to_owned(), failure, needs }
 }
 
-async fn one(
+/// [`sql::whole_preflight`]
+#[derive(Row, Deserialize)]
+struct PreflightRow {
+    server: String,
+    version: String,
+    definitions: Vec<Nested<DefinitionRow>>,
+    configured: Vec<Nested<ConfiguredRow>>,
+    policies: Vec<Nested<PolicyRow>>,
+    granted: Vec<Nested<GrantRow>>,
+    catalogs: Vec<Nested<CatalogsRow>>,
+}
+
+impl Read for PreflightRow {
+    const OF: &'static str = "the system tables";
+}
+
+impl Attributed for PreflightRow {
+    fn server(&self) -> &str {
+        &self.server
+    }
+}
+
+/// What one server answered.
+struct Rows {
+    server: ServerUuid,
+    server_version: String,
+    definitions: Vec<DefinitionRow>,
+    configured: Vec<ConfiguredRow>,
+    policies: Vec<PolicyRow>,
+    grants: Vec<GrantRow>,
+    catalogs: Vec<CatalogsRow>,
+}
+
+async fn at_once(
     connection: &Connection,
     endpoint: &Endpoint,
     ask: &PreflightAsk,
-) -> Result<MemberFacts, Vec<FailedRead>> {
+) -> Result<Rows, ReadFailure> {
+    let (server, found) =
+        connection.read::<PreflightRow>(endpoint, &sql::whole_preflight(ask).here()).await?;
+    let [row] = <[_; 1]>::try_from(found).map_err(|_| ReadFailure::Malformed)?;
+    Ok(Rows {
+        server,
+        server_version: row.version,
+        definitions: rows(row.definitions),
+        configured: rows(row.configured),
+        policies: rows(row.policies),
+        grants: rows(row.granted),
+        catalogs: rows(row.catalogs),
+    })
+}
+
+async fn one_by_one(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    ask: &PreflightAsk,
+) -> Result<Rows, Vec<FailedRead>> {
     let (server, server_version) =
         connection.identify(endpoint).await.map_err(|f| vec![failed(endpoint, f, SELECT_SYSTEM)])?;
     let look = Look { connection, endpoint, server };
@@ -126,12 +181,26 @@ async fn one(
     if !failures.is_empty() {
         return Err(failures);
     }
+    Ok(Rows { server: look.server, server_version, definitions, configured, policies, grants, catalogs })
+}
+
+async fn one(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    ask: &PreflightAsk,
+) -> Result<MemberFacts, Vec<FailedRead>> {
+    let Rows { server, server_version, definitions, configured, policies, grants, catalogs } =
+        match at_once(connection, endpoint, ask).await {
+            Ok(rows) => rows,
+            Err(failure) if is_worth_splitting(failure) => one_by_one(connection, endpoint, ask).await?,
+            Err(failure) => return Err(vec![failed(endpoint, failure, SELECT_SYSTEM)]),
+        };
     let [catalogs] = <[_; 1]>::try_from(catalogs)
         .map_err(|_| vec![failed(endpoint, ReadFailure::Malformed, SELECT_SYSTEM)])?;
     let paths: Vec<PathRow> = catalogs.paths.into_iter().map(PathRow::from).collect();
     let limits: Vec<LimitRow> = catalogs.limits.into_iter().map(LimitRow::from).collect();
     Ok(MemberFacts {
-        server_uuid: look.server,
+        server_uuid: server,
         server_version,
         definitions: definitions.into_iter().map(definition).collect(),
         configured: configured

@@ -5,6 +5,7 @@ mod send;
 
 use super::transport::connection::Connection;
 use super::transport::permit::Clock;
+use evidence::keeper::KeeperQueue;
 use evidence::{Entries, EvidenceReader};
 use publication_protocol::authority::DispatchPermit;
 use publication_protocol::identity::{CorrelationToken, ServerUuid};
@@ -24,6 +25,7 @@ pub struct DistributedDdl {
     connection: Arc<Connection>,
     clock: Clock,
     scans: Arc<AtomicU64>,
+    keeper: Option<Arc<KeeperQueue>>,
 }
 
 impl fmt::Debug for DistributedDdl {
@@ -35,10 +37,16 @@ impl fmt::Debug for DistributedDdl {
 impl DistributedDdl {
     /// Sends over this connection; the clock is asked right before a statement is written.
     pub fn new(connection: Arc<Connection>, clock: Clock) -> Self {
-        Self { connection, clock, scans: Arc::default() }
+        Self { connection, clock, scans: Arc::default(), keeper: None }
     }
 
-    /// Scans of the queue so far, over all clones: each reads the whole queue from Keeper.
+    /// N-8: reads evidence through `system.zookeeper` where that is proven to work.
+    #[must_use]
+    pub fn through(self, keeper: Arc<KeeperQueue>) -> Self {
+        Self { keeper: Some(keeper), ..self }
+    }
+
+    /// Reads of the queue so far, from either source and over all clones.
     pub fn scans(&self) -> u64 {
         self.scans.load(Ordering::Relaxed)
     }
@@ -54,7 +62,7 @@ impl DistributedDdl {
     }
 
     fn evidence(&self) -> EvidenceReader<'_> {
-        EvidenceReader::new(&self.connection).counted(&self.scans)
+        EvidenceReader::new(&self.connection).counted(&self.scans).through(self.keeper.as_deref())
     }
 }
 

@@ -15,11 +15,15 @@ use std::fmt;
 mod activity;
 mod distribution;
 mod entries;
+mod keeper_queue;
+mod merged;
 mod preflight;
 mod scratch;
 
 pub(super) use activity::activity;
 pub(super) use distribution::{layout, misplaced_rows};
+pub(super) use keeper_queue::{queue_listing, queue_paths, queue_window};
+pub(super) use merged::{Besides, member, whole_preflight};
 pub(super) use preflight::{catalogs, definitions_with_tables};
 
 pub use entries::{all_ours, bootstraps, queue};

@@ -96,26 +96,38 @@ pub fn system_column_type(table: &str, column: &str) -> Inner {
 
 /// The user's own grants and its roles', and everybody's on columns of the names.
 pub fn grants(database: &str, names: &[&str], wildcards: bool) -> Inner {
-    let others = format!(
+    grants_where(wildcard(wildcards), &on_columns(database, names))
+}
+
+/// [`grants`], whether or not the server has the column `is_wildcard`.
+pub(super) fn grants_on_any_version(database: &str, names: &[&str]) -> Inner {
+    grants_where("toUInt8(greatest(0, 0, COLUMNS('^is_wildcard$')))", &on_columns(database, names))
+}
+
+fn on_columns(database: &str, names: &[&str]) -> String {
+    format!(
         " OR (database = {} AND table IN ({}) AND column IS NOT NULL)",
         literal(database),
         literals(names.iter().copied())
-    );
-    grants_where(wildcards, &others)
+    )
 }
 
 /// The user's own grants and its roles'.
 pub fn own_grants(wildcards: bool) -> Inner {
-    grants_where(wildcards, "")
+    grants_where(wildcard(wildcards), "")
 }
 
+fn wildcard(known: bool) -> &'static str {
+    if known { "toUInt8(is_wildcard)" } else { "toUInt8(0)" }
+}
+
+/// Whether a row of `system.grants` is the user's or one of its roles'.
+pub(super) const IS_OWN_GRANT: &str = "ifNull(user_name = currentUser(), 0) OR ifNull(role_name IN (SELECT role_name FROM system.enabled_roles), 0)";
+
 /// `REVOKE GRANT OPTION FOR` shows as a partial revoke too, but leaves the right itself.
-fn grants_where(wildcards: bool, others: &str) -> Inner {
-    let wildcard = if wildcards { "toUInt8(is_wildcard)" } else { "toUInt8(0)" };
-    let own = "toUInt8(ifNull(user_name = currentUser(), 0) \
-               OR ifNull(role_name IN (SELECT role_name FROM system.enabled_roles), 0))";
+fn grants_where(wildcard: &str, others: &str) -> Inner {
     Inner(format!(
-        "SELECT {SERVER}, ifNull(user_name, ifNull(role_name, '')) AS grantee, {own} AS own, \
+        "SELECT {SERVER}, ifNull(user_name, ifNull(role_name, '')) AS grantee, toUInt8({IS_OWN_GRANT}) AS own, \
          toString(access_type) AS access, database AS on_database, table AS on_table, column AS on_column, \
          is_partial_revoke, {wildcard} AS wildcard FROM system.grants \
          WHERE (own{others}) AND NOT (is_partial_revoke AND grant_option)"

@@ -161,6 +161,20 @@ fn preflight_reads() {
 
 // proves: N-2, N-5, K01
 #[test]
+fn merged_reads() {
+    let look = Inner("SELECT look".to_owned());
+    let slot = Some(Sql("SELECT slot".to_owned()));
+    let reads = [
+        member(&look, Besides { count: Some(count("my-db", "it's")), ..Besides::default() }),
+        member(&look, Besides { count: None, sight: true, slot }),
+        queue_paths(),
+        queue_listing("/ddl"),
+        queue_window("/it's/100%_ddl", &[12], &["chpub1:a"]),
+    ];
+    insta::assert_snapshot!(reads.map(|read| read.0).join("\n"));
+}
+
+#[test]
 fn joined_reads() {
     let ask = publication_protocol::preflight::PreflightAsk {
         cluster: "main".into(),

@@ -106,6 +106,13 @@ impl Connection {
         Ok(Self { transport, endpoints, cluster, control_database, servers: Mutex::new(known_servers) })
     }
 
+    /// Lets reads use the connections of earlier reads. Not for a probe, which must notice an endpoint that reaches a different
+    /// server on each connection (B-2).
+    pub(crate) fn reusing_connections(mut self) -> Self {
+        self.transport.reuse_connections();
+        self
+    }
+
     /// One for each member, in the order of the spec.
     pub fn endpoints(&self) -> &[Endpoint] {
         &self.endpoints

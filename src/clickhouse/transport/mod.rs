@@ -1,7 +1,7 @@
 //! Calls to one server over the `clickhouse` crate: bounded reads, and the one-shot transport of C-4.
 //!
-//! Every call has its own client and its own [`Wire`]: a new connection, no pool, no retry, no redirect. The crate
-//! does the HTTP of both kinds of call; what it hides (whether a byte was written, how often it connected) is seen
+//! Every one-shot call has its own client and its own [`Wire`]: a new connection, no pool, no retry, no redirect. Reads may
+//! use the connection of an earlier read. The crate does the HTTP of both kinds of call; what it hides (whether a byte was written, how often it connected) is seen
 //! on the wire, and an exception inside of a successful answer is looked for here.
 
 pub(super) mod ask;
@@ -10,6 +10,7 @@ pub mod error;
 #[cfg(test)]
 mod error_fuzz;
 mod header;
+mod idle;
 mod meter;
 mod pace;
 pub(super) mod permit;
@@ -27,6 +28,7 @@ use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
+use idle::{Idle, Line};
 use pace::Pace;
 use publication_protocol::ports::{ReadFailure, Silence};
 use publication_protocol::refusal::ErrorResponse;
@@ -142,6 +144,8 @@ pub(super) struct Transport {
     headers: Headers,
     timeouts: Timeouts,
     pace: Pace,
+    /// None: every read has a connection of its own.
+    idle: Option<Idle>,
 }
 
 impl Transport {
@@ -154,18 +158,22 @@ impl Transport {
             .https_or_http()
             .enable_http1()
             .wrap_connector(http);
-        Self { connector, headers, timeouts, pace: Pace::default() }
+        Self { connector, headers, timeouts, pace: Pace::default(), idle: None }
+    }
+
+    pub(super) fn reuse_connections(&mut self) {
+        self.idle = Some(Idle::default());
     }
 
     pub(super) fn timeouts(&self) -> &Timeouts {
         &self.timeouts
     }
 
-    fn client(&self, endpoint: &Endpoint, wire: &Wire) -> Client {
+    fn client(&self, endpoint: &Endpoint, wire: &Wire, keep_open: bool) -> Client {
         let connector =
             Connector { inner: self.connector.clone(), timeout: self.timeouts.connect, wire: wire.clone() };
         let http = legacy::Client::builder(TokioExecutor::new())
-            .pool_max_idle_per_host(0)
+            .pool_max_idle_per_host(usize::from(keep_open))
             .retry_canceled_requests(false)
             .build(connector);
         let client =
@@ -185,16 +193,37 @@ impl Transport {
     where
         T: RowOwned + RowRead + Read,
     {
+        if let Some(line) = self.idle.as_ref().and_then(|idle| idle.take(endpoint.label())) {
+            line.wire.reopen(READ_BYTES_MAX);
+            match self.read_on(line, endpoint, sql).await {
+                // The server closed the idle connection just as it was taken.
+                Err(ReadFailure::NoAnswer(Silence::Closed)) => {}
+                rows => return rows,
+            }
+        }
         let wire = Wire::of_rows(READ_BYTES_MAX);
         let client = settings::read(self.timeouts.read, self.timeouts.ddl_wait)
             .into_iter()
-            .fold(self.client(endpoint, &wire), |client, (name, value)| client.with_setting(name, value));
-        let rows = quietly(all_rows::<T>(&client, sql)).await;
-        let traffic = wire.seal();
+            .fold(self.client(endpoint, &wire, self.idle.is_some()), |client, (name, value)| {
+                client.with_setting(name, value)
+            });
+        self.read_on(Line { client, wire }, endpoint, sql).await
+    }
+
+    async fn read_on<T>(&self, line: Line, endpoint: &Endpoint, sql: &Sql) -> Result<Vec<T>, ReadFailure>
+    where
+        T: RowOwned + RowRead + Read,
+    {
+        let rows = quietly(all_rows::<T>(&line.client, sql)).await;
+        let traffic = line.wire.seal();
         if traffic.refused {
             return Err(ReadFailure::NoAnswer(without_exception(traffic.opening)));
         }
-        rows.map_err(|error| failure(&error, T::OF, traffic.opening))
+        let rows = rows.map_err(|error| failure(&error, T::OF, traffic.opening))?;
+        if let Some(idle) = &self.idle {
+            idle.keep(endpoint.label(), line);
+        }
+        Ok(rows)
     }
 
     /// C-4: one connection, one request, whole body, within `deadline`. After the return no byte leaves any more.
@@ -206,10 +235,15 @@ impl Transport {
         deadline: Duration,
         gate: Option<Gate>,
     ) -> (OneShot, Option<ErrorResponse>) {
+        // B-2, C-3: the read that follows must show which server a new connection to this endpoint reaches.
+        if let Some(idle) = &self.idle {
+            idle.close(endpoint.label());
+        }
         let wire = Wire::new(ONE_SHOT_BYTES_MAX, gate);
-        let client = settings
-            .into_iter()
-            .fold(self.client(endpoint, &wire), |client, (name, value)| client.with_setting(name, value));
+        let client =
+            settings.into_iter().fold(self.client(endpoint, &wire, false), |client, (name, value)| {
+                client.with_setting(name, value)
+            });
         let result = tokio::time::timeout(deadline, quietly(whole_body(&client, sql))).await;
         let traffic = wire.seal();
         let response = match (&result, traffic.opening) {

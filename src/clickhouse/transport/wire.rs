@@ -1,7 +1,7 @@
 //! The connection of one call, made and watched here: the `clickhouse` crate's HTTP client is sealed, its connector
 //! is not.
 //!
-//! A [`Wire`] belongs to one call. It allows one connection, counts what is written to it, asks a gate right before
+//! A [`Wire`] belongs to one call at a time. It allows one connection, counts what is written to it, asks a gate right before
 //! the first byte, and can be sealed: after that no byte leaves, whatever the client's background task still does.
 
 use super::header::{Header, Rejected};
@@ -87,24 +87,19 @@ impl Opening {
 impl Wire {
     /// A wire for one call whose answer may have `answer_bytes_max` bytes, head included.
     pub(in crate::clickhouse) fn new(answer_bytes_max: u64, gate: Option<Gate>) -> Self {
-        Self(Arc::new(Mutex::new(State {
-            connects: 0,
-            meter: RequestMeter::default(),
-            written: 0,
-            answer_bytes_left: answer_bytes_max,
-            first: Vec::new(),
-            gate,
-            sealed: false,
-            header: None,
-            refused: false,
-        })))
+        Self(Arc::new(Mutex::new(State::new(answer_bytes_max, gate))))
     }
 
     /// A wire for an answer in rows.
     pub(in crate::clickhouse) fn of_rows(answer_bytes_max: u64) -> Self {
         let wire = Self::new(answer_bytes_max, None);
-        wire.lock().header = Some(Header::new());
+        wire.reopen(answer_bytes_max);
         wire
+    }
+
+    /// Starts again for another answer in rows, on the same connection if that is still open.
+    pub(in crate::clickhouse) fn reopen(&self, answer_bytes_max: u64) {
+        *self.lock() = State { header: Some(Header::new()), ..State::new(answer_bytes_max, None) };
     }
 
     /// Ends writing for good and says what was written. What is returned can no longer change, connects excepted.
@@ -127,6 +122,20 @@ impl Wire {
 }
 
 impl State {
+    fn new(answer_bytes_max: u64, gate: Option<Gate>) -> Self {
+        Self {
+            connects: 0,
+            meter: RequestMeter::default(),
+            written: 0,
+            answer_bytes_left: answer_bytes_max,
+            first: Vec::new(),
+            gate,
+            sealed: false,
+            header: None,
+            refused: false,
+        }
+    }
+
     /// Whether bytes may leave now.
     fn open(&mut self) -> io::Result<()> {
         if let Some(gate) = self.gate.take() {

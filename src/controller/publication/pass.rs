@@ -47,7 +47,7 @@ async fn attempt(
     if let Some(queued) = remembered.tracker.still_queued(&input.state, &operation.intent, now()) {
         return Ok(queued);
     }
-    let connection = Arc::new(connect(&ctx.shared.client, &operation.cluster).await?);
+    let connection = Arc::new(connect(&ctx.shared.client, &operation.cluster).await?.reusing_connections());
     Ok(drive(input, ctx, operation, connection, remembered).await)
 }
 
@@ -59,7 +59,8 @@ async fn drive(
     remembered: &mut Remembered,
 ) -> Conclusion {
     let metrics = &ctx.shared.metrics;
-    let ddl = DistributedDdl::new(Arc::clone(&connection), Arc::new(now));
+    let queue = ctx.shared.queues.of(&operation.cluster);
+    let ddl = DistributedDdl::new(Arc::clone(&connection), Arc::new(now)).through(queue);
     let control = Metered::new(Authority::new(Arc::clone(&connection)), metrics);
     let ports = Ports {
         control: &control,

@@ -11,6 +11,7 @@ use crate::environment::now;
 use crate::kubernetes::writes::{Finalizer, has_finalizer, set_finalizer};
 use futures::TryFutureExt;
 use kube::runtime::controller::Action;
+use kube::runtime::reflector::ObjectRef;
 use publication_protocol::driver::{Conclusion, End, Report, Requeue};
 use publication_protocol::finding::Finding;
 use publication_protocol::limits::STALLED_REOBSERVE_MS;
@@ -19,8 +20,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::Instrument;
 
-/// When to retry if the PublicationCluster is at its limit of concurrent reconciles.
-const LIMIT_RETRY: Duration = Duration::from_millis(500);
+/// When to retry if the PublicationCluster is at its limit of concurrent reconciles, and no free place is offered before.
+const LIMIT_RETRY: Duration = Duration::from_secs(2);
 /// A deadline has passed only when more than its whole seconds have.
 const DEADLINE_SLACK_MS: u64 = 50;
 
@@ -50,13 +51,21 @@ async fn by_stage(object: Arc<ExtendedPublication>, ctx: &Context) -> kube::Resu
             set_finalizer(&ctx.shared.client, input.object.as_ref(), Finalizer::Add, &input.version).await?;
             Ok(Action::await_change())
         }
-        Stage::Active => match ctx.limiter.try_acquire(input.cluster.clone()) {
-            Some(_permit) => advance(&input, ctx).await,
-            None => {
-                ctx.put_off_ms.set(&input.uid, now().wall_ms);
-                Ok(Action::requeue(LIMIT_RETRY))
+        Stage::Active => {
+            match ctx.limiter.try_acquire(input.cluster.clone(), ObjectRef::from_obj(input.object.as_ref())) {
+                Some(permit) => {
+                    let action = advance(&input, ctx).await;
+                    if let Some(next) = ctx.limiter.release(&input.cluster, permit) {
+                        ctx.shared.wake.publication_named(next);
+                    }
+                    action
+                }
+                None => {
+                    ctx.put_off_ms.set(&input.uid, now().wall_ms);
+                    Ok(Action::requeue(LIMIT_RETRY))
+                }
             }
-        },
+        }
         Stage::Finished | Stage::Leaving => {
             ctx.just_ended.forget(&input.object);
             let_go(&input, ctx).await?;

@@ -77,6 +77,12 @@ impl Driver {
         Call::Members(ask).into()
     }
 
+    /// The key of the record that is read after the pending [`Call::Members`], if all goes well (F, D-1).
+    pub(crate) fn slot_after_members(&self) -> Option<String> {
+        let follows = matches!(self.state, State::ObservingMembers(..) | State::Revalidating(..));
+        follows.then(|| self.intent.key().to_string())
+    }
+
     /// The record was read again: a changed version discards the observation (F).
     pub(super) fn observed(
         &mut self,

@@ -48,7 +48,7 @@ pub struct Review {
 /// What an admission reads of every member (B-7, B-8).
 pub fn admission_ask(names: &Names) -> MembersAsk {
     MembersAsk {
-        scope: Scope::Cluster,
+        scope: Scope::Each,
         cluster: names.cluster.clone(),
         database: names.database.clone(),
         names: vec![names.target.clone(), names.candidate.clone()],

@@ -154,7 +154,9 @@ impl Driver {
     /// D-3: whatever the answer, the queue is looked up.
     pub(super) fn sent(&mut self, slot: &Slot, outcome: SendOutcome, tick: &Tick) -> Next {
         match outcome {
-            SendOutcome::Answered | SendOutcome::Unknown => self.read_slot(State::Rereading),
+            // F: the read-back of the dispatch is this observation's first read of the record.
+            SendOutcome::Answered => self.observe(slot.clone(), tick),
+            SendOutcome::Unknown => self.read_slot(State::Rereading),
             SendOutcome::OneShotViolation => self.halt(),
             // C-12: the permit goes into this one CAS. A cleanup step is simply dispatched again later (G-4).
             SendOutcome::NotSent(permit) => match crate::driver::intent::release(slot, tick.now) {

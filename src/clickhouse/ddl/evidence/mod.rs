@@ -2,11 +2,13 @@
 //!
 //! The reader chooses the server to ask. An [`EvidenceSource`] knows where that server keeps the evidence.
 
+pub(in crate::clickhouse) mod keeper;
 mod queue_table;
 
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use futures::future::BoxFuture;
+use keeper::{At, KeeperQueue};
 use publication_protocol::identity::{CorrelationToken, ServerUuid};
 use publication_protocol::ports::ReadFailure;
 use publication_protocol::preflight::Backlog;
@@ -55,17 +57,23 @@ pub(in crate::clickhouse) struct EvidenceReader<'a> {
     connection: &'a Connection,
     source: &'static dyn EvidenceSource,
     scans: Option<&'a AtomicU64>,
+    keeper: Option<&'a KeeperQueue>,
 }
 
 impl<'a> EvidenceReader<'a> {
     /// Chooses the source for this connection.
     pub(in crate::clickhouse) fn new(connection: &'a Connection) -> Self {
-        Self { connection, source: &QueueTable, scans: None }
+        Self { connection, source: &QueueTable, scans: None, keeper: None }
     }
 
     /// Adds each scan of the queue to `scans`.
     pub(super) fn counted(self, scans: &'a AtomicU64) -> Self {
         Self { scans: Some(scans), ..self }
+    }
+
+    /// N-8: looks tokens up in Keeper first.
+    pub(super) fn through(self, keeper: Option<&'a KeeperQueue>) -> Self {
+        Self { keeper, ..self }
     }
 
     /// Reads from the first endpoint that can answer.
@@ -76,8 +84,13 @@ impl<'a> EvidenceReader<'a> {
     ) -> Result<Vec<QueueRow>, ReadFailure> {
         let mut last = ReadFailure::Unavailable;
         for endpoint in self.connection.endpoints() {
-            self.count_scan();
-            match self.source.entries(self.connection, endpoint, cluster, which).await {
+            let answer = match (self.keeper, which) {
+                (Some(keeper), Entries::WithTokens(tokens)) => {
+                    keeper.entries(&At { reader: self, endpoint, cluster }, tokens).await
+                }
+                _ => self.in_table(endpoint, cluster, which).await,
+            };
+            match answer {
                 Err(failure) if another_server_may_answer(failure) => last = failure,
                 answer => return answer,
             }
@@ -93,6 +106,15 @@ impl<'a> EvidenceReader<'a> {
         which: Entries<'_>,
     ) -> Result<Vec<QueueRow>, ReadFailure> {
         let endpoint = self.connection.endpoint_of(server).await.ok_or(ReadFailure::Unavailable)?;
+        self.in_table(endpoint, cluster, which).await
+    }
+
+    async fn in_table(
+        &self,
+        endpoint: &Endpoint,
+        cluster: &str,
+        which: Entries<'_>,
+    ) -> Result<Vec<QueueRow>, ReadFailure> {
         self.count_scan();
         self.source.entries(self.connection, endpoint, cluster, which).await
     }

@@ -1,0 +1,112 @@
+//! What a publication costs the servers, and a long DDL queue to measure it against.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+
+use tokio::sync::Barrier;
+use zookeeper_client::{Acls, CreateMode};
+
+use crate::Environment;
+use crate::cluster::MemberSpec;
+use crate::error::{Context, Result};
+use crate::evidence::{QUEUE_IN_KEEPER, QUEUE_TABLE};
+use crate::keeper::DDL_QUEUE;
+use crate::proxy::{Fault, Hook, Installed, Rule, StatementKind};
+
+/// Entries in one Keeper transaction, which may have 1 MiB.
+const AT_ONCE: usize = 50;
+
+impl Environment {
+    /// Adds so many entries to the DDL queue, as a server writes them and finished on every member. Returns their names.
+    pub async fn fill_queue(&self, entries: usize) -> Result<Vec<String>> {
+        let hosts: Vec<String> = self.cluster.spec.members.iter().map(MemberSpec::ddl_host_id).collect();
+        let text = format!(
+            "version: 5\nquery: DROP TABLE IF EXISTS default.filler ON CLUSTER {}\nhosts: ['{}']\ninitiator: {}\n\
+             settings: log_comment = 'filler'\ntracing: 00000000-0000-0000-0000-000000000000\n0\n\n0\n\
+             initial_query_id: filler\n",
+            self.cluster.spec.cluster,
+            hosts.join("','"),
+            hosts.first().context("a member")?,
+        );
+        self.add_finished_entries(&text, entries).await
+    }
+
+    /// The same with this text. Nobody else may queue a statement meanwhile.
+    pub async fn add_finished_entries(&self, text: &str, entries: usize) -> Result<Vec<String>> {
+        let client = self.keeper().client().await?;
+        let queue = client.check_stat(DDL_QUEUE).await.context(DDL_QUEUE)?.context(DDL_QUEUE)?;
+        // ZooKeeper numbers a child by the children created so far, and shows that count with the deletions added.
+        let first = (queue.cversion + queue.num_children) as usize / 2;
+        let names: Vec<String> =
+            (first..first + entries).map(|number| format!("query-{number:010}")).collect();
+        let options = CreateMode::Persistent.with_acls(Acls::anyone_all());
+        for batch in names.chunks(AT_ONCE) {
+            let mut creates = client.new_multi_writer();
+            for name in batch {
+                let results = self
+                    .cluster
+                    .spec
+                    .members
+                    .iter()
+                    .map(|m| (format!("/finished/{}", m.ddl_host_id()), "0\n"));
+                let nodes = [(String::new(), text), ("/active".to_owned(), ""), ("/finished".to_owned(), "")];
+                for (node, data) in nodes.into_iter().chain(results) {
+                    creates
+                        .add_create(&format!("{DDL_QUEUE}/{name}{node}"), data.as_bytes(), &options)
+                        .context(node)?;
+                }
+            }
+            creates.commit().await.context("add entries to the DDL queue")?;
+        }
+        Ok(names)
+    }
+
+    /// Requests that all servers have sent to Keeper so far, their background work included.
+    pub async fn keeper_requests(&self) -> Result<u64> {
+        let mut requests = 0;
+        for member in &self.cluster.members {
+            let count = member
+                .sql("SELECT sum(value) FROM system.events WHERE event = 'ZooKeeperTransactions'")
+                .await?;
+            requests += count.trim().parse::<u64>().context("ZooKeeperTransactions")?;
+        }
+        Ok(requests)
+    }
+
+    /// Counts the round trips of the next publication, without a clock. Writes, their read-backs and reads of the queue go to one
+    /// member. Any other read waits until every member has one, so a publication that asks them in turn stands still.
+    pub fn count_round_trips(&self) -> Result<RoundTrips> {
+        let trips = Arc::new(AtomicUsize::new(0));
+        let shared = Arc::new((Barrier::new(self.proxies.len()), AtomicBool::new(false), Arc::clone(&trips)));
+        let hook = Hook::new(move |statement| {
+            let shared = Arc::clone(&shared);
+            async move {
+                let (everyone, written, trips) = &*shared;
+                let write = matches!(statement.kind, StatementKind::Insert | StatementKind::Update);
+                let alone = written.swap(write, Ordering::SeqCst)
+                    || statement.kind.is_mutation()
+                    || [QUEUE_TABLE, QUEUE_IN_KEEPER].iter().any(|source| statement.text.contains(source));
+                if alone || everyone.wait().await.is_leader() {
+                    trips.fetch_add(1, Ordering::SeqCst);
+                }
+                Ok(std::future::ready(Ok(())))
+            }
+        });
+        Ok(RoundTrips { trips, rule: self.rule(Rule::new(Fault::Around(hook)).lasting())? })
+    }
+}
+
+/// See [`Environment::count_round_trips`].
+#[derive(Debug)]
+pub struct RoundTrips {
+    trips: Arc<AtomicUsize>,
+    rule: Installed,
+}
+
+impl RoundTrips {
+    /// Stops counting.
+    pub fn end(self) -> usize {
+        self.rule.remove();
+        self.trips.load(Ordering::SeqCst)
+    }
+}
