@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use futures::StreamExt;
 use publication_e2e::error::{Context, Error};
 use publication_e2e::kubernetes::Kind;
-use publication_e2e::manifests::{self, Publication};
+use publication_e2e::manifests::{self, CLUSTER_OBJECT, PLATFORM, Publication};
 use publication_e2e::{Environment, Options, Result};
 use serde_json::Value;
 
@@ -15,9 +15,19 @@ pub const ROWS: u64 = 1_000;
 const READY_WITHIN: Duration = Duration::from_secs(60);
 const ENDS_WITHIN: Duration = Duration::from_secs(60);
 
+/// `BENCH_TINY=1` only tries the benchmark itself: its figures mean nothing.
+pub fn is_tiny() -> bool {
+    std::env::var_os("BENCH_TINY").is_some()
+}
+
+pub fn sized(real: usize, tiny: usize) -> usize {
+    if is_tiny() { tiny } else { real }
+}
+
 /// Members, control plane, operator. `counted`: the operator goes through the proxies; else straight to the members, as a hand does.
-pub async fn start(name: &str, counted: bool) -> Result<Environment> {
-    let mut env = Environment::start(Options { name: format!("bench-{name}"), ..Options::default() }).await?;
+pub async fn start(name: &str, members: usize, counted: bool) -> Result<Environment> {
+    let mut env =
+        Environment::start(Options { name: format!("bench-{name}"), members, ..Options::default() }).await?;
     env.apply_platform().await?;
     if !counted {
         let members = env.cluster.members.iter();
@@ -28,6 +38,17 @@ pub async fn start(name: &str, counted: bool) -> Result<Environment> {
     env.start_operator().await?;
     env.wait_cluster_ready(READY_WITHIN).await?;
     Ok(env)
+}
+
+/// Sends the operator through the proxies from now on.
+pub async fn through_proxies(env: &Environment) -> Result<()> {
+    env.apply(&env.publication_cluster()).await?;
+    let examined = |cluster: &Value| {
+        let ready = manifests::condition(cluster, "Ready")?;
+        (ready["status"] == "True" && ready["observedGeneration"] == cluster["metadata"]["generation"])
+            .then_some(())
+    };
+    env.wait_for(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, READY_WITHIN, "examined", examined).await
 }
 
 /// A generation of `target` under its candidate's name.

@@ -35,6 +35,12 @@ impl Figure {
         self
     }
 
+    /// It should take no more than so many times as long as by hand.
+    pub fn goal_times(mut self, times: f64) -> Self {
+        self.goal = self.peer_value.map(|peer| peer * times);
+        self
+    }
+
     fn misses(&self) -> bool {
         self.goal.is_some_and(|goal| self.value > goal)
     }

@@ -2,42 +2,144 @@
 
 use std::time::{Duration, Instant};
 
+use futures::stream::{self, StreamExt, TryStreamExt};
+use publication_e2e::cluster::PUBLISHER;
+use publication_e2e::error::Context;
 use publication_e2e::{Environment, Result};
 
-use crate::bed::{self, DATABASE, ROWS};
+use crate::bed::{self, DATABASE, ROWS, sized};
 use crate::figures::{Figure, ms, percentile};
 
-const REPETITIONS: usize = 60;
-/// Tables, caches and connections of the first ones are not those of the others.
-const WARM_UP: usize = 3;
+/// Tables, caches and connections of the first one are not those of the others.
+const WARM_UP: usize = 1;
 const BY_HAND: &str = "by_hand";
 const PUBLISHED: &str = "published";
+/// Entries that a short queue keeps between two publications.
+const SHORT: usize = 10;
 
-pub async fn measure() -> Result<Vec<Figure>> {
-    let env = bed::start("hand", false).await?;
-    for target in [BY_HAND, PUBLISHED] {
-        env.cluster.table_with_rows(DATABASE, target, ROWS, 0).await?;
-    }
-    let (mut hand, mut operator) = (Vec::new(), Vec::new());
-    for number in 0..WARM_UP + REPETITIONS {
-        let candidate = bed::candidate(&env, BY_HAND, number).await?;
-        bed::candidate(&env, PUBLISHED, number).await?;
-        let times = [
-            by_hand(&env, &candidate).await?,
-            bed::publish(&env, &bed::publication(PUBLISHED, number)).await?,
-        ];
-        if number >= WARM_UP {
-            hand.push(ms(times[0]));
-            operator.push(ms(times[1]));
-        }
-    }
-    let mut figures = Vec::new();
-    for (name, share) in [("median", 0.5), ("p99", 0.99)] {
-        let (hand, operator) = (percentile(&hand, share)?, percentile(&operator, share)?);
-        let figure = Figure::new(format!("publication, {name}"), "ms", operator).against(hand);
-        figures.push(if name == "median" { figure.goal(hand * 1.15 + 250.0) } else { figure });
+pub async fn short_queue() -> Result<Vec<Figure>> {
+    let mut bench = Bench::start("short", 2).await?;
+    let costs = bench.compare(sized(20, 2), Some(SHORT)).await?;
+    let [time, slowest, queries, keeper] = costs.figures("short queue")?;
+    Ok(vec![time.goal_times(2.5), slowest, queries.goal(36.0), keeper])
+}
+
+pub async fn long_queue() -> Result<Vec<Figure>> {
+    let mut bench = Bench::start("long", 2).await?;
+    bench.env.fill_queue(sized(1_000, 30)).await?;
+    let [time, slowest, queries, keeper] =
+        bench.compare(sized(20, 2), None).await?.figures("1,000 entries")?;
+    Ok(vec![time.goal_times(4.0), slowest, queries, keeper.goal(4_000.0)])
+}
+
+pub async fn eight_members() -> Result<Vec<Figure>> {
+    let mut bench = Bench::start("members", sized(8, 3)).await?;
+    let mut figures = bench.compare(sized(5, 1), Some(SHORT)).await?.figures("8 members")?.to_vec();
+    bed::through_proxies(&bench.env).await?;
+    bed::candidate(&bench.env, PUBLISHED, bench.published).await?;
+    let trips = bench.env.count_round_trips()?;
+    bed::publish(&bench.env, &bed::publication(PUBLISHED, bench.published)).await?;
+    figures.push(Figure::new("8 members: round trips", "count", trips.end() as f64).goal(27.0));
+    Ok(figures)
+}
+
+/// Other tables in the published database, on every member. One in ten is replicated.
+pub async fn many_tables() -> Result<Vec<Figure>> {
+    let mut bench = Bench::start("tables", 2).await?;
+    let (mut figures, mut created) = (Vec::new(), 0);
+    for (name, tables) in [("200 tables", sized(200, 5)), ("2,000 tables", sized(2_000, 12))] {
+        let cluster = &bench.env.cluster;
+        let creates = stream::iter(created..tables).map(|number| async move {
+            let engine = match number % 10 {
+                0 => format!("ReplicatedMergeTree('/clickhouse/other/{number}', '{{replica}}')"),
+                _ => "MergeTree".to_owned(),
+            };
+            let create =
+                format!("CREATE TABLE {DATABASE}.other_{number} (id UInt64) ENGINE = {engine} ORDER BY id");
+            cluster.sql_everywhere(&create).await
+        });
+        creates.buffer_unordered(4).try_collect::<Vec<()>>().await?;
+        created = tables;
+        figures.extend(bench.compare(sized(5, 1), Some(SHORT)).await?.figures(name)?);
     }
     Ok(figures)
+}
+
+struct Bench {
+    env: Environment,
+    published: usize,
+}
+
+/// One value for each publication.
+#[derive(Default)]
+struct Costs {
+    by_hand_ms: Vec<f64>,
+    operator_ms: Vec<f64>,
+    queries: Vec<f64>,
+    keeper_requests: Vec<f64>,
+}
+
+impl Costs {
+    fn figures(&self, of: &str) -> Result<[Figure; 4]> {
+        let time = |name: &str, share: f64| {
+            let figure = Figure::new(format!("{of}: {name}"), "ms", percentile(&self.operator_ms, share)?);
+            percentile(&self.by_hand_ms, share).map(|by_hand| figure.against(by_hand))
+        };
+        Ok([
+            time("median", 0.5)?,
+            time("slowest", 1.0)?,
+            Figure::new(format!("{of}: queries"), "count", percentile(&self.queries, 0.5)?),
+            Figure::new(format!("{of}: Keeper requests"), "count", percentile(&self.keeper_requests, 0.5)?),
+        ])
+    }
+}
+
+impl Bench {
+    async fn start(name: &str, members: usize) -> Result<Self> {
+        let env = bed::start(name, members, false).await?;
+        for target in [BY_HAND, PUBLISHED] {
+            env.cluster.table_with_rows(DATABASE, target, ROWS, 0).await?;
+        }
+        Ok(Self { env, published: 0 })
+    }
+
+    /// `keep`: before each publication, the queue is cut down to its newest entries.
+    async fn compare(&mut self, repetitions: usize, keep: Option<usize>) -> Result<Costs> {
+        let (env, mut costs) = (&self.env, Costs::default());
+        for repetition in 0..WARM_UP + repetitions {
+            let number = self.published;
+            self.published += 1;
+            if let Some(keep) = keep {
+                let entries = env.ddl_entries().await?.into_iter().rev().skip(keep);
+                env.keeper().forget_in_queue(entries.map(|entry| entry.name)).await?;
+            }
+            let candidate = bed::candidate(env, BY_HAND, number).await?;
+            bed::candidate(env, PUBLISHED, number).await?;
+            let by_hand = by_hand(env, &candidate).await?;
+            let before = (queries(env).await?, env.keeper_requests().await?);
+            let operator = bed::publish(env, &bed::publication(PUBLISHED, number)).await?;
+            if repetition >= WARM_UP {
+                costs.keeper_requests.push((env.keeper_requests().await? - before.1) as f64);
+                costs.queries.push((queries(env).await? - before.0) as f64);
+                costs.by_hand_ms.push(ms(by_hand));
+                costs.operator_ms.push(ms(operator));
+            }
+        }
+        Ok(costs)
+    }
+}
+
+/// That the operator has sent so far, by the servers' query logs.
+async fn queries(env: &Environment) -> Result<u64> {
+    env.cluster.sql_everywhere("SYSTEM FLUSH LOGS").await?;
+    let count = format!(
+        "SELECT count() FROM system.query_log WHERE user = '{PUBLISHER}' AND http_method > 0 AND type != 'QueryStart'"
+    );
+    let mut queries = 0;
+    for member in &env.cluster.members {
+        queries += member.sql(&count).await?.trim().parse::<u64>().context("a count of queries")?;
+    }
+    Ok(queries)
 }
 
 async fn by_hand(env: &Environment, candidate: &str) -> Result<Duration> {

@@ -12,23 +12,22 @@ use serde_json::{Value, json};
 use crate::bed::{self, DATABASE, ROWS, SPACE};
 use crate::figures::{Figure, ms};
 
-const OBJECTS: usize = 10_000;
 const AT_ONCE: usize = 32;
-const WATCHED: Duration = Duration::from_secs(60);
+const WITHIN: Duration = Duration::from_secs(60);
 const TARGET: &str = "orders";
 
 pub async fn measure() -> Result<Vec<Figure>> {
-    let mut env = bed::start("idle", true).await?;
+    let mut env = bed::start("idle", 2, true).await?;
     env.cluster.table_with_rows(DATABASE, TARGET, ROWS, 0).await?;
     bed::candidate(&env, TARGET, 0).await?;
     let first = bed::publication(TARGET, 0);
     bed::publish(&env, &first).await?;
     let free = |o: &Value| o["metadata"]["finalizers"].as_array().is_none_or(Vec::is_empty).then_some(());
-    env.wait_for(Kind::Publication, SPACE, &first.name, WATCHED, "no finalizer", free).await?;
+    env.wait_for(Kind::Publication, SPACE, &first.name, WITHIN, "no finalizer", free).await?;
     // Ended before the others come, so that it meets all of them as a restart does.
     env.operator(0)?.kill9().await?;
     let status = env.publication(SPACE, &first.name).await?["status"].take();
-    let copies = stream::iter(1..OBJECTS).map(|number| finished(&env, number, &status));
+    let copies = stream::iter(1..bed::sized(10_000, 20)).map(|number| finished(&env, number, &status));
     copies.buffer_unordered(AT_ONCE).try_collect::<Vec<()>>().await?;
     env.proxies.iter().for_each(FaultProxy::clear_log);
     let calls_before = writes(&env)?;
@@ -37,7 +36,7 @@ pub async fn measure() -> Result<Vec<Figure>> {
     env.operator(0)?.restart().await?;
     let ready = begun.elapsed();
     // What a figure is taken over, not a wait for something.
-    tokio::time::sleep(WATCHED).await;
+    tokio::time::sleep(Duration::from_secs(bed::sized(30, 1) as u64)).await;
     let pid = env.operator(0)?.process().pid();
     Ok(vec![
         Figure::new("10,000 objects: restart to ready", "ms", ms(ready)),

@@ -8,22 +8,27 @@ mod crowd;
 mod figures;
 mod hand;
 mod idle;
-mod phases;
 
 use figures::Figure;
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
-use publication_e2e::Result;
+use publication_e2e::{Error, Result};
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    let chosen = std::env::var("BENCH").ok();
-    let parts: [(&str, LocalBoxFuture<'_, Result<Vec<Figure>>>); 4] = [
-        ("hand", hand::measure().boxed_local()),
-        ("phases", phases::measure().boxed_local()),
+    let chosen = std::env::var("BENCH").ok().filter(|part| !part.is_empty());
+    let parts: [(&str, LocalBoxFuture<'_, Result<Vec<Figure>>>); 6] = [
+        ("short", hand::short_queue().boxed_local()),
+        ("long", hand::long_queue().boxed_local()),
+        ("members", hand::eight_members().boxed_local()),
+        ("tables", hand::many_tables().boxed_local()),
         ("crowd", crowd::measure().boxed_local()),
         ("idle", idle::measure().boxed_local()),
     ];
+    let names = parts.each_ref().map(|(name, _)| *name);
+    if let Some(unknown) = chosen.as_deref().filter(|chosen| !names.contains(chosen)) {
+        return Err(Error::other(format!("BENCH={unknown}"), format!("the parts are {}", names.join(", "))));
+    }
     let mut figures = Vec::new();
     for (name, part) in parts {
         if chosen.as_ref().is_none_or(|chosen| chosen == name) {
@@ -33,5 +38,5 @@ async fn main() -> Result<()> {
             figures.extend(found);
         }
     }
-    if chosen.is_none() { figures::write(&figures) } else { Ok(()) }
+    if chosen.is_none() && !bed::is_tiny() { figures::write(&figures) } else { Ok(()) }
 }
