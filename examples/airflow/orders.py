@@ -5,13 +5,13 @@ from datetime import datetime, timezone
 
 from airflow.sdk import dag, task
 
-PROJECT = os.environ["DBT_PROJECT_DIR"]  # examples/dbt
+PROJECT = os.environ["DBT_PROJECT_DIR"]  # such as examples/dbt
 
 
 @task(retries=2)
 def build() -> str:
-    """Each try builds a candidate of its own; what dbt prints is the manifest."""
-    command = ["dbt", "--quiet", "run", "--select", "orders"]
+    """Each try builds and tests a candidate of its own; what dbt prints is the manifest."""
+    command = ["dbt", "--quiet", "build", "--select", "orders"]
     done = subprocess.run(command, cwd=PROJECT, check=False, stdout=subprocess.PIPE, text=True)
     if done.returncode:
         raise RuntimeError(f"dbt failed:\n{done.stdout}")  # dbt prints its errors there too
@@ -22,7 +22,7 @@ def build() -> str:
 def publish(manifest: str) -> None:
     """Each try goes on with the same object."""
     for command in (
-        ["apply"],
+        ["apply", "--validate=strict"],  # an outdated CRD must refuse a check, not drop it
         ["wait", "--for=jsonpath={.status.outcome}", "--timeout=30m"],
         ["wait", "--for=jsonpath={.status.outcome}=Succeeded", "--timeout=0"],
     ):

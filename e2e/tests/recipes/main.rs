@@ -3,6 +3,8 @@
 #![allow(clippy::unwrap_used, clippy::panic)] // the whole target is tests
 
 mod dbt;
+mod package;
+mod schedulers;
 
 use futures::future::LocalBoxFuture;
 use libtest_mimic::{Arguments, Trial};
@@ -36,19 +38,25 @@ const CASES: &[Case] = &[
     case!(airflow_and_dlt_refuse_an_empty_source),
 ];
 
-/// The cases run one after the other in one environment, which the first of them starts.
+/// The cases run one after the other in one environment, which the first of them starts. `RECIPES_FULL` selects
+/// those of the suite `recipes-full` instead.
 fn main() -> ExitCode {
     let arguments = Arguments { test_threads: Some(1), ..Arguments::from_args() };
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let handle = runtime.handle().clone();
-    let mut trials = vec![Trial::test("argo_cd_and_flux_understand_every_state", move || {
+    let gitops = Trial::test("argo_cd_and_flux_understand_every_state", move || {
         handle.block_on(argo_cd_and_flux_understand_every_state());
         Ok(())
-    })];
+    });
+    let (mut trials, cases) = if std::env::var_os("RECIPES_FULL").is_some() {
+        (Vec::new(), [schedulers::CASES, package::FULL_ONLY].concat())
+    } else {
+        (vec![gitops], [CASES, dbt::CASES, package::CASES].concat())
+    };
     let bed = Arc::new(OnceCell::new());
-    trials.extend(CASES.iter().chain(dbt::CASES).map(|(name, case)| {
+    trials.extend(cases.into_iter().map(|(name, case)| {
         let (handle, bed) = (runtime.handle().clone(), Arc::clone(&bed));
-        Trial::test(*name, move || {
+        Trial::test(name, move || {
             Ok(handle.block_on(async { case(bed.get_or_try_init(Bed::new).await?).await })?)
         })
     }));
@@ -136,7 +144,11 @@ struct Bed {
 
 impl Bed {
     async fn new() -> Result<Self> {
-        let mut env = Environment::start(Options { name: "recipes".into(), ..Options::default() }).await?;
+        Self::start(Options { name: "recipes".into(), ..Options::default() }).await
+    }
+
+    async fn start(options: Options) -> Result<Self> {
+        let mut env = Environment::start(options).await?;
         env.apply_platform().await?;
         env.namespace(SPACE).await?;
         env.start_operator().await?;

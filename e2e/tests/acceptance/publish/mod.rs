@@ -213,7 +213,8 @@ async fn shards(s: &mut Stage) -> Result<()> {
     s.published_by_shard(&[3, 7]).await?;
 
     // The source is sharded too, and its rows must move.
-    desk.run(s, &["--query", "SELECT toUInt64(id + 2) AS id, value FROM orders_all"], 0, "Succeeded").await?;
+    let moved = "SELECT toUInt64(id + 2) AS id, value FROM orders_all";
+    desk.run(s, &["--query", moved, "--distribute-by", "orders_all"], 0, "Succeeded").await?;
     s.published_by_shard(&[1, 9]).await?;
     desk.target = "orders_all".to_owned();
     desk.run(s, &["--query", &rows(10)], 1, "--target orders").await?;

@@ -1,0 +1,1 @@
+{% macro ref() %}{{ return(publication.publication_ref(varargs, kwargs)) }}{% endmacro %}

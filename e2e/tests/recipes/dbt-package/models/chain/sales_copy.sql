@@ -1,0 +1,2 @@
+{{ config(materialized='table', meta={'publication_reads': 'candidate'}) }}
+select id from {{ ref('sales') }}

@@ -1,0 +1,1 @@
+select count() id, (select count() from {{ ref('even_sales') }}) even from {{ ref('sales') }}

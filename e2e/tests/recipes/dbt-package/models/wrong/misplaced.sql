@@ -1,0 +1,2 @@
+{{ config(publication_approval='Required') }}
+select 1 id

@@ -1,0 +1,2 @@
+{{ config(meta={'publication_check': []}) }}
+select 1 id
