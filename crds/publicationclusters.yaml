@@ -64,6 +64,11 @@ spec:
                     maxItems: 16
                     type: array
                     x-kubernetes-list-type: set
+                  internalReplicationOff:
+                    description: |-
+                      Accepts shards with several replicas and no `internal_replication`. A Distributed table then writes each row to every
+                      replica, so authors must load the local tables (P-7).
+                    type: boolean
                   unreplicatedTargets:
                     description: Replace a plain MergeTree target in a shard of several replicas. Each replica's own rows are dropped with it.
                     type: boolean

@@ -330,7 +330,7 @@ fn warnings_hold_nothing_up() {
     let first = &lacking.checks[0];
     assert_eq!((first.check, first.code), (Some("grants"), Some("ACCESS_DENIED")));
     for right in [
-        "CLUSTER, SHOW TABLES, SHOW DICTIONARIES, REMOTE ON *.*",
+        "CLUSTER, SHOW TABLES, SHOW DICTIONARIES ON *.*",
         "SELECT, INSERT, ALTER UPDATE, CREATE TABLE ON publication.publication_authority",
         "; run there: GRANT CLUSTER, ",
     ] {

@@ -51,14 +51,12 @@ fn file(path: &str) -> String {
 
 // proves: B-4
 #[test]
-fn the_pages_grant_what_is_printed() {
+fn the_chart_s_page_grants_what_is_printed() {
     let printed: Vec<String> =
         of(&json!([{"name": "shop"}]), "publisher").statements.into_iter().map(|s| s.sql).collect();
-    for page in ["charts/publication-operator/README.md", "docs/getting-started/quickstart.md"] {
-        let text = file(page);
-        let block = text.split("```").find(|block| block.contains("\nGRANT ")).unwrap();
-        let grants = block.lines().filter(|line| line.starts_with("GRANT "));
-        let told: Vec<&str> = grants.map(|line| line.strip_suffix(';').unwrap()).collect();
-        assert_eq!(told, printed, "{page}");
-    }
+    let text = file("charts/publication-operator/README.md");
+    let block = text.split("```").find(|block| block.contains("\nGRANT ")).unwrap();
+    let grants = block.lines().filter(|line| line.starts_with("GRANT "));
+    let told: Vec<&str> = grants.map(|line| line.strip_suffix(';').unwrap()).collect();
+    assert_eq!(told, printed);
 }

@@ -14,7 +14,7 @@ use publication_e2e::{Error, paths};
 use tokio::process::Command;
 
 const NOT_RUN: &str = "<!-- not run: ";
-/// As the page's CREATE USER has it.
+/// Of the operator's user.
 const PASSWORD: &str = "PASSWORD";
 
 /// Language and text of each block that a reader runs here, in order.
@@ -66,10 +66,13 @@ impl Reader {
     }
 
     async fn shell(&mut self, text: &str) {
-        let endpoints = self.proxies.iter().enumerate();
-        let text = endpoints.fold(text.to_owned(), |text, (member, proxy)| {
-            text.replace(&format!("https://ch-{member}.ch:8443"), &proxy.url())
-        });
+        if text.starts_with("clickhouse-client") {
+            let file = text.rsplit(' ').next().unwrap();
+            return self.sql(&std::fs::read_to_string(self.work.join(file)).unwrap()).await;
+        }
+        // TLS ends at the proxies, whose ports no server knows.
+        let proxies = format!("{} --member {}", self.proxies[0].url(), self.proxies[1].url());
+        let text = text.replace("https://ch-0.ch:8443", &proxies);
         let folders = [paths::operator().unwrap(), paths::tool("kubectl").unwrap()];
         let folders = folders.iter().map(|program| program.parent().unwrap().to_owned());
         let inherited = std::env::var_os("PATH").unwrap_or_default();
@@ -81,7 +84,12 @@ impl Reader {
             .current_dir(self.work.path())
             .env("PATH", path);
         command.env("KUBECONFIG", self.control_plane.kubeconfig()).env("HOME", self.work.path());
-        command.env("PASSWORD", PASSWORD);
+        let (user, password) = self.cluster.member(0).unwrap().login();
+        command.envs([
+            ("CLICKHOUSE_USER", user),
+            ("CLICKHOUSE_PASSWORD", password),
+            ("PUBLISHER_PASSWORD", PASSWORD),
+        ]);
         println!("{}", paths::output(&mut command, None).await.unwrap());
         if text.starts_with("helm install") {
             self.start_operator().await;
@@ -97,13 +105,10 @@ impl Reader {
         self.operator = Some(launch.start(self.work.path()).await.unwrap());
     }
 
-    /// Users and grants on every server and the rest on one, as the page says.
+    /// On one server, as the page says.
     async fn sql(&self, text: &str) {
-        let servers = if text.starts_with("CREATE USER") { self.cluster.members.len() } else { 1 };
         for statement in text.split(';').map(str::trim).filter(|statement| !statement.is_empty()) {
-            for server in 0..servers {
-                self.cluster.sql(server, statement).await.unwrap();
-            }
+            self.cluster.sql(0, statement).await.unwrap();
         }
     }
 }

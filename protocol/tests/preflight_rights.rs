@@ -52,7 +52,7 @@ fn the_least_rights_suffice_and_each_of_them_is_missed() {
     says(
         &nothing,
         &[
-            "CLUSTER, SHOW TABLES, SHOW DICTIONARIES, REMOTE ON *.*",
+            "CLUSTER, SHOW TABLES, SHOW DICTIONARIES ON *.*",
             "SELECT, INSERT, CREATE TABLE, DROP TABLE ON db.t; ",
             "GRANT SELECT, INSERT, CREATE TABLE, DROP TABLE ON `db`.* TO <user>",
         ],
@@ -85,20 +85,6 @@ fn dictionaries_are_seen_only_through_a_right_that_is_whole() {
             let run = "GRANT SHOW DICTIONARIES ON *.* TO <user>";
             says(&one(found), &["SHOW DICTIONARIES ON *.*; run there: ", run, SECOND]);
         }
-    }
-}
-
-/// 26.9 shows the source as READ and WRITE on it, 24.8 as REMOTE.
-// proves: K19
-#[test]
-fn both_engine_lines_show_the_right_to_ask_members_through_one_another() {
-    for (access, suffice) in [("REMOTE", true), ("READ", true), ("SOURCES", true), ("WRITE", false)] {
-        let found = judged(true, &[], |a| {
-            a.members[1].grants.retain(|g| g.access != "ALL");
-            a.members[1].grants.extend(least().into_iter().filter(|g| g.access != "REMOTE"));
-            a.members[1].grants.push(granted(access));
-        });
-        assert_eq!(found.is_empty(), suffice, "{access}: {found:?}");
     }
 }
 

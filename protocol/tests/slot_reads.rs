@@ -279,10 +279,10 @@ fn an_object_whose_record_could_not_be_read_or_written_remembers_them_as_well() 
     assert_eq!(unreachable.counts().member_reads, 0);
 }
 
-/// Links between members can be cut while each of them answers the operator.
+/// The admission's read can fail where a smaller one still answers.
 // proves: D-1, B-2
 #[test]
-fn members_that_cannot_ask_each_other_are_asked_one_by_one() {
+fn members_that_gave_no_answer_are_asked_for_the_names_alone() {
     let world = World::new(2, true);
     world.lock().members[0].unhealthy = true;
     let admission = |call: &Call| matches!(call, Call::Members(_));

@@ -8,7 +8,9 @@ pub mod completion;
 pub mod doctor;
 pub mod explain;
 pub mod grants;
+mod init;
 pub mod inspect;
+mod installer;
 mod label;
 pub mod note;
 pub mod output;
@@ -75,6 +77,11 @@ enum Command {
     /// Show a table's Keeper record, its replicas, its DDL queue entries and the evidence digest. Read-only.
     #[command(after_help = "Exit code: 0 shown, 3 could not tell.")]
     Inspect(inspect::Args),
+    /// Read a ClickHouse cluster and print a PublicationCluster, the SQL for its user and missing server settings. Read-only.
+    #[command(
+        after_help = "Exit code: 0 printed, 1 printed but the servers need a change, 2 printed with an unverified endpoint, 3 could not tell."
+    )]
+    Init(Box<init::Args>),
     /// Run the operator's checks on a PublicationCluster. Read-only without --self-test.
     #[command(after_help = "Exit code: 0 healthy, 1 blocked, 2 waiting, 3 could not tell.")]
     Doctor(doctor::Args),
@@ -135,6 +142,7 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Status(args) => return status::main(&args),
         Command::Explain(args) => return explain::main(&args),
         Command::Inspect(args) => return inspect::main(&args),
+        Command::Init(args) => return init::main(&args),
         Command::Doctor(args) => return doctor::main(&args),
         Command::Grants(args) => return grants::main(&args),
         Command::Adjudicate(args) => return adjudicate::main(&args),

@@ -100,7 +100,10 @@ impl Note {
         let mut text = format!("  {}{code} ({}){check}\n", self.level.word(), self.rule);
         text.push_str(&wrapped("      ", &self.message, width));
         if let Some(remedy) = &self.remedy {
-            text.push_str(&wrapped("      ", &format!("-> {remedy}"), width));
+            // What follows an empty line is configuration to copy, and keeps its layout.
+            let (advice, snippet) = remedy.split_once("\n\n").unwrap_or((remedy, ""));
+            text.push_str(&wrapped("      ", &format!("-> {advice}"), width));
+            text.extend(snippet.lines().map(|line| format!("         {line}\n")));
         }
         text
     }

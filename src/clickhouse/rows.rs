@@ -70,6 +70,17 @@ rows! {
         is_local: u8,
         internal_replication: u8,
     }
+    /// Every cluster that a server knows, for `init`.
+    KnownClusterRow of "system.clusters" {
+        cluster: String,
+        shard_num: u32,
+        replica_num: u32,
+        host_name: String,
+        port: u16,
+        is_local: u8,
+        internal_replication: u8,
+        of_database: u8,
+    }
     /// [`super::sql::running`]
     RunningRow of "system.processes" { running: u64 }
     /// [`super::sql::database_engine`]

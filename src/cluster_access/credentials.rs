@@ -1,6 +1,6 @@
 //! Secrets and CAs, read by GET when needed, never listed, watched or kept.
 
-use crate::api::{CaRefKind, PublicationCluster};
+use crate::api::{CaRefKind, ExtendedCluster, PublicationCluster};
 use crate::clickhouse::{
     ClientCertificate, Connection, ConnectionError, ConnectionSpec, Endpoint, Timeouts, TlsError, TlsMaterial,
 };
@@ -28,7 +28,7 @@ const CALLER_DENIED: &str =
     "your kubeconfig does not allow it; ask the platform, or let them run the command";
 
 /// Makes the connection of one pass, from what the platform listed and nothing else.
-pub(crate) async fn connect(client: &Client, cluster: &PublicationCluster) -> Result<Connection, Finding> {
+pub(crate) async fn connect(client: &Client, cluster: &ExtendedCluster) -> Result<Connection, Finding> {
     const DENIED: &str = "the operator's role does not allow it (chart value secrets.namespaces)";
     connect_as(client, cluster, DENIED).await
 }
@@ -36,7 +36,7 @@ pub(crate) async fn connect(client: &Client, cluster: &PublicationCluster) -> Re
 /// The same with the rights of whoever runs a command.
 pub(crate) async fn connect_as_caller(
     client: &Client,
-    cluster: &PublicationCluster,
+    cluster: &ExtendedCluster,
 ) -> Result<Connection, Finding> {
     connect_as(client, cluster, CALLER_DENIED).await
 }
@@ -51,7 +51,7 @@ pub(crate) async fn user_as_caller(client: &Client, cluster: &PublicationCluster
 
 async fn connect_as(
     client: &Client,
-    cluster: &PublicationCluster,
+    cluster: &ExtendedCluster,
     denied: &'static str,
 ) -> Result<Connection, Finding> {
     let namespace = cluster.namespace().unwrap_or_default();
@@ -92,6 +92,7 @@ async fn connect_as(
         control_database: spec.control_database.clone(),
         known_servers: BTreeMap::new(),
     })
+    .map(|it| it.accepting_internal_replication_off(cluster.additions().accept.internal_replication_off))
     .map_err(|error| refused(&error))
 }
 

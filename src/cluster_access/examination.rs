@@ -8,8 +8,9 @@ use publication_protocol::code::ErrorCode;
 use publication_protocol::facade::FacadeFact;
 use publication_protocol::finding::Finding;
 use publication_protocol::inventory::{Inventory, row_name};
-use publication_protocol::ports::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
+use publication_protocol::ports::{MemberAnswer, MembersAnswer, MembersAsk, ReadFailure, Scope};
 use publication_protocol::preflight::{ENTRY_FORMAT_MIN, old_entries, versions};
+use publication_protocol::remedies;
 use publication_protocol::rule::Rule;
 use std::collections::BTreeMap;
 
@@ -59,12 +60,16 @@ pub(crate) fn reach(cluster: &PublicationCluster) -> MembersAsk {
     }
 }
 
-/// B-2: members must reach each other as the endpoints reach them.
+/// B-2: members that reach each other must be the servers behind the endpoints. P-7: if they cannot query each other, the
+/// finding is a warning, because every publication asks each member at its own endpoint.
 pub(crate) fn among_members(
     cluster: &PublicationCluster,
     direct: &Inventory,
     through: &MembersAnswer,
 ) -> Result<(), Finding> {
+    if let Some((_, failure)) = through.failures.first() {
+        return Err(apart(*failure));
+    }
     let declared = cluster.spec.declare.internal_replication;
     let seen = inventory(&cluster.spec.cluster_name, declared, through)?;
     if seen.digest() == direct.digest() {
@@ -72,6 +77,25 @@ pub(crate) fn among_members(
     }
     let message = "members: the endpoints reach different servers than system.clusters lists; list one URL for each replica";
     Err(Rule::B2.blocks(ErrorCode::IncompleteInventory, message))
+}
+
+fn apart(failure: ReadFailure) -> Finding {
+    let (code, why, remedy) = match failure {
+        ReadFailure::BetweenMembers => (
+            ErrorCode::AccessDenied,
+            "the user lacks REMOTE, or they reject each other's login",
+            remedies::BETWEEN_MEMBERS,
+        ),
+        _ => (
+            ErrorCode::EndpointUnavailable,
+            "a query through one of them failed",
+            "Check the hosts and native ports in remote_servers, and the network between the replicas.",
+        ),
+    };
+    let message = format!(
+        "the replicas cannot query each other: {why}. Publishing asks each replica directly, so it still works"
+    );
+    Rule::P7.warns(code, message).remedied(remedy)
 }
 
 /// What every server must have: B-3 for the control database, B-4 for the others.
@@ -170,9 +194,9 @@ pub(crate) fn facade_facts(control_database: &str, servers: &[ServerProbe]) -> V
 #[cfg(test)]
 mod tests {
     use super::*;
+    use publication_protocol::finding::Severity;
     use publication_protocol::identity::ServerUuid;
     use publication_protocol::inventory::ClusterRow;
-    use publication_protocol::ports::ReadFailure;
 
     fn cluster() -> PublicationCluster {
         let spec = serde_json::json!({
@@ -228,10 +252,17 @@ mod tests {
         }
         // What cannot form an inventory says so itself.
         assert!(judged(&[server(1, 1)])[0].starts_with("INCOMPLETE_INVENTORY (B-2) "), "one answer of two");
-        let mut silent = as_answer(&[server(1, 1)]);
-        silent.failures = vec![("ch-2:8443".into(), ReadFailure::Unavailable)];
-        let finding = among_members(&cluster(), &direct, &silent).unwrap_err();
-        assert_eq!(finding.code, ErrorCode::EndpointUnavailable);
+    }
+
+    // proves: P-7
+    #[test]
+    fn members_that_cannot_query_each_other_are_a_warning() {
+        let direct = inventory_of(&cluster(), &[server(1, 1), server(2, 2)]).unwrap();
+        for failure in [ReadFailure::BetweenMembers, ReadFailure::Unavailable] {
+            let through = MembersAnswer { members: vec![], failures: vec![("ch-1:8443".into(), failure)] };
+            let finding = among_members(&cluster(), &direct, &through).unwrap_err();
+            assert_eq!((finding.severity, finding.rule), (Severity::Warn, "P-7"));
+        }
     }
 
     // proves: B-3, B-4

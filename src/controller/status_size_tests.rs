@@ -217,6 +217,7 @@ fn a_cluster_of_sixty_four_members_fits() {
         observed: Observed {
             members: (1..=ALL).map(member).collect(),
             inventory_digest: Some(build::inventory(ALL).digest().to_string()),
+            warning: None,
         },
         progress: Progress { root: Some(build::root()), ..Progress::default() },
         ..Examined::default()

@@ -24,7 +24,7 @@ pub(super) fn write_overrides(member: &MemberSpec, xml: &str) -> Result<()> {
 }
 
 /// A running server watches its files, and must not read half of one.
-fn put(file: &Path, text: &str) -> Result<()> {
+pub(super) fn put(file: &Path, text: &str) -> Result<()> {
     let write = || {
         file.parent().map_or(Ok(()), std::fs::create_dir_all)?;
         let partial = file.with_extension("partial");

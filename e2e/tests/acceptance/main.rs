@@ -20,6 +20,8 @@ mod drift;
 mod errors;
 mod faults;
 mod first_time;
+mod init;
+mod installers;
 mod keeper_lost;
 mod killed;
 mod late;
@@ -116,6 +118,8 @@ fn main() {
         authors::CASES,
         authority::CASES,
         first_time::CASES,
+        init::CASES,
+        installers::CASES,
         scenarios::CASES,
         keeper_lost::CASES,
         shards::CASES,

@@ -73,6 +73,12 @@ pub struct ClusterRow {
     pub internal_replication: Option<bool>,
 }
 
+/// P-7: with `accept.internalReplicationOff`, a view is judged as if the setting were on. It only decides how Distributed
+/// tables insert, and no statement of the operator depends on it.
+pub fn accept_internal_replication_off(view: &mut [ClusterRow]) {
+    view.iter_mut().for_each(|row| row.internal_replication = Some(true));
+}
+
 /// What one server that answered says of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MemberView {
@@ -98,7 +104,9 @@ pub enum InventoryError {
     #[error("clusterName: {0} is listed twice in remote_servers, by number or by endpoint; list it once")]
     DuplicateReplica(String),
     /// Replicas would be written one by one.
-    #[error("clusterName: internal_replication is off for {0}; set it to true in remote_servers")]
+    #[error(
+        "clusterName: internal_replication is off for {0}; set it to true in remote_servers, or set accept.internalReplicationOff"
+    )]
     InternalReplication(String),
     /// The same, as far as anybody can tell.
     #[error(

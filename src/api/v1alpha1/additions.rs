@@ -50,6 +50,10 @@ pub struct AcceptAdditions {
     /// Replace a plain MergeTree target in a shard of several replicas. Each replica's own rows are dropped with it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unreplicated_targets: bool,
+    /// Accepts shards with several replicas and no `internal_replication`. A Distributed table then writes each row to every
+    /// replica, so authors must load the local tables (P-7).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub internal_replication_off: bool,
 }
 
 /// Further fields of an entry of `spec.access`.

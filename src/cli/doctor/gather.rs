@@ -1,8 +1,8 @@
 //! Reads for `doctor`, with the caller's rights: the object, its Secret, then what an examination reads of the members.
 
 use super::judge::{Seen, named, plain, unreadable};
-use super::{evidence, selftest};
-use crate::api::PublicationCluster;
+use super::{evidence, selftest, settings};
+use crate::api::{ExtendedCluster, PublicationCluster};
 use crate::cli::access::stated;
 use crate::cli::inspect::At;
 use crate::cli::note::{Level, Note};
@@ -34,10 +34,11 @@ pub(super) async fn gather(at: &At, self_test: bool) -> Seen {
             return seen;
         }
     };
-    let api: Api<PublicationCluster> = Api::namespaced(client.clone(), &namespace);
+    let api: Api<ExtendedCluster> = Api::namespaced(client.clone(), &namespace);
     match api.get_opt(&at.cluster).await {
         Ok(Some(object)) => {
-            seen.object = Some(object.clone());
+            seen.object = Some(object.clone().into_released());
+            seen.notes.extend(settings::internal_replication(&object));
             match connect_as_caller(&client, &object).await {
                 Ok(connection) => {
                     let connection = Arc::new(connection);
@@ -81,6 +82,7 @@ async fn members(connection: &Arc<Connection>, object: &PublicationCluster, seen
     seen.binding = Some(Authority::new(Arc::clone(connection)).read_all(BINDING_KEY).await);
     seen.entries =
         DistributedDdl::new(Arc::clone(connection), Arc::new(now)).bootstraps().await.unwrap_or_default();
+    seen.notes.extend(settings::keeper_map(connection, seen).await);
     seen.checkup = Some(checkup(connection).await);
     seen.notes.extend(evidence::source(connection).await);
     let activity = MemberCatalog::new(Arc::clone(connection)).activity().await;

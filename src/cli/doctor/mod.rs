@@ -8,6 +8,7 @@ pub mod report;
 pub mod screen;
 pub mod selftest;
 mod servers;
+mod settings;
 
 use super::inspect::{At, Failure, runtime};
 use super::output::{Format, could_not_tell, tell};

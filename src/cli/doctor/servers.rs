@@ -125,9 +125,7 @@ fn topology(
 fn shape(inventory: &Inventory) -> String {
     match (inventory.shards().len(), inventory.members.len()) {
         (_, 1) => "the cluster is one server".to_owned(),
-        (1, members) => format!(
-            "every replica reports one shard with the same {members} replicas and internal_replication on"
-        ),
+        (1, members) => format!("every replica reports one shard with the same {members} replicas"),
         (shards, members) => {
             format!("every replica reports the same {shards} shards with {members} replicas in all")
         }

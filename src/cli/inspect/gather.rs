@@ -2,7 +2,7 @@
 //! write.
 
 use super::{At, Failure};
-use crate::api::PublicationCluster;
+use crate::api::ExtendedCluster;
 use crate::cli::access::stated;
 use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog, MemberProcesses};
 use crate::cluster_access::credentials::{connect_as_caller, deadlines};
@@ -23,7 +23,7 @@ use std::sync::Arc;
 /// A PublicationCluster and a connection to its members.
 pub(in crate::cli) struct Cluster {
     pub(in crate::cli) client: Client,
-    object: PublicationCluster,
+    object: ExtendedCluster,
     connection: Arc<Connection>,
 }
 
@@ -32,7 +32,7 @@ impl Cluster {
         let config = at.access.config().await?;
         let namespace = stated(at.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
         let client = Client::try_from(config)?;
-        let api: Api<PublicationCluster> = Api::namespaced(client.clone(), &namespace);
+        let api: Api<ExtendedCluster> = Api::namespaced(client.clone(), &namespace);
         let object = api.get_opt(&at.cluster).await?;
         let object = object.ok_or_else(|| told(&no_cluster(&namespace, &at.cluster)))?;
         let connection = Arc::new(connect_as_caller(&client, &object).await.map_err(|f| told(&f))?);

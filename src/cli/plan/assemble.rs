@@ -37,9 +37,9 @@ pub struct Seen {
     pub operation: Option<String>,
     /// The slot at every member.
     pub read: Option<AuthorityRead>,
-    /// Members through the cluster, as an admission reads them.
+    /// The members, as an admission reads them.
     pub answer: Option<MembersAnswer>,
-    /// Each member at its own endpoint, when the first did not answer for all.
+    /// Each member at its own endpoint, for a caller who read `answer` through one of them.
     pub each: Option<MembersAnswer>,
     /// Of which the rest was asked; none = the members do not agree on who they are.
     pub subject: Option<Subject>,

@@ -22,7 +22,7 @@ use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::identity::Names;
 use publication_protocol::intent::Intent;
 use publication_protocol::phase::Phase;
-use publication_protocol::ports::{Catalog, ControlTable, MembersAnswer, MembersAsk, Scope};
+use publication_protocol::ports::{Catalog, ControlTable, MembersAnswer};
 use publication_protocol::preflight::{PreflightAsk, Subject};
 use publication_protocol::record::Owner;
 use publication_protocol::rule::Rule;
@@ -148,15 +148,13 @@ async fn members(
             seen.notes.push(Note::of(&finding, false));
             let answer = catalog.members(&ask).await;
             unslotted(cluster, terms, &names, &catalog, &answer, seen).await;
-            return keep(seen, &catalog, &ask, answer).await;
+            seen.answer = Some(answer);
+            return;
         }
     };
     judge(client, &intent, terms, &connection, seen).await;
     if let Some(bound) = seen.review.as_ref().and_then(|review| review.bound.as_ref()) {
         seen.notes.extend(super::distribution::notes(&names, terms, bound, &catalog).await);
-    }
-    if let Some(answer) = seen.answer.take() {
-        keep(seen, &catalog, &ask, answer).await;
     }
 }
 
@@ -230,15 +228,6 @@ async fn preflight(
             activity::judge(names, &subject.inventory, &ActivityAnswer { members, failures: Vec::new() });
         seen.notes.extend(findings.iter().map(|finding| Note::of(finding, false)));
     }
-}
-
-/// B-2 is all or nothing; a person wants to know who of them did not answer.
-async fn keep(seen: &mut Seen, catalog: &MemberCatalog, ask: &MembersAsk, answer: MembersAnswer) {
-    if !answer.failures.is_empty() {
-        let ask = MembersAsk { scope: Scope::Each, ..ask.clone() };
-        seen.each = Some(catalog.members(&ask).await);
-    }
-    seen.answer = Some(answer);
 }
 
 async fn intent(

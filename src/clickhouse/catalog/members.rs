@@ -4,6 +4,7 @@ use crate::clickhouse::rows::{
     Attributed, CatalogRow, ClusterViewRow, CountRow, DatabaseRow, HealthRow, Held, LookRow, MutationRow,
     ReplicationRow,
 };
+use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::generation::{Replication, TableFact, TableRow, identify};
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::inventory::ClusterRow;
@@ -12,6 +13,7 @@ use std::collections::BTreeMap;
 
 /// One answer for each look, duplicates kept; counts are attributed by identity, never by order.
 pub(in crate::clickhouse) fn answers(
+    connection: &Connection,
     ask: &MembersAsk,
     looks: Vec<LookRow>,
     counts: &[CountRow],
@@ -20,7 +22,10 @@ pub(in crate::clickhouse) fn answers(
     if counts.iter().any(|count| looks.iter().all(|look| look.server != count.server)) {
         return Err(ReadFailure::WrongServer);
     }
-    looks.into_iter().map(|look| answer(ask, look, counts)).collect()
+    let mut answers: Vec<MemberAnswer> =
+        looks.into_iter().map(|look| answer(ask, look, counts)).collect::<Result<_, _>>()?;
+    answers.iter_mut().for_each(|answer| connection.accept(&mut answer.view));
+    Ok(answers)
 }
 
 fn answer(ask: &MembersAsk, look: LookRow, counts: &[CountRow]) -> Result<MemberAnswer, ReadFailure> {

@@ -108,8 +108,9 @@ impl MemberCatalog {
         let (server, found) =
             self.connection.read::<MemberRow>(endpoint, &sql::member(&look(ask), besides)).await?;
         let [row] = <[_; 1]>::try_from(found).map_err(|_| ReadFailure::Malformed)?;
-        let [member] = <[_; 1]>::try_from(answers(ask, rows(row.looks), &rows(row.counts))?)
-            .map_err(|_| ReadFailure::Malformed)?;
+        let [member] =
+            <[_; 1]>::try_from(answers(&self.connection, ask, rows(row.looks), &rows(row.counts))?)
+                .map_err(|_| ReadFailure::Malformed)?;
         let slot = rows(row.slot);
         if member.server_uuid != server || slot.iter().any(|part| part.server != row.server) {
             return Err(ReadFailure::WrongServer);

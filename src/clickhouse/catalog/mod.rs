@@ -8,6 +8,7 @@ mod merged;
 mod preflight;
 pub mod probe;
 pub(super) mod processes;
+pub(crate) mod survey;
 
 use super::rows::{CountRow, ExistsRow, LookRow, NameRow};
 use super::sql;
@@ -110,14 +111,14 @@ impl MemberCatalog {
         let (from, look) = (From::Cluster(endpoint, &ask.cluster), look(ask));
         let looks = from.rows::<LookRow>(&self.connection, &look);
         let (looks, counts) = try_join!(looks, self.count(from, ask))?;
-        answers(ask, looks, &counts)
+        answers(&self.connection, ask, looks, &counts)
     }
 
     async fn one(&self, endpoint: &Endpoint, ask: &MembersAsk) -> Result<MemberAnswer, ReadFailure> {
         let (server, looks) = self.connection.read::<LookRow>(endpoint, &look(ask).here()).await?;
         let counts = self.count(From::Server(endpoint, &server), ask).await?;
-        let [member] =
-            <[_; 1]>::try_from(answers(ask, looks, &counts)?).map_err(|_| ReadFailure::Malformed)?;
+        let [member] = <[_; 1]>::try_from(answers(&self.connection, ask, looks, &counts)?)
+            .map_err(|_| ReadFailure::Malformed)?;
         self.surely_absent(endpoint, &ask.database, &member).await?;
         Ok(member)
     }

@@ -131,13 +131,15 @@ async fn probe_one(connection: &Connection, endpoint: &Endpoint) -> Result<Serve
         from.rows::<SettingRow>(connection, &settings),
         from.rows::<ColumnTypeRow>(connection, &queue),
     )?;
+    let mut view: Vec<ClusterRow> = view.iter().map(super::members::cluster_row).collect();
+    connection.accept(&mut view);
     Ok(ServerProbe {
         server_uuid,
         host_name: server.host_name,
         tcp_port: server.tcp_port,
         version: server.version,
         uptime_s: server.uptime_s,
-        view: view.iter().map(super::members::cluster_row).collect(),
+        view,
         control_database_engine: databases.into_iter().next().map(|row| row.engine),
         facades: facades.iter().map(|row| Facade::read(&row.database, &row.create_table_query)).collect(),
         ddl_entry_format_version: settings.iter().find_map(|row| row.value.parse().ok()),

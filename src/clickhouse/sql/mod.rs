@@ -19,6 +19,7 @@ mod keeper_queue;
 mod merged;
 mod preflight;
 mod scratch;
+pub(super) mod survey;
 
 pub(super) use activity::activity;
 pub(super) use distribution::{layout, misplaced_rows};

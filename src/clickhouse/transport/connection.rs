@@ -10,6 +10,7 @@ use base64::Engine as _;
 use clickhouse::{RowOwned, RowRead};
 use futures::future::join_all;
 use publication_protocol::identity::ServerUuid;
+use publication_protocol::inventory::{ClusterRow, accept_internal_replication_off};
 use publication_protocol::ports::ReadFailure;
 use publication_protocol::refusal::ErrorResponse;
 use std::collections::BTreeMap;
@@ -68,6 +69,7 @@ pub struct Connection {
     cluster: String,
     control_database: String,
     servers: Mutex<BTreeMap<String, ServerUuid>>,
+    internal_replication_off: bool,
 }
 
 impl fmt::Debug for Connection {
@@ -103,7 +105,26 @@ impl Connection {
         let known_servers = known_servers.into_iter().filter(|(label, _)| listed(label)).collect();
         let headers = authentication(&user, &password).ok_or(ConnectionError::Credentials)?;
         let transport = Transport::new(client_config(&tls)?, headers, timeouts);
-        Ok(Self { transport, endpoints, cluster, control_database, servers: Mutex::new(known_servers) })
+        Ok(Self {
+            transport,
+            endpoints,
+            cluster,
+            control_database,
+            servers: Mutex::new(known_servers),
+            internal_replication_off: false,
+        })
+    }
+
+    /// P-7: with the platform's `accept.internalReplicationOff`.
+    pub(crate) fn accepting_internal_replication_off(self, accepted: bool) -> Self {
+        Self { internal_replication_off: accepted, ..self }
+    }
+
+    /// Applies that to a server's view of the cluster, before anything judges it.
+    pub(in crate::clickhouse) fn accept(&self, view: &mut [ClusterRow]) {
+        if self.internal_replication_off {
+            accept_internal_replication_off(view);
+        }
     }
 
     /// Lets reads use the connections of earlier reads. Not for a probe, which must notice an endpoint that reaches a different

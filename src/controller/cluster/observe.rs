@@ -3,7 +3,7 @@
 use super::Context;
 use super::resolve::Resolved;
 use super::status::Observed;
-use crate::api::{MemberStatus, PublicationCluster};
+use crate::api::{ExtendedCluster, MemberStatus};
 use crate::clickhouse::catalog::probe::{EndpointProbe, ServerProbe, probe};
 use crate::clickhouse::{Connection, MemberCatalog};
 use crate::cluster_access::credentials::connect;
@@ -13,7 +13,7 @@ use crate::kubernetes::conditions::cut;
 use kube::Client;
 use publication_protocol::admission::read_failures;
 use publication_protocol::driver::bootstrap::StartTime;
-use publication_protocol::finding::Finding;
+use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::inventory::Inventory;
 use publication_protocol::ports::Catalog;
@@ -40,7 +40,7 @@ pub(super) async fn replicas(cluster: &Resolved<'_>, ctx: &Context) -> (Observed
 }
 
 async fn probe_all(
-    cluster: &PublicationCluster,
+    cluster: &ExtendedCluster,
     client: &Client,
     observed: &mut Observed,
 ) -> Result<Replicas, Finding> {
@@ -55,7 +55,10 @@ async fn probe_all(
     let servers = answers(probes)?;
     let inventory = inventory_of(cluster, &servers)?;
     let through_a_replica = MemberCatalog::new(Arc::clone(&connection)).members(&reach(cluster)).await;
-    among_members(cluster, &inventory, &through_a_replica)?;
+    match among_members(cluster, &inventory, &through_a_replica) {
+        Err(finding) if finding.severity == Severity::Warn => observed.warning = Some(finding),
+        judged => judged?,
+    }
     observed.inventory_digest = Some(inventory.digest().to_string());
     if let Some(finding) = capabilities(cluster, &servers).into_iter().next() {
         return Err(finding);

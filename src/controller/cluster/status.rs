@@ -17,6 +17,8 @@ use publication_protocol::finding::{Finding, Severity};
 pub(crate) struct Observed {
     pub(crate) members: Vec<MemberStatus>,
     pub(crate) inventory_digest: Option<String>,
+    /// Shown as the message of `Ready` while that is true.
+    pub(crate) warning: Option<Finding>,
 }
 
 /// What a reconcile found, whether or not it got to the end.
@@ -47,7 +49,7 @@ fn within(
     let old = cluster.status.clone().unwrap_or_default();
     let generation = cluster.metadata.generation;
     let mut conditions = Conditions::new(&old.conditions, generation, now.clone()).within(room.condition);
-    set_ready(&mut conditions, finding, room);
+    set_ready(&mut conditions, finding, observed.warning.as_ref(), room);
     set_facade_ready(&mut conditions, stage(&old), progress, finding);
     in_use.show(&mut conditions, observed.inventory_digest.as_deref());
     if cluster.spec.suspend {
@@ -73,9 +75,15 @@ fn within(
 }
 
 /// Sets `Ready`. While it is false, `Reconciling` says that the problem may pass and `Stalled` that somebody must act.
-fn set_ready(conditions: &mut Conditions<'_>, finding: Option<&Finding>, room: Room) {
+fn set_ready(
+    conditions: &mut Conditions<'_>,
+    finding: Option<&Finding>,
+    warning: Option<&Finding>,
+    room: Room,
+) {
     let Some(finding) = finding else {
-        return conditions.set(ConditionType::Ready, true, Word::Admitted, "");
+        let message = warning.map(|it| format!("warning: {} ({})", it.message, it.rule)).unwrap_or_default();
+        return conditions.set(ConditionType::Ready, true, Word::Admitted, &message);
     };
     let rule = format!(" ({})", finding.rule);
     let message = format!("{}{rule}", cut(&finding.message, room.condition - rule.len()));

@@ -18,7 +18,6 @@ fn is_in(right: Right, access: &str) -> bool {
         Right::DropTable => &["DROP"],
         Right::FacadeUpdate => &["ALTER", "ALTER TABLE"],
         Right::ShowTables | Right::ShowDictionaries => &["SHOW"],
-        Right::Remote => &["SOURCES"],
         _ => &[],
     };
     access == "ALL" || access == right.access() || groups.contains(&access)
@@ -157,11 +156,6 @@ pub(super) fn missing(
 
 /// Whether the user, or one of its roles, holds a right, or one that gives it.
 fn held(grants: &[Grant], right: Right, on: Option<&TableName>) -> bool {
-    // Newer servers show a source as READ, on an object that older ones have no column for. Which one, is not judged:
-    // nothing is hidden without it, and a refusal tells.
-    if right == Right::Remote && grants.iter().any(|g| g.own && !g.revoked && g.access == "READ") {
-        return true;
-    }
     given_by(right).into_iter().any(|giving| held_whole(grants, giving, on))
 }
 

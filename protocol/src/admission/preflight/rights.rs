@@ -119,6 +119,7 @@ impl Right {
             Self::ShowRowPolicies
             | Self::ShowUsers
             | Self::ShowRoles
+            | Self::Remote
             | Self::ReadSystem
             | Self::KeeperMap => Told::ByRefusal,
             _ => Told::InGrants,
@@ -157,7 +158,9 @@ impl Right {
                 "the operator reads system.grants for its own privileges and for column grants on both tables"
             }
             Self::ShowRoles => "system.grants then shows the privileges of the user's roles",
-            Self::Remote => "the operator queries all replicas through one of them",
+            Self::Remote => {
+                "the operator checks that the replicas reach each other; publishing works without it"
+            }
             Self::ReadSystem => {
                 "the operator reads system tables; needed where select_from_system_db_requires_grant is on"
             }

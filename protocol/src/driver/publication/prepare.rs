@@ -159,7 +159,7 @@ impl Driver {
         let bound = match admit_with(&intent.names, intent.rows, declared, &self.terms, answer) {
             Ok(bound) if against.is_empty() => bound,
             Ok(_) => return self.give_up_all(against, tick),
-            // They could not be asked through one of them; each can be asked what the names are.
+            // Nobody answered this read, but a smaller one may still show what the names are.
             Err(findings) if answer.members.is_empty() => return self.wait_outside(findings, tick),
             Err(findings) => {
                 // A writer explains a queue or a short count, so it is named before them.

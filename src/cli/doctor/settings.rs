@@ -1,0 +1,36 @@
+//! Server settings that are missing: accepted, or with the lines that set them for this cluster's installer.
+
+use super::judge::{Seen, named, plain};
+use crate::api::ExtendedCluster;
+use crate::cli::installer::Installer;
+use crate::cli::note::{Level, Note};
+use crate::clickhouse::Connection;
+use crate::clickhouse::catalog::survey::Surveyor;
+use publication_protocol::code::ErrorCode;
+use publication_protocol::rule::Rule;
+
+/// `BAD_ARGUMENTS`: how KeeperMap refuses a CREATE on a server without the prefix.
+const DISABLED: i64 = 36;
+
+const CHECK: &str = "server settings";
+
+/// P-7: the topology check passes without having looked at this setting.
+pub(super) fn internal_replication(object: &ExtendedCluster) -> Option<Note> {
+    let message = "accept.internalReplicationOff is set, so internal_replication is not checked";
+    let remedy = "Load candidates into the local tables. Without internal_replication, a Distributed table writes each row to every replica.";
+    let accepted = object.additions().accept.internal_replication_off;
+    accepted.then(|| plain(Level::Warn, CHECK, Rule::P7.id(), message.to_owned(), Some(remedy)))
+}
+
+/// B-4. No system table shows the setting, so the evidence is the operator's last attempt to create the control table.
+pub(super) async fn keeper_map(connection: &Connection, seen: &Seen) -> Option<Note> {
+    let last = seen.entries.iter().map(|row| &row.entry).max()?;
+    seen.entries.iter().find(|row| row.entry == *last && row.exception_code == Some(DISABLED))?;
+    let mut servers = connection.endpoints().iter().zip(&seen.probes);
+    let (endpoint, _) =
+        servers.find(|(_, probe)| probe.answer.as_ref().is_ok_and(|server| server.facades.is_empty()))?;
+    let marks = Surveyor { connection, endpoint }.marks().await.unwrap_or_default();
+    let message = "keeper_map_path_prefix was not set on every server when the operator last tried to create its control table";
+    let note = named(CHECK, &Rule::B4.blocks(ErrorCode::CapabilityMissing, message), false);
+    Some(Note { remedy: Some(Installer::of(&marks).keeper_map()), ..note })
+}

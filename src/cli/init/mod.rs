@@ -1,0 +1,155 @@
+//! `publication-operator init`: reads a ClickHouse cluster and prints what the operator needs for it. It asks no API server
+//! and writes nothing.
+
+mod choice;
+mod login;
+mod members;
+mod render;
+mod setup;
+
+use super::inspect::runtime;
+use super::output::{could_not_tell, put};
+use super::{Failure, USAGE};
+use clap::{Args as ClapArgs, ValueHint};
+use login::{Address, Login, password};
+use std::io::IsTerminal;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+const LOGIN: &str = "Reading ClickHouse";
+const OUTPUT: &str = "What is printed";
+
+/// Arguments.
+#[derive(Debug, ClapArgs)]
+pub(super) struct Args {
+    /// HTTP interface of any server of the cluster, as https://HOST:PORT.
+    #[arg(long, value_name = "URL", help_heading = LOGIN)]
+    endpoint: String,
+    /// ClickHouse administrator to read as. The password comes from CLICKHOUSE_PASSWORD or --password-file.
+    #[arg(long, env = "CLICKHOUSE_USER", hide_env_values = true, default_value = "default", help_heading = LOGIN)]
+    user: String,
+    /// File with the password of --user.
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = LOGIN)]
+    password_file: Option<PathBuf>,
+    /// PEM certificates of the CA that signed the servers' certificates. No other CA is trusted then.
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = LOGIN)]
+    ca_file: Option<PathBuf>,
+    /// PEM client certificate.
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires = "client_key", help_heading = LOGIN)]
+    client_cert: Option<PathBuf>,
+    /// PEM key of the client certificate.
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires = "client_cert", help_heading = LOGIN)]
+    client_key: Option<PathBuf>,
+    /// Cluster in system.clusters. Needed only if there are several to choose from.
+    #[arg(long, value_name = "NAME", value_parser = clickhouse_name, help_heading = LOGIN)]
+    cluster_name: Option<String>,
+    /// Domain to append to host names that have none, such as clickhouse.svc.
+    #[arg(long, value_parser = object_name, help_heading = LOGIN)]
+    domain: Option<String>,
+    /// URL of one server, to use instead of the derived one. Repeatable.
+    #[arg(long = "member", value_name = "URL", help_heading = LOGIN)]
+    members: Vec<String>,
+    /// Print only the SQL. The new user's password comes from PUBLISHER_PASSWORD or --publisher-password-file.
+    #[arg(long, help_heading = OUTPUT)]
+    sql: bool,
+    /// Name of the PublicationCluster.
+    #[arg(long, default_value = "clickhouse", value_parser = object_name, help_heading = OUTPUT)]
+    name: String,
+    /// Namespace of the PublicationCluster. By default the manifest names none.
+    #[arg(short, long, help_heading = OUTPUT)]
+    namespace: Option<String>,
+    /// Database that authors may publish to. Repeatable. Defaults to all that exist.
+    #[arg(long = "database", value_name = "NAME", value_parser = clickhouse_name, help_heading = OUTPUT)]
+    databases: Vec<String>,
+    /// Namespace that may publish. Repeatable. Defaults to that of the PublicationCluster.
+    #[arg(long = "allow-namespace", value_name = "NAME", value_parser = namespace_name, help_heading = OUTPUT)]
+    authors: Vec<String>,
+    /// Database of the control table. Defaults to the one that has it already, or else to `publication`.
+    #[arg(long, value_name = "NAME", value_parser = clickhouse_name, help_heading = OUTPUT)]
+    control_database: Option<String>,
+    /// ClickHouse user to create for the operator.
+    #[arg(long, value_name = "USER", default_value = "publisher", value_parser = clickhouse_name, help_heading = OUTPUT)]
+    publisher: String,
+    /// File with the password of --publisher.
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires = "sql", help_heading = OUTPUT)]
+    publisher_password_file: Option<PathBuf>,
+    /// Name of the Secret with that user's login.
+    #[arg(long, value_name = "NAME", default_value = "ch-publisher", value_parser = object_name, help_heading = OUTPUT)]
+    secret: String,
+}
+
+/// What the PublicationCluster's schema takes as the name of a cluster or a database.
+fn clickhouse_name(name: &str) -> Result<String, &'static str> {
+    let fits = (1..=200).contains(&name.len()) && !name.chars().any(char::is_control);
+    fits.then(|| name.to_owned()).ok_or("use 1 to 200 bytes and no control characters")
+}
+
+fn namespace_name(name: &str) -> Result<String, &'static str> {
+    let plain = name.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-');
+    let fits = plain && (1..=63).contains(&name.len()) && !name.starts_with('-') && !name.ends_with('-');
+    fits.then(|| name.to_owned()).ok_or("use 1 to 63 lower-case letters, digits and inner dashes")
+}
+
+/// Leaves room for the suffixes of the names that are derived from `--secret`.
+fn object_name(name: &str) -> Result<String, &'static str> {
+    let fits = name.len() <= 240 && name.split('.').all(|part| namespace_name(part).is_ok());
+    fits.then(|| name.to_owned()).ok_or("use a DNS name of at most 240 characters, in lower case")
+}
+
+/// What the command line refers to, read before anything is sent.
+struct Given {
+    login: Login,
+    endpoint: Address,
+    members: Vec<Address>,
+    /// With `--sql`.
+    new_password: Option<String>,
+}
+
+fn given(args: &Args) -> Result<Given, String> {
+    if let Some(namespace) = super::access::stated(args.namespace.as_ref()) {
+        namespace_name(&namespace).map_err(|why| format!("--namespace: {why}"))?;
+    }
+    let endpoint = Address::parse("--endpoint", &args.endpoint)?;
+    let members: Vec<Address> =
+        args.members.iter().map(|url| Address::parse("--member", url)).collect::<Result<_, _>>()?;
+    if members.iter().any(|member| member.tls != endpoint.tls) {
+        return Err("--member: use the same scheme as --endpoint".to_owned());
+    }
+    if !endpoint.tls && (args.ca_file.is_some() || args.client_cert.is_some()) {
+        return Err("--endpoint: use https:// with --ca-file or --client-cert".to_owned());
+    }
+    let new_password = args.sql.then(|| {
+        let found = password(
+            "--publisher-password-file",
+            args.publisher_password_file.as_deref(),
+            "PUBLISHER_PASSWORD",
+        )?;
+        let missing =
+            "--sql needs the new user's password; set PUBLISHER_PASSWORD or pass --publisher-password-file";
+        if found.is_empty() { Err(missing.to_owned()) } else { Ok(found) }
+    });
+    Ok(Given { login: Login::of(args)?, endpoint, members, new_password: new_password.transpose()? })
+}
+
+/// Prints the manifest or the SQL. Notes are comments in it, and go to standard error too if it is redirected.
+pub(super) fn main(args: &Args) -> ExitCode {
+    let given = match given(args) {
+        Ok(given) => given,
+        Err(why) => {
+            eprintln!("error: {why}");
+            return ExitCode::from(USAGE);
+        }
+    };
+    let told = runtime().and_then(|runtime| {
+        let setup = runtime.block_on(setup::gather(args, &given))?;
+        put(&match &given.new_password {
+            Some(password) => render::sql(&setup, password),
+            None => render::manifest(&setup),
+        })?;
+        if !std::io::stdout().is_terminal() {
+            eprint!("{}", render::notes("", &setup));
+        }
+        Ok::<_, Failure>(setup.exit_code())
+    });
+    told.map_or_else(|error| could_not_tell(&error), ExitCode::from)
+}

@@ -1,0 +1,172 @@
+//! The two outputs of `init`: a manifest and an SQL script. Everything else in them is a comment.
+
+use super::choice::size;
+use super::setup::Setup;
+use crate::cli::grants;
+use crate::cli::output::{screen, wrapped};
+use crate::environment::System;
+use publication_protocol::ports::Environment;
+use publication_protocol::quoting::{identifier, literal};
+use sha2::{Digest, Sha256};
+
+const WIDTH: usize = 110;
+
+/// The PublicationCluster, after the steps that come before it.
+pub(super) fn manifest(setup: &Setup<'_>) -> String {
+    let Setup { args, cluster, .. } = setup;
+    let head = format!("The ClickHouse cluster {}: {}.", cluster.name, size(cluster));
+    let sql = statements(setup, "'<hash>' SALT '<salt>'").join("\n");
+    let steps = [
+        format!("1. Run this SQL on one server. `init --sql` prints it with the password's hash.\n\n{sql}"),
+        format!("2. Store the login, then apply this file.\n\n{}", commands(setup).join("\n")),
+    ];
+    let mut lines = vec![
+        "apiVersion: clickhouse.dpone.dev/v1alpha1".to_owned(),
+        "kind: PublicationCluster".to_owned(),
+        "metadata:".to_owned(),
+        format!("  name: {}", quoted(&args.name)),
+    ];
+    lines.extend(setup.namespace.iter().map(|namespace| format!("  namespace: {}", quoted(namespace))));
+    lines.push("spec:".to_owned());
+    lines.extend(spec(setup).iter().map(|line| format!("  {line}")));
+    let steps = steps.map(|step| comment("# ", &step)).join("#\n");
+    format!("{}#\n{}{steps}{}\n", comment("# ", &head), notes("# ", setup), lines.join("\n"))
+}
+
+fn spec(setup: &Setup<'_>) -> Vec<String> {
+    let args = setup.args;
+    let mut lines = vec![
+        format!("clusterName: {}", quoted(&setup.cluster.name)),
+        format!("controlDatabase: {}", quoted(&setup.control_database)),
+        "members:".to_owned(),
+    ];
+    for member in &setup.members {
+        let doubt = if member.server.is_ok() { "" } else { " # not verified" };
+        lines.push(format!("  - endpoint: {}{doubt}", quoted(&member.address.to_string())));
+    }
+    let reference = |suffix: &str| format!("{{name: {}}}", quoted(&format!("{}{suffix}", args.secret)));
+    lines.extend(["auth:".to_owned(), format!("  secretRef: {}", reference(""))]);
+    if args.ca_file.is_some() || args.client_cert.is_some() {
+        lines.push("tls:".to_owned());
+        lines.extend(args.ca_file.iter().map(|_| format!("  caRef: {}", reference("-ca"))));
+        lines.extend(
+            args.client_cert.iter().map(|_| format!("  clientCertificateRef: {}", reference("-tls"))),
+        );
+    }
+    lines.extend(["access:", "  - databases:"].map(str::to_owned));
+    lines.extend(setup.databases.iter().map(|name| format!("      - name: {}", quoted(name))));
+    if !args.authors.is_empty() {
+        let names: Vec<String> = args.authors.iter().map(|name| quoted(name)).collect();
+        lines.extend(
+            ["    namespaces:", "      from: Selector", "      selector:", "        matchExpressions:"]
+                .map(str::to_owned),
+        );
+        lines.push(format!(
+            "          - {{key: kubernetes.io/metadata.name, operator: In, values: [{}]}}",
+            names.join(", ")
+        ));
+    }
+    if setup.internal_replication_off {
+        lines.extend(["accept:", "  internalReplicationOff: true"].map(str::to_owned));
+    }
+    lines.push("# Add this if no proxy or service mesh retries the operator's requests:".to_owned());
+    lines.push("# declare: {noRetryingProxy: true}".to_owned());
+    lines
+}
+
+/// The commands that create what the manifest refers to.
+fn commands(setup: &Setup<'_>) -> Vec<String> {
+    let (args, secret) = (setup.args, &setup.args.secret);
+    let create = match &setup.namespace {
+        Some(namespace) => format!("kubectl -n {namespace} create"),
+        None => "kubectl create".to_owned(),
+    };
+    let path = |file: &std::path::Path| word(&file.to_string_lossy());
+    let mut commands = vec![format!(
+        "{create} secret generic {secret} --from-literal=username={} --from-literal=password=\"$PUBLISHER_PASSWORD\"",
+        word(&args.publisher)
+    )];
+    if let Some(file) = &args.ca_file {
+        commands.push(format!("{create} configmap {secret}-ca --from-file=ca.crt={}", path(file)));
+    }
+    if let (Some(chain), Some(key)) = (&args.client_cert, &args.client_key) {
+        commands.push(format!("{create} secret tls {secret}-tls --cert={} --key={}", path(chain), path(key)));
+    }
+    commands
+}
+
+/// The script. It has a salted hash of the password, because the DDL queue keeps the text of an ON CLUSTER statement.
+pub(super) fn sql(setup: &Setup<'_>, password: &str) -> String {
+    let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
+    let salt = hex(&System.random().0);
+    let hash = hex(&Sha256::digest(format!("{password}{salt}")));
+    let statements = statements(setup, &format!("{} SALT {}", literal(&hash), literal(&salt)));
+    let head =
+        "Run this on one server. It can be repeated, and does not change the password of an existing user.";
+    format!("{}{}{}\n", notes("-- ", setup), comment("-- ", head), statements.join("\n"))
+}
+
+/// One line each.
+fn statements(setup: &Setup<'_>, hash: &str) -> Vec<String> {
+    let on = format!(" ON CLUSTER {}", identifier(&setup.cluster.name));
+    let database =
+        |name: &String| format!("CREATE DATABASE IF NOT EXISTS {}{on} ENGINE = Atomic;", identifier(name));
+    let mut statements: Vec<String> = setup.new_databases.iter().map(database).collect();
+    let on = if setup.users_replicated { "" } else { &on };
+    let user = &setup.args.publisher;
+    statements.push(format!(
+        "CREATE USER IF NOT EXISTS {}{on} IDENTIFIED WITH sha256_hash BY {hash};",
+        identifier(user)
+    ));
+    let grants = grants::report(String::new(), &setup.object, user.clone()).statements;
+    statements.extend(grants.iter().map(|grant| grant.sql.replacen("GRANT", &format!("GRANT{on}"), 1) + ";"));
+    statements
+}
+
+/// Each note as a paragraph, with this mark before every line.
+pub(super) fn notes(mark: &str, setup: &Setup<'_>) -> String {
+    let note = |(level, text): &(crate::cli::note::Level, String)| {
+        format!("{}{}\n", comment(mark, &format!("{}: {text}", level.word())), mark.trim_end())
+    };
+    setup.notes.iter().map(note).collect()
+}
+
+/// Wraps the first paragraph and indents the rest. No character of a name can end the comment.
+fn comment(mark: &str, text: &str) -> String {
+    let (words, verbatim) = text.split_once("\n\n").unwrap_or((text, ""));
+    let lines: Vec<String> = verbatim.lines().map(|line| format!("{mark}    {line}\n")).collect();
+    screen(&(wrapped(mark, words, WIDTH) + &lines.concat()))
+}
+
+/// A YAML string. It is always quoted, because parsers disagree on what `no` or `1e3` is, and ASCII, because they
+/// disagree on what ends a line.
+fn quoted(text: &str) -> String {
+    let escaped = |c: char| match c {
+        '"' | '\\' => format!("\\{c}"),
+        ' '..='~' => c.to_string(),
+        _ => format!("\\U{:08X}", u32::from(c)),
+    };
+    format!("\"{}\"", text.chars().map(escaped).collect::<String>())
+}
+
+/// One word for a shell.
+fn word(text: &str) -> String {
+    let plain = text.chars().all(|c| c.is_ascii_alphanumeric() || "-_./".contains(c));
+    if plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_name_stays_text_in_a_manifest_and_inside_a_comment() {
+        for name in
+            ["no", "1e3", "a: b # c", "\"\\", "склад🙂", "a\n\nkind: Secret\rb: 1\u{2028}c: 2\u{85}d: 3"]
+        {
+            let document = format!("{}name: {}\n", comment("# ", name), quoted(name));
+            let read: serde_json::Value = serde_yaml::from_str(&document).unwrap();
+            assert_eq!(read, serde_json::json!({ "name": name }), "{document}");
+        }
+    }
+}

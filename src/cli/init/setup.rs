@@ -1,0 +1,194 @@
+//! From the servers' answers to everything that `init` prints.
+
+use super::choice::{choose, size};
+use super::members::{Member, Search, is_short};
+use super::{Args, Given, clickhouse_name};
+use crate::api::PublicationCluster;
+use crate::cli::access::stated;
+use crate::cli::installer::Installer;
+use crate::cli::note::Level;
+use crate::clickhouse::catalog::probe::ServerProbe;
+use crate::clickhouse::catalog::survey::{KnownCluster, Survey, Surveyor};
+use crate::cluster_access::examination::{Capability, inventory_of, missing_capabilities};
+use publication_protocol::inventory::{accept_internal_replication_off, row_name};
+use publication_protocol::limits::MEMBERS_MAX;
+use serde_json::json;
+use std::collections::BTreeSet;
+
+const CONTROL_DATABASE: &str = "publication";
+/// The limit of one `access` entry in the schema.
+const DATABASES_MAX: usize = 64;
+
+/// What is printed.
+pub(super) struct Setup<'a> {
+    pub(super) args: &'a Args,
+    pub(super) namespace: Option<String>,
+    pub(super) cluster: KnownCluster,
+    pub(super) members: Vec<Member>,
+    pub(super) control_database: String,
+    pub(super) databases: Vec<String>,
+    /// Those of the control database and `databases` that the SQL creates.
+    pub(super) new_databases: Vec<String>,
+    pub(super) users_replicated: bool,
+    pub(super) internal_replication_off: bool,
+    /// The fields that grants and the operator's checks depend on.
+    pub(super) object: PublicationCluster,
+    /// What follows an empty line in a note is configuration to copy.
+    pub(super) notes: Vec<(Level, String)>,
+}
+
+pub(super) async fn gather<'a>(args: &'a Args, given: &Given) -> Result<Setup<'a>, String> {
+    let connection = given.login.connect(&given.endpoint, "", "")?;
+    let surveyor = Surveyor { connection: &connection, endpoint: &given.endpoint.endpoint };
+    let survey = surveyor.survey().await.map_err(|why| given.login.unanswered(&given.endpoint, why))?;
+    let cluster = choose(&survey.clusters, args.cluster_name.as_deref())?;
+    if cluster.rows.len() > MEMBERS_MAX {
+        return Err(format!(
+            "the cluster has {}; at most {MEMBERS_MAX} servers are supported",
+            size(cluster)
+        ));
+    }
+    let ports = surveyor.http_ports(&cluster.name, given.endpoint.tls).await;
+    let domain = args.domain.as_deref();
+    let search = Search { given, cluster, control_database: CONTROL_DATABASE, domain, ports: &ports };
+    // Through a load balancer this may fail, and then only the members' own answers count.
+    let first = search.ask(&given.endpoint).await?.ok();
+    let control_database = control_database(args, first.as_ref())?;
+    let members = Search { control_database: &control_database, ..search }.members().await?;
+    let databases = databases(args, &survey, &control_database)?;
+    let missing = databases.iter().filter(|name| !survey.databases.contains(name));
+    let access: Vec<_> = databases.iter().map(|name| json!({ "name": name })).collect();
+    let spec = json!({
+        "clusterName": cluster.name, "controlDatabase": control_database, "members": [],
+        "auth": {"secretRef": {"name": args.secret}}, "access": [{"databases": access}],
+    });
+    let spec = serde_json::from_value(spec).map_err(|error| error.to_string())?;
+    let mut setup = Setup {
+        args,
+        namespace: stated(args.namespace.as_ref()),
+        cluster: cluster.clone(),
+        members,
+        new_databases: std::iter::once(&control_database).chain(missing).cloned().collect(),
+        control_database,
+        databases,
+        users_replicated: survey.marks.users_replicated,
+        internal_replication_off: writes_each_replica(cluster),
+        object: PublicationCluster::new(&args.name, spec),
+        notes: Vec::new(),
+    };
+    setup.judge_members();
+    setup.judge_settings(&survey);
+    setup.notes.sort_by_key(|(level, _)| *level);
+    Ok(setup)
+}
+
+/// B-5: servers have one control table, so an existing one decides.
+fn control_database(args: &Args, server: Option<&ServerProbe>) -> Result<String, String> {
+    let existing = server.and_then(|server| server.facades.first()).map(|facade| &facade.database);
+    match (&args.control_database, existing) {
+        (Some(named), Some(existing)) if named != existing => Err(format!(
+            "--control-database: this server already has a control table in {existing:?}; leave the option out"
+        )),
+        (named, existing) => {
+            Ok(existing.or(named.as_ref()).map_or(CONTROL_DATABASE, String::as_str).to_owned())
+        }
+    }
+}
+
+fn databases(args: &Args, survey: &Survey, control: &str) -> Result<Vec<String>, String> {
+    if let Some(name) = args.databases.iter().find(|name| [control, "system"].contains(&name.as_str())) {
+        return Err(format!(
+            "--database: authors must not publish to {name}; name a database for their tables"
+        ));
+    }
+    let found = if args.databases.is_empty() { &survey.databases } else { &args.databases };
+    let usable = found.iter().filter(|name| *name != control && clickhouse_name(name).is_ok());
+    let names: BTreeSet<String> = usable.cloned().collect();
+    if !(1..=DATABASES_MAX).contains(&names.len()) {
+        let count = names.len();
+        return Err(format!(
+            "there are {count} databases to publish to; name 1 to {DATABASES_MAX} with --database"
+        ));
+    }
+    Ok(names.into_iter().collect())
+}
+
+/// P-7: whether the cluster needs `accept.internalReplicationOff`.
+fn writes_each_replica(cluster: &KnownCluster) -> bool {
+    let mut shards = cluster.rows.chunk_by(|a, b| a.shard == b.shard);
+    !cluster.of_database && shards.any(|rows| rows.len() > 1 && rows[0].internal_replication == Some(false))
+}
+
+impl Setup<'_> {
+    pub(super) fn exit_code(&self) -> u8 {
+        match self.notes.first() {
+            Some((Level::Block, _)) => 1,
+            Some((Level::Unknown, _)) => 2,
+            _ => 0,
+        }
+    }
+
+    /// What the operator's own probe would refuse, as far as the members answered.
+    fn judge_members(&mut self) {
+        let mut servers = Vec::new();
+        for member in &self.members {
+            match &member.server {
+                Ok(server) => servers.push(server.clone()),
+                Err(why) => {
+                    let note = format!(
+                        "The endpoint of {} is not verified. {why}. If only pods can reach it, apply the manifest and the operator will verify it.",
+                        row_name(&self.cluster.rows, &member.row)
+                    );
+                    self.notes.push((Level::Unknown, note));
+                }
+            }
+        }
+        if servers.len() == self.members.len() {
+            servers.iter_mut().for_each(|server| accept_internal_replication_off(&mut server.view));
+            self.notes
+                .extend(inventory_of(&self.object, &servers).err().map(|it| (Level::Block, it.message)));
+        }
+        for server in &servers {
+            // The SQL creates the control database.
+            let to_come = server.control_database_engine.is_none();
+            let missing = missing_capabilities(&self.object, std::slice::from_ref(server)).into_iter();
+            let missing = missing.filter(|(what, _)| !(to_come && *what == Capability::ControlDatabase));
+            self.notes.extend(missing.map(|(_, finding)| (Level::Block, finding.message)));
+        }
+        if let Some(member) = self.members.iter().find(|member| is_short(&member.address.host)) {
+            let note = format!(
+                "Kubernetes resolves a name such as {} only in ClickHouse's own namespace. If the operator runs in another, pass --domain NAMESPACE.svc.",
+                member.address.host
+            );
+            self.notes.push((Level::Warn, note));
+        }
+    }
+
+    fn judge_settings(&mut self, survey: &Survey) {
+        let installer = Installer::of(&survey.marks);
+        if !survey.has_keeper {
+            let note = "The server has no <zookeeper> section. The operator needs ClickHouse Keeper or ZooKeeper, even for one server.";
+            self.notes.push((Level::Block, note.to_owned()));
+        }
+        if !survey.has_keeper_map_table {
+            let note = "Every server needs keeper_map_path_prefix. ClickHouse does not show this setting, and no KeeperMap table proves that it is set.";
+            self.notes.push((Level::Warn, format!("{note} {}", installer.keeper_map())));
+        }
+        if !survey.may_grant {
+            let note = format!("The user {} cannot run the SQL, because it may not grant.", self.args.user);
+            self.notes.push((Level::Warn, format!("{note} {}", installer.grant_option())));
+        }
+        for name in ["shard", "replica"].into_iter().filter(|name| !survey.marks.macros.contains_key(*name)) {
+            let note = format!("The server has no macro {{{name}}}, which replicated tables usually need.");
+            self.notes.push((Level::Warn, note));
+        }
+        if self.internal_replication_off {
+            let note = "internal_replication is off, and the manifest accepts that. An INSERT through a Distributed table then writes each row to every replica, which can duplicate rows. Load candidates into the local tables.";
+            self.notes.push((Level::Warn, note.to_owned()));
+        }
+        if self.args.databases.is_empty() {
+            let note = "Authors may replace tables in every database that exists now. Pass --database to allow fewer.";
+            self.notes.push((Level::Warn, note.to_owned()));
+        }
+    }
+}
