@@ -168,8 +168,7 @@ async fn relayed(s: &mut Stage) -> Result<()> {
 /// Somebody else's statement is longer than `max_query_size`. 24.8 then cannot show its queue; later lines can.
 // proves: N-7, N-8
 async fn unreadable_queue(s: &mut Stage) -> Result<()> {
-    // A changed spec makes the operator probe both sources of evidence while it still can.
-    s.statement_timeout(179).await?;
+    s.prove_keeper().await?;
     s.tables(true, 5).await?;
     let (generations, member) = (s.generations().await?, s.env.cluster.member(0)?);
     let long = format!("CREATE VIEW default.long ON CLUSTER main AS SELECT '{}' AS x", "x".repeat(300_000));
@@ -193,7 +192,9 @@ async fn unreadable_queue(s: &mut Stage) -> Result<()> {
     }
     // N-8 does not parse other people's statements.
     in_keeper.remove();
-    s.nudge().await?;
+    if !readable {
+        s.nudge().await?;
+    }
     let published = succeeds(s, 1, 1).await;
     s.env.keeper().forget_in_queue([foreign.name]).await?;
     published

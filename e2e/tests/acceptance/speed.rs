@@ -35,9 +35,22 @@ struct Cost {
 }
 
 impl Stage {
-    /// A changed spec makes the operator probe both sources again, whatever earlier cases did to them.
-    async fn probe_again(&mut self, statement_timeout: u32) -> Result<()> {
-        self.statement_timeout(statement_timeout).await
+    /// Makes the operator read the queue through Keeper, whatever earlier cases did to the queue or to its probe. A publication
+    /// leaves an entry to compare, and a changed spec starts a probe.
+    pub async fn prove_keeper(&mut self) -> Result<()> {
+        self.five_rows().await?;
+        self.env.publish(&self.publication(5)).await?;
+        self.env.wait_outcome(SPACE, &self.name(), "Succeeded", SOON).await?;
+        self.statement_timeout(179).await?;
+        self.fresh_database().await
+    }
+
+    async fn five_rows(&self) -> Result<()> {
+        if self.env.cluster.shards().len() > 1 {
+            self.sharded_tables(&[2, 1], &[3, 2]).await
+        } else {
+            self.tables(true, 5).await
+        }
     }
 
     /// From creating the object to Succeeded. `foreign` entries are queued first.
@@ -45,11 +58,7 @@ impl Stage {
         self.fresh_database().await?;
         self.env.fill_queue(foreign).await?;
         // These statements return when the DDL workers have passed those entries.
-        if self.env.cluster.shards().len() > 1 {
-            self.sharded_tables(&[2, 1], &[3, 2]).await?;
-        } else {
-            self.tables(true, 5).await?;
-        }
+        self.five_rows().await?;
         self.env.proxies.iter().for_each(FaultProxy::clear_log);
         let (trips, before) = (self.env.count_round_trips()?, self.env.keeper_requests().await?);
         self.env.publish(&self.publication(5)).await?;
@@ -83,7 +92,7 @@ fn reads(records: &[Record], source: &str) -> usize {
 
 // proves: N-8, C-4
 async fn budget(s: &mut Stage) -> Result<()> {
-    s.probe_again(179).await?;
+    s.prove_keeper().await?;
     let short = s.cost_in_time().await?;
     s.published(5).await?;
     at_most("queries with a short queue", short.records.len(), QUERIES_MAX)?;
@@ -108,7 +117,7 @@ async fn budget(s: &mut Stage) -> Result<()> {
 }
 
 async fn four_members(s: &mut Stage) -> Result<()> {
-    s.probe_again(179).await?;
+    s.prove_keeper().await?;
     let cost = s.cost_in_time().await?;
     s.published_by_shard(&[3, 2]).await?;
     at_most("round trips with 4 members", cost.round_trips, ROUND_TRIPS_MAX)
@@ -133,7 +142,7 @@ async fn unproved(s: &Stage, cause: &str) -> Result<Vec<Record>> {
 /// doubt is added before the last one is taken away.
 // proves: N-8, D-3, D-5, E, E-1
 async fn doubts_in_keeper(s: &mut Stage) -> Result<()> {
-    s.probe_again(179).await?;
+    s.prove_keeper().await?;
     s.tables(true, 5).await?;
     s.env.cluster.member(1)?.ddl_pause().await?;
     s.env.publish(&s.publication(5)).await?;
@@ -193,7 +202,7 @@ async fn doctor_says(s: &Stage, part: &str) -> Result<()> {
 /// The right is lost after a probe, and is then missing at the next one.
 // proves: N-8
 async fn without_the_right(s: &mut Stage) -> Result<()> {
-    s.probe_again(179).await?;
+    s.prove_keeper().await?;
     doctor_says(s, "read through system.zookeeper at /clickhouse/task_queue/ddl").await?;
     s.env.cluster.sql_everywhere("REVOKE SELECT ON system.zookeeper FROM publisher").await?;
     doctor_says(s, "read from system.distributed_ddl_queue, which is slow").await?;
@@ -205,7 +214,7 @@ async fn without_the_right(s: &mut Stage) -> Result<()> {
         &(true, true),
     )?;
 
-    s.probe_again(178).await?;
+    s.statement_timeout(178).await?;
     let unproven = s.cost_in_time().await?.records;
     s.published(5).await?;
     expect("reads of Keeper", &reads(&unproven, QUEUE_IN_KEEPER), &0)?;
