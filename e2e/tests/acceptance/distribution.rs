@@ -6,12 +6,13 @@ use crate::cli::{run_until, text};
 use crate::doctor::grant_self_test;
 use crate::looks::{CANDIDATE, TARGET};
 use crate::shapes::{ONE_SERVER, TWO_BY_TWO};
-use crate::stage::{SPACE, Stage, expect};
+use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::cluster::SHARDED;
 use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication};
+use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, Hook, Rule};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -33,9 +34,14 @@ const SAMPLE: &str = include_str!("../../../config/samples/author-sharded.yaml")
 const ADMISSIBLE: i32 = 0;
 const BLOCKED: i32 = 1;
 
-/// What a command prints, on one line.
+/// What a command prints, on one line. It runs again if a replica had yet to read a new entry of its log.
 async fn command(s: &Stage, args: &[&str], stdin: &str, code: i32) -> Result<String> {
-    let output = run_until(s.env.control_plane.kubeconfig(), args, stdin, code).await?;
+    let output = eventually(SOON, "a candidate that has converged", || async {
+        let output = run_until(s.env.control_plane.kubeconfig(), args, stdin, code).await?;
+        let shown = text(&output);
+        Ok(if shown.contains("CANDIDATE_NOT_CONVERGED") { Seen::not_yet(shown) } else { Seen::Done(output) })
+    });
+    let output = output.await?;
     expect(&format!("exit code of\n{}", text(&output)), &output.status.code(), &Some(code))?;
     Ok(text(&output).split_whitespace().collect::<Vec<_>>().join(" "))
 }
