@@ -195,7 +195,7 @@ spec:
                   reason: FieldValueForbidden
                   rule: self == oldSelf
               controlDatabase:
-                description: Existing `Atomic` database that holds the operator's control table (a KeeperMap table). Immutable.
+                description: Existing `Atomic` or `Replicated` database that holds the operator's control table (a KeeperMap table). Immutable.
                 maxLength: 200
                 minLength: 1
                 type: string

@@ -29,7 +29,7 @@ metadata:
   name: analytics
   namespace: platform
 spec:
-  # Name in system.clusters, and an existing Atomic database for the operator's records.
+  # Name in system.clusters, and an existing Atomic or Replicated database for the operator's records.
   clusterName: main
   controlDatabase: publication
   # One URL for each server, never a load balancer.

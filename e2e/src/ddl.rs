@@ -12,7 +12,7 @@ pub struct DdlEntry {
     pub name: String,
     pub version: u32,
     pub query: String,
-    /// Host ids as stored: escaped host name, `:`, port.
+    /// Host ids as stored: escaped host name, `:`, port. In a database's log: the names of its replicas.
     pub hosts: Vec<String>,
     pub initiator: String,
     /// Shared: finished entries are counted again and again.
@@ -36,7 +36,7 @@ impl DdlEntry {
             name: name.to_owned(),
             version: field("version")?.parse().context(format!("DDL entry {name}: version"))?,
             query: unescape(field("query")?),
-            hosts: parse_strings(field("hosts")?)?,
+            hosts: fields.get("hosts").map_or(Ok(Vec::new()), |text| parse_strings(text))?,
             initiator: fields.get("initiator").copied().unwrap_or_default().to_owned(),
             settings: Arc::new(settings),
             active: Vec::new(),

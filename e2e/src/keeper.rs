@@ -17,6 +17,14 @@ const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 pub const DDL_QUEUE: &str = "/clickhouse/task_queue/ddl";
 pub const KEEPER_MAP_PREFIX: &str = "/keeper_map";
 
+/// Begins the name of the table in the statements that pause a replica of a database.
+pub(crate) const DATABASE_HOLD: &str = "database_worker_hold_";
+
+/// Where the harness keeps a `Replicated` database.
+pub fn database_path(database: &str) -> String {
+    format!("/clickhouse/databases/{database}")
+}
+
 /// One row of a KeeperMap table as it lies in Keeper.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeeperRow {
@@ -69,12 +77,26 @@ impl Keeper {
                 continue;
             }
             // An entry that the cleaner removes while we read is no entry.
-            let Some(entry) = read_entry(&client, name).await? else { continue };
+            let Some(entry) = read_entry(&client, DDL_QUEUE, name).await? else { continue };
             if entry.active.is_empty() && entry.is_terminal_everywhere() {
                 finished().insert(entry.name.clone(), entry.clone());
             }
             entries.push(entry);
         }
+        Ok(entries)
+    }
+
+    /// The statements in a `Replicated` database's log, oldest first, without those by which the harness pauses a replica.
+    /// Nobody has finished one that was not committed.
+    pub async fn database_entries(&self, database: &str) -> Result<Vec<DdlEntry>> {
+        let (client, path) = (self.client().await?, database_path(database));
+        let (log, replicas) = (format!("{path}/log"), children(&client, &format!("{path}/replicas")).await?);
+        let mut entries = Vec::new();
+        for name in children(&client, &log).await? {
+            let entry = read_entry(&client, &log, name).await?;
+            entries.extend(entry.map(|entry| DdlEntry { hosts: replicas.clone(), ..entry }));
+        }
+        entries.retain(|entry| !entry.query.is_empty() && !entry.query.contains(DATABASE_HOLD));
         Ok(entries)
     }
 
@@ -114,9 +136,33 @@ impl Keeper {
 
     /// Deletes these nodes of the DDL queue (an entry's name, or a path below it) with their children.
     pub async fn forget_in_queue(&self, nodes: impl IntoIterator<Item = String>) -> Result<()> {
-        let client = self.client().await?;
         self.finished.lock().unwrap_or_else(PoisonError::into_inner).clear();
-        let mut paths: Vec<String> = nodes.into_iter().map(|node| format!("{DDL_QUEUE}/{node}")).collect();
+        self.delete(nodes.into_iter().map(|node| format!("{DDL_QUEUE}/{node}")).collect()).await
+    }
+
+    /// Takes an entry out of a database's log as `logs_to_keep` does. A replica that starts behind it must then recover.
+    pub async fn trim_database_log(&self, database: &str, entry: &str) -> Result<()> {
+        let path = database_path(database);
+        let client = self.client().await?;
+        client.set_data(&format!("{path}/logs_to_keep"), b"1", None).await.context("set logs_to_keep")?;
+        self.delete(vec![format!("{path}/log/{entry}")]).await
+    }
+
+    /// Registers a replica of a database with the address of another one, and without a server. That is what remains of a
+    /// server that was removed without `DROP DATABASE`.
+    pub async fn leave_database_replica(&self, database: &str, name: &str, like: &str) -> Result<()> {
+        let (client, replicas) = (self.client().await?, format!("{}/replicas", database_path(database)));
+        let options = zk::CreateMode::Persistent.with_acls(zk::Acls::anyone_all());
+        let mut creates = client.new_multi_writer();
+        for child in ["", "/log_ptr", "/digest", "/replica_group"] {
+            let (value, _) = read(&client, &format!("{replicas}/{like}{child}")).await?.context(like)?;
+            creates.add_create(&format!("{replicas}/{name}{child}"), &value, &options).context(name)?;
+        }
+        creates.commit().await.context("register a replica").map(|_| ())
+    }
+
+    async fn delete(&self, mut paths: Vec<String>) -> Result<()> {
+        let client = self.client().await?;
         // The nearer to the root, the later.
         let mut at = 0;
         while let Some(path) = paths.get(at).cloned() {
@@ -128,7 +174,7 @@ impl Keeper {
         for path in paths.iter().rev() {
             deletes.add_delete(path, None).context(format!("delete {path}"))?;
         }
-        deletes.commit().await.context("delete nodes of the DDL queue").map(|_| ())
+        deletes.commit().await.context("delete nodes").map(|_| ())
     }
 
     /// Roots of all KeeperMap tables, as `keeper_map_rows` takes them (searched to a depth of four).
@@ -148,8 +194,8 @@ impl Keeper {
     }
 }
 
-async fn read_entry(client: &zk::Client, name: String) -> Result<Option<DdlEntry>> {
-    let path = format!("{DDL_QUEUE}/{name}");
+async fn read_entry(client: &zk::Client, queue: &str, name: String) -> Result<Option<DdlEntry>> {
+    let path = format!("{queue}/{name}");
     let Some((bytes, _)) = read(client, &path).await? else { return Ok(None) };
     let mut entry = DdlEntry::parse(&name, &String::from_utf8_lossy(&bytes))?;
     entry.active = children(client, &format!("{path}/active")).await?;

@@ -29,6 +29,7 @@ pub mod driver;
 mod model;
 mod released;
 
+pub use observation::database;
 pub use released::*;
 pub use strategy::planned_statements;
 pub use types::rule;

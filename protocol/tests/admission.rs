@@ -184,7 +184,7 @@ fn partial_duplicate_and_failed_answers_are_no_evidence_k09() {
 fn wrong_objects_k18() {
     use ErrorCode::{CandidateInvalid, TargetInvalid};
     let h2 = "h2:9000 (replica 2)";
-    for engine in ["Replicated", "Ordinary", "Lazy"] {
+    for engine in ["Shared", "Ordinary", "Lazy"] {
         let mut answer = admissible(2);
         answer.members[1].database_engine = Some(engine.into());
         let findings = admit(&names(), RowExpectation::Exact(10), false, &answer).expect_err(engine);

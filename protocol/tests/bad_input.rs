@@ -172,7 +172,7 @@ fn databases() {
         ("missing", TargetInvalid, |a| each(a, |m| m.database_engine = None)),
         ("missing on one member", TargetInvalid, |a| second(a).database_engine = None),
         ("Ordinary", TargetInvalid, |a| each(a, |m| m.database_engine = Some("Ordinary".into()))),
-        ("Replicated", TargetInvalid, |a| each(a, |m| m.database_engine = Some("Replicated".into()))),
+        ("Shared", TargetInvalid, |a| each(a, |m| m.database_engine = Some("Shared".into()))),
         ("differs", TargetInvalid, |a| second(a).database_engine = Some("Replicated".into())),
     ]);
     insta::assert_snapshot!(said);

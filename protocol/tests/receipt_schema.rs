@@ -156,7 +156,9 @@ fn every_receipt_is_of_the_published_schema_and_uses_all_of_it() {
     let schema = schema();
     let mut validator = Validator { schema: schema.clone(), used: BTreeSet::new() };
     let sharded = crate::shard_records::receipt_of_two_shards().1;
-    for document in receipts().into_iter().map(Into::into).chain([sharded]) {
+    let mut replicated = sharded.clone();
+    replicated.extension.database = serde_json::from_value(json!({"keeperPath": "/databases/db"})).unwrap();
+    for document in receipts().into_iter().map(Into::into).chain([sharded, replicated.sealed()]) {
         let value: Value = serde_json::from_str(&document.to_json()).unwrap();
         assert_eq!(validator.check(&schema, &value, ""), Ok(()));
     }

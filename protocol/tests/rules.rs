@@ -10,6 +10,8 @@ mod classification;
 mod cleanup;
 mod codec;
 mod conclusions;
+mod database_driver;
+mod database_log;
 mod distribution;
 mod explained;
 mod facade;

@@ -179,6 +179,12 @@ rows! {
     LimitRow of "system.settings" { of_server: u8, name: String, value: String, changed: u8 }
     /// [`super::sql::backlog`]
     BacklogRow of "system.distributed_ddl_queue" { entry: String, host: String, port: u16, status: String, age_s: u64 }
+    /// `sql::database::definition`
+    DatabaseDefinitionRow of "system.databases or system.macros" { uuid: String, engine_full: String, macros: Vec<(String, String)> }
+    /// `sql::database::replicas` and `children`
+    KeeperNodeRow of "system.zookeeper" { path: String, name: String, value: String }
+    /// `sql::database::entries_with` and its siblings
+    LogEntryRow of "system.zookeeper" { name: String, token: String, query: String, age_s: u64, child_count: u64 }
     /// [`super::sql::settings`]
     SettingRow of "system.settings" { name: String, value: String }
 }

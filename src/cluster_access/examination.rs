@@ -5,6 +5,7 @@ use crate::api::PublicationCluster;
 use crate::clickhouse::catalog::probe::ServerProbe;
 use publication_protocol::admission::inventory;
 use publication_protocol::code::ErrorCode;
+use publication_protocol::database::is_replicated;
 use publication_protocol::facade::FacadeFact;
 use publication_protocol::finding::Finding;
 use publication_protocol::inventory::{Inventory, row_name};
@@ -46,6 +47,11 @@ fn as_answer(servers: &[ServerProbe]) -> MembersAnswer {
         })
         .collect();
     MembersAnswer { members, failures: Vec::new() }
+}
+
+/// P-6: whether the control database is `Replicated` on all these servers.
+pub(crate) fn control_is_replicated(servers: &[ServerProbe]) -> bool {
+    is_replicated(&as_answer(servers))
 }
 
 /// B-2: what is asked of the members through one of them.
@@ -117,9 +123,10 @@ pub(crate) fn missing_capabilities(
     cluster: &PublicationCluster,
     servers: &[ServerProbe],
 ) -> Vec<(Capability, Finding)> {
+    let replicated = control_is_replicated(servers);
     let of = |server| {
         let found = [
-            (Capability::ControlDatabase, control_database(cluster, server)),
+            (Capability::ControlDatabase, control_database(cluster, server).filter(|_| !replicated)),
             (Capability::EntryFormat, entry_format(server)),
             (Capability::QueueSettings, queue_settings(server)),
             (Capability::Version, version(cluster, server)),
@@ -139,7 +146,9 @@ fn control_database(cluster: &PublicationCluster, server: &ServerProbe) -> Optio
         Some("Atomic") => None,
         Some(engine) => block(
             "B-3",
-            format!("controlDatabase: {database} has the engine {engine} on {member}; it must be Atomic"),
+            format!(
+                "controlDatabase: {database} has the engine {engine} on {member}; it must be Atomic on every replica, or Replicated on every replica"
+            ),
         ),
         None => block(
             "B-3",
@@ -298,7 +307,7 @@ mod tests {
             ),
             (
                 |s| s.control_database_engine = Some("Ordinary".into()),
-                "CAPABILITY_MISSING (B-3) controlDatabase: publication has the engine Ordinary on ch-2:9000 (replica 2); it must be Atomic",
+                "CAPABILITY_MISSING (B-3) controlDatabase: publication has the engine Ordinary on ch-2:9000 (replica 2); it must be Atomic on every replica, or Replicated on every replica",
             ),
         ];
         for (change, expected) in inputs {

@@ -7,6 +7,7 @@ mod external;
 mod faults;
 mod installer;
 mod member;
+mod replicated;
 mod shards;
 mod spec;
 mod tables;

@@ -24,11 +24,10 @@ impl ClickHouseCluster {
         }
     }
 
-    /// A table with the usual columns on every member, through one `ON CLUSTER` statement.
+    /// A table with the usual columns on every member, through one statement.
     pub async fn create_with_engine(&self, database: &str, table: &str, engine: &str) -> Result<()> {
-        let on = &self.spec.cluster;
-        let create = format!("CREATE TABLE {database}.{table} ON CLUSTER {on} ({COLUMNS})");
-        self.sql(0, &format!("{create} ENGINE = {engine} ORDER BY {ORDER_BY}")).await.map(|_| ())
+        self.create_table(database, table, &format!("({COLUMNS}) ENGINE = {engine} ORDER BY {ORDER_BY}"))
+            .await
     }
 
     /// Inserts so many rows into each shard, with consecutive ids from `start`, and waits until its replicas have them.
@@ -62,6 +61,9 @@ impl ClickHouseCluster {
     /// A Distributed table over `local` on every member.
     pub async fn create_distributed(&self, database: &str, name: &str, local: &str, key: &str) -> Result<()> {
         let engine = format!("Distributed('{}', '{database}', '{local}', {key})", self.spec.cluster);
-        self.sql_everywhere(&format!("CREATE TABLE {database}.{name} ({COLUMNS}) ENGINE = {engine}")).await
+        self.sql_everywhere(&format!(
+            "CREATE TABLE IF NOT EXISTS {database}.{name} ({COLUMNS}) ENGINE = {engine}"
+        ))
+        .await
     }
 }

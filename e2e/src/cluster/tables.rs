@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use futures::future::try_join_all;
 use uuid::Uuid;
 
-use super::{ClickHouseCluster, literal};
+use super::{ClickHouseCluster, SHARDED, literal};
 use crate::error::{Context, Result};
 use crate::manifests::CONTROL_DATABASE;
 
@@ -23,7 +23,7 @@ impl ClickHouseCluster {
         Ok(())
     }
 
-    /// A replicated table on every member, through one `ON CLUSTER` statement; the database must exist.
+    /// A replicated table on every member, through one statement; the database must exist.
     pub async fn create_replicated(
         &self,
         database: &str,
@@ -31,12 +31,8 @@ impl ClickHouseCluster {
         columns: &str,
         order_by: &str,
     ) -> Result<()> {
-        let on = &self.spec.cluster;
-        let statement = format!(
-            "CREATE TABLE {database}.{table} ON CLUSTER {on} ({columns}) ENGINE = \
-             ReplicatedMergeTree('/clickhouse/tables/{{uuid}}/{{shard}}', '{{replica}}') ORDER BY {order_by}"
-        );
-        self.sql(0, &statement).await.map(|_| ())
+        self.create_table(database, table, &format!("({columns}) ENGINE = {SHARDED} ORDER BY {order_by}"))
+            .await
     }
 
     /// Inserts the rows `start..start + rows` on the first member, and waits until its replicas have them.

@@ -40,6 +40,8 @@ mod profiles;
 mod publish;
 mod receipts;
 mod refusals;
+mod replicated;
+mod replicated_faults;
 mod requested;
 mod retention;
 mod scenarios;
@@ -125,6 +127,8 @@ fn main() {
         shards::CASES,
         shard_layouts::CASES,
         shard_faults::CASES,
+        replicated::CASES,
+        replicated_faults::CASES,
     ];
     let verbose = arguments.nocapture;
     let cases = topics.concat();

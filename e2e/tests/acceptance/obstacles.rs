@@ -201,12 +201,12 @@ pub const WRONG_DATABASES: &[Refusal] = &[
         &["database: {db} has the engine Memory", SECOND],
     ),
     refusal(
-        Everywhere(&[
+        OnSecond(&[
             "DROP DATABASE {db} SYNC",
             "CREATE DATABASE {db} ENGINE = Replicated('/databases/{db}', '{shard}', '{replica}')",
         ]),
         "TARGET_INVALID",
-        &["database: {db} has the engine Replicated", "replica 1"],
+        &["database: {db} has the engine Replicated", SECOND],
     ),
 ];
 

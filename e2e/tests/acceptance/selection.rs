@@ -80,6 +80,8 @@ const FULL_ONLY: &[&str] = &[
     "publish_checks_the_cluster_first",
     "publish_on_one_server",
     "receipt_of_a_verdict",
+    "replicated_initiator_lags",
+    "replicated_log_trimmed",
     "retire_arrives_late",
     "shards_of_one_replica",
     "shards_partial_swap_and_verdict",

@@ -32,6 +32,8 @@ pub struct Stage {
     pub spoilt: bool,
     /// Database of the present case.
     pub database: String,
+    /// Whether that database is `Replicated`.
+    pub replicated: bool,
 }
 
 impl Stage {
@@ -46,7 +48,17 @@ impl Stage {
         env.start_operator().await?;
         env.wait_cluster_ready(SOON).await?;
         let (prefix, database) = (format!("shop{run}"), String::new());
-        Ok(Self { env, lane, shape, databases: 0, prefix, platform_changed: false, spoilt: false, database })
+        Ok(Self {
+            env,
+            lane,
+            shape,
+            databases: 0,
+            prefix,
+            platform_changed: false,
+            spoilt: false,
+            database,
+            replicated: false,
+        })
     }
 
     async fn play(&mut self, case: crate::Case) -> Result<()> {
@@ -118,10 +130,26 @@ impl Stage {
 
     /// Another database: `tables`, `publication`, `entries` and the rest speak of it from now on.
     pub async fn fresh_database(&mut self) -> Result<()> {
+        self.name_database(false);
+        self.env.cluster.create_database(&self.database).await
+    }
+
+    /// The same with the `Replicated` engine. `entries` then counts in that database's log.
+    pub async fn replicated_database(&mut self) -> Result<()> {
+        self.replicated_database_with("").await
+    }
+
+    /// The same with a `SETTINGS` clause.
+    pub async fn replicated_database_with(&mut self, settings: &str) -> Result<()> {
+        self.name_database(true);
+        self.env.cluster.create_replicated_database_with(&self.database, settings).await
+    }
+
+    fn name_database(&mut self, replicated: bool) {
         self.databases += 1;
         // None is the beginning of another: statements are counted by the name in their text.
         self.database = format!("{}{:04}", self.prefix, self.databases);
-        self.env.cluster.create_database(&self.database).await
+        self.replicated = replicated;
     }
 
     /// The PublicationCluster with this change, until the end of the case; back when the operator has examined it.
@@ -190,6 +218,9 @@ impl Stage {
 
     /// Entries in Keeper that name this case's database.
     pub async fn own_entries(&self) -> Result<Vec<DdlEntry>> {
+        if self.replicated {
+            return self.env.keeper().database_entries(&self.database).await;
+        }
         let all = self.env.ddl_entries().await?;
         Ok(all.into_iter().filter(|entry| entry.query.contains(&self.database)).collect())
     }

@@ -8,6 +8,7 @@ pub mod preflight;
 pub mod revalidation;
 mod terms;
 
+use crate::observation::database::{ReplicatedDatabase, is_replicated};
 use crate::observation::generation::{GenerationIdentity, NotAGeneration, TableFact};
 use crate::observation::inventory::{Inventory, InventoryError, Member, MemberView};
 use crate::observation::members::{MemberAnswer, MembersAnswer};
@@ -50,6 +51,8 @@ pub struct Admitted {
     pub by_member: Vec<MemberTables>,
     /// P-2: shards in which the candidate has no rows, unless the author allows that. Preflight looks at the target there.
     pub empty_shards: Vec<u32>,
+    /// P-6: the database, if it is `Replicated`. The driver adds it, because finding it takes a read of Keeper.
+    pub(crate) database: Option<ReplicatedDatabase>,
 }
 
 impl Deref for Admitted {
@@ -118,7 +121,7 @@ pub fn admit_with(
     let empty_shards =
         if allows_empty_shards(rows, terms) { Vec::new() } else { empty_shards(&groups, answer) };
     let bound = Bound { inventory: inventory.clone(), predecessor, desired, row_count };
-    Ok(Admitted { bound, by_member, empty_shards })
+    Ok(Admitted { bound, by_member, empty_shards, database: None })
 }
 
 /// B-1, B-2: the inventory that all members agree on, from a complete answer only.
@@ -175,10 +178,10 @@ impl<'a> Judge<'a> {
     fn databases(&mut self) {
         for (member, answer) in self.members() {
             let engine = answer.database_engine.as_deref();
-            if engine != Some("Atomic") {
+            if engine != Some("Atomic") && !is_replicated(self.answer) {
                 let found = engine.map_or("does not exist".to_owned(), |e| format!("has the engine {e}"));
                 let message = format!(
-                    "database: {} {found} on {member}; it must be Atomic on every replica",
+                    "database: {} {found} on {member}; it must be Atomic on every replica, or Replicated on every replica",
                     self.names.database
                 );
                 let finding = Rule::B3.blocks(ErrorCode::TargetInvalid, message);

@@ -15,6 +15,8 @@ const PROFILE: &str = "Fix the settings profile of the operator's user on that r
 const PASSWORD: &str = "Make the user and password on that replica match the Secret of auth.secretRef.";
 const LOAD: &str =
     "If this lasts, raise max_concurrent_queries or max_concurrent_queries_for_user on that replica.";
+const LAG: &str = "That replica is too far behind the log of its Replicated database. If this lasts, check replication_lag in \
+    system.clusters, and what the replica is running.";
 const SERVER: &str = "Check that replica's version and the max_query_size of the operator's user. \
     The server's log has the full error.";
 
@@ -24,7 +26,7 @@ type Listed = (u32, ErrorCode, &'static str);
 /// Errors that an initiator raises only before it enqueues. The acceptance suite provokes each one on every server line.
 ///
 /// 201 must stay out: a quota on result size is checked after the statement has run. The same goes for 159, 241, 341 and 999.
-const BEFORE_ENQUEUEING: [Listed; 8] = [
+const BEFORE_ENQUEUEING: [Listed; 9] = [
     (62, CapabilityMissing, SERVER),  // SYNTAX_ERROR
     (115, CapabilityMissing, SERVER), // UNKNOWN_SETTING
     (164, AccessDenied, PROFILE),     // READONLY
@@ -33,9 +35,10 @@ const BEFORE_ENQUEUEING: [Listed; 8] = [
     (452, AccessDenied, PROFILE),     // SETTING_CONSTRAINT_VIOLATION
     (497, AccessDenied, GRANTS),      // ACCESS_DENIED
     (516, AccessDenied, PASSWORD),    // AUTHENTICATION_FAILED
+    (529, EndpointUnavailable, LAG),  // NOT_A_LEADER
 ];
 
-/// A complete error response to an `ON CLUSTER` statement, with ClickHouse's code.
+/// A complete error response to a distributed statement, with ClickHouse's code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum ErrorResponse {

@@ -7,6 +7,7 @@ use crate::authority::read::AuthorityRead;
 use crate::authority::refusal::Refusal;
 use crate::authority::{DispatchPermit, Mutation, MutationAnswer, Now};
 use crate::observation::backlog::Backlog;
+use crate::observation::database::{DatabaseAnswer, DatabaseAsk};
 use crate::observation::failure::ReadFailure;
 use crate::observation::members::{MembersAnswer, MembersAsk};
 use crate::observation::queue::QueueRow;
@@ -76,6 +77,10 @@ pub trait Catalog {
     /// P-5: runs each scan on its server. The default runs none, which proves nothing.
     fn misplaced_rows(&self, _scans: &[Scan]) -> impl Future<Output = ScanAnswer> + Send {
         std::future::ready(ScanAnswer::default())
+    }
+    /// P-6: a `Replicated` database and its log. With a catalog that does not implement this, nothing is published there.
+    fn database(&self, _ask: &DatabaseAsk) -> impl Future<Output = DatabaseAnswer> + Send {
+        std::future::ready(DatabaseAnswer::unreadable())
     }
 }
 

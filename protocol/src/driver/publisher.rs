@@ -174,6 +174,7 @@ where
                 }
                 Call::Finish(report) => return *report,
             }),
+            Next::Database(ask) => Reply::Database(ports.catalog.database(&ask).await),
         };
     }
 }

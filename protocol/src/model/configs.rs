@@ -12,6 +12,11 @@ fn verdict(name: &'static str) -> Config {
     Config { snapshot: true, verdicts: true, ..base(name) }
 }
 
+/// A `Replicated` database whose log is trimmed and whose replicas recover.
+fn database(name: &'static str) -> Config {
+    Config { replicated: true, recovery: true, removal: true, ..base(name) }
+}
+
 /// Small enough for a build without optimisation.
 pub(super) fn light() -> Vec<Config> {
     vec![
@@ -42,6 +47,14 @@ pub(super) fn light() -> Vec<Config> {
             crash: true,
             again: true,
             ..base("n2_w1_deletion")
+        },
+        Config {
+            faults: 1,
+            snapshot: true,
+            loss: true,
+            crash: true,
+            refuse: true,
+            ..database("n2_w1_database_log")
         },
         Config { faults: 1, busy: true, snapshot: true, coarse: true, ..base("n2_w1_refusals") },
         Config {
@@ -141,6 +154,24 @@ pub(super) fn heavy() -> Vec<Config> {
             coarse: true,
             crash: true,
             ..base("n2_w2_crash")
+        },
+        Config { faults: 1, split: true, down: true, crash: true, ..database("n2_w1_database_log_split") },
+        Config {
+            snapshot: true,
+            verdicts: true,
+            loss: true,
+            refuse: true,
+            delay: true,
+            ..database("n2_w1_database_log_verdict")
+        },
+        Config {
+            members: 3,
+            sharded: true,
+            absent_target: true,
+            snapshot: true,
+            busy: true,
+            loss: true,
+            ..database("n3_w1_database_log_absent_target")
         },
         Config { twice: true, undo: true, refuse: true, ..base("n2_w1_double_execution") },
         Config { down: true, split: true, crash: true, ..base("n2_w1_member_down") },

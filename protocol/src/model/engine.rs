@@ -4,10 +4,12 @@
 use super::input::{InputKey, Sent, Tick};
 use super::intern::Interner;
 use super::real;
+use super::state::Config;
 use crate::authority::{DispatchPermit, Mutation};
 use crate::classify::Classification;
 use crate::code::ErrorCode;
-use crate::driver::{Call, Driver, End, Memory, Retries};
+use crate::database::DatabaseAsk;
+use crate::driver::{Call, Driver, End, Memory, Next, Retries};
 use crate::identity::{Action, CorrelationToken, ServerUuid};
 use crate::intent::Intent;
 use crate::ports::{MembersAsk, SendOutcome};
@@ -27,6 +29,7 @@ pub(crate) enum CallData {
     Preflight(PreflightAsk),
     Scan(Vec<CorrelationToken>),
     Backlog,
+    Database(DatabaseAsk),
     Mutate(ServerUuid, Mutation),
     ReadExact(ServerUuid),
     Witness(u64),
@@ -67,6 +70,7 @@ pub(crate) struct Stmt {
 pub(crate) struct Engine {
     pub(crate) intents: Vec<Intent>,
     pub(crate) sharded: bool,
+    pub(crate) replicated: bool,
     pub(crate) drivers: Interner<Driver>,
     pub(crate) retries: Interner<Retries>,
     pub(crate) calls: Interner<CallData>,
@@ -81,11 +85,13 @@ pub(crate) struct Engine {
 }
 
 impl Engine {
-    pub(crate) fn new(operations: u8, one_name: bool, sharded: bool) -> Self {
+    pub(crate) fn new(operations: u8, config: &Config) -> Self {
+        let Config { one_name, sharded, replicated, .. } = *config;
         let candidate = |op| real::candidate(if one_name { 0 } else { op });
         Self {
             intents: (0..operations).filter_map(|op| real::intent(op, &candidate(op))).collect(),
             sharded,
+            replicated,
             drivers: Interner::new(),
             retries: Interner::new(),
             calls: Interner::new(),
@@ -129,22 +135,28 @@ impl Engine {
         }
         let (next, call) = self.run(driver, &key.1, tick)?;
         let origin = Origin { driver, input: Box::new(key.1.clone()), tick };
-        let call = self.data(call, origin)?;
+        let call = match call {
+            Next::Call(call) => self.data(call, origin)?,
+            Next::Database(ask) => CallData::Database(ask),
+            other => return Err(format!("a call that the model does not have: {other:?}")),
+        };
         let result = (self.drivers.id(next), self.calls.id(call));
         self.steps.insert(key, result);
         Ok(result)
     }
 
-    fn run(&mut self, driver: u32, key: &InputKey, tick: Tick) -> Result<(Driver, Call), String> {
-        let input = super::input::real(self, key)?;
+    fn run(&mut self, driver: u32, key: &InputKey, tick: Tick) -> Result<(Driver, Next), String> {
+        let reply = super::input::real(self, key)?;
         let mut next = (*self.drivers.get(driver)).clone();
         if let InputKey::Sent(call, sent) = key {
             next.note_refusal(self.sent(*call, *sent)?.1);
         }
-        let call = next.next(input, &tick.real());
+        let call = next.step(reply, &tick.real());
         if let Some(class) = next.forget_what_only_reports_show() {
             self.note_class(class);
-            self.judge_decision(class, key, &call)?;
+            if let Next::Call(call) = &call {
+                self.judge_decision(class, key, call)?;
+            }
         }
         Ok((next, call))
     }
@@ -174,7 +186,7 @@ impl Engine {
     /// The permit of a pending `Send`, issued by the real code again.
     fn permit(&mut self, origin: &Origin) -> Result<DispatchPermit, String> {
         match self.run(origin.driver, &origin.input, origin.tick)? {
-            (_, Call::Send(permit, _)) => Ok(permit),
+            (_, Next::Call(Call::Send(permit, _))) => Ok(permit),
             (_, other) => Err(format!("no permit where one was issued before: {other:?}")),
         }
     }
@@ -215,6 +227,12 @@ impl Engine {
             Call::ReadSlot(_) => CallData::ReadSlot,
             Call::Members(ask) => CallData::Members(ask),
             Call::Preflight(ask) => CallData::Preflight(ask),
+            Call::Scan(..) | Call::Backlog(_) if self.replicated => {
+                return Err("P-6: the DDL queue was read for a Replicated database".into());
+            }
+            Call::Send(_, order) if order.statement.cluster.is_empty() != self.replicated => {
+                return Err("P-6: a statement for another database engine".into());
+            }
             Call::Scan(_, tokens) => CallData::Scan(tokens),
             Call::Backlog(_) => CallData::Backlog,
             Call::Mutate(server, mutation) => CallData::Mutate(server, mutation),

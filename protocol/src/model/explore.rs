@@ -69,7 +69,7 @@ pub(crate) fn explore(config: &Config, bounds: Bounds) -> Explored {
     let operations = config.workers.iter().max().map_or(0, |op| op + 1);
     let mut explorer = Explorer {
         config,
-        engine: Engine::new(operations, config.one_name, config.sharded),
+        engine: Engine::new(operations, config),
         ids: HashMap::new(),
         parents: Vec::new(),
         goals: Vec::new(),

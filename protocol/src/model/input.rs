@@ -4,7 +4,8 @@ use super::engine::{CallData, Engine};
 use super::real;
 use super::state::State;
 use crate::authority::{MutationAnswer, MutationOutcome};
-use crate::driver::{self, Input};
+use crate::database::{DatabaseAnswer, REPLICATED};
+use crate::driver::{self, Input, Reply};
 use crate::facade::FacadeSeen;
 use crate::identity::CorrelationToken;
 use crate::ports::{AuthorityRead, MembersAnswer, MembersAsk, ReadFailure, Scope};
@@ -45,6 +46,7 @@ pub(crate) enum InputKey {
     Scan(Option<Vec<(u32, u8, Vec<Exec>)>>),
     /// Words of a report only: always unreadable.
     Backlog,
+    Database(Box<DatabaseAnswer>),
     Mutated(MutationOutcome),
     Exact(Option<(u8, Option<u32>)>),
     Witnessed(bool),
@@ -71,8 +73,9 @@ impl Tick {
     }
 }
 
-pub(crate) fn real(engine: &mut Engine, key: &InputKey) -> Result<Input, String> {
-    Ok(match key {
+pub(crate) fn real(engine: &mut Engine, key: &InputKey) -> Result<Reply, String> {
+    Ok(Reply::Input(match key {
+        InputKey::Database(answer) => return Ok(Reply::Database((**answer).clone())),
         InputKey::Begin => Input::Begin,
         InputKey::Slot(rows, bound) => Input::Slot(slot(engine, rows, *bound)?),
         InputKey::Members(call, found) => match &*engine.calls.get(*call) {
@@ -113,7 +116,7 @@ pub(crate) fn real(engine: &mut Engine, key: &InputKey) -> Result<Input, String>
         InputKey::Witnessed(shown) => Input::Witnessed(*shown),
         InputKey::OwnerGone(gone) => Input::OwnerGone(*gone),
         InputKey::Sent(call, sent) => Input::Sent(engine.sent(*call, *sent)?.0),
-    })
+    }))
 }
 
 fn slot(engine: &Engine, rows: &[Option<Option<u32>>], bound: u8) -> Result<AuthorityRead, String> {
@@ -151,6 +154,9 @@ pub(super) fn members(
             ask.names.iter().map(|name| (name.clone(), real::fact(shape, at_name(name), at))).collect();
         member.health = there(&ask.health_of).then(|| real::healthy(shape.peers(at).count()));
         member.count = there(&ask.count_of).then_some(shape.rows());
+        if engine.replicated {
+            member.database_engine = Some(REPLICATED.into());
+        }
         answer.members.push(member);
     }
     if ask.scope == Scope::Cluster && !answer.failures.is_empty() {
@@ -161,6 +167,9 @@ pub(super) fn members(
 
 /// The rows of the entries with these tokens.
 pub(super) fn scanned(engine: &Engine, state: &State, tokens: &[CorrelationToken]) -> Vec<QueueRow> {
+    if engine.replicated {
+        return super::database::rows(engine, state, tokens);
+    }
     let entries = state.queue.iter().enumerate().filter(|(_, entry)| {
         let token = &engine.stmts.get(entry.stmt).token;
         !entry.gone && tokens.iter().any(|t| t.as_str() == token)

@@ -46,7 +46,9 @@ pub(crate) fn apply(
 
 fn table(engine: &Engine, state: &State, member: usize, name: &str) -> Option<u8> {
     let tables = engine.tables.get(state.members[member].tables);
-    tables.iter().find(|(n, _)| n == name).map(|(_, g)| real::plain(*g))
+    // A recovering replica still has its target, although under another name.
+    let is = |n: &str| n == name || (name == real::TARGET && n == super::database::ASIDE);
+    tables.iter().find(|(n, _)| is(n)).map(|(_, g)| real::plain(*g))
 }
 
 fn operation(engine: &Engine, record: &Record) -> Judged<usize> {

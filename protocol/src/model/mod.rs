@@ -2,6 +2,7 @@
 //! step, authority, queue and record code in each worker. See `docs/internals/verification.md`.
 
 mod configs;
+mod database;
 mod effects;
 mod engine;
 mod explore;

@@ -1,5 +1,6 @@
 //! Everything that can happen next in a state.
 
+use super::database;
 use super::engine::Engine;
 use super::input::Exec;
 use super::judge::{apply, enqueue, run};
@@ -143,7 +144,7 @@ pub(crate) fn successors(engine: &mut Engine, config: &Config, state: &State) ->
 }
 
 /// The entry that a member works on: the first it has not marked, in the order of the queue.
-fn current(state: &State, member: usize) -> Option<usize> {
+pub(super) fn current(state: &State, member: usize) -> Option<usize> {
     // A member that joined later is no host of it.
     let open = |host: Option<&Exec>| host.is_some_and(|host| !matches!(host, Exec::Finished(_)));
     state.queue.iter().position(|e| !e.gone && open(e.hosts.get(member)))
@@ -162,6 +163,9 @@ fn member_steps(steps: &mut Steps<'_>, member: usize) {
         next.members[member].up = false;
         Ok(())
     });
+    if config.replicated {
+        return database::replica_steps(steps, member);
+    }
     if let Some(at) = current(state, member) {
         let entry = &state.queue[at];
         let stmt = entry.stmt;
@@ -287,6 +291,9 @@ fn author_steps(steps: &mut Steps<'_>) {
 }
 
 fn queue_steps(steps: &mut Steps<'_>) {
+    if steps.config.replicated {
+        return database::trim(steps);
+    }
     let state = steps.state;
     for at in (0..state.queue.len()).filter(|at| !state.queue[*at].gone) {
         steps.fault(steps.config.removal, Label("retention removes: entry", at, 0), |_, next| {

@@ -44,7 +44,10 @@ pub(super) fn steps(steps: &mut Steps<'_>) {
         // Who comes and who goes is settled first.
         if !drifted(steps.state, &record) {
             move_away(steps, &record, op);
-            by_hand(steps, &record);
+            // In a Replicated database no statement changes one member alone.
+            if !steps.config.replicated {
+                by_hand(steps, &record);
+            }
         }
     }
     for decision in decisions(steps, &record) {

@@ -8,6 +8,8 @@ use super::real;
 pub(crate) struct Member {
     pub(crate) tables: u32,
     pub(crate) up: bool,
+    /// It rebuilds its replica of a `Replicated` database.
+    pub(crate) recovering: bool,
 }
 
 /// An entry of the DDL queue. Its number is its place; it stays here when retention has removed it.
@@ -118,6 +120,10 @@ pub(crate) struct Config {
     /// By worker: the operation it works for.
     pub(crate) workers: Vec<u8>,
     pub(crate) absent_target: bool,
+    /// The database is `Replicated`: see [`super::database`].
+    pub(crate) replicated: bool,
+    /// Its replicas lose their place in the log, and recover.
+    pub(crate) recovery: bool,
     pub(crate) faults: u8,
     pub(crate) loss: bool,
     pub(crate) crash: bool,
@@ -172,7 +178,7 @@ impl State {
         let operation =
             Operation { witness: None, deleted: false, predecessor: None, desired: None, settled: false };
         Self {
-            members: vec![Member { tables, up: true }; config.members],
+            members: vec![Member { tables, up: true, recovering: false }; config.members],
             slot: Vec::new(),
             queue: Vec::new(),
             network: Vec::new(),

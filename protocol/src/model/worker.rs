@@ -1,11 +1,11 @@
 //! What a worker can do next: its pending call takes effect, is answered, is not answered; or it dies.
 
-use super::effects;
 use super::engine::{CallData, Engine};
 use super::input::{InputKey, Tick};
 use super::next::{Label, Steps, wait_matters};
 use super::real;
 use super::state::{Busy, Config, Last, Stage, State};
+use super::{database, effects};
 use crate::authority::Mutation;
 use crate::driver::{End, Memory};
 use crate::identity::ServerUuid;
@@ -118,6 +118,9 @@ fn read(engine: &Engine, state: &State, call: u32) -> Option<InputKey> {
             Some(InputKey::Scan(Some(entries.collect())))
         }
         CallData::Backlog => Some(InputKey::Backlog),
+        CallData::Database(ask) => {
+            Some(InputKey::Database(Box::new(database::read(engine, state, &ask.entries))))
+        }
         CallData::OwnerGone(uid) => {
             let owner = engine.intents.iter().position(|i| i.owner.uid == *uid);
             Some(InputKey::OwnerGone(owner.map(|owner| state.operations[owner].deleted)))
@@ -182,6 +185,7 @@ fn pending(steps: &mut Steps<'_>, at: usize, busy: &Busy) {
                 answer(e, s, at, InputKey::Scan(None))
             });
         }
+        CallData::Database(_) => database::read_steps(steps, at, call),
         CallData::Mutate(server, mutation) => effects::mutate(steps, at, call, server, mutation),
         CallData::ReadExact(server) => {
             let server = up(steps.state, server);
@@ -207,7 +211,7 @@ fn pending(steps: &mut Steps<'_>, at: usize, busy: &Busy) {
     }
 }
 
-fn read_on(engine: &mut Engine, state: &mut State, at: usize, call: u32) -> Done {
+pub(super) fn read_on(engine: &mut Engine, state: &mut State, at: usize, call: u32) -> Done {
     match read(engine, state, call) {
         Some(input) => answer(engine, state, at, input),
         None => Ok(()),

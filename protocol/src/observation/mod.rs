@@ -1,6 +1,7 @@
 //! What the servers report: topology, table identities, replication health and DDL evidence.
 
 pub(crate) mod backlog;
+pub mod database;
 pub(crate) mod failure;
 pub mod generation;
 pub mod inventory;

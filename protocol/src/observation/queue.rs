@@ -1,7 +1,7 @@
 //! D-3..D-6 and E: what the distributed DDL queue says, as one type for every shape it can have.
 
 use crate::observation::inventory::{Inventory, Member};
-use crate::sql::parse::{Statement, parse_statement};
+use crate::sql::parse::{Statement, parse_logged, parse_statement};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::{CorrelationToken, ServerUuid};
 use crate::types::limits::ENTRY_BYTES_MAX;
@@ -16,7 +16,7 @@ pub struct QueueRow {
     pub entry: String,
     /// `settings['log_comment']`.
     pub token: String,
-    /// Cluster parsed by the server from the stored text.
+    /// Cluster parsed by the server from the stored text. Empty in the log of a `Replicated` database.
     pub cluster: String,
     /// Stored text.
     pub query: String,
@@ -187,6 +187,8 @@ pub fn view(rows: &[QueueRow], sought: Sought<'_>) -> QueueView {
 pub fn view_of_survivors(rows: &[QueueRow], sought: Sought<'_>, hosts: &[String]) -> QueueView {
     let own: Vec<&QueueRow> = rows.iter().filter(|row| row.token == sought.token.as_str()).collect();
     match bind(&own, sought) {
+        // P-6: such an entry has no hosts of its own. Whoever joins the database later starts from its result.
+        Ok(_) if is_logged(&own, sought) => view(rows, sought),
         Ok(binding) => aggregate(&own, binding, sought.inventory, hosts),
         Err(doubt) => QueueView::Unknown(doubt),
     }
@@ -206,7 +208,8 @@ fn bind(own: &[&QueueRow], sought: Sought<'_>) -> Result<Binding, QueueDoubt> {
         return Err(QueueDoubt::QueryChanged);
     };
     let foreign_cluster = own.iter().any(|row| row.cluster != sought.statement.cluster);
-    let ours = !foreign_cluster && parse_statement(query).as_ref() == Some(sought.statement);
+    let ours = !foreign_cluster && parse_statement(query).as_ref() == Some(sought.statement)
+        || is_logged(own, sought);
     if !ours {
         return Err(QueueDoubt::ForeignStatement);
     }
@@ -216,6 +219,13 @@ fn bind(own: &[&QueueRow], sought: Sought<'_>) -> Result<Binding, QueueDoubt> {
         Some(bound) if bound.query_digest != query_digest => Err(QueueDoubt::QueryChanged),
         _ => Ok(Binding { entry: entry.to_owned(), query_digest }),
     }
+}
+
+/// P-6: the rows are from the log of a `Replicated` database, and have the sought statement.
+fn is_logged(own: &[&QueueRow], sought: Sought<'_>) -> bool {
+    let ddl = &sought.statement.ddl;
+    own.iter()
+        .all(|row| row.cluster.is_empty() && parse_logged(&row.query, ddl.database()).as_ref() == Some(ddl))
 }
 
 /// E-1, E-2. `expected` is the entry's host set; the inventory has the members that count.

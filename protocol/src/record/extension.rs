@@ -1,8 +1,10 @@
 //! O-1: what a record in format 2 holds beside its [`super::Payload`], whose fields are fixed by release 0.1.0.
 
 use super::Payload;
+use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::{Inventory, Member};
+use crate::sql::parse::Statement;
 use crate::types::canonical::Digest;
 use crate::types::identity::ServerUuid;
 use serde::{Deserialize, Serialize};
@@ -21,6 +23,9 @@ pub struct Extension {
     /// Replaced generations that are kept for a rollback, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub retained: Vec<Retained>,
+    /// P-6: the tables' database, if it is `Replicated`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub database: Option<ReplicatedDatabase>,
 }
 
 /// The two tables of an operation on one member.
@@ -50,6 +55,11 @@ pub struct Retained {
 }
 
 impl Extension {
+    /// P-6: the statement as it is sent to this record's database.
+    pub fn addressed(&self, statement: Statement) -> Statement {
+        if self.database.is_some() { statement.without_cluster() } else { statement }
+    }
+
     /// Whether the payload says everything.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()

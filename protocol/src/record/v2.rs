@@ -6,6 +6,7 @@
 use super::{
     Dispatch, ErrorNote, Extension, Fence, MemberTables, Owner, Payload, Recent, RecordError, VerdictNote,
 };
+use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Inventory;
 use crate::observation::queue::{Binding, Receipt};
@@ -39,6 +40,9 @@ pub(super) struct Stored {
     plan_digest: Digest,
     inventory_digest: Digest,
     inventory: Inventory,
+    /// P-6: the database, if it is `Replicated`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    database: Option<ReplicatedDatabase>,
     /// Each distinct generation once, in the order of its first use below.
     generations: Vec<GenerationIdentity>,
     /// By member: what the target was; null where it was absent.
@@ -134,6 +138,7 @@ impl Stored {
             plan_digest: payload.plan_digest,
             inventory_digest: payload.inventory_digest,
             inventory: payload.inventory,
+            database: extension.database.clone(),
             generations,
             predecessor,
             desired,
@@ -180,7 +185,7 @@ impl TryFrom<Stored> for (Payload, Extension) {
             until_ms: kept.until_ms,
             identities: kept.identities.into_iter().map(|index| index.map(generation)).collect(),
         });
-        let extension = Extension { by_member, retained: retained.collect() };
+        let extension = Extension { by_member, retained: retained.collect(), database: stored.database };
         let payload = Payload {
             schema: stored.schema,
             owner: stored.owner,

@@ -154,47 +154,43 @@ pub enum Ddl {
 pub struct Statement {
     /// Kind and names.
     pub ddl: Ddl,
-    /// Cluster in `ON CLUSTER`.
+    /// Cluster in `ON CLUSTER`. Empty, which no cluster's name is, for a statement that has no such clause.
     pub cluster: String,
+}
+
+impl Statement {
+    /// P-6: the same statement for a `Replicated` database, which spreads it without `ON CLUSTER`.
+    pub fn without_cluster(self) -> Self {
+        Self { cluster: String::new(), ..self }
+    }
 }
 
 /// Parses the text that a server stored for a queue entry; `None` for any other statement.
 pub fn parse_statement(text: &str) -> Option<Statement> {
     let tokens = tokenize(text)?;
     let mut p = Parser { tokens: &tokens };
-    let (ddl, cluster) = match p.word()?.to_ascii_uppercase().as_str() {
-        "EXCHANGE" => {
-            p.expect(&["TABLES"])?;
-            let target = p.table()?;
-            p.expect(&["AND"])?;
-            let candidate = p.table()?;
-            (Ddl::Exchange { target, candidate }, p.on_cluster()?)
+    let statement = Statement { ddl: p.ddl(None)?, cluster: p.on_cluster()? };
+    p.ends(&statement.ddl).then_some(statement)
+}
+
+/// P-6: parses the text of an entry in this database's log. DROP and CREATE are stored without the database's name.
+pub(crate) fn parse_logged(text: &str, database: &str) -> Option<Ddl> {
+    let tokens = tokenize(text)?;
+    let mut p = Parser { tokens: &tokens };
+    let ddl = p.ddl(Some(database))?;
+    (p.ends(&ddl) && p.on_cluster().is_none()).then_some(ddl)
+}
+
+impl Ddl {
+    /// The database of its first table.
+    pub(crate) fn database(&self) -> &str {
+        match self {
+            Self::Exchange { target: table, .. }
+            | Self::Rename { from: table, .. }
+            | Self::DropIfExists { table }
+            | Self::CreateIfNotExists { table } => &table.database,
         }
-        "RENAME" => {
-            p.expect(&["TABLE"])?;
-            let from = p.table()?;
-            p.expect(&["TO"])?;
-            let to = p.table()?;
-            (Ddl::Rename { from, to }, p.on_cluster()?)
-        }
-        "DROP" => {
-            p.expect(&["TABLE", "IF", "EXISTS"])?;
-            let table = p.table()?;
-            (Ddl::DropIfExists { table }, p.on_cluster()?)
-        }
-        "CREATE" => {
-            p.expect(&["TABLE", "IF", "NOT", "EXISTS"])?;
-            let table = p.table()?;
-            if p.tokens.first()?.is_word("UUID") {
-                p.tokens = p.tokens.get(2..)?;
-            }
-            let cluster = p.on_cluster()?;
-            return Some(Statement { ddl: Ddl::CreateIfNotExists { table }, cluster });
-        }
-        _ => return None,
-    };
-    // Anything behind the statement would be something that we did not send.
-    p.tokens.is_empty().then_some(Statement { ddl, cluster })
+    }
 }
 
 struct Parser<'a> {
@@ -226,10 +222,49 @@ impl Parser<'_> {
         }
     }
 
-    fn table(&mut self) -> Option<TableName> {
-        let database = self.name()?;
-        (self.next()? == &Token::Symbol('.')).then_some(())?;
-        Some(TableName { database, table: self.name()? })
+    /// `implied` is the database of a name that has none.
+    fn table(&mut self, implied: Option<&str>) -> Option<TableName> {
+        let first = self.name()?;
+        if self.tokens.first() != Some(&Token::Symbol('.')) {
+            return Some(TableName { database: implied?.to_owned(), table: first });
+        }
+        self.next()?;
+        Some(TableName { database: first, table: self.name()? })
+    }
+
+    fn ddl(&mut self, implied: Option<&str>) -> Option<Ddl> {
+        Some(match self.word()?.to_ascii_uppercase().as_str() {
+            "EXCHANGE" => {
+                self.expect(&["TABLES"])?;
+                let target = self.table(implied)?;
+                self.expect(&["AND"])?;
+                Ddl::Exchange { target, candidate: self.table(implied)? }
+            }
+            "RENAME" => {
+                self.expect(&["TABLE"])?;
+                let from = self.table(implied)?;
+                self.expect(&["TO"])?;
+                Ddl::Rename { from, to: self.table(implied)? }
+            }
+            "DROP" => {
+                self.expect(&["TABLE", "IF", "EXISTS"])?;
+                Ddl::DropIfExists { table: self.table(implied)? }
+            }
+            "CREATE" => {
+                self.expect(&["TABLE", "IF", "NOT", "EXISTS"])?;
+                let table = self.table(implied)?;
+                if self.tokens.first()?.is_word("UUID") {
+                    self.tokens = self.tokens.get(2..)?;
+                }
+                Ddl::CreateIfNotExists { table }
+            }
+            _ => return None,
+        })
+    }
+
+    /// Anything behind a statement, other than a table's definition, would be something that we did not send.
+    fn ends(&self, ddl: &Ddl) -> bool {
+        self.tokens.is_empty() || matches!(ddl, Ddl::CreateIfNotExists { .. })
     }
 
     fn on_cluster(&mut self) -> Option<String> {
@@ -329,59 +364,4 @@ pub fn fingerprint(tokens: &[Token]) -> String {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn table(database: &str, table: &str) -> TableName {
-        TableName { database: database.into(), table: table.into() }
-    }
-
-    // proves: D-3
-    #[test]
-    fn stored_statements_are_parsed() {
-        let parsed = parse_statement(
-            "EXCHANGE TABLES `my-db`.`a``b` AND shop.`a\\\\b__pub_1` ON CLUSTER `ch-cluster`",
-        );
-        let ddl = Ddl::Exchange { target: table("my-db", "a`b"), candidate: table("shop", "a\\b__pub_1") };
-        assert_eq!(parsed, Some(Statement { ddl, cluster: "ch-cluster".into() }));
-        let parsed = parse_statement("RENAME TABLE d.`qry_1.cus` TO d.`таблица` ON CLUSTER c");
-        let ddl = Ddl::Rename { from: table("d", "qry_1.cus"), to: table("d", "таблица") };
-        assert_eq!(parsed, Some(Statement { ddl, cluster: "c".into() }));
-        let parsed = parse_statement("DROP TABLE IF EXISTS d.`order` ON CLUSTER c");
-        assert_eq!(parsed.map(|s| s.ddl), Some(Ddl::DropIfExists { table: table("d", "order") }));
-        let create =
-            "CREATE TABLE IF NOT EXISTS p.f UUID '00-1' ON CLUSTER c (`k` String) ENGINE = KeeperMap('/x')";
-        let ddl = Ddl::CreateIfNotExists { table: table("p", "f") };
-        assert_eq!(parse_statement(create), Some(Statement { ddl, cluster: "c".into() }));
-    }
-
-    // proves: D-3
-    #[test]
-    fn anything_else_is_not_ours() {
-        for text in [
-            "",
-            "EXCHANGE TABLES a.b AND c.d",
-            "EXCHANGE DICTIONARIES a.b AND c.d ON CLUSTER x",
-            "EXCHANGE TABLES b AND c.d ON CLUSTER x",
-            "EXCHANGE TABLES a.b AND c.d ON CLUSTER x SETTINGS a = 1",
-            "RENAME TABLE a.b TO c.d, e.f TO g.h ON CLUSTER x",
-            "DROP TABLE a.b ON CLUSTER x",
-            "DROP TABLE IF EXISTS a.b ON CLUSTER x SYNC",
-            "EXCHANGE TABLES a.`b AND c.d ON CLUSTER x",
-            "SELECT 'EXCHANGE TABLES a.b AND c.d ON CLUSTER x'",
-        ] {
-            assert_eq!(parse_statement(text), None, "{text}");
-        }
-    }
-
-    // proves: A-4
-    #[test]
-    fn comments_on_columns_do_not_count_and_quoting_does_not_either() {
-        let a =
-            "CREATE TABLE s.t (`id` UInt64 COMMENT 'it''s', `comment` String DEFAULT 'COMMENT') ENGINE = X";
-        let b = "CREATE TABLE s.u UUID 'x' (id UInt64, `comment` String DEFAULT 'COMMENT') ENGINE = Y";
-        assert_eq!(table_elements(a).map(|t| fingerprint(&t)), table_elements(b).map(|t| fingerprint(&t)));
-        let c = "CREATE TABLE s.u (id UInt32, `comment` String DEFAULT 'COMMENT') ENGINE = Y";
-        assert_ne!(table_elements(a).map(|t| fingerprint(&t)), table_elements(c).map(|t| fingerprint(&t)));
-    }
-}
+mod tests;

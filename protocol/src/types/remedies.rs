@@ -2,7 +2,7 @@
 //! of them asks for a table to be dropped that readers may use.
 
 /// B-3.
-pub const DATABASE: &str = "Create the database as `Atomic` on every replica, or create a new object with the correct `spec.database`.";
+pub const DATABASE: &str = "Create the database on every replica with the same engine, `Atomic` or `Replicated`, or create a new object with the correct `spec.database`.";
 
 /// P-4.
 pub(crate) const DISTRIBUTED_TARGET: &str = "Create a new object whose target is the local table in the message, with a candidate named after it. The Distributed table then reads the new rows.";

@@ -123,6 +123,8 @@ pub enum Rule {
     P4,
     #[strum(serialize = "P-5")]
     P5,
+    #[strum(serialize = "P-6")]
+    P6,
     #[strum(serialize = "P-7")]
     P7,
 }

@@ -56,6 +56,7 @@ fn error_name(code: u32) -> Option<&'static str> {
         516 => "AUTHENTICATION_FAILED",
         519 => "NO_REMOTE_SHARD_AVAILABLE",
         521 => "ATOMIC_RENAME_FAIL",
+        529 => "NOT_A_LEADER",
         630 => "HAVE_DEPENDENT_OBJECTS",
         668 => "INVALID_STATE",
         999 => "KEEPER_EXCEPTION",

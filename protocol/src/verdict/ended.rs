@@ -87,7 +87,7 @@ fn names_are_gone(afresh: &Afresh) -> Result<(), Finding> {
             if !matches!(answer.tables.get(name), None | Some(TableFact::Absent)) {
                 let member = record.payload.inventory.name_of_server(&answer.server_uuid);
                 let message = format!(
-                    "{name} still exists on {member}, and a late statement could move it; first rename it ON CLUSTER to a name of your own"
+                    "{name} still exists on {member}, and a late statement could move it; first rename it to a name of your own (ON CLUSTER, unless the database is Replicated)"
                 );
                 return Err(refuse(Rule::J2, message));
             }

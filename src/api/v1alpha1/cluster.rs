@@ -51,7 +51,7 @@ pub struct PublicationClusterSpec {
     #[x_kube(validation = rules::printable("clusterName"))]
     #[x_kube(validation = rules::immutable("clusterName", "create a new PublicationCluster for a different cluster"))]
     pub cluster_name: String,
-    /// Existing `Atomic` database that holds the operator's control table (a KeeperMap table). Immutable.
+    /// Existing `Atomic` or `Replicated` database that holds the operator's control table (a KeeperMap table). Immutable.
     #[schemars(length(min = 1, max = 200))]
     #[x_kube(validation = rules::printable("controlDatabase"))]
     #[x_kube(validation = rules::immutable("controlDatabase", "the control table cannot be moved, so restore the previous value"))]

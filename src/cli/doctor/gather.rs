@@ -1,7 +1,7 @@
 //! Reads for `doctor`, with the caller's rights: the object, its Secret, then what an examination reads of the members.
 
 use super::judge::{Seen, named, plain, unreadable};
-use super::{evidence, selftest, settings};
+use super::{databases, evidence, selftest, settings};
 use crate::api::{ExtendedCluster, PublicationCluster};
 use crate::cli::access::stated;
 use crate::cli::inspect::At;
@@ -11,7 +11,9 @@ use crate::clickhouse::catalog::checkup::checkup;
 use crate::clickhouse::catalog::probe::probe;
 use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog};
 use crate::cluster_access::credentials::connect_as_caller;
-use crate::cluster_access::examination::{capabilities, inventory_of, member_of, reach};
+use crate::cluster_access::examination::{
+    capabilities, control_is_replicated, inventory_of, member_of, reach,
+};
 use crate::cluster_access::no_cluster;
 use crate::environment::now;
 use kube::{Api, Client};
@@ -70,7 +72,13 @@ async fn tried(connection: &Arc<Connection>, object: &PublicationCluster, seen: 
         let check = plain(Level::Warn, "self-test", "B-4", evidence, None);
         return selftest::Done { steps: Vec::new(), checks: vec![check] };
     };
-    selftest::run(connection, &inventory).await
+    selftest::run(connection, ddl(connection, object, seen), &inventory).await
+}
+
+fn ddl(connection: &Arc<Connection>, object: &PublicationCluster, seen: &Seen) -> DistributedDdl {
+    let servers = seen.servers();
+    let replicas = inventory_of(object, &servers).ok().filter(|_| control_is_replicated(&servers));
+    DistributedDdl::new(Arc::clone(connection), Arc::new(now)).with_control_replicas(replicas)
 }
 
 async fn members(connection: &Arc<Connection>, object: &PublicationCluster, seen: &mut Seen) {
@@ -80,8 +88,11 @@ async fn members(connection: &Arc<Connection>, object: &PublicationCluster, seen
     }
     seen.through = Some(MemberCatalog::new(Arc::clone(connection)).members(&reach(object)).await);
     seen.binding = Some(Authority::new(Arc::clone(connection)).read_all(BINDING_KEY).await);
-    seen.entries =
-        DistributedDdl::new(Arc::clone(connection), Arc::new(now)).bootstraps().await.unwrap_or_default();
+    seen.entries = ddl(connection, object, seen).bootstraps().await.unwrap_or_default();
+    if let Ok(inventory) = inventory_of(object, &seen.servers()) {
+        seen.notes
+            .extend(databases::checks(&MemberCatalog::new(Arc::clone(connection)), object, &inventory).await);
+    }
     seen.notes.extend(settings::keeper_map(connection, seen).await);
     seen.checkup = Some(checkup(connection).await);
     seen.notes.extend(evidence::source(connection).await);

@@ -1,6 +1,7 @@
 //! `publication-operator doctor`: a PublicationCluster, rule by rule. Reads only, unless a self-test is asked for.
 
 mod cluster;
+mod databases;
 mod evidence;
 mod gather;
 pub mod judge;

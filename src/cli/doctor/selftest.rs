@@ -8,12 +8,12 @@ use crate::cli::note::{Level, Note};
 use crate::clickhouse::scratch::{Each, ScratchTables};
 use crate::clickhouse::sql::{Scratch, ScratchStep};
 use crate::clickhouse::{BootstrapOutcome, Connection, DistributedDdl};
-use crate::environment::{System, now};
+use crate::environment::System;
 use publication_protocol::authority::{Mutation, MutationOutcome, Predicate};
 use publication_protocol::canonical::{Canonical, Digest};
 use publication_protocol::identity::{Action, CorrelationToken};
 use publication_protocol::inventory::{Inventory, Member};
-use publication_protocol::ports::{Ddl, Environment};
+use publication_protocol::ports::Environment;
 use publication_protocol::queue::{QueueDoubt, QueueView, Sought, view};
 use publication_protocol::record::RawRow;
 use std::sync::Arc;
@@ -57,10 +57,9 @@ struct Run<'a> {
 }
 
 /// Runs both parts, whatever the first gives, and removes the tables, also when it is interrupted.
-pub(super) async fn run(connection: &Arc<Connection>, inventory: &Inventory) -> Done {
+pub(super) async fn run(connection: &Arc<Connection>, ddl: DistributedDdl, inventory: &Inventory) -> Done {
     let Some(first) = inventory.members.first() else { return Done::default() };
-    let scratch = Scratch::draw(connection.control_database(), connection.cluster(), &System.random());
-    let ddl = DistributedDdl::new(Arc::clone(connection), Arc::new(now));
+    let scratch = Scratch::draw(connection.control_database(), ddl.control_cluster(), &System.random());
     let operation =
         scratch.names().iter().fold(Canonical::new("selftest/v1"), |d, name| d.text(name)).digest();
     let tables = ScratchTables::new(Arc::clone(connection), ddl.clone(), scratch);
@@ -251,7 +250,7 @@ impl Run<'_> {
         let sought = Sought { token, statement: &statement, bound: None, inventory: self.inventory };
         let mut last = String::new();
         for _ in 0..if refused.is_some() { LOOKS_REFUSED_MAX } else { LOOKS_MAX } {
-            let rows = self.ddl.scan(&statement.cluster, std::slice::from_ref(token)).await;
+            let rows = self.ddl.control_entry(token).await;
             last = match rows.map(|rows| view(&rows, sought)) {
                 Ok(QueueView::Terminal { binding, receipt }) if receipt.is_success() => {
                     return Ok(binding.entry);

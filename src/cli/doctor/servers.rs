@@ -7,7 +7,8 @@ use crate::cli::note::{Level, Note};
 use crate::clickhouse::catalog::checkup::Checkup;
 use crate::clickhouse::catalog::probe::ServerProbe;
 use crate::cluster_access::examination::{
-    Capability, among_members, facade_facts, inventory_of, member_of, missing_capabilities,
+    Capability, among_members, control_is_replicated, facade_facts, inventory_of, member_of,
+    missing_capabilities,
 };
 use crate::cluster_access::scopes;
 use crate::cluster_access::status::stage;
@@ -138,10 +139,11 @@ fn alone(object: &PublicationCluster, servers: &[ServerProbe], told: &mut Told) 
     let missing = missing_capabilities(object, servers);
     let (of_database, of_servers): (Vec<_>, Vec<_>) =
         missing.iter().partition(|(capability, _)| *capability == Capability::ControlDatabase);
-    let atomic = format!("{database} is Atomic on every replica that responds");
+    let engine = if control_is_replicated(servers) { "Replicated" } else { "Atomic" };
+    let same_engine = format!("{database} is {engine} on every replica that responds");
     let able = "DDL queue entries carry their settings, and every version is tested or accepted".to_owned();
     for (check, rule, missing, passed) in
-        [("control database", "B-3", of_database, atomic), ("servers", "B-4", of_servers, able)]
+        [("control database", "B-3", of_database, same_engine), ("servers", "B-4", of_servers, able)]
     {
         if missing.is_empty() {
             told.checks.push(plain(Level::Ok, check, rule, passed, None));
@@ -300,7 +302,9 @@ fn grants(checkup: &Checkup, object: &PublicationCluster, servers: &[ServerProbe
     let databases = scopes(object);
     let to = Grantee { user: None, databases: &databases, facade: &facade };
     let findings = checkup.grants.iter().flat_map(|answer| match answer {
-        Ok((server, grants)) => preflight::cluster_rights(&to, grants, &member(server)),
+        Ok((server, grants)) => {
+            preflight::cluster_rights_with(&to, !control_is_replicated(servers), grants, &member(server))
+        }
         Err(failed) => unread(failed, &to).into_iter().collect(),
     });
     told.judged("grants", "B-4", findings.collect::<Vec<_>>(), || {

@@ -8,6 +8,7 @@ use crate::cli::pages::remedy;
 use crate::clickhouse::sql;
 use publication_protocol::admission::{read_failure, read_failures, unhealthy};
 use publication_protocol::code::ErrorCode;
+use publication_protocol::database::is_replicated;
 use publication_protocol::driver::{Review, Standing};
 use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::generation::{NotAGeneration, TableFact};
@@ -318,6 +319,7 @@ fn statements(names: &Names, answer: &MembersAnswer) -> Vec<StatementView> {
     let steps = planned_statements(names, target_exists).into_iter();
     steps
         .filter_map(|(action, statement)| {
+            let statement = if is_replicated(answer) { statement.without_cluster() } else { statement };
             Some(StatementView { step: action.as_str(), sql: sql::statement(&statement)?.text().to_owned() })
         })
         .collect()

@@ -17,6 +17,7 @@ use publication_protocol::activity::{self, ActivityAnswer};
 use publication_protocol::admission::{Terms, admit_with, read_failure};
 use publication_protocol::canonical::Digest;
 use publication_protocol::code::ErrorCode;
+use publication_protocol::database::{DatabaseAsk, LogEntries, is_replicated};
 use publication_protocol::driver::{Review, Standing, admission_ask, review_with};
 use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::identity::Names;
@@ -217,7 +218,15 @@ async fn preflight(
 ) {
     seen.subject = Subject::seen(names, declared, answer);
     if let Some(subject) = &seen.subject {
-        seen.facts = Some(catalog.preflight(&PreflightAsk { backlog: true, ..subject.ask(names) }).await);
+        let replicated = is_replicated(answer);
+        let mut facts = catalog.preflight(&PreflightAsk { backlog: !replicated, ..subject.ask(names) }).await;
+        if replicated {
+            let database = catalog.database(&DatabaseAsk::new(&names.database, LogEntries::Unfinished)).await;
+            facts.backlog = database.backlog(&subject.inventory).unwrap_or_default();
+            let against = database.admit(&format!("database: {}", names.database), &subject.inventory).err();
+            seen.notes.extend(against.iter().flatten().map(|finding| Note::of(finding, false)));
+        }
+        seen.facts = Some(facts);
         let ActivityAnswer { members, failures } = catalog.activity().await;
         // One note for each endpoint, as for every other read.
         for (endpoint, failure) in failures {

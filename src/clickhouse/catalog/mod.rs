@@ -10,6 +10,7 @@ pub mod probe;
 pub(super) mod processes;
 pub(crate) mod survey;
 
+use super::ddl::evidence::database_log;
 use super::rows::{CountRow, ExistsRow, LookRow, NameRow};
 use super::sql;
 use super::transport::Endpoint;
@@ -20,12 +21,14 @@ use futures::try_join;
 use members::answers;
 use publication_protocol::activity::ActivityAnswer;
 use publication_protocol::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
+use publication_protocol::database::{DatabaseAnswer, DatabaseAsk};
 use publication_protocol::generation::TableFact;
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::ports::{
     AuthorityRead, Catalog, MemberAnswer, MembersAnswer, MembersAsk, ReadFailure, Scope,
 };
 use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The members' catalogs behind a connection.
@@ -38,6 +41,11 @@ impl MemberCatalog {
     /// Reads over this connection.
     pub fn new(connection: Arc<Connection>) -> Self {
         Self { connection }
+    }
+
+    /// The `Replicated` databases of every member that answers.
+    pub(crate) async fn replicated_databases(&self) -> BTreeSet<String> {
+        database_log::names(&self.connection).await
     }
 
     pub(super) fn connection(&self) -> &Connection {
@@ -233,6 +241,10 @@ impl Catalog for MemberCatalog {
 
     async fn activity(&self) -> ActivityAnswer {
         activity::read(&self.connection).await
+    }
+
+    async fn database(&self, ask: &DatabaseAsk) -> DatabaseAnswer {
+        database_log::read(&self.connection, ask).await
     }
 }
 

@@ -6,9 +6,11 @@ mod send;
 use super::transport::connection::Connection;
 use super::transport::permit::Clock;
 use evidence::keeper::KeeperQueue;
-use evidence::{Entries, EvidenceReader};
+use evidence::{Entries, EvidenceReader, database_log};
 use publication_protocol::authority::DispatchPermit;
+use publication_protocol::database::{DatabaseAsk, LogEntries};
 use publication_protocol::identity::{CorrelationToken, ServerUuid};
+use publication_protocol::inventory::Inventory;
 use publication_protocol::ports::{Ddl, Order, ReadFailure, SendOutcome};
 use publication_protocol::preflight::Backlog;
 use publication_protocol::queue::QueueRow;
@@ -26,6 +28,8 @@ pub struct DistributedDdl {
     clock: Clock,
     scans: Arc<AtomicU64>,
     keeper: Option<Arc<KeeperQueue>>,
+    /// P-6: the replicas of the control database, if that is `Replicated`.
+    control_replicas: Option<Inventory>,
 }
 
 impl fmt::Debug for DistributedDdl {
@@ -37,7 +41,41 @@ impl fmt::Debug for DistributedDdl {
 impl DistributedDdl {
     /// Sends over this connection; the clock is asked right before a statement is written.
     pub fn new(connection: Arc<Connection>, clock: Clock) -> Self {
-        Self { connection, clock, scans: Arc::default(), keeper: None }
+        Self { connection, clock, scans: Arc::default(), keeper: None, control_replicas: None }
+    }
+
+    /// P-6: with the replicas of a `Replicated` control database, statements about that database go through its log.
+    pub(crate) fn with_control_replicas(self, control_replicas: Option<Inventory>) -> Self {
+        Self { control_replicas, ..self }
+    }
+
+    /// The cluster in statements about the control database.
+    pub(crate) fn control_cluster(&self) -> &str {
+        if self.control_replicas.is_some() { "" } else { self.connection.cluster() }
+    }
+
+    /// The rows of a statement about the control database.
+    pub(crate) async fn control_entry(&self, token: &CorrelationToken) -> Result<Vec<QueueRow>, ReadFailure> {
+        let tokens = vec![token.clone()];
+        match &self.control_replicas {
+            Some(replicas) => {
+                self.logged(self.connection.control_database(), LogEntries::WithTokens(tokens), replicas)
+                    .await
+            }
+            None => self.scan(self.connection.cluster(), &tokens).await,
+        }
+    }
+
+    /// P-6: the rows of these entries in a database's log. A database that is not `Replicated` has none.
+    pub(crate) async fn logged(
+        &self,
+        database: &str,
+        entries: LogEntries,
+        inventory: &Inventory,
+    ) -> Result<Vec<QueueRow>, ReadFailure> {
+        let answer = database_log::read(&self.connection, &DatabaseAsk::new(database, entries)).await;
+        // A member that did not answer may be the only one that knows where the log is.
+        answer.failures.first().map_or_else(|| answer.rows(inventory), |(_, failure)| Err(*failure))
     }
 
     /// N-8: reads evidence through `system.zookeeper` where that is proven to work.
@@ -58,7 +96,12 @@ impl DistributedDdl {
 
     /// B-6: the rows of every entry that creates a control table.
     pub async fn bootstraps(&self) -> Result<Vec<QueueRow>, ReadFailure> {
-        self.evidence().entries(self.connection.cluster(), Entries::Bootstraps).await
+        match &self.control_replicas {
+            Some(replicas) => {
+                self.logged(self.connection.control_database(), LogEntries::Ours, replicas).await
+            }
+            None => self.evidence().entries(self.connection.cluster(), Entries::Bootstraps).await,
+        }
     }
 
     fn evidence(&self) -> EvidenceReader<'_> {

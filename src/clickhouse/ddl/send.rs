@@ -65,8 +65,7 @@ impl DistributedDdl {
         root: RootId,
         token: &CorrelationToken,
     ) -> BootstrapOutcome {
-        let statement =
-            sql::create_facade(self.connection.control_database(), self.connection.cluster(), root);
+        let statement = sql::create_facade(self.connection.control_database(), self.control_cluster(), root);
         self.without_permit(server, &statement, token).await
     }
 

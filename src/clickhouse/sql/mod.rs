@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 mod activity;
+pub(super) mod database;
 mod distribution;
 mod entries;
 mod keeper_queue;
@@ -69,15 +70,20 @@ const SERVER: &str = "toString(serverUUID()) AS server";
 
 // ---------------------------------------------------------------------------------------------------- statements
 
+/// P-6: a statement for a `Replicated` database has no cluster.
+fn on_cluster(cluster: &str) -> String {
+    if cluster.is_empty() { String::new() } else { format!(" ON CLUSTER {}", identifier(cluster)) }
+}
+
 /// A distributed statement (D-2). None for the facade's CREATE, which needs its root: [`create_facade`].
 pub fn statement(statement: &Statement) -> Option<Sql> {
-    let on = format!("ON CLUSTER {}", identifier(&statement.cluster));
+    let on = on_cluster(&statement.cluster);
     let text = match &statement.ddl {
         Ddl::Exchange { target, candidate } => {
-            format!("EXCHANGE TABLES {} AND {} {on}", table(target), table(candidate))
+            format!("EXCHANGE TABLES {} AND {}{on}", table(target), table(candidate))
         }
-        Ddl::Rename { from, to } => format!("RENAME TABLE {} TO {} {on}", table(from), table(to)),
-        Ddl::DropIfExists { table: dropped } => format!("DROP TABLE IF EXISTS {} {on}", table(dropped)),
+        Ddl::Rename { from, to } => format!("RENAME TABLE {} TO {}{on}", table(from), table(to)),
+        Ddl::DropIfExists { table: dropped } => format!("DROP TABLE IF EXISTS {}{on}", table(dropped)),
         Ddl::CreateIfNotExists { .. } => return None,
     };
     Some(Sql(text))
@@ -91,12 +97,12 @@ pub fn facade_root(root: RootId) -> String {
 const FACADE_DEFINITION: &str = "(target_key String, operation_id String, fence_token String, phase String, \
      dispatch_epoch UInt64, payload String, payload_sha256 FixedString(64))";
 
-/// B-6.
+/// B-6. `cluster` is empty if the database is `Replicated`.
 pub fn create_facade(control_database: &str, cluster: &str, root: RootId) -> Sql {
     Sql(format!(
-        "CREATE TABLE IF NOT EXISTS {} ON CLUSTER {} {FACADE_DEFINITION} ENGINE = KeeperMap({}) PRIMARY KEY target_key",
+        "CREATE TABLE IF NOT EXISTS {}{} {FACADE_DEFINITION} ENGINE = KeeperMap({}) PRIMARY KEY target_key",
         facade(control_database),
-        identifier(cluster),
+        on_cluster(cluster),
         literal(&facade_root(root)),
     ))
 }
@@ -179,10 +185,14 @@ pub fn identity() -> Inner {
 }
 
 /// The server's own view of the cluster (B-1).
+///
+/// P-7: a `Replicated` database has a cluster of its own name, which never shows `internal_replication`. If `remote_servers` has
+/// that name too, the server lists both and uses the configured one.
 pub fn cluster_rows(cluster: &str) -> Inner {
     Inner(format!(
-        "SELECT {SERVER}, shard_num, replica_num, host_name, port, is_local, internal_replication \
-         FROM system.clusters WHERE cluster = {}",
+        "SELECT {SERVER}, shard_num, replica_num, host_name, port, is_local, \
+         toUInt8(internal_replication OR database_replica_name != '') AS internal_replication \
+         FROM system.clusters WHERE cluster = {} ORDER BY database_replica_name != '' LIMIT 1 WITH TIES",
         literal(cluster)
     ))
 }

@@ -1,7 +1,7 @@
 //! Statements of a self-test. They can be rendered for tables of its own and for nothing else: a distributed statement
 //! that moves anybody's table takes a permit.
 
-use super::{FACADE_DEFINITION, SERVER, Sql, identifier, literal, mutation_of, statement, table};
+use super::{FACADE_DEFINITION, SERVER, Sql, literal, mutation_of, on_cluster, statement, table};
 use publication_protocol::authority::Mutation;
 use publication_protocol::identity::Random;
 use publication_protocol::sqltext::{Ddl, Statement, TableName};
@@ -34,7 +34,7 @@ pub enum ScratchStep {
 }
 
 impl Scratch {
-    /// Names in the control database that nothing else bears.
+    /// Names in the control database that nothing else bears. `cluster` is empty if that database is `Replicated`.
     pub fn draw(control_database: &str, cluster: &str, random: &Random) -> Self {
         let id: String = random.0.iter().take(16).map(|byte| format!("{byte:02x}")).collect();
         Self { database: control_database.to_owned(), cluster: cluster.to_owned(), id }
@@ -78,8 +78,8 @@ impl Scratch {
                 } else {
                     "(id UInt64) ENGINE = MergeTree ORDER BY id".to_owned()
                 };
-                let (created, cluster) = (table(created), identifier(&self.cluster));
-                Sql(format!("CREATE TABLE IF NOT EXISTS {created} ON CLUSTER {cluster} {form}"))
+                let (created, on) = (table(created), on_cluster(&self.cluster));
+                Sql(format!("CREATE TABLE IF NOT EXISTS {created}{on} {form}"))
             }
             // The others need nothing but their names.
             _ => statement(&wanted).unwrap_or_else(|| Sql(String::new())),

@@ -7,11 +7,14 @@ use crate::api::{ExtendedCluster, MemberStatus};
 use crate::clickhouse::catalog::probe::{EndpointProbe, ServerProbe, probe};
 use crate::clickhouse::{Connection, MemberCatalog};
 use crate::cluster_access::credentials::connect;
-use crate::cluster_access::examination::{among_members, capabilities, inventory_of, reach};
+use crate::cluster_access::examination::{
+    among_members, capabilities, control_is_replicated, inventory_of, reach,
+};
 use crate::environment::now;
 use crate::kubernetes::conditions::cut;
 use kube::Client;
 use publication_protocol::admission::read_failures;
+use publication_protocol::database::{DatabaseAsk, LogEntries};
 use publication_protocol::driver::bootstrap::StartTime;
 use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::identity::ServerUuid;
@@ -62,6 +65,14 @@ async fn probe_all(
     observed.inventory_digest = Some(inventory.digest().to_string());
     if let Some(finding) = capabilities(cluster, &servers).into_iter().next() {
         return Err(finding);
+    }
+    if control_is_replicated(&servers) {
+        let ask = DatabaseAsk::new(connection.control_database(), LogEntries::NONE);
+        let database = MemberCatalog::new(Arc::clone(&connection)).database(&ask).await;
+        let subject = format!("controlDatabase: {}", ask.database);
+        if let Some(finding) = database.admit(&subject, &inventory).err().into_iter().flatten().next() {
+            return Err(finding);
+        }
     }
     let start =
         |s: &ServerProbe| (s.server_uuid.clone(), StartTime::from_uptime(s.uptime_s, asked_ms, answered_ms));

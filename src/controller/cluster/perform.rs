@@ -7,7 +7,8 @@ use super::status::{Examined, Observed, project};
 use crate::api::ExtendedPublication;
 use crate::clickhouse::catalog::probe::{ServerProbe, probe};
 use crate::clickhouse::{Authority, BootstrapOutcome, Connection, DistributedDdl, MemberCatalog};
-use crate::cluster_access::{self, examination::facade_facts};
+use crate::cluster_access;
+use crate::cluster_access::examination::{control_is_replicated, facade_facts};
 use crate::controller::publication::reconcile::end_lost;
 use crate::environment::{System, now};
 use crate::kubernetes::listed::Listed;
@@ -15,15 +16,17 @@ use crate::kubernetes::writes::apply_status_over;
 use crate::telemetry::metered::{Cas, Dispatched, Metered};
 use kube::ResourceExt;
 use kube::api::ListParams;
+use publication_protocol::database::LogEntries;
 use publication_protocol::driver::bootstrap::{
     ClusterPort, CreateOutcome, Progress, Publication, TableSearch, TablesFound, pass,
 };
 use publication_protocol::facade::FacadeFact;
 use publication_protocol::finding::Finding;
 use publication_protocol::identity::{Action, CorrelationToken, RootId, ServerUuid};
-use publication_protocol::ports::{Ddl, ReadFailure};
+use publication_protocol::inventory::Inventory;
+use publication_protocol::ports::ReadFailure;
 use publication_protocol::queue::QueueRow;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -40,10 +43,11 @@ pub(super) async fn bootstrap(
 ) -> (Progress, Option<Finding>) {
     let shared = &ctx.shared;
     let (task, memory) = (cluster.task(&replicas), ctx.remembered.get(&cluster.uid).bootstrap);
-    let connection = replicas.connection;
+    let (connection, inventory) = (replicas.connection, replicas.inventory);
     let control = Metered::new(Authority::new(Arc::clone(&connection)), &shared.metrics);
-    let ddl = DistributedDdl::new(Arc::clone(&connection), Arc::new(now));
-    let port = Port { ctx, cluster, observed, connection, ddl, listed: Mutex::default() };
+    let ddl = DistributedDdl::new(Arc::clone(&connection), Arc::new(now))
+        .with_control_replicas(control_is_replicated(&replicas.servers).then(|| inventory.clone()));
+    let port = Port { ctx, cluster, observed, connection, inventory, ddl, listed: Mutex::default() };
 
     let report = pass(task, memory, &port, &control, &System, || shared.stop.is_set()).await;
 
@@ -68,6 +72,7 @@ struct Port<'a> {
     cluster: &'a Resolved<'a>,
     observed: &'a Observed,
     connection: Arc<Connection>,
+    inventory: Inventory,
     ddl: DistributedDdl,
     /// The publications as they were listed, by UID. A status is written only over that version.
     listed: Mutex<HashMap<String, Arc<ExtendedPublication>>>,
@@ -110,11 +115,19 @@ impl ClusterPort for Port<'_> {
     }
 
     async fn scan_entry(&self, token: &CorrelationToken) -> Result<Vec<QueueRow>, ReadFailure> {
-        self.ddl.scan(self.connection.cluster(), std::slice::from_ref(token)).await
+        self.ddl.control_entry(token).await
     }
 
     async fn scan_all(&self) -> Result<Vec<QueueRow>, ReadFailure> {
-        self.ddl.all_ours().await
+        let mut rows = self.ddl.all_ours().await?;
+        // P-6: a statement in a Replicated database is only in that database's log.
+        let listed = self.listed.lock().await;
+        let unfinished = listed.values().filter(|object| !object.is_finished());
+        let databases: BTreeSet<&str> = unfinished.map(|object| object.spec.database.as_str()).collect();
+        for database in databases {
+            rows.extend(self.ddl.logged(database, LogEntries::Ours, &self.inventory).await?);
+        }
+        Ok(rows)
     }
 
     async fn pause(&self, ms: u64) {

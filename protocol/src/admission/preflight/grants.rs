@@ -4,7 +4,7 @@
 //! take `system.grants` anyway. Both lines have the same rows, so there is one way for both.
 
 use super::rights::{DatabaseScope, Grantee, Object, Right, Told, statements};
-use super::{Grant, MemberFacts};
+use super::{Grant, MemberFacts, Subject};
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -48,10 +48,15 @@ const RETIRED_EXAMPLE: &str = "__retired_0123456789abcdef";
 const ANY_EXAMPLE: &str = "any__pub_0123456789abcdef";
 
 /// What every publication takes; then what it takes of its names, as `published` says.
-fn needs(facade: &TableName, published: impl Fn(Right) -> Vec<(TableName, String)>) -> Vec<Need> {
+fn needs(
+    facade: &TableName,
+    on_cluster: bool,
+    published: impl Fn(Right) -> Vec<(TableName, String)>,
+) -> Vec<Need> {
     let mut needs = Vec::new();
     for right in Right::ALL.into_iter().filter(|right| right.told() == Told::InGrants) {
         match right.on() {
+            _ if right == Right::Cluster && !on_cluster => {}
             Object::Published => {
                 let each = published(right).into_iter();
                 needs.extend(each.map(|(on, shown)| Need { right, on: Some(on), shown }));
@@ -101,7 +106,18 @@ impl DatabaseScope {
 /// What the user lacks on a member before anything certain is published: what every publication takes blocks; a
 /// database that is not granted as a whole is a warning, since single tables of it may be.
 pub fn cluster_rights(to: &Grantee<'_>, grants: &[Grant], member: &str) -> Vec<Finding> {
-    let whole = needs(to.facade, |_| to.databases.iter().map(DatabaseScope::any).collect());
+    cluster_rights_with(to, true, grants, member)
+}
+
+/// Like [`cluster_rights`]. P-6: without `on_cluster` the control database is `Replicated`, and the user needs `CLUSTER` only
+/// when it publishes in an `Atomic` one.
+pub fn cluster_rights_with(
+    to: &Grantee<'_>,
+    on_cluster: bool,
+    grants: &[Grant],
+    member: &str,
+) -> Vec<Finding> {
+    let whole = needs(to.facade, on_cluster, |_| to.databases.iter().map(DatabaseScope::any).collect());
     let (always, whole): (Vec<Need>, Vec<Need>) =
         whole.into_iter().partition(|need| need.right.on() != Object::Published);
     let blocking = lacking(&always, grants, to)
@@ -144,12 +160,12 @@ pub(super) fn remedy(rights: &[Right], to: &Grantee<'_>) -> String {
 /// One finding with everything that is missing on a member.
 pub(super) fn missing(
     names: &Names,
-    replaces: bool,
+    subject: &Subject,
     to: &Grantee<'_>,
     facts: &MemberFacts,
     member: &str,
 ) -> Option<Finding> {
-    let needs = needs(to.facade, |right| on_names(names, replaces, right));
+    let needs = needs(to.facade, subject.on_cluster, |right| on_names(names, subject.replaces, right));
     lacking(&needs, &facts.grants, to)
         .map(|missing| refused(format!("grants: on {member} the operator's user lacks {missing}")))
 }

@@ -14,7 +14,7 @@ pub mod versions;
 pub use crate::observation::backlog::{Backlog, EntryState};
 pub use subject::Subject;
 
-pub use grants::cluster_rights;
+pub use grants::{cluster_rights, cluster_rights_with};
 
 pub use facts::{
     Accepted, ConfiguredDictionary, Definition, DependentKind, FailedRead, Grant, Limits, MemberFacts,

@@ -146,7 +146,9 @@ impl Right {
     /// What it is for.
     pub fn why(self) -> &'static str {
         match self {
-            Self::Cluster => "the operator runs its statements ON CLUSTER",
+            Self::Cluster => {
+                "the operator runs its statements ON CLUSTER; not needed if every database is Replicated"
+            }
             Self::ShowTables => {
                 "without it system.tables silently hides tables, and the operator would miss views that read the target"
             }
@@ -162,7 +164,7 @@ impl Right {
                 "the operator checks that the replicas reach each other; publishing works without it"
             }
             Self::ReadSystem => {
-                "the operator reads system tables; needed where select_from_system_db_requires_grant is on"
+                "the operator reads system tables, including system.zookeeper; needed where select_from_system_db_requires_grant is on"
             }
             Self::KeeperMap => {
                 "the operator creates the control table; needed where table_engines_require_grant is on"

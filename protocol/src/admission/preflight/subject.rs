@@ -9,6 +9,7 @@ use super::{
 use crate::admission::convergence::{allows_empty_shards, empty_shards};
 use crate::admission::layout::{Layout, Side};
 use crate::admission::{Admitted, Bound, Terms, inventory};
+use crate::observation::database::is_replicated;
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::MembersAnswer;
@@ -24,6 +25,8 @@ pub struct Subject {
     pub inventory: Inventory,
     /// Something bears the target's name: it would be exchanged, and dropped.
     pub(super) replaces: bool,
+    /// P-6: the statements have `ON CLUSTER`.
+    pub(super) on_cluster: bool,
     /// The target on each member; none = it is not one table on every member.
     target: Option<Vec<GenerationIdentity>>,
     /// The same of the candidate.
@@ -37,7 +40,12 @@ impl Subject {
     pub fn of(bound: &Bound) -> Self {
         let tables = MemberTables { predecessor: bound.predecessor.clone(), desired: bound.desired.clone() };
         let by_member = vec![tables; bound.inventory.members.len()];
-        Self::of_admitted(&Admitted { bound: bound.clone(), by_member, empty_shards: Vec::new() })
+        Self::of_admitted(&Admitted {
+            bound: bound.clone(),
+            by_member,
+            empty_shards: Vec::new(),
+            database: None,
+        })
     }
 
     /// Of what would be bound.
@@ -46,6 +54,7 @@ impl Subject {
         Self {
             inventory: admitted.inventory.clone(),
             replaces: admitted.predecessor.is_some(),
+            on_cluster: admitted.database.is_none(),
             target: tables().map(|tables| tables.predecessor.clone()).collect(),
             candidate: Some(tables().map(|tables| tables.desired.clone()).collect()),
             empty_shards: admitted.empty_shards.clone(),
@@ -70,7 +79,14 @@ impl Subject {
         let replaces = inventory.members.iter().any(bears);
         let (target, candidate) = (one(Side::Target, &names.target), one(Side::Candidate, &names.candidate));
         let empty_shards = empty_shards(&inventory.groups(candidate.iter().flatten()), answer);
-        Some(Self { inventory, replaces, target, candidate, empty_shards })
+        Some(Self {
+            inventory,
+            replaces,
+            on_cluster: !is_replicated(answer),
+            target,
+            candidate,
+            empty_shards,
+        })
     }
 
     /// P-2: with what the author allows.
@@ -118,7 +134,7 @@ impl Subject {
         findings.extend(dependents::findings(names, &accepted.dependents, &members));
         findings.extend(super::distributed::findings(names, &accepted.dependents, &members));
         for (member, facts) in &members {
-            findings.extend(grants::missing(names, self.replaces, &to, facts, member));
+            findings.extend(grants::missing(names, self, &to, facts, member));
             if self.candidate.is_some() {
                 findings.extend(path_taken(names, facts, member));
             }

@@ -34,7 +34,7 @@ pub trait ClusterPort {
         &self,
         token: &CorrelationToken,
     ) -> impl Future<Output = Result<Vec<QueueRow>, ReadFailure>> + Send;
-    /// The DDL queue entries that any operator sent.
+    /// The entries that any operator sent, in the DDL queue and in the logs of the listed publications' databases.
     fn scan_all(&self) -> impl Future<Output = Result<Vec<QueueRow>, ReadFailure>> + Send;
     /// Waits this many milliseconds.
     fn pause(&self, ms: u64) -> impl Future<Output = ()> + Send;

@@ -7,6 +7,7 @@ use crate::authority::read::AuthorityRead;
 use crate::authority::{DispatchPermit, Mutation, MutationAnswer, Now};
 use crate::driver::ports::{Order, SendOutcome};
 use crate::observation::backlog::Backlog;
+use crate::observation::database::{DatabaseAnswer, DatabaseAsk};
 use crate::observation::failure::ReadFailure;
 use crate::observation::members::{MembersAnswer, MembersAsk};
 use crate::observation::queue::QueueRow;
@@ -73,6 +74,8 @@ pub(crate) enum Next {
     Layouts(LayoutAsk),
     MisplacedRows(Vec<Scan>),
     Call(Call),
+    /// [`crate::driver::ports::Catalog::database`].
+    Database(DatabaseAsk),
 }
 
 /// The result of the last [`Next`].
@@ -81,6 +84,7 @@ pub(crate) enum Reply {
     Layouts(LayoutAnswer),
     MisplacedRows(ScanAnswer),
     Input(Input),
+    Database(DatabaseAnswer),
 }
 
 impl From<Call> for Next {

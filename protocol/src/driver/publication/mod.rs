@@ -9,6 +9,7 @@ mod again;
 mod authority_read;
 mod call;
 mod conclusion;
+mod database;
 mod distribution;
 mod drop_retry;
 mod explain;
@@ -44,6 +45,7 @@ use crate::authority::control_table::FacadeSeen;
 use crate::authority::read::AuthorityRead;
 use crate::driver::diagnose::Stuck;
 use crate::driver::intent::{Intent, invariant};
+use crate::observation::database::{DatabaseAnswer, ReplicatedDatabase, is_replicated};
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::members::{MemberAnswer, MembersAnswer};
 use crate::observation::queue::QueueView;
@@ -81,6 +83,8 @@ enum State {
     Admitting(Option<Slot>),
     /// P-5.
     Distribution(Box<distribution::Step>),
+    /// P-6: the same, after the members have shown a `Replicated` database.
+    LocatingDatabase(Option<Slot>, MembersAnswer),
     /// Admitted so far: what would stand in the way later (B-9).
     Preflighting(Option<Slot>, Admitted),
     /// Nothing is admitted in this pass, and the object does not remember both tables yet.
@@ -137,6 +141,10 @@ pub struct Driver {
     warnings: Vec<Finding>,
     /// N-2: read just before the members, and judged with them.
     activity: Option<Box<ActivityAnswer>>,
+    /// P-6: the database that admission found, until it has judged the tables.
+    admitted_database: Option<ReplicatedDatabase>,
+    /// P-6: read at the start of an observation, and judged with the members.
+    observed_database: Option<Box<DatabaseAnswer>>,
     converged: bool,
     passed: Vec<crate::types::phase::Phase>,
     /// For the receipt alone.
@@ -176,6 +184,8 @@ impl Driver {
             held: None,
             warnings: Vec::new(),
             activity: None,
+            admitted_database: None,
+            observed_database: None,
             converged: false,
             passed: Vec::new(),
             history: Vec::new(),
@@ -224,11 +234,13 @@ impl Driver {
     /// Like [`Self::next`], for a shell that can perform every call.
     pub(crate) fn step(&mut self, reply: Reply, tick: &Tick) -> Next {
         let state = std::mem::replace(&mut self.state, State::Done);
-        match reply {
+        let next = match reply {
             Reply::Layouts(answer) => self.layouts_read(state, &answer, tick),
             Reply::MisplacedRows(answer) => self.rows_scanned(state, &answer, tick),
             Reply::Input(input) => self.take(state, input, tick),
-        }
+            Reply::Database(answer) => self.database_read(state, answer, tick),
+        };
+        self.through_database_log(next)
     }
 
     fn take(&mut self, state: State, input: Input, tick: &Tick) -> Next {
@@ -238,6 +250,9 @@ impl Driver {
         match (state, input) {
             (State::Start, Input::Begin) => self.read_slot(State::ReadingSlot),
             (State::ReadingSlot, Input::Slot(read)) => self.slot_read(&read, tick),
+            (State::Admitting(slot), Input::Members(answer)) if is_replicated(&answer) => {
+                self.locate_database(slot, answer)
+            }
             (State::Admitting(slot), Input::Members(answer)) => self.admission_read(slot, &answer, tick),
             (State::Preflighting(slot, bound), Input::Preflight(answer)) => {
                 self.preflight_read(slot, bound, &answer, tick)

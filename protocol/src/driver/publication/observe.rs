@@ -37,7 +37,8 @@ impl Driver {
         self.looked_at = tick.now.boot_ms;
         self.seen_slot = Some(slot.clone());
         let tokens = slot.record.open_tokens();
-        if tokens.is_empty() || slot.record.phase.is_final() {
+        // P-6: a Replicated database is read even without a token, to learn whether a replica is recovering.
+        if (tokens.is_empty() && self.extension.database.is_none()) || slot.record.phase.is_final() {
             self.queue_evidence = Some(evidence::queue_digest(Some(&[])));
             return self.read_members(slot, BTreeMap::new());
         }
@@ -105,7 +106,8 @@ impl Driver {
         }
         self.evidence = self.queue_evidence.map(|queue| evidence::digest(&slot, queue, answer));
         let strategy = strategy::of(&slot.record);
-        let evidence = strategy.evidence(&slot.record, &self.extension, answer, queues);
+        let mut evidence = strategy.evidence(&slot.record, &self.extension, answer, queues);
+        let mut findings = self.weigh_database(&slot.record, &mut evidence);
         let today = self.intent.deadlines;
         // A missing entry is the last one's: what was dispatched before it is settled (G-4).
         let sent = slot.record.last_dispatch().map_or(today, |last| today.of_sent(last.timeout_ms));
@@ -122,13 +124,17 @@ impl Driver {
         let decided = strategy.decide(&slot.record, &evidence, allowance, tick.now, &tick.random);
         // One observation is several queries: a statement that ran between two of them shows identities that
         // never were. Before that stalls the operation it is looked at once more.
-        if decided.decision == Decision::FailClosed && may_be_torn(decided.class) && !self.doubted {
+        // P-6: so does a replica that began to recover in between.
+        let torn = may_be_torn(decided.class) || self.extension.database.is_some();
+        if decided.decision == Decision::FailClosed && torn && !self.doubted {
             self.doubted = true;
             return self.observe(slot, tick);
         }
         self.class = Some(decided.class);
         self.looked_at_version = Some(slot.version);
-        let mut findings = explain(&slot.record, decided.class, &evidence);
+        // A recovering replica explains a wait, and never hides what a person must act on.
+        let at = if decided.class.is_transient() { findings.len() } else { 0 };
+        findings.splice(at..at, explain(&slot.record, decided.class, &evidence));
         findings.extend(strategy.cleanup_findings(&slot.record, decided.class, answer));
         let taken_back = self.without_refused(&slot, decided.class, &evidence, allowance, tick);
         self.states = evidence.states;

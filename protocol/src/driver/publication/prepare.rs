@@ -179,6 +179,7 @@ impl Driver {
         if let Some(older) = self.intent.behind.clone() {
             return self.hold(Held::Behind(older), tick);
         }
+        let bound = Admitted { database: self.admitted_database.take(), ..bound };
         self.prove_distribution(slot, bound)
     }
 
@@ -290,7 +291,7 @@ impl Driver {
     }
 
     pub(super) fn revalidated(&mut self, slot: Slot, answer: &MembersAnswer, tick: &Tick) -> Next {
-        let against = self.judge_activity(answer).into_iter().next();
+        let against = self.judge_activity(answer).into_iter().next().or(self.engine_changed(answer));
         let declared = self.intent.declared_internal_replication;
         match revalidate_with(&slot.record, &self.extension, declared, &self.terms, answer).and(against) {
             Revalidation::Holds => self.confirm_distribution(slot),

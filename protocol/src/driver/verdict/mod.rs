@@ -11,6 +11,7 @@ use crate::authority::read::AuthorityRead;
 use crate::authority::{CasResult, MutationAnswer, Now, PendingCas};
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
 use crate::driver::{Memory, Requeue};
+use crate::observation::database::LogEntries;
 use crate::observation::members::{MembersAsk, Scope};
 use crate::record::{Extension, Record, RecordError, SCHEMA_VERSION, Slot, VersionedRow};
 use crate::types::canonical::Digest;
@@ -128,8 +129,14 @@ where
         memory.seen = Some((slot.version, now.boot_ms));
     }
     let tokens = evidence::tokens(record);
-    let rows =
-        if tokens.is_empty() { Some(Vec::new()) } else { ports.ddl.scan(&name.cluster, &tokens).await.ok() };
+    let rows = match &extension.database {
+        _ if tokens.is_empty() => Some(Vec::new()),
+        Some(database) => {
+            let ask = database.ask(&name.database, LogEntries::WithTokens(tokens));
+            ports.catalog.database(&ask).await.rows(&record.payload.inventory).ok()
+        }
+        None => ports.ddl.scan(&name.cluster, &tokens).await.ok(),
+    };
     let running = running(record, ports.processes).await;
     let members = ports.catalog.members(&ask(name, record)).await;
     if agreed(name.root, &ports.control.read_all(&key).await)?.is_none_or(|(again, _)| again != slot) {

@@ -2,6 +2,7 @@
 //!
 //! The reader chooses the server to ask. An [`EvidenceSource`] knows where that server keeps the evidence.
 
+pub(in crate::clickhouse) mod database_log;
 pub(in crate::clickhouse) mod keeper;
 mod queue_table;
 

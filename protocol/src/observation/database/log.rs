@@ -1,0 +1,125 @@
+//! P-6: what the log of a `Replicated` database proves, as rows of the DDL queue.
+//!
+//! The replica that receives a statement adds the entry with a child `try`, and runs it first. Success replaces `try` with
+//! `committed`. Only then do the others run it, in order, each moving its pointer. They retry until they succeed, so a committed
+//! entry never fails. An entry that lost `try` without `committed` never runs anywhere.
+
+use super::replicas::Standing;
+use super::{DatabaseAnswer, DatabaseLog, LogEntry, entry_number};
+use crate::observation::backlog::{Backlog, EntryState};
+use crate::observation::failure::ReadFailure;
+use crate::observation::inventory::{Inventory, Member};
+use crate::observation::queue::{Binding, ExceptionText, HostResult, QueueRow, QueueView, Receipt};
+use crate::sql::parse::quoted;
+
+/// Every replica's result of an entry that was not committed: `UNFINISHED`. The log does not keep the actual error.
+pub const NOT_COMMITTED: u32 = 341;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Fate {
+    Committed,
+    Undecided,
+    Abandoned,
+}
+
+impl LogEntry {
+    fn fate(&self) -> Fate {
+        let has = |child: &str| self.children.contains(child);
+        // A server lists the children and then reads each, so a commit in between shows neither `try` nor `committed`.
+        // The count exposes that. And a server that trims the log deletes `active` before `committed`.
+        let complete = self.children.len() as u64 == self.child_count && has("active");
+        if has("committed") {
+            Fate::Committed
+        } else if has("try") || !complete {
+            Fate::Undecided
+        } else {
+            Fate::Abandoned
+        }
+    }
+}
+
+impl DatabaseAnswer {
+    /// One row for each entry and member. Their `cluster` is empty, as that of their statements is.
+    ///
+    /// # Errors
+    /// The log could not be read.
+    pub fn rows(&self, inventory: &Inventory) -> Result<Vec<QueueRow>, ReadFailure> {
+        let log = self.log.as_ref().map_err(|failure| *failure)?;
+        let row = |entry: &LogEntry, member: &Member| {
+            let (status, exception_code, exception_text) = match entry.fate() {
+                Fate::Abandoned => ("Finished", Some(NOT_COMMITTED.into()), ExceptionText::Some),
+                Fate::Committed if self.has_passed(log, member, &entry.name) => {
+                    ("Finished", Some(0), ExceptionText::Empty)
+                }
+                Fate::Committed | Fate::Undecided => ("Inactive", None, ExceptionText::Null),
+            };
+            QueueRow {
+                entry: entry.name.clone(),
+                token: entry.token.clone(),
+                cluster: String::new(),
+                query: quoted(&mut format!("{}\n", entry.query).chars().peekable(), '\n').unwrap_or_default(),
+                host: Some(member.host.clone()),
+                port: Some(member.port),
+                status: Some(status.to_owned()),
+                exception_code,
+                exception_text,
+            }
+        };
+        let rows =
+            log.entries.iter().flat_map(|entry| inventory.members.iter().map(|member| row(entry, member)));
+        Ok(rows.collect())
+    }
+
+    /// The entries that each member has yet to apply.
+    ///
+    /// # Errors
+    /// The log could not be read.
+    pub fn backlog(&self, inventory: &Inventory) -> Result<Vec<Backlog>, ReadFailure> {
+        let log = self.log.as_ref().map_err(|failure| *failure)?;
+        let mut backlog = Vec::new();
+        for entry in log.entries.iter().filter(|entry| entry.fate() != Fate::Abandoned) {
+            for member in inventory.members.iter().filter(|member| !self.has_passed(log, member, &entry.name))
+            {
+                let state = match self.standing(log, &member.server_uuid) {
+                    Standing::Following(replica) if entry.running.contains(&replica.name) => {
+                        EntryState::Active
+                    }
+                    Standing::Following(_) | Standing::Silent => EntryState::Inactive,
+                    _ => EntryState::Unclear,
+                };
+                let (host, port) = (member.host.clone(), member.port);
+                backlog.push(Backlog { entry: entry.name.clone(), host, port, state, age_s: entry.age_s });
+            }
+        }
+        Ok(backlog)
+    }
+
+    /// What became of an entry that the record is bound to, and that the log no longer has (`logs_to_keep`).
+    ///
+    /// It is over on every member whose pointer has passed it. The tables then tell whether it ran.
+    pub(crate) fn trimmed(&self, binding: &Binding, inventory: &Inventory) -> Option<QueueView> {
+        let log = self.log.as_ref().ok()?;
+        let number = entry_number(&binding.entry)?;
+        // A log that has not come this far is another one, or was read too early.
+        if log.replicas.iter().all(|replica| replica.pointer <= number) {
+            return None;
+        }
+        let (members, binding) = (inventory.members.iter(), binding.clone());
+        let passed = |member: &Member| self.has_passed(log, member, &binding.entry);
+        if members.clone().all(passed) {
+            let receipt = Receipt::of(members.map(|member| (member.server_uuid.clone(), 0)).collect());
+            return Some(QueueView::Terminal { binding, receipt });
+        }
+        let result =
+            |member| if passed(member) { HostResult::TerminalSuccess } else { HostResult::InProgress };
+        let hosts = members.map(|member| (member.server_uuid.clone(), result(member))).collect();
+        Some(QueueView::InProgress { binding, hosts })
+    }
+
+    /// A replica moves its pointer before it renames its tables. After a crash in between it recovers, so the pointer counts
+    /// only while the replica follows the log.
+    fn has_passed(&self, log: &DatabaseLog, member: &Member, entry: &str) -> bool {
+        let Standing::Following(replica) = self.standing(log, &member.server_uuid) else { return false };
+        entry_number(entry).is_some_and(|number| replica.pointer >= number)
+    }
+}
