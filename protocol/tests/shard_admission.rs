@@ -157,6 +157,18 @@ fn plain_tables_need_a_shard_of_one_member() {
     }
 }
 
+// proves: P-1
+#[test]
+fn a_table_of_all_members_replaces_plain_shards_only_if_the_platform_accepts() {
+    let mut answer = sharded(&[1; 4]);
+    alter(&mut answer, &[0, 1, 2, 3], TARGET, plain);
+    everywhere(&mut answer, CANDIDATE);
+    refused(&answer, ErrorCode::CandidateInvalid, "P-1", &["a separate table on each shard"]);
+    let mut terms = Terms::default();
+    terms.unreplicated_targets = true;
+    assert_eq!(admit_with(&names(), TEN, false, &terms, &answer).unwrap().row_count, 10);
+}
+
 // proves: P-1, A-4
 #[test]
 fn a_plain_table_has_an_identity_without_a_path() {

@@ -237,3 +237,16 @@ fn a_receipt_shows_and_covers_each_members_tables() {
     short.extension.by_member.pop();
     assert!(flaws(&short.sealed()).contains(&"IdentitiesMissing"));
 }
+
+// proves: D-1, P-3
+#[test]
+fn a_waiting_object_keeps_looking_at_the_member_whose_tables_it_remembers() {
+    let world = sharded_world(TWO_BY_TWO, true);
+    let old_of = |at: usize| sharded(TWO_BY_TWO).members[at].tables[TARGET].identity().unwrap().uuid.clone();
+    let mut waiting = intent();
+    (waiting.suspended, waiting.replaces) = (true, Some(old_of(2)));
+    let seen = |world: &World| Operator::default().pass(world, &waiting).report.target.map(|it| it.uuid);
+    assert_eq!(seen(&world), Some(old_of(2)));
+    world.lock().members[2].up = false;
+    assert_eq!(seen(&world), None);
+}

@@ -181,7 +181,7 @@ pub const WRONG_KINDS: &[Refusal] = &[
     ),
     no_candidate(
         Everywhere(&[
-            "CREATE TABLE {db}.orders__pub_1 (id UInt64, value String) ENGINE = ReplicatedMergeTree('/clickhouse/tables/{db}/orders__pub_1/r', '{replica}') ORDER BY id",
+            "CREATE TABLE {db}.orders__pub_1 (id UInt64, value String) ENGINE = ReplicatedMergeTree('/clickhouse/tables/{db}/orders__pub_1/{replica}', '{replica}') ORDER BY id",
         ]),
         "CANDIDATE_INVALID",
         &["candidate: orders__pub_1 is not the same table", SECOND],

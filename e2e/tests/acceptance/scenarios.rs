@@ -33,13 +33,6 @@ fn of_table(db: &str, name: &str, column: &str, sql: &str) -> Overlay {
 
 const DRIFTS: &[Drift] = &[
     Drift {
-        what: "UUID of the candidate",
-        on_every_member: false,
-        shown: |db| of_table(db, CANDIDATE, "uuid", "toUUID('00000000-0000-4000-8000-000000000001')"),
-        code: "CANDIDATE_INVALID",
-        named: "not the same table",
-    },
-    Drift {
         what: "engine of the candidate",
         on_every_member: false,
         shown: |db| {

@@ -180,7 +180,7 @@ impl<'a> Layout<'a> {
     }
 
     /// What stands against replacing `target` by this candidate. Neither has [`Self::faults`].
-    pub(super) fn against(&self, target: &Self) -> Vec<Finding> {
+    pub(super) fn against(&self, target: &Self, terms: &Terms) -> Vec<Finding> {
         let block = |message: &str| Rule::B7.blocks(ErrorCode::CandidateInvalid, message);
         let both = || self.identities.iter().zip(&target.identities);
         let mut findings = Vec::new();
@@ -194,7 +194,7 @@ impl<'a> Layout<'a> {
             ));
         }
         if findings.is_empty() {
-            findings.extend(self.half_swapped(target).or_else(|| self.other_groups(target)));
+            findings.extend(self.half_swapped(target).or_else(|| self.other_groups(target, terms)));
         }
         findings
     }
@@ -216,10 +216,12 @@ impl<'a> Layout<'a> {
     }
 
     /// P-1: readers would count every row once for each shard, or miss the rows of the other shards.
-    fn other_groups(&self, target: &Self) -> Option<Finding> {
-        let is_replicated = target.identities.iter().any(|old| old.is_replicated());
+    fn other_groups(&self, target: &Self, terms: &Terms) -> Option<Finding> {
+        // Plain tables may be shards, or copies of one table. Only the platform can say that they may go.
+        let is_sharded =
+            !terms.unreplicated_targets || target.identities.iter().any(|old| old.is_replicated());
         let (whole, sharded, (one, other), remedy) = match (self.across_shards(), target.across_shards()) {
-            (Some(pair), None) if is_replicated => (self.name, target.name, pair, remedies::PATH_WITH_SHARD),
+            (Some(pair), None) if is_sharded => (self.name, target.name, pair, remedies::PATH_WITH_SHARD),
             (None, Some(pair)) => (target.name, self.name, pair, remedies::PATH_WITHOUT_SHARD),
             _ => return None,
         };

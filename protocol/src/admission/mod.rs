@@ -213,7 +213,7 @@ impl<'a> Judge<'a> {
     fn candidate(&mut self, target: Option<&Layout<'a>>) -> Option<Layout<'a>> {
         let facts = self.facts(&self.names.candidate);
         let desired = self.one_table(&facts, Side::Candidate, &self.names.candidate)?;
-        self.findings.extend(target.into_iter().flat_map(|target| desired.against(target)));
+        self.findings.extend(target.into_iter().flat_map(|target| desired.against(target, self.terms)));
         let mut block = |message: String, remedy: Option<&'static str>| {
             let finding = Rule::B7.blocks(ErrorCode::CandidateInvalid, message);
             self.findings.push(finding.remedied(remedy));

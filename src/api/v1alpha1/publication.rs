@@ -73,7 +73,7 @@ pub struct ClusterPublicationSpec {
     #[schemars(length(min = 1, max = 200))]
     #[x_kube(validation = rules::printable("candidate"))]
     pub candidate: String,
-    /// Number of rows the candidate must have on every replica: either `exact`, or one or both of `min` and
+    /// Number of rows the candidate must have, summed over its shards: either `exact`, or one or both of `min` and
     /// `max`. Use `{exact: 0}` to publish an empty table.
     pub rows: RowExpectation,
     /// Id of the run that requests the publication, such as a scheduler's run id. Objects in one namespace with the same id,

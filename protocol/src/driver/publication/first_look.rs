@@ -2,6 +2,7 @@
 //! by hand while the object waits is never undone.
 
 use super::{Call, Driver, Next, State, Tick};
+use crate::observation::generation::TableFact;
 use crate::observation::members::{MemberAnswer, MembersAnswer, Scope};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -10,10 +11,21 @@ impl Driver {
     /// Also of members that cannot be admitted yet: by then the tables may be exchanged.
     pub(super) fn note_names(&mut self, answer: &MembersAnswer) {
         let names = &self.intent.names;
-        let seen = |name: &String| {
-            let identity = |member: &MemberAnswer| member.tables.get(name)?.identity().cloned();
-            answer.members.iter().find_map(identity)
+        // P-3: UUIDs may differ by member, so the status goes on following a member that has a table which it remembers.
+        let remembered: Vec<_> = self.intent.replaces.iter().chain(&self.intent.publishes).collect();
+        let is_followed = |member: &&MemberAnswer| {
+            member
+                .tables
+                .values()
+                .filter_map(TableFact::identity)
+                .any(|table| remembered.contains(&&table.uuid))
         };
+        let mut members: Vec<_> = answer.members.iter().filter(is_followed).collect();
+        if members.is_empty() && (remembered.is_empty() || answer.failures.is_empty()) {
+            members.extend(&answer.members);
+        }
+        let seen =
+            |name: &String| members.iter().find_map(|member| member.tables.get(name)?.identity().cloned());
         (self.target, self.candidate) = (seen(&names.target), seen(&names.candidate));
     }
 
