@@ -20,6 +20,10 @@ impl Queues {
         let spec = (cluster.uid(), cluster.metadata.generation);
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let known = all.entry(ObjectRef::from_obj(cluster)).or_default();
+        if known.0.0 == spec.0 && known.0.1 > spec.1 {
+            // A pass that began under an older spec must not discard what is known under the present one.
+            return Arc::default();
+        }
         if known.0 != spec {
             *known = (spec, Arc::default());
         }

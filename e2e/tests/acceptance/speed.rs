@@ -177,7 +177,15 @@ async fn doubts_in_keeper(s: &mut Stage) -> Result<()> {
     set(&result, "0\n").await?;
     from_keeper_alone(unproved(s, "ForeignStatement").await?)?;
 
-    // The copy is far from the first entry and from the newest.
+    // A copy that is the newest entry.
+    let copy = s.env.add_finished_entries(&text, 1).await?;
+    set(&entry, &text).await?;
+    from_keeper_alone(unproved(s, "SeveralEntries").await?)?;
+    set(&entry, &text.replace(&format!(".{TARGET} AND"), ".other AND")).await?;
+    s.env.keeper().forget_in_queue(copy).await?;
+    unproved(s, "ForeignStatement").await?;
+
+    // A copy that is far from the first entry and from the newest.
     let mut queued = s.env.fill_queue(25).await?;
     let copy = s.env.add_finished_entries(&text, 1).await?;
     queued.extend(s.env.fill_queue(25).await?);

@@ -59,7 +59,7 @@ impl Index {
     /// The index after a read of [`Self::decades`]. `None` unless that read proves that it missed no entry.
     pub(super) fn after(&self, window: &Nodes) -> Option<Self> {
         let found = |number: u64| window.entries().find(|entry| entry.number() == Some(number));
-        if Mark::of(found(self.newest.number)?)? != self.newest {
+        if Mark::of(found(self.newest.number)?)? != self.newest || window.changed < self.changed {
             return None;
         }
         let mut next = Self { changed: window.changed, ..self.clone() };

@@ -65,6 +65,7 @@ fn a_read_that_may_have_missed_an_entry_is_not_used() {
     assert!(!used(0, foreign(125..=126).collect()), "this Keeper does not track changes");
     let after_deletion = Index::of(&nodes(1255, foreign([125]))).unwrap();
     assert!(after_deletion.after(&nodes(1255, foreign([125]))).is_some());
+    assert!(after_deletion.after(&nodes(1250, foreign([125]))).is_none(), "a restore undid the deletion");
 }
 
 fn judged(entry: Entry, results: &[(&str, &str, u8)]) -> Option<Vec<Judged>> {
