@@ -129,12 +129,12 @@ fn operator_folders_import_only_earlier_ones() {
 
 #[test]
 fn clickhouse_folders_import_only_earlier_ones() {
-    let order = ["sql", "rows", "transport", "ddl", "catalog", "authority", "scratch", "author"];
+    let order = ["sql", "rows", "nested", "transport", "ddl", "authority", "catalog", "scratch", "author"];
     assert_order("src/clickhouse", "crate::clickhouse::", &order);
 }
 
 #[test]
 fn controllers_import_only_earlier_ones() {
-    let order = ["claims", "log", "per_object", "shared", "publication", "cluster", "verdict"];
+    let order = ["claims", "log", "per_object", "queues", "shared", "publication", "cluster", "verdict"];
     assert_order("src/controller", "crate::controller::", &order);
 }
