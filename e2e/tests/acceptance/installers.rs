@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 
 pub const CASES: &[(&str, usize, Case)] = &[
     ("installers_altinity", 2, |s| Box::pin(altinity(s))),
+    ("installers_official", 2, |s| Box::pin(official(s))),
     ("installers_bitnami", 2, |s| Box::pin(bitnami(s))),
 ];
 
@@ -191,6 +192,22 @@ async fn altinity(s: &mut Stage) -> Result<()> {
         site.ready(s, reason).await?;
     }
     site.servers.cluster.sql_everywhere(&format!("REVOKE REMOTE ON *.* FROM {}", literal(ODD_USER))).await?;
+    site.publish(s).await
+}
+
+/// The database is Replicated and has the cluster's name. `default` may not grant.
+// proves: P-7
+async fn official(s: &mut Stage) -> Result<()> {
+    let mut site = Site::start(s, Installer::Official, &[2]).await?;
+    let grant_option = site.snippet("grant-option")?;
+    contains(&site.init(&[], 0).await?, &indented("#     ", &grant_option))?;
+    for member in 0..2 {
+        site.servers.add(member, &grant_option)?;
+    }
+    site.servers.cluster.sql_everywhere("SYSTEM RELOAD CONFIG").await?;
+    site.set_up(s).await?;
+    site.doctor_gives_the_snippet(s).await?;
+    expect("the message of Ready", &site.add_snippets(s, &["keeper-map"]).await?.as_str(), &"")?;
     site.publish(s).await
 }
 
