@@ -129,7 +129,8 @@ fn operator_folders_import_only_earlier_ones() {
 
 #[test]
 fn clickhouse_folders_import_only_earlier_ones() {
-    let order = ["sql", "rows", "nested", "transport", "ddl", "authority", "catalog", "scratch", "author"];
+    let order =
+        ["sql", "rows", "nested", "facade", "transport", "ddl", "authority", "catalog", "scratch", "author"];
     assert_order("src/clickhouse", "crate::clickhouse::", &order);
 }
 

@@ -1,6 +1,6 @@
 //! C: the facade as a raw table. Judging what a mutation meant is the protocol's business, not this module's.
 
-use super::catalog::probe::Facade;
+use super::facade::Facade;
 use super::rows::SlotRow;
 use super::sql;
 use super::transport::connection::Connection;
