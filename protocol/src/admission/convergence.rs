@@ -1,6 +1,7 @@
 //! B-8, P-2: every replica has all the data of its group, and the groups together have the expected rows.
 
 use super::{Judge, Terms};
+use crate::observation::generation::TableFact;
 use crate::observation::inventory::Member;
 use crate::observation::members::{Health, MembersAnswer};
 use crate::types::code::ErrorCode;
@@ -43,9 +44,12 @@ impl Judge<'_> {
                 continue;
             }
             // A candidate that is missing is said by B-7; one that is there must have both health and count.
-            let there =
-                answer.tables.get(&self.names.candidate).is_some_and(|fact| fact.identity().is_some());
-            if there && (answer.health.is_none() || answer.count.is_none()) {
+            let candidate = answer.tables.get(&self.names.candidate).and_then(TableFact::identity);
+            if candidate.is_some_and(|it| !it.is_replicated() && expected > 1) {
+                // So is a plain table on several replicas, for which no waiting helps.
+                continue;
+            }
+            if candidate.is_some() && (answer.health.is_none() || answer.count.is_none()) {
                 let message = format!("candidate: health or row count cannot be read on {member}");
                 self.findings.push(Rule::B8.waits(ErrorCode::CandidateNotConverged, message));
             }
