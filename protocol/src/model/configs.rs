@@ -127,6 +127,7 @@ pub(super) fn heavy() -> Vec<Config> {
         Config { members: 3, faults: 1, refuse: true, loss: true, coarse: true, ..verdict("n3_w1_verdict") },
         Config {
             sharded: true,
+            faults: 1,
             reprint: true,
             refuse: true,
             loss: true,
