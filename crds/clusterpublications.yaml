@@ -122,6 +122,30 @@ spec:
                 x-kubernetes-validations:
                 - message: 'invocationId: must not contain control characters: remove them'
                   rule: '!self.matches(''\\p{Cc}'')'
+              restore:
+                description: Makes this a rollback, which publishes a retained table. `candidate` must then be a name that no table has. The table that it replaces is retained, for a day unless `retain` applies.
+                properties:
+                  operationId:
+                    description: '`status.operationId` of the publication that replaced the table.'
+                    maxLength: 64
+                    minLength: 64
+                    pattern: ^[0-9a-f]{64}$
+                    type: string
+                required:
+                - operationId
+                type: object
+              retain:
+                description: Keeps the old table for a rollback. Defaults to `retain` of the PublicationCluster's access entry, or else the old table is dropped at once.
+                properties:
+                  seconds:
+                    description: Seconds from the publication until the old table is dropped. With 0 it is dropped at once.
+                    format: int64
+                    maximum: 31536000.0
+                    minimum: 0.0
+                    type: integer
+                required:
+                - seconds
+                type: object
               rows:
                 description: |-
                   Number of rows the candidate must have on every replica: either `exact`, or one or both of `min` and
@@ -178,6 +202,9 @@ spec:
             - fieldPath: .candidate
               message: 'candidate: the suffix after ''__pub_'' must begin with a letter or a digit (A-8): use a date or a counter, for example'
               rule: '!self.candidate.startsWith(self.target + ''__pub_'') || self.candidate.substring(size(self.target) + 6).matches(''^[\\p{L}\\p{N}]'')'
+            - fieldPath: .retain
+              message: 'retain: a rollback keeps the table that it replaces (R-6): give at least 1 second, or omit retain'
+              rule: '!has(self.restore) || !has(self.retain) || self.retain.seconds > 0'
           status:
             description: Progress and result of the publication.
             properties:
@@ -459,6 +486,35 @@ spec:
                 description: How many of the replicas serve the new table, for example `2/2`.
                 maxLength: 16
                 type: string
+              retained:
+                description: The old tables that the target retained when this publication succeeded, oldest first. The one with this publication's `operationId` is the table that it replaced.
+                items:
+                  description: A replaced table that a rollback can restore.
+                  properties:
+                    operationId:
+                      description: The operation that replaced the table. A rollback names it in `restore.operationId`.
+                      maxLength: 128
+                      type: string
+                    table:
+                      description: Name of the table.
+                      maxLength: 256
+                      type: string
+                    until:
+                      description: When the operator drops the table, unless four newer ones push it out earlier.
+                      format: date-time
+                      type: string
+                    uuid:
+                      description: UUID of the table on the first replica that has it.
+                      maxLength: 64
+                      type: string
+                  required:
+                  - operationId
+                  - table
+                  - until
+                  - uuid
+                  type: object
+                maxItems: 4
+                type: array
               startTime:
                 description: When the operator first saw the object.
                 format: date-time

@@ -160,6 +160,18 @@ spec:
                       x-kubernetes-validations:
                       - message: 'namespaces: selector and from: Selector must be used together: set both, or omit both to allow only the namespace of this PublicationCluster'
                         rule: (self.from == 'Selector') == has(self.selector)
+                    retain:
+                      description: Default `retain` of the publications that this entry allows. If several entries allow one, the longest applies.
+                      properties:
+                        seconds:
+                          description: Seconds from the publication until the old table is dropped. With 0 it is dropped at once.
+                          format: int64
+                          maximum: 31536000.0
+                          minimum: 0.0
+                          type: integer
+                      required:
+                      - seconds
+                      type: object
                   required:
                   - databases
                   type: object
@@ -217,6 +229,12 @@ spec:
                     description: No proxy or service mesh between the operator and the servers retries requests.
                     type: boolean
                 type: object
+              driftCheckSeconds:
+                description: How often the operator compares the published tables with their records. It reports differences in the `Drifted` condition and changes nothing. Off by default.
+                format: int64
+                maximum: 604800.0
+                minimum: 1.0
+                type: integer
               history:
                 description: How long succeeded ClusterPublications are kept, and how many receipts.
                 properties:
@@ -330,7 +348,7 @@ spec:
             description: Result of the operator's last check of the cluster.
             properties:
               conditions:
-                description: '`Ready` is true if the cluster can take publications; otherwise it names the replica and the failed rule, with `Reconciling` (the operator retries) or `Stalled` (you must fix something). `FacadeReady` describes the control table. `Suspended`, `DeletionBlocked` and `RepointingBlocked` appear only while true.'
+                description: '`Ready` is true if the cluster can take publications; otherwise it names the replica and the failed rule, with `Reconciling` (the operator retries) or `Stalled` (you must fix something). `FacadeReady` describes the control table. `Suspended`, `DeletionBlocked`, `RepointingBlocked` and `ExpiryBlocked` appear only while true. `Drifted` needs `driftCheckSeconds`.'
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:

@@ -129,13 +129,35 @@ fn operator_folders_import_only_earlier_ones() {
 
 #[test]
 fn clickhouse_folders_import_only_earlier_ones() {
-    let order =
-        ["sql", "rows", "nested", "facade", "transport", "ddl", "authority", "catalog", "scratch", "author"];
+    let order = [
+        "sql",
+        "rows",
+        "nested",
+        "facade",
+        "transport",
+        "ddl",
+        "authority",
+        "catalog",
+        "records",
+        "scratch",
+        "author",
+    ];
     assert_order("src/clickhouse", "crate::clickhouse::", &order);
 }
 
 #[test]
 fn controllers_import_only_earlier_ones() {
-    let order = ["claims", "log", "per_object", "queues", "shared", "publication", "cluster", "verdict"];
+    let order = [
+        "claims",
+        "log",
+        "per_object",
+        "queues",
+        "agenda",
+        "shared",
+        "publication",
+        "cluster",
+        "upkeep",
+        "verdict",
+    ];
     assert_order("src/controller", "crate::controller::", &order);
 }

@@ -249,3 +249,43 @@ tests:
               summary: The publication operator is down, or Prometheus does not scrape it.
               description: No tables are published while the operator is down. ClickHouse still runs the statements that were already sent, and the operator checks their results when it is back. Check the operator's pods and its ServiceMonitor.
               runbook: docs/alerts.md#publicationoperatorabsent
+  - name: a drift and a blocked expiry, seen by the leader and not by the standby
+    interval: 1m
+    input_series:
+      - series: 'publication_drifted_targets{job="publication-operator-metrics", namespace="publication-system", pod="p"}'
+        values: 0x9 1x30 0x10
+      - series: 'publication_drifted_targets{job="publication-operator-metrics", namespace="publication-system", pod="q"}'
+        values: 0x50
+      - series: 'publication_expiries_blocked{job="publication-operator-metrics", namespace="publication-system", pod="p"}'
+        values: 0x9 1x30 0x10
+      - series: 'publication_expiries_blocked{job="publication-operator-metrics", namespace="publication-system", pod="q"}'
+        values: 0x50
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: PublicationDrift
+        exp_alerts: []
+      - eval_time: 35m
+        alertname: PublicationDrift
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: publication-system}
+            exp_annotations:
+              summary: A published table differs from what was published.
+              description: Run kubectl describe publicationclusters -A. The Drifted condition names the table and the replica.
+              runbook: docs/alerts.md#publicationdrift
+      - eval_time: 45m
+        alertname: PublicationDrift
+        exp_alerts: []
+      - eval_time: 12m
+        alertname: PublicationExpiryBlocked
+        exp_alerts: []
+      - eval_time: 35m
+        alertname: PublicationExpiryBlocked
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: publication-system}
+            exp_annotations:
+              summary: A retained table is overdue and cannot be dropped.
+              description: Run kubectl describe publicationclusters -A. The ExpiryBlocked condition names the table and the cause.
+              runbook: docs/alerts.md#publicationexpiryblocked
+      - eval_time: 45m
+        alertname: PublicationExpiryBlocked
+        exp_alerts: []

@@ -322,7 +322,7 @@ data:
           "id": 18,
           "type": "timeseries",
           "title": "Scans of the DDL queue",
-          "description": "Each reads the whole queue from Keeper.",
+          "description": "Through system.zookeeper or system.distributed_ddl_queue.",
           "datasource": {"type": "prometheus", "uid": "${datasource}"},
           "gridPos": {"h": 8, "w": 8, "x": 16, "y": 28},
           "fieldConfig": {"defaults": {"unit": "ops"}, "overrides": []},
@@ -331,6 +331,27 @@ data:
               "refId": "A",
               "expr": "sum(rate(publication_queue_scans_total{namespace=~\"$namespace\", job=~\"$job\"}[$__rate_interval]))",
               "legendFormat": "scans"
+            }
+          ]
+        },
+        {
+          "id": 30,
+          "type": "timeseries",
+          "title": "Drift and blocked expiries",
+          "description": "Targets. The conditions of the PublicationClusters name them.",
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "gridPos": {"h": 8, "w": 8, "x": 16, "y": 36},
+          "fieldConfig": {"defaults": {"unit": "short"}, "overrides": []},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max(publication_drifted_targets{namespace=~\"$namespace\", job=~\"$job\"})",
+              "legendFormat": "drifted"
+            },
+            {
+              "refId": "B",
+              "expr": "max(publication_expiries_blocked{namespace=~\"$namespace\", job=~\"$job\"})",
+              "legendFormat": "expiry blocked"
             }
           ]
         }

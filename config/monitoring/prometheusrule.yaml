@@ -88,3 +88,23 @@ spec:
             summary: "A publication has been waiting too long: {{ $labels.cause }}."
             description: "Run kubectl get cpub -A to find it. The Reason column shows what it is waiting for."
             runbook: docs/alerts.md#publicationwaitingtoolong
+        - alert: PublicationDrift
+          expr: max(publication_drifted_targets{job="publication-operator-metrics", namespace="publication-system"}) > 0
+          for: 5m
+          labels:
+            namespace: "publication-system"
+            severity: warning
+          annotations:
+            summary: A published table differs from what was published.
+            description: Run kubectl describe publicationclusters -A. The Drifted condition names the table and the replica.
+            runbook: docs/alerts.md#publicationdrift
+        - alert: PublicationExpiryBlocked
+          expr: max(publication_expiries_blocked{job="publication-operator-metrics", namespace="publication-system"}) > 0
+          for: 20m
+          labels:
+            namespace: "publication-system"
+            severity: warning
+          annotations:
+            summary: A retained table is overdue and cannot be dropped.
+            description: Run kubectl describe publicationclusters -A. The ExpiryBlocked condition names the table and the cause.
+            runbook: docs/alerts.md#publicationexpiryblocked

@@ -3,7 +3,7 @@
 #   INSERT INTO shop.orders__pub_20261130 SETTINGS insert_deduplicate = 0 SELECT …;
 # (AS works where the target's Keeper path contains {uuid}.) When all rows are in, apply this file.
 #
-# The name `orders` then stands for the new table. The old table is dropped once every replica has the new one.
+# The name `orders` then stands for the new table. The old table gets a retired name, and is dropped a day later.
 apiVersion: clickhouse.dpone.dev/v1alpha1
 kind: ClusterPublication
 metadata: {name: orders-20261130, namespace: shop}
@@ -13,3 +13,4 @@ spec:                                   # immutable, like a Job
   target: orders
   candidate: orders__pub_20261130       # always <target>__pub_<suffix>, a new suffix each time
   rows: {exact: 1482233}                # or {min: 1, max: 2000000}; {exact: 0} says that empty is meant
+  retain: {seconds: 86400}              # keep the old table for a day, for `kubectl publication rollback`

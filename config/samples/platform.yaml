@@ -54,6 +54,9 @@ spec:
       databases:
         - name: shop
         - prefix: mart_
+      # A replaced table is kept for a day, unless its publication says otherwise.
+      retain:
+        seconds: 86400
   declare:
     # Say true only if it is: no proxy or mesh between the operator and ClickHouse repeats a request.
     noRetryingProxy: true

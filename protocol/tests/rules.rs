@@ -36,6 +36,7 @@ mod receipt_schema;
 mod receipt_tampered;
 mod refusals;
 mod requested;
+mod retention;
 mod retries;
 mod revalidation;
 mod review;

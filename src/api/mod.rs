@@ -39,6 +39,9 @@ pub const IN_USE_FINALIZER: &str = "clickhouse.dpone.dev/in-use";
 /// they are unresolved. The Keeper record stays in any case.
 pub const ORPHAN_ANNOTATION: &str = "clickhouse.dpone.dev/orphan";
 
+/// Annotation on a `PublicationCluster`: the targets (`database.table`, comma-separated) that the drift watch leaves out.
+pub const IGNORE_DRIFT_ANNOTATION: &str = "clickhouse.dpone.dev/ignore-drift";
+
 /// Annotation on a `ClusterPublication`: a new value asks for a reconcile now, and for one retry of a failed DROP.
 /// `status.lastHandledRequestedAt` acknowledges it.
 pub const REQUESTED_AT_ANNOTATION: &str = "clickhouse.dpone.dev/requestedAt";

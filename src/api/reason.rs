@@ -40,6 +40,9 @@ pub enum Word {
     InUse,
     SpecSuspend,
     Stored,
+    Retained,
+    AsPublished,
+    TablesDiffer,
 }
 
 impl Word {

@@ -87,6 +87,10 @@ pub enum ConditionType {
     DeletionBlocked,
     /// PublicationCluster: its endpoints reach other members than unresolved publications are bound to.
     RepointingBlocked,
+    /// PublicationCluster, only while true: a retained table is due and cannot be dropped or renamed.
+    ExpiryBlocked,
+    /// PublicationCluster: a published table differs from its record.
+    Drifted,
 }
 
 impl ConditionType {

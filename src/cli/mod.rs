@@ -8,6 +8,7 @@ pub mod completion;
 pub mod doctor;
 pub mod explain;
 pub mod grants;
+mod history;
 mod init;
 pub mod inspect;
 mod installer;
@@ -65,6 +66,12 @@ enum Command {
     /// Publish a table, or the result of a query, and wait for the outcome.
     #[command(after_help = submit::EXIT_CODES)]
     Publish(Box<publish::Args>),
+    /// List the tables that a target retains for a rollback.
+    #[command(after_help = "Exit code: 0 shown, 1 no such history, 3 could not tell.")]
+    History(history::Args),
+    /// Restore the table that the last publication replaced, and wait for the outcome. Copies no data.
+    #[command(after_help = submit::EXIT_CODES)]
+    Rollback(history::rollback::Args),
     /// Check whether a publication would be admitted, and show the statements that would run. Read-only.
     #[command(after_help = "Exit code: 0 admissible, 1 blocked, 2 waiting, 3 could not tell.")]
     Plan(plan::Args),
@@ -138,6 +145,8 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Run(args) => return run::main(args),
         Command::Crds { out } => print_crds(out),
         Command::Publish(args) => return publish::main(&args),
+        Command::History(args) => return history::main(&args),
+        Command::Rollback(args) => return history::rollback::main(&args),
         Command::Plan(args) => return plan::main(&args),
         Command::Status(args) => return status::main(&args),
         Command::Explain(args) => return explain::main(&args),

@@ -47,6 +47,7 @@ pub fn page(code: ErrorCode) -> &'static str {
         ErrorCode::UnsafeCleanupIdentity => page!("UNSAFE_CLEANUP_IDENTITY"),
         ErrorCode::VerdictStale => page!("VERDICT_STALE"),
         ErrorCode::InternalInvariant => page!("INTERNAL_INVARIANT"),
+        ErrorCode::GenerationNotRetained => page!("GENERATION_NOT_RETAINED"),
     }
 }
 

@@ -135,7 +135,7 @@ pub(super) fn decode(rows: Vec<SlotRow>, key: &str, database: &str) -> Result<Se
     Ok(Seen { row: by_key.remove(key), facade: FacadeSeen { table, binding } })
 }
 
-fn raw(row: SlotRow) -> RawRow {
+pub(super) fn raw(row: SlotRow) -> RawRow {
     RawRow {
         target_key: row.target_key,
         operation_id: row.operation_id,

@@ -10,6 +10,7 @@ pub(crate) mod catalog;
 pub(crate) mod ddl;
 mod facade;
 mod nested;
+pub(crate) mod records;
 pub mod rows;
 pub mod scratch;
 pub mod sql;

@@ -130,6 +130,29 @@ rows! {
         payload_sha256: String,
         version: i64,
     }
+    /// `sql::record_keys`
+    RecordKeyRow of "the control table" { target_key: String, version: i64, retains: u8 }
+    /// `sql::target_tables`
+    TargetRow of "system.tables" {
+        database: String,
+        name: String,
+        uuid: String,
+        engine: String,
+        engine_full: String,
+        create_table_query: String,
+        sorting_key: String,
+        primary_key: String,
+        partition_key: String,
+        sampling_key: String,
+    }
+    /// `sql::target_replication`
+    TargetReplicationRow of "system.replicas" {
+        database: String,
+        table: String,
+        zookeeper_name: String,
+        zookeeper_path: String,
+        replica_name: String,
+    }
     /// [`super::sql::Scratch::row`]
     ScratchRow of "the scratch table" { found: u8, phase: String, version: i64 }
     /// [`super::sql::queue`]

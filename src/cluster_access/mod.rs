@@ -5,6 +5,7 @@ pub(crate) mod credentials;
 pub(crate) mod examination;
 #[cfg(test)]
 mod released_tests;
+pub(crate) mod retention;
 pub(crate) mod status;
 pub(crate) mod terms;
 

@@ -12,7 +12,7 @@ use publication_protocol::rule::Rule;
 pub(crate) fn terms(
     object: &ExtendedPublication,
     cluster: &ExtendedCluster,
-    _entries: &[&AccessAdditions],
+    entries: &[&AccessAdditions],
 ) -> Result<Terms, Finding> {
     if let Some(invalid) = check(object).into_iter().next() {
         return Err(invalid);
@@ -21,12 +21,13 @@ pub(crate) fn terms(
     terms.allow_empty_shards = object.additions().rows.allow_empty_shards;
     terms.unreplicated_targets = cluster.additions().accept.unreplicated_targets;
     terms.distribute_by = object.additions().distribute_by.as_ref().map(|by| by.table.clone());
+    terms.retention = super::retention::asked(object, entries);
     Ok(terms)
 }
 
 /// What the additions of a manifest can have wrong by themselves. `plan` asks no API server, so this repeats the CRD's rules.
 pub(crate) fn check(object: &ExtendedPublication) -> Vec<Finding> {
-    let mut findings = Vec::new();
+    let mut findings = super::retention::check(object);
     if object.additions().distribute_by.as_ref().is_some_and(|by| !by.is_valid()) {
         let message = "distributeBy.table: must have 1 to 200 characters and no control characters";
         findings.push(Rule::Api.blocks(ErrorCode::SpecInvalid, message));

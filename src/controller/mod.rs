@@ -1,5 +1,6 @@
 //! The controllers: observe -> decide -> perform -> project. Decisions are the protocol crate's.
 
+mod agenda;
 mod claims;
 mod cluster;
 #[cfg(test)]
@@ -11,6 +12,7 @@ mod queues;
 mod shared;
 #[cfg(test)]
 mod status_size_tests;
+mod upkeep;
 mod verdict;
 
 use crate::api::{ExtendedCluster, ExtendedPublication, PublicationVerdict};
@@ -201,6 +203,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         metrics,
         stop: StopFlag::new(term),
         wake,
+        agenda: agenda::Agenda::default(),
         claims: Arc::default(),
         queues: queues::Queues::default(),
         refused: Refused::default(),
@@ -242,6 +245,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         let signal = signal.boxed().shared();
         (signal.clone(), signal.clone(), signal)
     };
+    let for_upkeep = upkeep::run(Arc::clone(&shared), stop_clusters.clone());
     let config = Config::default().concurrency(CONCURRENCY);
     let for_clusters = Controller::for_stream(cluster_stream, clusters)
         .with_config(config.clone())
@@ -256,11 +260,12 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
             of_clusters,
         )
         .for_each(told);
-    let users = publications.clone();
+    let (users, upkept) = (publications.clone(), Arc::clone(&shared));
     let ttls: Mutex<HashMap<ObjectRef<ExtendedCluster>, _>> = Mutex::default();
     let for_publications = Controller::for_stream(publication_stream, publications)
         .with_config(config.clone().concurrency(PUBLICATIONS))
         .watches_stream(cluster_changes, move |cluster| {
+            upkept.agenda.wake.notify_one();
             // Of another cluster with the name finished publications may have waited for one.
             let ttl = (cluster.uid(), expiry::ttl(&cluster));
             let mut known = ttls.lock().unwrap_or_else(PoisonError::into_inner);
@@ -289,7 +294,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         )
         .for_each(told);
     tracing::info!(namespaces = %scope, "running");
-    futures::join!(for_clusters, for_publications, for_verdicts);
+    futures::join!(for_upkeep, for_clusters, for_publications, for_verdicts);
     tracing::info!("stopped");
 }
 

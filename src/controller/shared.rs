@@ -34,6 +34,7 @@ pub(crate) struct Shared {
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) stop: StopFlag,
     pub(crate) wake: Wakeups,
+    pub(crate) agenda: super::agenda::Agenda,
     /// Keeps a cluster from being deleted while a publication starts on it.
     pub(crate) claims: Arc<Claims>,
     pub(crate) queues: Queues,

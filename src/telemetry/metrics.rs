@@ -70,6 +70,8 @@ pub(crate) struct Metrics {
     scans: Counter,
     halted: Gauge,
     leader: Gauge,
+    expiries_blocked: Gauge,
+    drifted: Gauge,
 }
 
 impl Metrics {
@@ -87,6 +89,8 @@ impl Metrics {
             scans: Counter::default(),
             halted: Gauge::default(),
             leader: Gauge::default(),
+            expiries_blocked: Gauge::default(),
+            drifted: Gauge::default(),
         };
         metrics.begin();
         metrics.registered(census)
@@ -132,6 +136,16 @@ impl Metrics {
             "publication_operator_leader",
             "1 while this process leads, 0 while it stands by",
             self.leader.clone(),
+        );
+        r.register(
+            "publication_expiries_blocked",
+            "Targets whose retained table is due and cannot be dropped or renamed (R-5)",
+            self.expiries_blocked.clone(),
+        );
+        r.register(
+            "publication_drifted_targets",
+            "Published tables that differ from their Keeper record (R-7)",
+            self.drifted.clone(),
         );
         r.register_collector(Box::new(census));
         self
@@ -197,6 +211,12 @@ impl Metrics {
 
     pub(crate) fn scanned(&self, scans: u64) {
         self.scans.inc_by(scans);
+    }
+
+    /// targets of all clusters whose expiry is blocked, and those that have drifted.
+    pub(crate) fn upkeep(&self, blocked: usize, drifted: usize) {
+        self.expiries_blocked.set(blocked.try_into().unwrap_or(i64::MAX));
+        self.drifted.set(drifted.try_into().unwrap_or(i64::MAX));
     }
 
     pub(crate) fn halt(&self) {

@@ -90,4 +90,24 @@ spec:
             summary: "A publication has been waiting too long: {{ `{{ $labels.cause }}` }}."
             description: "Run kubectl get cpub -A to find it. The Reason column shows what it is waiting for."
             {{- include "publication-operator.runbook" (list $docs "alerts.md#publicationwaitingtoolong") | nindent 12 }}
+        - alert: PublicationDrift
+          expr: max(publication_drifted_targets{ {{- $selector -}} }) > 0
+          for: 5m
+          labels:
+            namespace: {{ include "publication-operator.namespace" . | quote }}
+            severity: warning
+          annotations:
+            summary: A published table differs from what was published.
+            description: Run kubectl describe publicationclusters -A. The Drifted condition names the table and the replica.
+            {{- include "publication-operator.runbook" (list $docs "alerts.md#publicationdrift") | nindent 12 }}
+        - alert: PublicationExpiryBlocked
+          expr: max(publication_expiries_blocked{ {{- $selector -}} }) > 0
+          for: 20m
+          labels:
+            namespace: {{ include "publication-operator.namespace" . | quote }}
+            severity: warning
+          annotations:
+            summary: A retained table is overdue and cannot be dropped.
+            description: Run kubectl describe publicationclusters -A. The ExpiryBlocked condition names the table and the cause.
+            {{- include "publication-operator.runbook" (list $docs "alerts.md#publicationexpiryblocked") | nindent 12 }}
 {{- end }}

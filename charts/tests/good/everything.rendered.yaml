@@ -437,6 +437,27 @@ data:
               "legendFormat": "scans"
             }
           ]
+        },
+        {
+          "id": 30,
+          "type": "timeseries",
+          "title": "Drift and blocked expiries",
+          "description": "Targets. The conditions of the PublicationClusters name them.",
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "gridPos": {"h": 8, "w": 8, "x": 16, "y": 36},
+          "fieldConfig": {"defaults": {"unit": "short"}, "overrides": []},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max(publication_drifted_targets{namespace=~\"$namespace\", job=~\"$job\"})",
+              "legendFormat": "drifted"
+            },
+            {
+              "refId": "B",
+              "expr": "max(publication_expiries_blocked{namespace=~\"$namespace\", job=~\"$job\"})",
+              "legendFormat": "expiry blocked"
+            }
+          ]
         }
       ]
     }
@@ -886,6 +907,26 @@ spec:
             summary: "A publication has been waiting too long: {{ $labels.cause }}."
             description: "Run kubectl get cpub -A to find it. The Reason column shows what it is waiting for."
             runbook_url: https://docs.example/publication-operator/docs/alerts.md#publicationwaitingtoolong
+        - alert: PublicationDrift
+          expr: max(publication_drifted_targets{job="publication-operator-metrics", namespace="publication-system"}) > 0
+          for: 5m
+          labels:
+            namespace: "publication-system"
+            severity: warning
+          annotations:
+            summary: A published table differs from what was published.
+            description: Run kubectl describe publicationclusters -A. The Drifted condition names the table and the replica.
+            runbook_url: https://docs.example/publication-operator/docs/alerts.md#publicationdrift
+        - alert: PublicationExpiryBlocked
+          expr: max(publication_expiries_blocked{job="publication-operator-metrics", namespace="publication-system"}) > 0
+          for: 20m
+          labels:
+            namespace: "publication-system"
+            severity: warning
+          annotations:
+            summary: A retained table is overdue and cannot be dropped.
+            description: Run kubectl describe publicationclusters -A. The ExpiryBlocked condition names the table and the cause.
+            runbook_url: https://docs.example/publication-operator/docs/alerts.md#publicationexpiryblocked
 
 ---
 # Source: publication-operator/templates/servicemonitor.yaml

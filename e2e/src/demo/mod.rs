@@ -3,6 +3,7 @@
 mod plugin;
 mod pods;
 mod proof;
+mod rollback;
 mod samples;
 mod setup;
 mod story;
@@ -175,6 +176,7 @@ async fn play(ui: &Terminal, slot: &mut Option<Environment>) -> Result<(), Failu
         story::existing_target(ui, env).await?;
         story::absent_target(ui, env).await?;
         story::paused_replica(ui, env).await?;
+        rollback::play(ui, env).await?;
         story::summary(ui, env).await
     };
     told.await.map_err(|error| match env.operators.first() {

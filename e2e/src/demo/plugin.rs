@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
-use tokio::process::{Child, ChildStdout};
+use tokio::process::{Child, ChildStdout, Command};
 
 use super::terminal::Terminal;
 use crate::environment::Environment;
@@ -72,4 +72,13 @@ impl<'a> Plugin<'a> {
         let out = child.stdout.take().context("kubectl publication")?;
         Ok((child, BufReader::new(out).lines()))
     }
+}
+
+/// Any command of the plugin, shown as typed and as answered.
+pub async fn run(ui: &Terminal, env: &Environment, args: &[&str]) -> Result<()> {
+    ui.command(&format!("kubectl publication {}", args.join(" ")));
+    let mut command = Command::new(paths::operator()?);
+    command.arg0("kubectl-publication").args(args).env("KUBECONFIG", env.control_plane.kubeconfig());
+    ui.quote(&paths::output(&mut command, None).await?);
+    Ok(())
 }

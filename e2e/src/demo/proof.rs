@@ -111,11 +111,13 @@ pub fn expect_only(tables: &Tables, sample: &Sample, wanted: &Table) -> Result<(
     expect("tables on each replica", tables, &vec![only; tables.len()])
 }
 
-/// No table of any name has this generation, on any replica.
-pub async fn expect_dropped(env: &Environment, generation: Uuid) -> Result<()> {
-    let statement = format!("SELECT database, name FROM system.tables WHERE uuid = '{generation}'");
-    for member in &env.cluster.members {
-        expect("tables with the old table's UUID", &member.rows(&statement).await?, &Vec::new())?;
+/// Every replica serves this table, has the old one under a retired name, and has no candidate left.
+pub fn expect_replaced(tables: &Tables, sample: &Sample, new: &Table, old: Uuid) -> Result<()> {
+    for found in tables {
+        expect("the table served", &found.get(&sample.target), &Some(new))?;
+        expect("the candidate", &found.get(&sample.candidate), &None)?;
+        let kept = found.iter().any(|(name, table)| name.contains("__retired_") && table.generation == old);
+        expect("the old table is retained", &kept, &true)?;
     }
     Ok(())
 }

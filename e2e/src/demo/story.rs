@@ -68,19 +68,18 @@ pub async fn existing_target(ui: &Terminal, env: &Environment) -> Result<()> {
     let after = proof::tables(env, &sample).await?;
     ui.text("Tables on each replica now:");
     proof::show_tables(ui, env, &sample, &after, &names);
-    proof::expect_only(&after, &sample, &Table { rows: new_rows, generation: new })?;
-    proof::expect_dropped(env, old).await?;
-    ui.proved("every replica serves the new table; the old table and the candidate's name are gone");
+    proof::expect_replaced(&after, &sample, &Table { rows: new_rows, generation: new }, old)?;
+    ui.proved("every replica serves the new table, and keeps the old one for a day under a retired name");
 
     let operation = operation(&object)?;
     let entries = proof::entries(env, &operation).await?;
     ui.line("");
     ui.text("The operator's statements in the DDL queue (entry, statement, log_comment, replicas):");
     proof::show_entries(ui, env, &entries);
-    proof::expect_entries(env, &entries, &[("EXCHANGE", 1), ("RENAME", 1), ("DROP", 1)])?;
+    proof::expect_entries(env, &entries, &[("EXCHANGE", 1), ("RENAME", 1), ("DROP", 0)])?;
     expect("EXCHANGE entries in Keeper", &proof::exchanges(env, &sample).await?, &1)?;
     ui.proved(
-        "exactly one EXCHANGE, finished with code 0 on both replicas; one RENAME and one DROP cleaned up",
+        "exactly one EXCHANGE, finished with code 0 on both replicas; one RENAME retired the old table",
     );
 
     slot(ui, env, &sample, &operation).await?;
@@ -176,12 +175,11 @@ pub async fn paused_replica(ui: &Terminal, env: &Environment) -> Result<()> {
     let after = proof::tables(env, &sample).await?;
     ui.line("");
     proof::show_tables(ui, env, &sample, &after, &names);
-    proof::expect_only(&after, &sample, &Table { rows: NEXT_ROWS, generation: new })?;
+    proof::expect_replaced(&after, &sample, &Table { rows: NEXT_ROWS, generation: new }, old)?;
     let entries = proof::entries(env, &operation).await?;
     proof::show_entries(ui, env, &entries);
-    proof::expect_entries(env, &entries, &[("EXCHANGE", 1), ("RENAME", 1), ("DROP", 1)])?;
+    proof::expect_entries(env, &entries, &[("EXCHANGE", 1), ("RENAME", 1), ("DROP", 0)])?;
     expect("EXCHANGE entries in Keeper", &proof::exchanges(env, &sample).await?, &1)?;
-    proof::expect_dropped(env, old).await?;
     ui.proved(
         "both replicas serve the new table, and Keeper still has one EXCHANGE entry for this candidate",
     );
@@ -194,22 +192,22 @@ fn expect_partial(tables: &Tables, sample: &Sample, (old, new): (uuid::Uuid, uui
 }
 
 pub async fn summary(ui: &Terminal, env: &Environment) -> Result<()> {
-    ui.title("7  What happened");
+    ui.title("8  What happened");
     kubectl(ui, env, &["-n", NAMESPACE, "get", "cpub"]).await?;
     ui.line("");
     let entries = env.ddl_entries().await?;
     let swaps = entries.iter().filter(|e| e.kind() == "EXCHANGE").count();
-    expect("EXCHANGE entries in all of Keeper", &swaps, &2)?;
+    expect("EXCHANGE entries in all of Keeper", &swaps, &3)?;
     for member in &env.cluster.members {
         ui.text(&called(&member.spec));
         ui.text(
-            "    shop.orders was exchanged twice (two publications), shop.customers renamed into place once.",
+            "    shop.orders was exchanged three times (two publications, one rollback), shop.customers renamed into place once.",
         );
     }
     for line in [
         "Replica 2 ran the second EXCHANGE late because its DDL worker was blocked. The operator did not resend it.",
-        "Keeper has exactly 2 EXCHANGE entries, one for each publication of shop.orders.",
-        "The operator dropped each old table only after it verified that every replica served the new table.",
+        "Keeper has exactly 3 EXCHANGE entries, one for each publication of shop.orders and one for the rollback.",
+        "The operator retired each old table only after it verified that every replica served the new table.",
     ] {
         ui.text(line);
     }

@@ -44,6 +44,7 @@ mod replicated;
 mod replicated_faults;
 mod requested;
 mod retention;
+mod rollback;
 mod scenarios;
 mod selection;
 mod shapes;
@@ -101,6 +102,7 @@ fn main() {
         own_clusters::CASES,
         upgrade::CASES,
         retention::CASES,
+        rollback::CASES,
         cluster_edits::CASES,
         commands::CASES,
         cli::CASES,

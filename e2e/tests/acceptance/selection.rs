@@ -55,6 +55,8 @@ const ON_BOTH_LINES: &[&str] = &[
 
 /// Slow variants of features that keep another case in the default run.
 const FULL_ONLY: &[&str] = &[
+    "retain_expiry_blocked",
+    "retain_on_shards",
     "a_lagging_operator_takes_nothing_back",
     "admission_kinds",
     "all_workers_paused",

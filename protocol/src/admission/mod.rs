@@ -5,6 +5,7 @@ mod convergence;
 pub mod distribution;
 mod layout;
 pub mod preflight;
+pub(crate) mod retention;
 pub mod revalidation;
 mod terms;
 
@@ -53,6 +54,8 @@ pub struct Admitted {
     pub empty_shards: Vec<u32>,
     /// P-6: the database, if it is `Replicated`. The driver adds it, because finding it takes a read of Keeper.
     pub(crate) database: Option<ReplicatedDatabase>,
+    /// what becomes of the old table.
+    pub retention: crate::record::Retention,
 }
 
 impl Deref for Admitted {
@@ -121,7 +124,7 @@ pub fn admit_with(
     let empty_shards =
         if allows_empty_shards(rows, terms) { Vec::new() } else { empty_shards(&groups, answer) };
     let bound = Bound { inventory: inventory.clone(), predecessor, desired, row_count };
-    Ok(Admitted { bound, by_member, empty_shards, database: None })
+    Ok(Admitted { bound, by_member, empty_shards, database: None, retention: terms.retention.clone() })
 }
 
 /// B-1, B-2: the inventory that all members agree on, from a complete answer only.

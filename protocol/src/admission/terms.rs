@@ -10,4 +10,6 @@ pub struct Terms {
     pub allow_empty_shards: bool,
     /// P-3: `accept.unreplicatedTargets`.
     pub unreplicated_targets: bool,
+    /// `retain` or the platform's default, and `restore`.
+    pub retention: crate::record::Retention,
 }

@@ -1,13 +1,17 @@
 //! State machines without I/O. Each says which call to make next and takes its result.
 
 pub mod bootstrap;
+mod chores;
 pub mod diagnose;
+pub mod drift;
 pub mod intent;
 pub mod loss;
+mod moves;
 pub(crate) mod ports;
 mod publication;
 pub mod publisher;
 pub(crate) mod receipt;
+pub mod upkeep;
 pub mod verdict;
 
 pub use publication::*;

@@ -66,6 +66,7 @@ where
     let mut conclusion =
         tracker.after_pass(object, operation, inputs_digest, report, ports.environment.now());
     conclusion.extension.clone_from(driver.extension());
+    conclusion.move_writes = driver.move_writes();
     conclusion
 }
 
@@ -111,7 +112,7 @@ where
     report
 }
 
-async fn drive<C, K, D, O, E>(
+pub(super) async fn drive<C, K, D, O, E>(
     driver: &mut Driver,
     ports: &Ports<'_, C, K, D, O, E>,
     stopping: impl Fn() -> bool,

@@ -71,6 +71,7 @@ pub(crate) struct Engine {
     pub(crate) intents: Vec<Intent>,
     pub(crate) sharded: bool,
     pub(crate) replicated: bool,
+    pub(crate) retains: Option<super::retention::Retains>,
     pub(crate) drivers: Interner<Driver>,
     pub(crate) retries: Interner<Retries>,
     pub(crate) calls: Interner<CallData>,
@@ -92,6 +93,7 @@ impl Engine {
             intents: (0..operations).filter_map(|op| real::intent(op, &candidate(op))).collect(),
             sharded,
             replicated,
+            retains: None,
             drivers: Interner::new(),
             retries: Interner::new(),
             calls: Interner::new(),
@@ -117,7 +119,9 @@ impl Engine {
         tick: Tick,
     ) -> Result<(u32, u32), String> {
         let retries = retries.map(|id| (*self.retries.get(id)).clone()).unwrap_or_default();
-        let driver = self.drivers.id(Driver::new(intent, memory).with_retries(retries));
+        let driver =
+            super::retention::equip(self, intent, |intent| Driver::new(intent, memory).with_retries(retries));
+        let driver = self.drivers.id(driver);
         self.step(driver, InputKey::Begin, tick)
     }
 
@@ -241,6 +245,7 @@ impl Engine {
             Call::OwnerGone(owner) => CallData::OwnerGone(owner.uid),
             Call::Send(permit, order) => {
                 let op = self.intents.iter().position(|i| i.operation == permit.operation());
+                let op = op.or(self.retains.map(|_| super::retention::UPKEEP));
                 let stmt = Stmt {
                     op: op.ok_or("a permit of nobody")? as u8,
                     action: permit.action(),

@@ -2,8 +2,8 @@
 
 use super::engine::{CallData, Engine, Stmt};
 use super::input::Exec;
-use super::real;
 use super::state::{Entry, Held, Stage, State};
+use super::{real, retention};
 use crate::authority::{Mutation, MutationOutcome};
 use crate::identity::{Action, RETIRED_INFIX};
 use crate::phase::Phase;
@@ -37,6 +37,7 @@ pub(crate) fn apply(
     };
     let id = engine.rows.id(VersionedRow { row: row.clone(), version });
     judge_row(engine, state, id)?;
+    retention::judge_listing(engine, state, id)?;
     state.slot.push(id);
     if state.slot.len() > 2 {
         state.slot.remove(0);
@@ -52,6 +53,9 @@ fn table(engine: &Engine, state: &State, member: usize, name: &str) -> Option<u8
 }
 
 fn operation(engine: &Engine, record: &Record) -> Judged<usize> {
+    if record.is_move() {
+        return Ok(retention::UPKEEP);
+    }
     engine.intents.iter().position(|i| i.operation == record.operation).ok_or("a row of nobody".into())
 }
 
@@ -71,6 +75,9 @@ fn judge_row(engine: &mut Engine, state: &mut State, row: u32) -> Judged<()> {
     let next = engine.record(row)?;
     let op = operation(engine, &next)?;
     let last = state.row().map(|row| engine.record(row)).transpose()?;
+    if let Some(last) = last.as_ref().filter(|_| next.is_move()) {
+        return retention::judge_move_row(state, last, &next);
+    }
     if next.phase == Phase::Prepared {
         if let Some(last) = &last {
             let owner = operation(engine, last)?;
@@ -204,12 +211,14 @@ pub(crate) fn run(engine: &mut Engine, state: &mut State, member: usize, stmt: u
             (None, None) => 60,
             (Some(at), None) => {
                 judge_move(state, &stmt, real::plain(tables[at].1))?;
+                retention::judge_effect(engine, state, &stmt, tables[at].1)?;
                 tables[at].0.clone_from(&to.table);
                 0
             }
         },
         Ddl::DropIfExists { table } => {
             if let Some(at) = find(&tables, &table.table) {
+                retention::judge_effect(engine, state, &stmt, tables[at].1)?;
                 judge_drop(engine, state, &stmt, real::plain(tables[at].1))?;
                 tables.remove(at);
             }

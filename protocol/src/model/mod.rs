@@ -12,6 +12,7 @@ mod judge;
 mod next;
 mod person;
 mod real;
+mod retention;
 mod state;
 mod tests;
 mod worker;

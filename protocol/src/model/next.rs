@@ -127,7 +127,7 @@ pub(crate) fn successors(engine: &mut Engine, config: &Config, state: &State) ->
     }
     person::steps(&mut steps);
     for op in 0..state.operations.len() {
-        if config.deletion && !state.operations[op].deleted {
+        if config.deletion && !state.operations[op].deleted && super::retention::may_be_deleted(config, op) {
             steps.unfair(Label("the object is deleted:", op, 0), |_, next| {
                 next.operations[op].deleted = true;
                 // The controller sees it and looks again.

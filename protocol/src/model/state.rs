@@ -155,12 +155,16 @@ pub(crate) struct Config {
     pub(crate) membership: bool,
     /// A person works on what has stopped, and decides.
     pub(crate) verdicts: bool,
+    /// Operation 0 has retained the old table. See [`super::retention`].
+    pub(crate) retains: Option<super::retention::Retains>,
+    /// The upkeep also joins a rollback that is in the middle of a pass and holds the slot.
+    pub(crate) eager_upkeep: bool,
 }
 
 impl State {
     pub(crate) fn initial(engine: &mut Engine, config: &Config) -> Self {
         let operations = engine.intents.len() as u8;
-        let built = if config.one_name { 1 } else { operations };
+        let built = if config.one_name || config.retains.is_some() { 1 } else { operations };
         let mut tables: Vec<(String, u8)> =
             (0..built).map(|op| (real::candidate(op), real::desired(op))).collect();
         if !config.absent_target {
@@ -177,7 +181,7 @@ impl State {
         };
         let operation =
             Operation { witness: None, deleted: false, predecessor: None, desired: None, settled: false };
-        Self {
+        let state = Self {
             members: vec![Member { tables, up: true, recovering: false }; config.members],
             slot: Vec::new(),
             queue: Vec::new(),
@@ -191,6 +195,12 @@ impl State {
             nonce: 0,
             residue: false,
             snapshot: config.snapshot,
+        };
+        engine.retains = config.retains;
+        if config.retains.is_some() {
+            super::retention::after_publication(engine, config, state)
+        } else {
+            state
         }
     }
 

@@ -1,7 +1,8 @@
 //! The named configurations, each exhausted.
 
-use super::configs::{heavy, light, soak};
+use super::configs::{self, soak};
 use super::explore::{Bounds, Explored, explore, memory_mib};
+use super::retention;
 use super::state::Config;
 use crate::classify::Classification;
 use crate::phase::Phase;
@@ -16,9 +17,20 @@ const PEAK_MIB_MAX: u64 = 4_096;
 /// One configuration after the other; a machine with 8 GiB does it.
 const SOAK: Bounds = Bounds { states_max: 25_000_000, rss_mib_max: 6_000, progress: true };
 
+fn light() -> Vec<Config> {
+    [configs::light(), retention::light()].concat()
+}
+
+fn heavy() -> Vec<Config> {
+    [configs::heavy(), retention::heavy()].concat()
+}
+
 fn check(config: &Config) -> Explored {
     let found = look(config, BOUNDS);
     assert!(found.exhausted, "{} was not exhausted", found.name);
+    for end in retention::must_reach(config) {
+        assert!(found.reached.contains(*end), "{}: {end} was not reached", found.name);
+    }
     found
 }
 

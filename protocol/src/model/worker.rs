@@ -8,7 +8,7 @@ use super::state::{Busy, Config, Last, Stage, State};
 use super::{database, effects};
 use crate::authority::Mutation;
 use crate::driver::{End, Memory};
-use crate::identity::ServerUuid;
+use crate::identity::{Action, ServerUuid};
 
 type Done = Result<(), String>;
 
@@ -23,7 +23,10 @@ pub(crate) fn mutation(engine: &Engine, call: u32) -> Option<Mutation> {
 pub(crate) fn steps(steps: &mut Steps<'_>, at: usize) {
     let state = steps.state;
     match &state.workers[at].stage {
-        Stage::Idle(Last::Succeeded | Last::Over) => {
+        Stage::Idle(_) if super::retention::stands_back(steps, at) => {}
+        Stage::Idle(Last::Succeeded | Last::Over)
+            if !super::retention::is_upkeep(steps.config, state.workers[at].op) =>
+        {
             steps.fault(steps.config.again, Label("is asked again: worker", at, 0), |_, s| {
                 s.workers[at].stage = Stage::Idle(Last::Waiting);
                 Ok(())
@@ -85,7 +88,8 @@ fn begin(engine: &mut Engine, state: &mut State, at: usize) -> Done {
 fn after_cleanup_pause(engine: &mut Engine, state: &State) -> Result<Option<(u64, u64)>, String> {
     let Some(row) = state.row() else { return Ok(None) };
     let record = engine.record(row)?;
-    let ended = record.last_dispatch().is_some_and(|last| last.epoch > 1 && last.is_accounted());
+    let ended =
+        record.last_dispatch().is_some_and(|last| last.action != Action::Publish && last.is_accounted());
     Ok((ended && record.phase.is_cleanup()).then(|| (engine.rows.get(row).version, 0)))
 }
 

@@ -166,7 +166,7 @@ fn completed(
     if account.may_have_decided("Rebound") {
         return Some(look).filter(|look| looked && !look.members.is_empty());
     }
-    let state = proved(account);
+    let state = proved(account, extension);
     let proof = account.members.iter().map(|m| (m.server_uuid.clone(), state.clone())).collect();
     Some(Observed { at_ms: account.updated_ms, members: members(account, extension, &proof), ..look })
 }

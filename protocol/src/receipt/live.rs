@@ -79,7 +79,7 @@ fn listed(document: &Document, slot: &Slot, live: &mut Live) {
     }
     let later =
         recent.iter().rev().find(|r| r.ending == Ending::Completed && r.final_version > own.final_version);
-    let ended = slot.record.phase == Phase::Completed;
+    let ended = slot.record.phase == Phase::Completed && !slot.record.is_move();
     if let Some(operation) = if ended { Some(slot.record.operation) } else { later.map(|r| r.operation) } {
         let message = format!("operation {} has published to this target since", operation.short());
         live.drifted.push(Flaw::new("Superseded", message));

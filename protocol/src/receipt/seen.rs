@@ -5,7 +5,7 @@ use crate::observation::generation::GenerationIdentity;
 use crate::record::{Extension, MemberTables};
 use crate::strategy::exchange::replica::{Found, MemberState, Mismatch};
 use crate::types::canonical::Digest;
-use crate::types::identity::{ServerUuid, TableUuid};
+use crate::types::identity::{Action, ServerUuid, TableUuid};
 use serde::{Deserialize, Serialize};
 
 /// The last look at the members.
@@ -73,8 +73,17 @@ fn target_in(own: &MemberTables, state: &MemberState) -> Option<Identity> {
 }
 
 /// The state that COMPLETED proves of every member.
-pub(super) fn proved(account: &Account) -> MemberState {
-    MemberState::proved(account.predecessor.is_some())
+pub(super) fn proved(account: &Account, extension: &Extension) -> MemberState {
+    let keeps = extension.retention.seconds.is_some() && !account.decided("Committed");
+    match account
+        .dispatches
+        .last()
+        .filter(|last| keeps && last.action == Action::Retire)
+        .and_then(|last| last.to.clone())
+    {
+        Some(name) => MemberState::Retired(name),
+        None => MemberState::proved(account.predecessor.is_some()),
+    }
 }
 
 pub(super) fn seen_member(

@@ -54,7 +54,7 @@ pub fn verify_extended(document: &ExtendedDocument) -> Vec<Flaw> {
     seals(document, &mut flaws);
     bound(document, &mut flaws);
     tables(document, &mut flaws);
-    steps::check(&document.account, &mut flaws);
+    steps::check(&document.account, document.extension.retention.seconds.is_some(), &mut flaws);
     order::check(document, &mut flaws);
     members::check(document, &mut flaws);
     flaws.0

@@ -1,9 +1,10 @@
 //! C-9: converts between a record and its row in the control table: canonical JSON, strict reading, bounded size.
 //! The layouts are in `v1.rs` and `v2.rs`. `payload.schema` says which one a record is written in.
 
+use super::retention::{is_candidate_name, is_generation_name};
 use super::{Extension, Payload, RawRow, Record, v1, v2};
 use crate::types::canonical::Digest;
-use crate::types::identity::{Action, FenceToken, Names};
+use crate::types::identity::{Action, FenceToken};
 use crate::types::limits::{
     FENCED_NAMES_MAX, RECENT_OPERATIONS_MAX, RECORD_BYTES_MAX, RECORD_V2_BYTES_MAX, VERDICTS_MAX,
 };
@@ -152,7 +153,8 @@ impl Record {
             epoch: row.dispatch_epoch,
             payload,
         };
-        record.check(row)?;
+        record.check(row, extension.retention.moves.is_some())?;
+        record.check_retention(&extension)?;
         // C: canonical JSON. What another writer spells differently may hold what this one would drop.
         if record.payload_text(&extension) != row.payload {
             return Err(RecordError::Malformed("payload (not canonical)"));
@@ -160,29 +162,35 @@ impl Record {
         Ok((record, extension))
     }
 
-    fn check(&self, row: &RawRow) -> Result<(), RecordError> {
+    fn check(&self, row: &RawRow, is_move: bool) -> Result<(), RecordError> {
         let p = &self.payload;
         let names = &p.names;
         if self.key().to_string() != row.target_key {
             return Err(RecordError::Malformed("target_key"));
         }
-        if Names::new(&names.cluster, &names.database, &names.target, &names.candidate).is_err() {
+        if !(is_candidate_name(names, &names.candidate)
+            || (is_move && is_generation_name(names, &names.candidate)))
+        {
             return Err(RecordError::Malformed("names"));
         }
         if p.inventory.digest() != p.inventory_digest || p.inventory.members.is_empty() {
             return Err(RecordError::Malformed("inventory"));
         }
         let epochs_match = p.dispatches.iter().map(|d| d.epoch).eq(1..=self.epoch);
-        let publish_first =
-            p.dispatches.iter().enumerate().all(|(at, d)| (at == 0) == (d.action == Action::Publish));
+        let publish_first = p
+            .dispatches
+            .iter()
+            .enumerate()
+            .all(|(at, d)| (at == 0 && !is_move) == (d.action == Action::Publish));
         let last = p.dispatches.last().map(|d| d.action);
         let phase_matches = match self.phase {
             Phase::Prepared => last.is_none(),
-            Phase::Released => self.epoch <= 1,
-            Phase::Dispatching | Phase::InProgress | Phase::Committed => self.epoch == 1,
+            Phase::Committed if is_move => last.is_none(),
+            Phase::Released => self.epoch <= 1 && !is_move,
+            Phase::Dispatching | Phase::InProgress | Phase::Committed => self.epoch == 1 && !is_move,
             Phase::RetireDispatching | Phase::RetirePending => last == Some(Action::Retire),
             Phase::DropDispatching | Phase::DropPending => last == Some(Action::Drop),
-            Phase::Completed | Phase::Abandoned => last.is_some(),
+            Phase::Completed | Phase::Abandoned => last.is_some() || is_move,
         };
         if !epochs_match || !publish_first || !phase_matches {
             return Err(RecordError::Malformed("dispatches"));

@@ -1,6 +1,7 @@
 //! G-3: what a dispatch does to which table. A dispatch whose names do not fit its action has no effect, and a record
 //! that contains one is malformed.
 
+use super::retention::{is_candidate_name, is_retired_name};
 use super::{Dispatch, Record};
 use crate::types::identity::{Action, Names, RETIRED_INFIX};
 
@@ -42,7 +43,10 @@ impl Record {
             }
             (Action::Retire, Some(to)) => {
                 let moves_old_table = from == names.candidate || retired.is_some();
-                (moves_old_table && has_retired_form(names, to)).then_some(Effect::Retire { from, to })
+                // a move may also give the table a rollback's candidate name, from which nothing is ever dropped.
+                let is_aside =
+                    has_retired_form(names, to) || (self.is_move() && is_candidate_name(names, to));
+                (moves_old_table && is_aside).then_some(Effect::Retire { from, to })
             }
             (Action::Drop, None) => retired.map(Effect::Drop),
             (Action::Publish | Action::Retire, None) | (Action::Drop, Some(_)) | (Action::Bootstrap, _) => {
@@ -61,5 +65,5 @@ impl Record {
 
 /// no target or candidate has this form.
 fn has_retired_form(names: &Names, name: &str) -> bool {
-    name.strip_prefix(&names.target).is_some_and(|rest| rest.starts_with(RETIRED_INFIX))
+    is_retired_name(&names.target, name)
 }

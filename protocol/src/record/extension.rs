@@ -1,6 +1,6 @@
 //! O-1: what a record in format 2 holds beside its [`super::Payload`], whose fields are fixed by release 0.1.0.
 
-use super::Payload;
+use super::{Payload, Retention};
 use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::{Inventory, Member};
@@ -20,12 +20,15 @@ pub struct Extension {
     /// member has the same.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub by_member: Vec<MemberTables>,
-    /// Replaced generations that are kept for a rollback, oldest first.
+    /// The generations that were retained when the operation began, oldest first. See [`super::Record::generations`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub retained: Vec<Retained>,
     /// P-6: the tables' database, if it is `Replicated`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub database: Option<ReplicatedDatabase>,
+    /// what this operation does about retained generations.
+    #[serde(default, skip_serializing_if = "Retention::is_default")]
+    pub retention: Retention,
 }
 
 /// The two tables of an operation on one member.

@@ -4,6 +4,7 @@ pub(crate) mod account;
 mod codec;
 pub(crate) mod effect;
 mod extension;
+mod retention;
 mod size;
 pub(crate) mod v1;
 pub(crate) mod v2;
@@ -21,6 +22,7 @@ use serde::{Deserialize, Serialize};
 
 pub use codec::{RecordError, SCHEMA_VERSION};
 pub use extension::{Extension, MemberTables, Retained};
+pub use retention::{Destination, Move, Retention};
 
 /// A control row as written, typed columns.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -310,11 +312,7 @@ impl Record {
 
     /// The list that the next operation of the slot inherits.
     pub fn recent_with_self(&self, version: u64) -> Vec<Recent> {
-        let ending = match self.phase {
-            Phase::Completed => Ending::Completed,
-            Phase::Abandoned => Ending::Abandoned,
-            _ => Ending::Released,
-        };
+        let Some(ending) = self.ending() else { return self.payload.recent.clone() };
         // One place for an operation: its own releases must not push spent names out of the list.
         let mut recent = self.payload.recent.clone();
         recent.retain(|r| r.operation != self.operation || r.ending != Ending::Released);

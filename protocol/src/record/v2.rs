@@ -4,7 +4,8 @@
 //! so a row that has any is not converted. The reader gets [`RecordError::UnknownVersion`], and the row stays as it is.
 
 use super::{
-    Dispatch, ErrorNote, Extension, Fence, MemberTables, Owner, Payload, Recent, RecordError, VerdictNote,
+    Dispatch, ErrorNote, Extension, Fence, MemberTables, Owner, Payload, Recent, RecordError, Retention,
+    VerdictNote,
 };
 use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::GenerationIdentity;
@@ -53,6 +54,8 @@ pub(super) struct Stored {
     steps: Vec<Step>,
     /// Replaced generations that are kept for a rollback, oldest first.
     retained: Vec<Retained>,
+    #[serde(default, skip_serializing_if = "Retention::is_default")]
+    retention: Retention,
     fenced: Vec<Fence>,
     recent: Vec<Recent>,
     verdicts: Vec<VerdictNote>,
@@ -144,6 +147,7 @@ impl Stored {
             desired,
             steps: payload.dispatches.into_iter().map(Step::from).collect(),
             retained,
+            retention: extension.retention.clone(),
             fenced: payload.fenced,
             recent: payload.recent,
             verdicts: payload.verdicts,
@@ -185,7 +189,12 @@ impl TryFrom<Stored> for (Payload, Extension) {
             until_ms: kept.until_ms,
             identities: kept.identities.into_iter().map(|index| index.map(generation)).collect(),
         });
-        let extension = Extension { by_member, retained: retained.collect(), database: stored.database };
+        let extension = Extension {
+            by_member,
+            retained: retained.collect(),
+            database: stored.database,
+            retention: stored.retention,
+        };
         let payload = Payload {
             schema: stored.schema,
             owner: stored.owner,

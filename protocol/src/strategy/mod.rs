@@ -43,6 +43,7 @@ pub(crate) trait Strategy {
     fn decide(
         &self,
         record: &Record,
+        extension: &Extension,
         evidence: &Evidence,
         allowance: Allowance,
         now: Now,

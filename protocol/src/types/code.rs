@@ -76,6 +76,8 @@ pub enum ErrorCode {
     VerdictStale,
     /// H-1, C-4.
     InternalInvariant,
+    ///
+    GenerationNotRetained,
 }
 
 impl ErrorCode {
@@ -109,6 +111,6 @@ mod tests {
             let squeezed = code.as_str().replace('_', "").to_lowercase();
             assert_eq!(squeezed, code.reason().to_lowercase());
         }
-        assert_eq!(ErrorCode::ALL.len(), 33);
+        assert_eq!(ErrorCode::ALL.len(), 34);
     }
 }

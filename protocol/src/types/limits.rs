@@ -27,8 +27,10 @@ pub const RECORD_BYTES_MAX: usize = 65_536;
 /// C-9: the size limit of a record in format 2. The statement that writes it must fit ClickHouse's default
 /// `max_query_size` of 256 KiB.
 pub const RECORD_V2_BYTES_MAX: usize = 224 * 1024;
-/// O-1: replaced generations that a record can retain.
-pub(crate) const RETAINED_MAX: usize = 4;
+/// replaced generations that a target can retain.
+pub const RETAINED_MAX: usize = 4;
+/// how long a retained table keeps the candidate name of a rollback that is not known to be running.
+pub(crate) const STAGED_GRACE_MS: u64 = 15_000;
 /// C: operations remembered by a slot.
 pub const RECENT_OPERATIONS_MAX: usize = 64;
 /// Of these, the last ones keep the digest of their receipt.

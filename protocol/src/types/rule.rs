@@ -127,6 +127,10 @@ pub enum Rule {
     P6,
     #[strum(serialize = "P-7")]
     P7,
+    #[strum(serialize = "R-5")]
+    R5,
+    #[strum(serialize = "R-6")]
+    R6,
 }
 
 impl Rule {

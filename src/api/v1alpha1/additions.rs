@@ -3,6 +3,7 @@
 //! Every field is optional and is not serialised while it is unset. The CRD then has no default for it, and the plan digest of
 //! an object that does not use it stays the same (O-1).
 
+use super::retention::{Restore, Retain};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +11,16 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
+#[x_kube(validation = Rule::new("!has(self.restore) || !has(self.retain) || self.retain.seconds > 0").field_path(".retain").message(
+    "retain: a rollback keeps the table that it replaces (R-6): give at least 1 second, or omit retain"
+))]
 pub struct PublicationAdditions {
+    /// Keeps the old table for a rollback. Defaults to `retain` of the PublicationCluster's access entry, or else the old table is dropped at once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retain: Option<Retain>,
+    /// Makes this a rollback, which publishes a retained table. `candidate` must then be a name that no table has. The table that it replaces is retained, for a day unless `retain` applies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore: Option<Restore>,
     /// Further fields of `rows`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub rows: RowAdditions,
@@ -34,6 +44,10 @@ pub struct RowAdditions {
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct ClusterAdditions {
+    /// How often the operator compares the published tables with their records. It reports differences in the `Drifted` condition and changes nothing. Off by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 604_800))]
+    pub drift_check_seconds: Option<i64>,
     /// Further fields of each entry of `access`, at the same index.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub access: Vec<AccessAdditions>,
@@ -60,7 +74,11 @@ pub struct AcceptAdditions {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
-pub struct AccessAdditions {}
+pub struct AccessAdditions {
+    /// Default `retain` of the publications that this entry allows. If several entries allow one, the longest applies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retain: Option<Retain>,
+}
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()

@@ -7,6 +7,7 @@ mod common;
 mod distribution;
 mod publication;
 mod publication_status;
+mod retention;
 mod rules;
 mod verdict;
 
@@ -23,4 +24,6 @@ pub use publication_status::{
     AcceptedRetryStatus, ClusterPublicationStatus, GenerationStatus, Outcome, ReplicaStatementStatus,
     ReplicaStatus, StatementStatus, WaitedForStatus,
 };
+pub(crate) use retention::RETAIN_SECONDS_MAX;
+pub use retention::{Restore, Retain, RetainedStatus};
 pub use verdict::{Decision, PublicationVerdict, PublicationVerdictSpec, PublicationVerdictStatus};

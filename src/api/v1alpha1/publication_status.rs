@@ -77,6 +77,10 @@ pub struct ClusterPublicationStatus {
     /// The latest cleanup statement.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup: Option<StatementStatus>,
+    /// The old tables that the target retained when this publication succeeded, oldest first. The one with this publication's `operationId` is the table that it replaced.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 4))]
+    pub retained: Vec<super::RetainedStatus>,
     /// How many of the replicas serve the new table, for example `2/2`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16))]
@@ -135,7 +139,7 @@ pub struct WaitedForStatus {
 /// Result of the publication. `Succeeded` and `Failed` are final. `Blocked` means that the operator stopped for safety, and can still change. Absent while the publication runs or waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::IntoStaticStr)]
 pub enum Outcome {
-    /// Every replica serves the new table, and the old table is dropped. Final.
+    /// Every replica serves the new table, and the old table is dropped or retained. Final.
     Succeeded,
     /// The publication did not and will not take place. Final.
     Failed,

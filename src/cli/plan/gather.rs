@@ -18,19 +18,22 @@ use publication_protocol::admission::{Terms, admit_with, read_failure};
 use publication_protocol::canonical::Digest;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::database::{DatabaseAsk, LogEntries, is_replicated};
-use publication_protocol::driver::{Review, Standing, admission_ask, review_with};
+use publication_protocol::driver::{Review, Standing, admission_ask, review_with, where_retained};
 use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::identity::Names;
 use publication_protocol::intent::Intent;
 use publication_protocol::phase::Phase;
 use publication_protocol::ports::{Catalog, ControlTable, MembersAnswer};
 use publication_protocol::preflight::{PreflightAsk, Subject};
-use publication_protocol::record::Owner;
+use publication_protocol::record::{Owner, Retention};
 use publication_protocol::rule::Rule;
 use std::sync::Arc;
 
 /// Reads everything about an object; a finding ends only what depends on it.
-pub(super) async fn gather(client: Result<&Client, &str>, mut object: ExtendedPublication) -> Seen {
+pub(super) async fn gather(
+    client: Result<&Client, &str>,
+    mut object: ExtendedPublication,
+) -> (Seen, Retention) {
     let spec = object.spec.clone();
     let publication = format!("{}/{}", object.namespace().unwrap_or_default(), object.name_any());
     let mut seen =
@@ -39,13 +42,13 @@ pub(super) async fn gather(client: Result<&Client, &str>, mut object: ExtendedPu
     let wrong = [manifest::check(&object), terms::check(&object)].concat();
     if !wrong.is_empty() {
         seen.notes.extend(wrong.iter().map(|finding| Note::of(finding, false)));
-        return seen;
+        return (seen, Retention::default());
     }
     let client = match client {
         Ok(client) => client,
         Err(why) => {
             seen.notes.push(unread("the Kubernetes API", why));
-            return seen;
+            return (seen, Retention::default());
         }
     };
     live(client, &mut object, &mut seen).await;
@@ -53,8 +56,9 @@ pub(super) async fn gather(client: Result<&Client, &str>, mut object: ExtendedPu
     seen.stopped = blocked.and_then(|status| status.error.clone());
     if let Some((cluster, terms)) = cluster(client, &object, &mut seen).await {
         members(client, &object, &cluster, &terms, &mut seen).await;
+        return (seen, terms.retention);
     }
-    seen
+    (seen, Retention::default())
 }
 
 /// An object that exists already: its identity and age are the operation's.
@@ -193,6 +197,9 @@ async fn judge(
     seen: &mut Seen,
 ) {
     let read = Authority::new(Arc::clone(connection)).read_all(&intent.key().to_string()).await;
+    let (intent, against) = &where_retained(intent, terms, &read);
+    seen.names = Some(intent.names.clone());
+    seen.notes.extend(against.iter().map(|finding| Note::of(finding, false)));
     let catalog = MemberCatalog::new(Arc::clone(connection));
     let answer = catalog.members(&admission_ask(&intent.names)).await;
     let first = review_with(intent, terms, &read, None, &answer, None);

@@ -5,6 +5,7 @@ mod distribution;
 mod gather;
 pub mod manifest;
 pub mod report;
+mod retention;
 pub mod screen;
 mod shards;
 
@@ -56,7 +57,11 @@ fn report(args: &Args) -> Result<ShardedReport, Box<dyn std::error::Error>> {
         object.metadata.namespace =
             given.or_else(|| config.as_ref().ok().map(|c| c.default_namespace.clone()));
         let client = config.and_then(|config| Ok(Client::try_from(config)?)).map_err(|why| why.to_string());
-        assemble_sharded(gather::gather(client.as_ref().map_err(String::as_str), object).await)
+        let (seen, retention) = gather::gather(client.as_ref().map_err(String::as_str), object).await;
+        let keeping = retention::Keeping::of(&seen, &retention);
+        let mut report = assemble_sharded(seen);
+        keeping.restate(&mut report.report.statements);
+        report
     }))
 }
 

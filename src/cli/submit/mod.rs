@@ -2,7 +2,7 @@
 
 mod options;
 
-pub(super) use options::{Options, duration};
+pub(super) use options::{Options, cluster, duration};
 
 use super::access::stated;
 use super::output::{COULD_NOT_TELL, causes, screen};

@@ -49,7 +49,7 @@ fn object_name(text: &str) -> Result<String, String> {
     Err("a Kubernetes name has lower-case letters, digits, '-' and '.'".to_owned())
 }
 
-fn cluster(text: &str) -> Result<ClusterRef, String> {
+pub(in crate::cli) fn cluster(text: &str) -> Result<ClusterRef, String> {
     let (namespace, name) = text.split_once('/').map_or((None, text), |(space, name)| (Some(space), name));
     Ok(ClusterRef { name: object_name(name)?, namespace: namespace.map(object_name).transpose()? })
 }

@@ -19,6 +19,7 @@ mod entries;
 mod keeper_queue;
 mod merged;
 mod preflight;
+mod records;
 mod scratch;
 pub(super) mod survey;
 
@@ -27,6 +28,7 @@ pub(super) use distribution::{layout, misplaced_rows};
 pub(super) use keeper_queue::{queue_listing, queue_paths, queue_window};
 pub(super) use merged::{Besides, member, whole_preflight};
 pub(super) use preflight::{catalogs, definitions_with_tables};
+pub(super) use records::{record_keys, records, target_replication, target_tables};
 
 pub use entries::{all_ours, bootstraps, queue};
 pub use scratch::{Scratch, ScratchStep};

@@ -93,8 +93,12 @@ impl ClusterPort for Port<'_> {
 
     async fn save_root(&self, progress: &Progress, finding: &Finding) -> bool {
         let Resolved { object, version, in_use, .. } = self.cluster;
-        let examined =
-            Examined { observed: self.observed.clone(), progress: progress.clone(), in_use: in_use.clone() };
+        let examined = Examined {
+            observed: self.observed.clone(),
+            progress: progress.clone(),
+            in_use: in_use.clone(),
+            ..Examined::default()
+        };
         let status = project(object, &examined, Some(finding));
         apply_status_over(&self.ctx.shared.client, *object, &status, version).await.is_ok()
     }

@@ -33,7 +33,8 @@ async fn steps(object: &ExtendedCluster, ctx: &Context) -> kube::Result<Action> 
         Err(finding) => (Default::default(), Some(finding)),
     };
 
-    let examined = Examined { observed, progress, in_use: cluster.in_use.clone() };
+    let upkeep = ctx.shared.agenda.told.get(&cluster.uid);
+    let examined = Examined { observed, progress, in_use: cluster.in_use.clone(), upkeep };
     let failures = ctx.count_failures(&cluster.uid, finding.is_some() || examined.progress.loss_is_pending());
     let status = report(&cluster, &examined, finding.as_ref(), ctx).await?;
     Ok(requeue::after(&cluster, &status, finding.as_ref(), failures))

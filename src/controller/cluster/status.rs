@@ -27,6 +27,7 @@ pub(crate) struct Examined {
     pub(crate) observed: Observed,
     pub(crate) progress: Progress,
     pub(crate) in_use: InUse,
+    pub(crate) upkeep: crate::controller::agenda::Told,
 }
 
 /// The whole new status, in at most 32 KiB. `finding` says why the cluster is not ready.
@@ -42,7 +43,7 @@ pub(crate) fn project(
 fn within(
     room: Room,
     cluster: &PublicationCluster,
-    Examined { observed, progress, in_use }: &Examined,
+    Examined { observed, progress, in_use, upkeep }: &Examined,
     finding: Option<&Finding>,
     now: &Time,
 ) -> PublicationClusterStatus {
@@ -52,6 +53,7 @@ fn within(
     set_ready(&mut conditions, finding, observed.warning.as_ref(), room);
     set_facade_ready(&mut conditions, stage(&old), progress, finding);
     in_use.show(&mut conditions, observed.inventory_digest.as_deref());
+    upkeep.show(&mut conditions);
     if cluster.spec.suspend {
         let message = "spec.suspend is true, so the operator sends no new statements";
         conditions.set(ConditionType::Suspended, true, Word::SpecSuspend, message);

@@ -51,7 +51,7 @@ fn phase_note(phase: Phase) -> &'static str {
         Phase::Dispatching => "the operator is sending the statement that swaps in the new table",
         Phase::InProgress => "the swap is in the DDL queue",
         Phase::Committed => "every replica has swapped in the new table",
-        Phase::RetireDispatching => "the operator is renaming the old table before it drops it",
+        Phase::RetireDispatching => "the operator is renaming the old table",
         Phase::RetirePending => "the RENAME of the old table is in the DDL queue",
         Phase::DropDispatching => "the operator is dropping the old table",
         Phase::DropPending => "the DROP of the old table is in the DDL queue",

@@ -31,7 +31,11 @@ fn expiry(object: &ClusterPublication, ttl_seconds: i64, now_seconds: i64) -> Ex
     if ttl_seconds <= 0 {
         return Expiry::Stays;
     }
-    let left = completed.0.as_second().saturating_add(ttl_seconds).saturating_sub(now_seconds);
+    // `history` and `rollback` find retained tables in the status.
+    let retained = succeeded.iter().flat_map(|status| &status.retained).map(|kept| kept.until.0.as_second());
+    let left = retained
+        .fold(completed.0.as_second().saturating_add(ttl_seconds), i64::max)
+        .saturating_sub(now_seconds);
     match u64::try_from(left) {
         Ok(left) if left > 0 => Expiry::In(Duration::from_secs(left)),
         _ => Expiry::Due,

@@ -11,6 +11,7 @@ pub(crate) mod reconcile;
 mod report;
 mod reprobe;
 mod resolve;
+mod retention;
 mod scheduling;
 pub(crate) mod status;
 

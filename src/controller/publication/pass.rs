@@ -29,6 +29,7 @@ pub(super) async fn run(input: &Input, ctx: &Context, resolved: &Resolved) -> Co
         Err(why) => remembered.tracker.not_connected(&input.state, why, now(), &System.random()),
     };
     ctx.remembered.set(&input.uid, remembered);
+    super::retention::tell_upkeep(input, ctx, &conclusion);
     ctx.shared.metrics.record(&conclusion.report);
     if conclusion.report.end == End::Halted {
         ctx.shared.halt();
@@ -79,7 +80,7 @@ async fn drive(
         reconcile(request, &mut remembered.tracker, &ports, || hold(input, ctx), log::phase).await;
 
     metrics.scanned(ddl.scans());
-    control.judge(|writes| last_write(&conclusion.report, writes));
+    control.judge(|writes| last_write(&conclusion.report, writes - conclusion.move_writes));
     let (left, entered) = phase_time::left(remembered.entered.take(), &conclusion.report);
     left.into_iter().for_each(|(phase, ms)| metrics.phase_left(phase, ms));
     remembered.entered = entered;

@@ -44,6 +44,7 @@ pub(super) async fn write(
         root: intent.map(|intent| intent.root),
         retry: conclusion.retry.clone(),
         waited_for: conclusion.waited_for.as_ref(),
+        extension: &conclusion.extension,
         report,
     };
     let new = status::project(old, &facts, &kube_now());

@@ -57,7 +57,15 @@ async fn reconciled(object: Arc<PublicationVerdict>, ctx: Arc<Context>) -> kube:
         Ok(asked) => consider(&object, asked, &ctx, &uid).await,
     };
     if let Outcome::Applied(slot) = &outcome {
-        ctx.shared.receipts.keep_of_verdict(&object, slot, &extension).await;
+        if !slot.record.is_move() {
+            ctx.shared.receipts.keep_of_verdict(&object, slot, &extension).await;
+        }
+        if extension.retains() {
+            let names = &slot.record.payload.names;
+            let cluster =
+                ObjectRef::new(&object.spec.cluster_ref.name).within(&object.namespace().unwrap_or_default());
+            ctx.shared.agenda.look_at(cluster, (names.database.clone(), names.target.clone()), 0, true);
+        }
     }
     // Before the status: a write that fails must not lose it.
     if let Outcome::Halted = &outcome {

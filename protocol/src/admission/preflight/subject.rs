@@ -45,6 +45,7 @@ impl Subject {
             by_member,
             empty_shards: Vec::new(),
             database: None,
+            retention: crate::record::Retention::default(),
         })
     }
 

@@ -16,6 +16,8 @@ pub struct Conclusion {
     pub report: Report,
     /// Of the last record that the pass read or wrote. That is [`Report::slot`], if the report has one.
     pub extension: Extension,
+    /// verified writes that renamed a retained table. [`Report::passed`] does not have them.
+    pub move_writes: usize,
     /// C-10: the deadline ended the object before the record could be read. A PREPARED slot may still have to be released.
     pub release_pending: bool,
     /// What the object was waiting for, if the deadline ended it in this pass.
@@ -30,6 +32,7 @@ impl Conclusion {
         let mut conclusion = Self {
             report,
             extension: Extension::default(),
+            move_writes: 0,
             release_pending: false,
             waited_for: None,
             retry: object.retry.clone(),

@@ -21,6 +21,7 @@ mod prepare;
 mod queue_check;
 mod refused;
 mod report;
+mod retention;
 mod retries;
 mod review;
 mod swap;
@@ -35,7 +36,7 @@ pub use drop_retry::{AcceptedRetry, RetryStatus};
 pub use object::{ObjectState, WaitedFor};
 pub use report::{End, Held, Memory, Report, Requeue};
 pub use retries::Retries;
-pub use review::{Review, Standing, admission_ask, review, review_with};
+pub use review::{Review, Standing, admission_ask, review, review_with, where_retained};
 pub use tracker::Tracker;
 
 use crate::admission::activity::ActivityAnswer;
@@ -89,6 +90,8 @@ enum State {
     Preflighting(Option<Slot>, Admitted),
     /// Nothing is admitted in this pass, and the object does not remember both tables yet.
     LookingFirst(Vec<Finding>),
+    /// the members are read before a move takes the slot.
+    Moving(Box<super::moves::PlannedMove>),
     /// C-11.
     AskingOwner(Slot),
     Swapping(PendingCas, After),
@@ -122,6 +125,7 @@ pub struct Driver {
     terms: Terms,
     memory: Memory,
     retries: Retries,
+    moves: retention::Moves,
     state: State,
     /// The server to write to and to read exactly: one that answered in this pass.
     server: Option<ServerUuid>,
@@ -171,6 +175,7 @@ impl Driver {
             terms: Terms::default(),
             memory,
             retries: Retries::default(),
+            moves: retention::Moves::default(),
             state: State::Start,
             server: None,
             facades: Vec::new(),
@@ -260,6 +265,7 @@ impl Driver {
             (State::LookingFirst(findings), Input::Members(answer)) => {
                 self.looked_first(findings, &answer, tick)
             }
+            (State::Moving(planned), Input::Members(answer)) => self.begin_move(&planned, &answer, tick),
             (State::AskingOwner(slot), Input::OwnerGone(gone)) => self.owner_answered(slot, gone, tick),
             (State::Swapping(cas, after), Input::Mutated(answer)) => {
                 self.swap_answered(cas, after, answer, tick)
@@ -302,6 +308,7 @@ impl Driver {
         self.warnings.clear();
         self.converged = false;
         self.passed.clear();
+        self.moves.written = 0;
         self.history.clear();
         self.looked_at_version = None;
         self.server_versions.clear();
@@ -346,7 +353,7 @@ impl Driver {
         match self.judge(read, tick) {
             Err(finding) => self.give_up(finding, tick),
             Ok(found) => match found.slot {
-                Some(slot) if slot.record.operation == self.intent.operation => self.observe(slot, tick),
+                Some(slot) if self.follows(&slot.record) => self.observe(slot, tick),
                 _ => self.finish(End::Waiting, vec![], Requeue::Now),
             },
         }
@@ -387,6 +394,7 @@ impl Driver {
 
     fn finished(&mut self, end: End, findings: Vec<Finding>, requeue: Requeue) -> Call {
         self.state = State::Done;
+        let findings = self.told_of_move(findings);
         let own = self.seen_slot.take().filter(|s| s.record.operation == self.intent.operation);
         Call::Finish(Box::new(Report {
             end,

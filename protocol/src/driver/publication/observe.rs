@@ -121,7 +121,8 @@ impl Driver {
                 || self.dispatched >= DISPATCHES_PER_PASS_MAX,
             deadlines: today,
         };
-        let decided = strategy.decide(&slot.record, &evidence, allowance, tick.now, &tick.random);
+        let decided =
+            strategy.decide(&slot.record, &self.extension, &evidence, allowance, tick.now, &tick.random);
         // One observation is several queries: a statement that ran between two of them shows identities that
         // never were. Before that stalls the operation it is looked at once more.
         // P-6: so does a replica that began to recover in between.
@@ -151,6 +152,7 @@ impl Driver {
                 }
                 _ => self.check_queue_for_cleanup(slot, next, tick),
             },
+            Decision::Done if slot.record.is_move() => self.moved(),
             Decision::Done => self.final_phase(slot.record.phase),
             Decision::Wait => {
                 let ended = self.wait(decided.class, findings, allowance.visibility_over, tick);

@@ -27,6 +27,9 @@ impl Driver {
         };
         let (slot, missing) = (found.slot, found.missing);
         self.seen_slot.clone_from(&slot);
+        if let Some(next) = self.first_move(slot.as_ref(), missing.as_ref(), tick) {
+            return next;
+        }
         let own = slot.as_ref().is_some_and(|s| s.record.operation == self.intent.operation);
         match slot {
             Some(slot) if own => self.own_slot(slot, missing, tick),
@@ -90,6 +93,9 @@ impl Driver {
 
     /// C-11: only a live GET that shows the UID gone opens a PREPARED slot.
     pub(super) fn owner_answered(&mut self, slot: Slot, gone: Option<bool>, tick: &Tick) -> Next {
+        if let Some(next) = self.upkeep_asked_owner(&slot, gone, tick) {
+            return next;
+        }
         if gone == Some(true) { self.may_take(Some(slot), None, tick) } else { self.held(&slot, tick) }
     }
 
@@ -123,12 +129,16 @@ impl Driver {
         if let Some(finding) = missing {
             return self.wait_outside(vec![finding], tick);
         }
+        if let Some(next) = self.refused_by_generations(slot.as_ref(), tick) {
+            return next;
+        }
         if let Err(finding) = self.intent.check_slot(slot.as_ref()) {
             if finding.code == ErrorCode::Superseded {
                 return self.finish(End::Failed, vec![finding], Requeue::Never);
             }
             return self.wait_outside(vec![finding], tick);
         }
+        self.admit_where_retained(slot.as_ref());
         self.state = State::Admitting(slot);
         Call::Members(admission_ask(&self.intent.names)).into()
     }
@@ -153,7 +163,8 @@ impl Driver {
 
     pub(super) fn admission_read(&mut self, slot: Option<Slot>, answer: &MembersAnswer, tick: &Tick) -> Next {
         self.note_names(answer);
-        let mut against = self.judge_activity(answer);
+        let mut against = self.judge_generations(slot.as_ref(), answer);
+        against.extend(self.judge_activity(answer));
         let intent = &self.intent;
         let declared = intent.declared_internal_replication;
         let bound = match admit_with(&intent.names, intent.rows, declared, &self.terms, answer) {
@@ -208,6 +219,9 @@ impl Driver {
         self.warnings.extend(findings);
         if tick.stopping {
             return self.held_back(tick);
+        }
+        if let Some(next) = self.stage(slot.as_ref()) {
+            return next;
         }
         let format = record_format(&self.facades);
         let (record, extension) = match self.intent.prepare(

@@ -1,8 +1,9 @@
 //! What a pass would say of an intent before its first write, all of it at once: `plan` shows it. Pure.
 
-use super::authority_read::judge;
+use super::authority_read::{SlotRead, judge};
 use super::prepare::abandoned;
 use crate::admission::preflight::{PreflightAnswer, Subject};
+use crate::admission::retention::restored;
 use crate::admission::{Admitted, Bound, Terms, admit_with, read_failures};
 use crate::authority::Now;
 use crate::authority::control_table::bound_to;
@@ -130,6 +131,28 @@ pub fn review_with(
     Review { slot, standing, bound: bound.map(|admitted| admitted.bound), findings }
 }
 
+/// the intent to review, in which a rollback's candidate is the table under its present name. Also what the retained
+/// generations say against the operation.
+pub fn where_retained(intent: &Intent, terms: &Terms, read: &AuthorityRead) -> (Intent, Option<Finding>) {
+    let mut located = intent.clone();
+    let Ok(SlotRead { slot, extension, .. }) = judge(intent, read, 0) else { return (located, None) };
+    if matches!(
+        standing(intent, slot.as_ref(), None, &mut Vec::new()),
+        Standing::Over(_) | Standing::UnderWay
+    ) {
+        return (located, None);
+    }
+    let generations = slot.as_ref().map(|slot| slot.record.generations(&extension)).unwrap_or_default();
+    let against = match restored(&intent.names, &terms.retention, &generations) {
+        Ok(Some(kept)) if kept.name != intent.names.candidate => {
+            located.names.candidate.clone_from(&kept.name);
+            intent.check_slot(slot.as_ref()).err().filter(|why| why.code == ErrorCode::CandidateNameSpent)
+        }
+        other => other.err(),
+    };
+    (located, against)
+}
+
 /// As [`super::Driver`] takes it: own, foreign or free.
 fn standing(
     intent: &Intent,
@@ -206,11 +229,13 @@ pub(super) fn expired(intent: &Intent) -> Option<Finding> {
 
 /// C-8: who holds the slot, for people.
 pub(super) fn held_by(slot: &Slot) -> Finding {
-    let owner = &slot.record.payload.owner;
+    let payload = &slot.record.payload;
+    let holder = match slot.record.is_move() {
+        true => format!("the expiry or rollback of {}", payload.names.candidate),
+        false => format!("{}/{}", payload.owner.namespace, payload.owner.name),
+    };
     let message = format!(
-        "the target's Keeper record is held by {}/{} (operation {}, {})",
-        owner.namespace,
-        owner.name,
+        "the target's Keeper record is held by {holder} (operation {}, {})",
         slot.record.operation.short(),
         slot.record.phase
     );

@@ -18,6 +18,8 @@ use crate::types::rule::Rule;
 pub(super) enum After {
     /// PREPARED was written.
     Prepared,
+    /// a move took the slot.
+    Moving,
     /// A dispatching CAS: send.
     Dispatch,
     /// Evidence was stored.
@@ -118,14 +120,24 @@ impl Driver {
             }
             CasResult::OneShotViolation => return self.halt(),
         };
-        self.passed.push(slot.record.phase);
-        self.history.push(Look::written(tick.now.wall_ms, slot.version, slot.record.phase, self.class));
+        if slot.record.is_move() {
+            self.moves.written += 1;
+        } else {
+            self.passed.push(slot.record.phase);
+            self.history.push(Look::written(tick.now.wall_ms, slot.version, slot.record.phase, self.class));
+        }
         self.seen_slot = Some(slot.clone());
         // From here on the record tells what they were.
         (self.target, self.candidate) = (None, None);
         match (after, permit) {
             (After::Prepared, None) => self.prepared(slot, tick),
             (After::Dispatch, Some(permit)) => self.send(slot, permit),
+            (After::Moving | After::Stored, None)
+                if slot.record.is_move() && slot.record.phase.is_final() =>
+            {
+                self.moved()
+            }
+            (After::Moving, None) => self.observe(slot, tick),
             (After::Stored, None) if slot.record.phase.is_final() => {
                 self.finish(End::Succeeded, vec![], Requeue::Never)
             }
@@ -140,6 +152,10 @@ impl Driver {
                 }
             }
             (After::Refused, None) => self.refusal_released(),
+            // the next pass takes the table away from the candidate name, and only then ends the rollback.
+            (After::Released(_), None) if self.gives_up() && self.staged(&slot).is_some() => {
+                self.finish(End::Waiting, vec![], Requeue::Now)
+            }
             (After::Released(why), None) => self.released(why, tick),
             _ => self.halt(),
         }

@@ -45,7 +45,7 @@ pub(super) fn check(document: &ExtendedDocument, flaws: &mut Flaws) {
     }
     let states: Vec<MemberState> = states.into_iter().flatten().collect();
     if account.phase == Phase::Completed {
-        let done = proved(account);
+        let done = proved(account, &document.extension);
         flaws.unless(states.iter().all(|state| *state == done), "NotPublished", || {
             "COMPLETED needs the new table, and no old table, on every replica (G-5)".into()
         });

@@ -7,10 +7,15 @@ use crate::types::limits::CLEANUP_EPOCHS_MAX;
 use crate::types::phase::Phase;
 use std::collections::BTreeSet;
 
-pub(super) fn check(account: &Account, flaws: &mut Flaws) {
+/// `keeps`: the old table is retained.
+pub(super) fn check(account: &Account, keeps: bool, flaws: &mut Flaws) {
     epochs(account, flaws);
     phase(account, flaws);
-    unique(account, flaws);
+    unique(account, keeps, flaws);
+    let dropped = account.dispatches.iter().any(|d| d.action == Action::Drop);
+    flaws.unless(!(keeps && dropped), "ActionOrder", || {
+        "the old table was to be retained, but a DROP is listed (R-5)".into()
+    });
     names(account, flaws);
     results(account, flaws);
     verdicts(account, flaws);
@@ -51,7 +56,7 @@ fn phase(account: &Account, flaws: &mut Flaws) {
 }
 
 /// A-6, D-4: each dispatch has a token and an entry of its own; G-3: each retire a name of its own.
-fn unique(account: &Account, flaws: &mut Flaws) {
+fn unique(account: &Account, keeps: bool, flaws: &mut Flaws) {
     let dispatches = &account.dispatches;
     let tokens: BTreeSet<_> = dispatches.iter().map(|d| d.token_digest).collect();
     flaws.unless(tokens.len() == dispatches.len(), "TokenRepeated", || {
@@ -62,7 +67,11 @@ fn unique(account: &Account, flaws: &mut Flaws) {
     flaws.unless(distinct.len() == entries.len(), "EntryRepeated", || {
         "two dispatches have the same DDL entry (D-4)".into()
     });
-    let retired: Vec<_> = retires(account).filter_map(|d| d.to.as_ref()).collect();
+    let mut retired: Vec<_> = retires(account).filter_map(|d| d.to.as_ref()).collect();
+    if keeps {
+        // the next RENAME brings the remaining replicas to the same name.
+        retired.dedup();
+    }
     let distinct: BTreeSet<_> = retired.iter().collect();
     flaws.unless(distinct.len() == retired.len(), "RetiredNameRepeated", || {
         "two epochs use the same retired name (G-3)".into()

@@ -3,9 +3,10 @@
 //! This code runs only after `classify.rs` has found that every replica answers, serves the new table, and has nothing
 //! but the old table under the operation's other names (G-1, G-2).
 
+use super::keep;
 use crate::observation::queue::{QueueDoubt, QueueView, Receipt};
 use crate::record::effect::RetiredName;
-use crate::record::{Dispatch, Record};
+use crate::record::{Destination, Dispatch, Record};
 use crate::strategy::decision::{Allowance, Evidence};
 use crate::strategy::exchange::classify::{Cause, Classification, CleanupBlock};
 use crate::strategy::exchange::replica::MemberState;
@@ -19,10 +20,12 @@ const EPOCHS_RESERVED: u64 = 2;
 
 /// The next step of the cleanup.
 pub(super) enum CleanupStep {
-    /// No replica has the old table any more.
+    /// No replica has the old table any more, or it is where it is kept.
     Complete,
     /// Rename the old table from this name to a new retired name.
     Retire(String),
+    /// rename the old table to the name under which it is kept.
+    Gather { from: String, to: String },
     /// Drop the old table.
     Drop(RetiredName),
 }
@@ -31,6 +34,7 @@ pub(super) enum CleanupStep {
 pub(super) struct Cleanup<'a> {
     /// The record as it is stored.
     pub(super) record: &'a Record,
+    pub(super) destination: &'a Destination,
     /// The same record with the receipts that the DDL queue shows now.
     pub(super) absorbed: &'a Record,
     pub(super) evidence: &'a Evidence,
@@ -44,17 +48,25 @@ impl Cleanup<'_> {
         if self.evidence.states.values().all(|state| *state == MemberState::Cleaned) {
             return Ok(CleanupStep::Complete);
         }
+        let keeps = *self.destination != Destination::Dropped;
+        let kept = keeps.then(|| keep::next(self.absorbed, self.evidence, self.destination));
+        if matches!(kept, Some(CleanupStep::Complete)) {
+            return Ok(CleanupStep::Complete);
+        }
         self.drop_has_not_failed()?;
         let cleanups = self.record.payload.dispatches.iter().filter(|d| d.action != Action::Publish).count();
         if cleanups as u64 >= CLEANUP_EPOCHS_MAX {
             return Err(Classification::CleanupBlocked(CleanupBlock::EpochLimit));
         }
         // N-4: asked before each statement, because a retry may come hours after the first.
-        if self.evidence.healthy != Some(true) {
+        // a rollback is the remedy for a broken target, and its renames destroy nothing.
+        let only_renames = keeps && self.record.is_move();
+        if self.evidence.healthy != Some(true) && !only_renames {
             return Err(Classification::Cleanup);
         }
-        let step =
-            self.retire_or_drop().ok_or(Classification::CleanupBlocked(CleanupBlock::UnsafeIdentity))?;
+        let step = kept
+            .or_else(|| self.retire_or_drop())
+            .ok_or(Classification::CleanupBlocked(CleanupBlock::UnsafeIdentity))?;
         if self.allowance.suspended || self.repeats_before_receipt_is_stored(&step) {
             return Err(Classification::Cleanup);
         }
@@ -86,14 +98,17 @@ impl Cleanup<'_> {
         let last = self.record.last_dispatch();
         let repeats = matches!(
             (step, last.map(|last| last.action)),
-            (CleanupStep::Retire(_), Some(Action::Retire)) | (CleanupStep::Drop(_), Some(Action::Drop))
+            (CleanupStep::Retire(_) | CleanupStep::Gather { .. }, Some(Action::Retire))
+                | (CleanupStep::Drop(_), Some(Action::Drop))
         );
         repeats && last != self.absorbed.last_dispatch()
     }
 
     /// G-4: the earlier entry is terminal on every member, or was not found for longer than the visibility wait.
     fn last_is_settled(&self) -> Result<(), Classification> {
-        let Some(last) = self.absorbed.last_dispatch() else { return Err(Classification::Cleanup) };
+        let Some(last) = self.absorbed.last_dispatch() else {
+            return if self.record.is_move() { Ok(()) } else { Err(Classification::Cleanup) };
+        };
         if last.is_accounted() {
             return Ok(());
         }

@@ -8,6 +8,7 @@
 pub mod classify;
 mod cleanup;
 mod cleanup_health;
+mod keep;
 pub mod replica;
 mod statements;
 pub(crate) mod step;
@@ -60,12 +61,13 @@ impl Strategy for Exchange {
     fn decide(
         &self,
         record: &Record,
+        extension: &Extension,
         evidence: &Evidence,
         allowance: Allowance,
         now: Now,
         random: &Random,
     ) -> Step {
-        step::step(record, evidence, allowance, now, random)
+        step::step_to(record, &extension.retention.destination(), evidence, allowance, now, random)
     }
 
     fn cleanup_findings(

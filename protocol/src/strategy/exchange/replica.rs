@@ -81,8 +81,11 @@ fn state_against(record: &Record, own: &MemberTables, tables: &BTreeMap<String, 
     let (target, candidate) = (at(&names.target), at(&names.candidate));
     let desired = Some(&own.desired);
     let predecessor = own.predecessor.as_ref();
-    let retired: Vec<&str> =
+    let mut retired: Vec<&str> =
         record.retired_names().map(|(name, _)| name).filter(|name| at(name) != &TableFact::Absent).collect();
+    // a repeated RENAME may give the same name.
+    retired.dedup();
+    let serves = target.identity() == desired || record.ignores_target();
     let absent = |fact: &TableFact| fact == &TableFact::Absent;
     // With an absent target "is the predecessor" means "is nothing".
     let is_old = |fact: &TableFact| match predecessor {
@@ -91,11 +94,9 @@ fn state_against(record: &Record, own: &MemberTables, tables: &BTreeMap<String, 
     };
     match retired.as_slice() {
         [] if is_old(target) && candidate.identity() == desired => MemberState::Pending,
-        [] if target.identity() == desired && is_old(candidate) => MemberState::Committed,
-        [] if target.identity() == desired && absent(candidate) => MemberState::Cleaned,
-        [one] if target.identity() == desired && absent(candidate) && is_old(at(one)) => {
-            MemberState::Retired((*one).to_owned())
-        }
+        [] if serves && is_old(candidate) => MemberState::Committed,
+        [] if serves && absent(candidate) => MemberState::Cleaned,
+        [one] if serves && absent(candidate) && is_old(at(one)) => MemberState::Retired((*one).to_owned()),
         _ => MemberState::Unknown(mismatch(record, own, tables)),
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::authority::Now;
 use crate::observation::queue::QueueDoubt;
-use crate::record::{Dispatch, ErrorNote, Record};
+use crate::record::{Destination, Dispatch, ErrorNote, Record};
 use crate::strategy::decision::{Allowance, Decision, Evidence, Step};
 use crate::strategy::dispatches::{absorb, with_dispatch};
 use crate::strategy::exchange::classify::{Classification, QueueSummary, classify};
@@ -13,11 +13,23 @@ use crate::types::phase::{Actor, Edge, Phase, edge};
 
 /// Decides on a record after PREPARED (PREPARED itself is admission's, see [`crate::admission`]).
 pub fn step(record: &Record, evidence: &Evidence, allowance: Allowance, now: Now, random: &Random) -> Step {
+    step_to(record, &Destination::Dropped, evidence, allowance, now, random)
+}
+
+/// Like [`step`], for a cleanup that takes the old table to `destination`.
+pub(super) fn step_to(
+    record: &Record,
+    destination: &Destination,
+    evidence: &Evidence,
+    allowance: Allowance,
+    now: Now,
+    random: &Random,
+) -> Step {
     let absorbed = absorb(record, evidence);
     let states: Vec<&MemberState> = evidence.states.values().collect();
     let queue = summary(&absorbed, evidence);
     let class = classify(record.phase, &states, queue, evidence.drift.is_some());
-    let mut planner = Planner { record, absorbed, evidence, allowance, now, random };
+    let mut planner = Planner { record, destination, absorbed, evidence, allowance, now, random };
     match class {
         Classification::Nothing => Step { class, decision: Decision::Done },
         Classification::Committed => planner.committed(),
@@ -40,6 +52,7 @@ fn summary(absorbed: &Record, evidence: &Evidence) -> QueueSummary {
 
 struct Planner<'a> {
     record: &'a Record,
+    destination: &'a Destination,
     absorbed: Record,
     evidence: &'a Evidence,
     allowance: Allowance,
@@ -109,11 +122,14 @@ impl Planner<'_> {
 
     /// The record for the next cleanup step, or why no step may be taken now.
     fn next_cleanup(&mut self) -> Result<Decision, Classification> {
-        let Self { record, evidence, allowance, .. } = *self;
-        Ok(match (Cleanup { record, absorbed: &self.absorbed, evidence, allowance }).next()? {
+        let Self { record, destination, evidence, allowance, .. } = *self;
+        Ok(match (Cleanup { record, destination, absorbed: &self.absorbed, evidence, allowance }).next()? {
             CleanupStep::Complete => self.store(Phase::Completed),
             CleanupStep::Retire(from) => {
                 let to = record.payload.names.retired(self.random);
+                self.dispatch(Phase::RetireDispatching, (Action::Retire, from, Some(to)))
+            }
+            CleanupStep::Gather { from, to } => {
                 self.dispatch(Phase::RetireDispatching, (Action::Retire, from, Some(to)))
             }
             CleanupStep::Drop(retired) => {

@@ -15,12 +15,17 @@ use publication_protocol::identity::{Action, ServerUuid};
 use publication_protocol::inventory::Member;
 use publication_protocol::phase::Phase;
 use publication_protocol::queue::{HostResult, QueueView};
-use publication_protocol::record::{Dispatch, Record, Slot};
+use publication_protocol::record::{Dispatch, Extension, Record, Slot};
 use publication_protocol::replica::MemberState;
 use std::collections::BTreeMap;
 
 /// What the slot says.
-pub(crate) fn of_slot(new: &mut ClusterPublicationStatus, slot: &Slot, report: &Report) {
+pub(crate) fn of_slot(
+    new: &mut ClusterPublicationStatus,
+    slot: &Slot,
+    extension: &Extension,
+    report: &Report,
+) {
     let record = &slot.record;
     let payload = &record.payload;
     new.phase = Some(phase_name(record.phase));
@@ -37,7 +42,10 @@ pub(crate) fn of_slot(new: &mut ClusterPublicationStatus, slot: &Slot, report: &
     if let Some(evidence) = &report.evidence {
         new.evidence_digest = Some(evidence.to_string());
     }
-    let states = states(record, report);
+    if record.phase == Phase::Completed {
+        new.retained = crate::cluster_access::retention::retained(record, extension);
+    }
+    let states = states(record, extension, report);
     if !states.is_empty() {
         new.replicas = replicas(record, report, &states);
         let published = states.values().filter(|s| s.is_published()).count();
@@ -47,12 +55,15 @@ pub(crate) fn of_slot(new: &mut ClusterPublicationStatus, slot: &Slot, report: &
 
 /// What a look found. Without one, what COMPLETED proves of every member (G-5): the pass that wrote it may have ended before
 /// it could tell. A verdict may have ended it otherwise (J-2).
-fn states(record: &Record, report: &Report) -> BTreeMap<ServerUuid, MemberState> {
+fn states(record: &Record, extension: &Extension, report: &Report) -> BTreeMap<ServerUuid, MemberState> {
     let payload = &record.payload;
     if !report.states.is_empty() || record.phase != Phase::Completed || !payload.verdicts.is_empty() {
         return report.states.clone();
     }
-    let proved = MemberState::proved(payload.predecessor.is_some());
+    let proved = match record.kept_as(extension) {
+        Some(name) => MemberState::Retired(name.to_owned()),
+        None => MemberState::proved(payload.predecessor.is_some()),
+    };
     payload.inventory.members.iter().map(|m| (m.server_uuid.clone(), proved.clone())).collect()
 }
 

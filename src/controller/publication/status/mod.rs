@@ -18,6 +18,7 @@ use publication_protocol::driver::{End, Report, RetryStatus, WaitedFor};
 use publication_protocol::finding::Finding;
 use publication_protocol::identity::RootId;
 use publication_protocol::phase::Phase;
+use publication_protocol::record::Extension;
 
 /// What a pass, or a refusal before it, says.
 #[derive(Debug, Clone)]
@@ -35,6 +36,8 @@ pub(crate) struct Facts<'a> {
     pub(crate) retry: RetryStatus,
     /// What the object was waiting for, if the deadline has just ended it.
     pub(crate) waited_for: Option<&'a WaitedFor>,
+    /// Of the report's record.
+    pub(crate) extension: &'a Extension,
     pub(crate) report: &'a Report,
 }
 
@@ -51,6 +54,7 @@ impl<'a> Facts<'a> {
             root: None,
             retry: RetryStatus::default(),
             waited_for: None,
+            extension: Box::leak(Box::default()),
             report,
         }
     }
@@ -96,7 +100,7 @@ fn projected(
         ..old.clone()
     };
     match &report.slot {
-        Some(slot) => evidence::of_slot(&mut new, slot, report),
+        Some(slot) => evidence::of_slot(&mut new, slot, facts.extension, report),
         // The witness outlives a slot that another operation took (F-2).
         None => {
             new.classification =

@@ -12,7 +12,7 @@ pub(crate) fn step(report: &Report) -> &'static str {
             "every replica serves the new table; the old table is not renamed or dropped yet"
         }
         Some(Phase::RetireDispatching | Phase::RetirePending) => {
-            "every replica serves the new table; the old table is being renamed before its drop"
+            "every replica serves the new table; the old table is being renamed"
         }
         Some(Phase::DropDispatching | Phase::DropPending) => {
             "every replica serves the new table; the old table is being dropped"

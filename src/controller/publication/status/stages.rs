@@ -279,6 +279,14 @@ fn was_sent(record: &Record, facts: &Facts<'_>) -> bool {
 }
 
 fn cleaned_up(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>) {
+    if let Some(name) = record.kept_as(facts.extension) {
+        return c.set(
+            ConditionType::CleanedUp,
+            true,
+            Word::Retained,
+            &format!("the old table is kept as {name}"),
+        );
+    }
     let by_verdict = record.payload.verdicts.iter().any(|v| v.decision == "Committed");
     let (is, reason, text): (bool, Reason, &str) = match record.phase {
         Phase::Completed if by_verdict => (

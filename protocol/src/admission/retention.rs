@@ -1,0 +1,134 @@
+//! what the target's retained generations demand of a publication or a rollback.
+
+use crate::observation::generation::{GenerationIdentity, TableFact};
+use crate::observation::inventory::Inventory;
+use crate::observation::members::MembersAnswer;
+use crate::record::{Retained, Retention};
+use crate::types::canonical::Digest;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::{Names, ServerUuid};
+use crate::types::limits::RETAINED_MAX;
+use crate::types::remedies;
+use crate::types::rule::Rule;
+
+/// How long a rollback keeps the table that it replaces, unless it is told otherwise.
+const ROLLBACK_SECONDS: u64 = 86_400;
+
+impl Retention {
+    /// What a publication asks for. Zero seconds mean that the old table is dropped, but a rollback always keeps it.
+    pub fn asked(seconds: Option<u64>, restores: Option<Digest>) -> Self {
+        let seconds = seconds.filter(|seconds| *seconds > 0).or(restores.map(|_| ROLLBACK_SECONDS));
+        Self { seconds, restores, moves: None }
+    }
+}
+
+/// The generation that a rollback restores; none for another publication.
+///
+/// # Errors
+/// The finding that keeps the operation from taking the record. `GENERATION_NOT_RETAINED` is final.
+pub(crate) fn restored<'a>(
+    names: &Names,
+    asked: &Retention,
+    generations: &'a [Retained],
+) -> Result<Option<&'a Retained>, Finding> {
+    let find = |operation: Digest| {
+        generations
+            .iter()
+            .find(|kept| kept.operation == operation)
+            .ok_or_else(|| not_retained(names, operation))
+    };
+    let wanted = asked.restores.map(find).transpose()?;
+    if generations.iter().any(|kept| kept.name == names.candidate && Some(kept) != wanted) {
+        let message = format!(
+            "candidate: {} is a retained generation that a rollback has renamed; choose another name",
+            names.candidate
+        );
+        return Err(Rule::R6.blocks(ErrorCode::CandidateNameSpent, message));
+    }
+    match generations {
+        [oldest, ..] if generations.len() > RETAINED_MAX => {
+            let message = format!(
+                "the target retains {} generations; waiting for the operator to drop the oldest, {}",
+                generations.len(),
+                oldest.name
+            );
+            Err(Rule::R5.waits(ErrorCode::AuthorityConflict, message).remedied(remedies::EXPIRY_FIRST))
+        }
+        _ => Ok(wanted),
+    }
+}
+
+fn not_retained(names: &Names, operation: Digest) -> Finding {
+    let message = format!(
+        "restore.operationId: {} does not retain the table that operation {} replaced; it has expired, was restored, or was never kept",
+        names.target,
+        operation.short()
+    );
+    Rule::R6.blocks(ErrorCode::GenerationNotRetained, message)
+}
+
+/// What one member has under the name of a retained generation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Holding<'a> {
+    Generation(&'a GenerationIdentity),
+    Nothing,
+    AnotherTable,
+}
+
+/// `recorded` is the inventory that the generation's identities follow. None: the member did not speak of the name.
+pub(crate) fn holding<'a>(
+    kept: &Retained,
+    recorded: &Inventory,
+    server: &ServerUuid,
+    answer: &'a MembersAnswer,
+) -> Option<Holding<'a>> {
+    let at = recorded.members.iter().position(|member| member.server_uuid == *server);
+    let identity = at.and_then(|at| kept.identities.get(at)?.as_ref());
+    let member = answer.members.iter().find(|member| member.server_uuid == *server)?;
+    Some(match member.tables.get(&kept.name)? {
+        TableFact::Absent => Holding::Nothing,
+        TableFact::Generation { identity: found, .. } if kept.is(identity, found) => {
+            Holding::Generation(found)
+        }
+        _ => Holding::AnotherTable,
+    })
+}
+
+/// a rollback publishes the recorded generation and nothing else. G-3: no candidate lies below the Keeper path of a
+/// generation, because dropping that would delete it.
+pub(crate) fn judge_candidate(
+    names: &Names,
+    generations: &[Retained],
+    (recorded, now): (&Inventory, &Inventory),
+    answer: &MembersAnswer,
+) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    if let Some(kept) = generations.iter().find(|kept| kept.name == names.candidate) {
+        for member in &now.members {
+            let found = match holding(kept, recorded, &member.server_uuid, answer) {
+                Some(Holding::Nothing) => "is missing",
+                Some(Holding::AnotherTable) => "is not the table that was retained",
+                Some(Holding::Generation(_)) | None => continue,
+            };
+            let message = format!("restore.operationId: {} {found} on {}", kept.name, now.name_of(member));
+            findings.push(Rule::R6.blocks(ErrorCode::GenerationNotRetained, message));
+        }
+    }
+    let candidates = || answer.members.iter().filter_map(|m| m.tables.get(&names.candidate)?.identity());
+    if let Some(kept) = generations.iter().find(|kept| candidates().any(|table| is_below(table, kept))) {
+        let message = format!(
+            "candidate: its replication path is below that of {}, and would be deleted from Keeper when that table expires",
+            kept.name
+        );
+        findings.push(Rule::G3.blocks(ErrorCode::CandidateInvalid, message).remedied(remedies::PATH_BELOW));
+    }
+    findings
+}
+
+pub(crate) fn is_below(table: &GenerationIdentity, kept: &Retained) -> bool {
+    let mut paths = kept.identities.iter().flatten().map(|identity| &identity.zookeeper_path);
+    paths.any(|path| {
+        !path.is_empty() && table.zookeeper_path.strip_prefix(path).is_some_and(|rest| rest.starts_with('/'))
+    })
+}

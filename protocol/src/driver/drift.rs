@@ -1,0 +1,86 @@
+//! compares a published target with its record. Nothing is changed.
+
+use crate::observation::generation::{GenerationIdentity, TableFact};
+use crate::record::{Ending, Extension, Record};
+use crate::types::canonical::Digest;
+use crate::types::identity::ServerUuid;
+use std::collections::BTreeMap;
+
+/// What the last completed publication made of a target.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Published {
+    /// Its database.
+    pub database: String,
+    /// Its name.
+    pub target: String,
+    /// The first member's table.
+    digest: Digest,
+    /// Each member's table. Empty when a later operation found the target changed, so that only the digest is known.
+    tables: BTreeMap<ServerUuid, GenerationIdentity>,
+}
+
+/// How a member's table differs from the published one, worst first.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr, strum::VariantArray,
+)]
+#[non_exhaustive]
+pub enum Difference {
+    /// The member has no table of this name, or hides it from the operator's user.
+    Missing,
+    /// Another table has the name.
+    Replaced,
+    /// The table's columns, keys or settings have changed.
+    Altered,
+    /// The table is not the published one, and the record no longer says in what.
+    Changed,
+}
+
+impl Published {
+    /// None while an operation holds the record, and if nothing was ever published.
+    pub fn of(record: &Record, extension: &Extension) -> Option<Self> {
+        let payload = &record.payload;
+        if !record.phase.is_final() {
+            return None;
+        }
+        let history = record.recent_with_self(0);
+        let digest = history.iter().rev().find(|recent| recent.ending == Ending::Completed)?.desired;
+        // The operation bound the live table on one side or the other, unless that had changed before.
+        let bound = extension.tables(payload).into_iter().map(|tables| {
+            if payload.desired.digest() == digest {
+                Some(tables.desired)
+            } else {
+                tables
+                    .predecessor
+                    .filter(|_| payload.predecessor.as_ref().is_some_and(|old| old.digest() == digest))
+            }
+        });
+        let members = payload.inventory.members.iter().map(|member| member.server_uuid.clone());
+        let tables = members.zip(bound).filter_map(|(server, table)| Some((server, table?))).collect();
+        let names = &payload.names;
+        Some(Self { database: names.database.clone(), target: names.target.clone(), digest, tables })
+    }
+
+    /// The members that differ. `found` has what every member of the cluster has under the target's name.
+    pub fn differences(&self, found: &[(ServerUuid, TableFact)]) -> Vec<(ServerUuid, Difference)> {
+        let restored =
+            found.iter().any(|(_, fact)| fact.identity().is_some_and(|t| t.digest() == self.digest));
+        let difference = |server: &ServerUuid, fact: &TableFact| match (fact, self.tables.get(server)) {
+            (TableFact::Absent, _) => Some(Difference::Missing),
+            (TableFact::Other(_), _) => Some(Difference::Replaced),
+            _ if self.tables.is_empty() => (!restored).then_some(Difference::Changed),
+            (TableFact::Generation { identity, .. }, Some(published)) if identity == published => None,
+            (TableFact::Generation { identity, .. }, Some(published)) if identity.same_table(published) => {
+                Some(Difference::Altered)
+            }
+            (TableFact::Generation { identity, .. }, None) if self.is_replicated_by(identity) => None,
+            (TableFact::Generation { .. }, _) => Some(Difference::Replaced),
+        };
+        found.iter().filter_map(|(server, fact)| Some((server.clone(), difference(server, fact)?))).collect()
+    }
+
+    /// A member that joined after the publication has its own UUID for the same Keeper path.
+    fn is_replicated_by(&self, table: &GenerationIdentity) -> bool {
+        self.tables.values().any(|published| published.replicates_with(table))
+    }
+}

@@ -1,0 +1,206 @@
+//! the record with which a move takes the slot, and what must hold before it does.
+
+use crate::admission::retention::{Holding, holding, is_below};
+use crate::authority::Now;
+use crate::driver::intent::{Intent, invariant};
+use crate::observation::database::is_replicated;
+use crate::observation::generation::{GenerationIdentity, TableFact};
+use crate::observation::inventory::{Inventory, Member};
+use crate::observation::members::MembersAnswer;
+use crate::record::{Destination, Extension, MemberTables, Move, Payload, Record, Retained, Retention, Slot};
+use crate::strategy;
+use crate::strategy::exchange::classify::Classification;
+use crate::types::canonical::Canonical;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::{FenceToken, Names, Random, RowExpectation};
+use crate::types::limits::{FENCED_NAMES_MAX, RETAINED_MAX};
+use crate::types::phase::{Actor, Phase, edge};
+use crate::types::remedies;
+use crate::types::rule::Rule;
+
+/// A move that is about to take the slot.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct PlannedMove {
+    /// The record that it replaces.
+    pub(crate) over: Slot,
+    pub(crate) generation: Retained,
+    pub(crate) to: Destination,
+}
+
+impl PlannedMove {
+    /// The names that every member is asked about.
+    pub(crate) fn names(&self) -> Vec<String> {
+        let mut names = vec![self.over.record.payload.names.target.clone(), self.generation.name.clone()];
+        if let Destination::Candidate(name) = &self.to {
+            names.push(name.clone());
+        }
+        names
+    }
+
+    /// The move's first record. It is COMPLETED at once if no member has the generation any more.
+    ///
+    /// Whatever would keep the move from finishing is found here, before it holds up publications.
+    pub(crate) fn record(
+        &self,
+        (intent, inherited): (&Intent, &Extension),
+        inventory: Inventory,
+        answer: &MembersAnswer,
+        (now, random): (Now, &Random),
+    ) -> Result<(Record, Extension), Finding> {
+        let Slot { record: last, version } = &self.over;
+        edge(Actor::Taker, last.phase, Phase::Prepared).ok_or_else(invariant)?;
+        let fenced = last.fences();
+        if fenced.len() >= FENCED_NAMES_MAX {
+            let message = format!(
+                "the Keeper record has {} fenced names; clear them with NameCleared verdicts",
+                fenced.len()
+            );
+            return Err(Rule::C9.blocks(ErrorCode::FenceLimit, message));
+        }
+        let found = self.found(&inventory, answer)?;
+        let exists = found.is_some();
+        // P-6: a statement for the one engine must not reach a database with the other.
+        if exists && is_replicated(answer) != inherited.database.is_some() {
+            let message = format!(
+                "{} is kept, because its database has another engine now; drop it yourself",
+                self.generation.name
+            );
+            return Err(Rule::R5.blocks(ErrorCode::UnsafeCleanupIdentity, message));
+        }
+        let recorded = self.generation.identities.iter().flatten().next().unwrap_or(&last.payload.desired);
+        let old = found.unwrap_or_else(|| vec![recorded.clone(); inventory.members.len()]);
+        let live = self.live(&inventory, answer, exists)?.unwrap_or_else(|| old.clone());
+        let tables = old
+            .into_iter()
+            .zip(live)
+            .map(|(old, live)| MemberTables { predecessor: Some(old), desired: live });
+        let tables: Vec<MemberTables> = tables.collect();
+
+        let to = if exists { self.to.clone() } else { Destination::Dropped };
+        let mut retained = last.generations(inherited);
+        retained.retain(|kept| to != Destination::Dropped || kept.operation != self.generation.operation);
+        if retained.len() > RETAINED_MAX {
+            return Err(invariant());
+        }
+        let moves = Some(Move { generation: self.generation.operation, to });
+        let retention = Retention { moves, ..Retention::default() };
+        let database = inherited.database.clone();
+        let mut extension = Extension { retained, retention, database, ..Extension::default() };
+        extension.realign(&last.payload.inventory, &inventory);
+        let operation =
+            Canonical::new("move/v1").bytes(last.key().bytes()).number(*version).bytes(&random.0).digest();
+        let mut record = Record {
+            operation,
+            fence: FenceToken::draw(random),
+            phase: if exists { Phase::Committed } else { Phase::Completed },
+            epoch: 0,
+            payload: Payload {
+                owner: intent.owner.clone(),
+                names: Names { candidate: self.generation.name.clone(), ..last.payload.names.clone() },
+                rows: RowExpectation::Between { min: 0, max: None },
+                row_count: 0,
+                plan_digest: operation,
+                inventory_digest: inventory.digest(),
+                inventory,
+                dispatches: Vec::new(),
+                fenced,
+                recent: last.recent_with_self(*version),
+                verdicts: Vec::new(),
+                earlier_verdicts: last.settled_verdicts(),
+                prepared_ms: now.wall_ms,
+                updated_ms: now.wall_ms,
+                error: None,
+                receipt: None,
+                ..last.payload.clone()
+            },
+        };
+        extension.bind(&mut record.payload, tables);
+        if exists && self.to == Destination::Dropped {
+            // N-4.
+            let unfit = strategy::of(&record).cleanup_findings(&record, Classification::Cleanup, answer);
+            unfit.into_iter().next().map_or(Ok(()), Err)?;
+        }
+        Ok((record, extension))
+    }
+
+    /// The generation's identity on each member, as it is printed now. None if no member has it.
+    fn found(
+        &self,
+        inventory: &Inventory,
+        answer: &MembersAnswer,
+    ) -> Result<Option<Vec<GenerationIdentity>>, Finding> {
+        let (kept, recorded) = (&self.generation, &self.over.record.payload.inventory);
+        let (mut found, mut foreign) = (Vec::new(), None);
+        for member in &inventory.members {
+            let name = inventory.name_of(member);
+            let silent = || {
+                let message = format!("{name} returned no information about table {}", kept.name);
+                Rule::B2.waits(ErrorCode::EndpointUnavailable, message)
+            };
+            let holds = holding(kept, recorded, &member.server_uuid, answer).ok_or_else(silent)?;
+            found.push(if let Holding::Generation(identity) = holds { Some(identity) } else { None });
+            if let Destination::Candidate(new) = &self.to
+                && fact(answer, member, new) != Some(&TableFact::Absent)
+            {
+                let message = format!(
+                    "candidate: {new} exists on {name}; a rollback needs a name that no table has, so choose another"
+                );
+                return Err(Rule::R6
+                    .blocks(ErrorCode::CandidateInvalid, message)
+                    .remedied(remedies::FRESH_NAME));
+            }
+            if holds == Holding::AnotherTable {
+                foreign = Some(name);
+            }
+        }
+        let Some(any) = found.iter().flatten().next().copied() else { return Ok(None) };
+        if let Some(member) = foreign {
+            let message =
+                format!("{} on {member} is not the table that was retained; rename it there", kept.name);
+            return Err(Rule::R5.blocks(ErrorCode::UnsafeCleanupIdentity, message));
+        }
+        // A member without the table is bound to another member's identity, and counts as cleaned.
+        Ok(Some(found.into_iter().map(|identity| identity.unwrap_or(any).clone()).collect()))
+    }
+
+    /// The target on each member. Only a move that drops nothing can do without one (G-2).
+    fn live(
+        &self,
+        inventory: &Inventory,
+        answer: &MembersAnswer,
+        exists: bool,
+    ) -> Result<Option<Vec<GenerationIdentity>>, Finding> {
+        let (target, kept) = (&self.over.record.payload.names.target, &self.generation);
+        let drops = exists && self.to == Destination::Dropped;
+        let mut live = Vec::new();
+        for member in &inventory.members {
+            let identity = fact(answer, member, target).and_then(TableFact::identity);
+            let why = match identity {
+                None => "is missing or is not a MergeTree table",
+                Some(table) if kept.identities.iter().flatten().any(|old| old.same_table(table)) => {
+                    "is that same table"
+                }
+                Some(table) if is_below(table, kept) => "has a replication path below that table's",
+                Some(table) => {
+                    live.push(table.clone());
+                    continue;
+                }
+            };
+            if !drops {
+                return Ok(None);
+            }
+            let message = format!(
+                "{} is kept, because on {} the target {target} {why}",
+                kept.name,
+                inventory.name_of(member)
+            );
+            return Err(Rule::R5.blocks(ErrorCode::UnsafeCleanupIdentity, message));
+        }
+        Ok(Some(live))
+    }
+}
+
+fn fact<'a>(answer: &'a MembersAnswer, member: &Member, name: &str) -> Option<&'a TableFact> {
+    answer.members.iter().find(|its| its.server_uuid == member.server_uuid)?.tables.get(name)
+}

@@ -1,0 +1,237 @@
+//! the steps of a pass that concern retained generations: a rollback, an expiry, and the moves that both make.
+//!
+//! A rollback is admitted twice. The first admission looks at the retired name and ends in a move to the candidate name. The
+//! second is that of any publication.
+
+use super::review::held_by;
+use super::{After, Call, Driver, End, Next, Requeue, State, Tick};
+use crate::admission::{inventory, retention};
+use crate::authority::PendingCas;
+use crate::authority::control_table::bound_to;
+use crate::driver::chores::{Chore, Upkeep};
+use crate::driver::moves::PlannedMove;
+use crate::observation::members::{MembersAnswer, Scope};
+use crate::record::{Destination, Record, Retained, Slot};
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::limits::STALLED_REOBSERVE_MS;
+use crate::types::phase::Phase;
+
+/// What a pass remembers about moves.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(super) struct Moves {
+    /// The pass serves no publication, and does what is due.
+    upkeep: Option<Upkeep>,
+    /// A rollback's candidate name, while the intent has the generation's present name in its place.
+    candidate: Option<String>,
+    /// Verified writes of moves. They are not phases of the publication.
+    pub(super) written: usize,
+}
+
+impl Driver {
+    pub(crate) fn with_upkeep(mut self, upkeep: Upkeep) -> Self {
+        self.moves.upkeep = Some(upkeep);
+        self
+    }
+
+    pub(crate) fn move_writes(&self) -> usize {
+        self.moves.written
+    }
+
+    /// Whether the pass goes on with this record: its own, or the move that it has been working on.
+    pub(super) fn follows(&self, record: &Record) -> bool {
+        let seen = self.seen_slot.as_ref().map(|slot| &slot.record);
+        record.operation == self.intent.operation
+            || seen.is_some_and(|seen| seen.is_move() && seen.operation == record.operation)
+    }
+
+    /// A move that comes before anything else in this pass.
+    pub(super) fn first_move(
+        &mut self,
+        slot: Option<&Slot>,
+        missing: Option<&Finding>,
+        tick: &Tick,
+    ) -> Option<Next> {
+        if self.moves.upkeep.is_some() {
+            return Some(self.keep_up(slot, missing, None, tick));
+        }
+        let (slot, restores) = slot.zip(self.terms.retention.restores)?;
+        if !slot.record.phase.is_final() {
+            let moved = self.extension.retention.moves.as_ref()?;
+            let own = moved.generation == restores && moved.to != Destination::Dropped;
+            return own.then(|| self.observe(slot.clone(), tick));
+        }
+        let superseded =
+            self.intent.check_slot(Some(slot)).is_err_and(|why| why.code == ErrorCode::Superseded);
+        let gives_up = self.gives_up() || superseded;
+        let ended = slot.record.operation == self.intent.operation && slot.record.phase != Phase::Released;
+        let staged =
+            self.staged(slot).filter(|_| gives_up && !ended && missing.is_none() && !self.is_held(tick))?;
+        Some(self.plan_move(slot.clone(), staged, Destination::Retired))
+    }
+
+    /// the generation that has this rollback's candidate name, if a move could take it now.
+    pub(super) fn staged(&self, slot: &Slot) -> Option<Retained> {
+        let generations = slot.record.generations(&self.extension);
+        let wanted = retention::restored(&self.intent.names, &self.terms.retention, &generations).ok()??;
+        (wanted.name == self.intent.names.candidate).then(|| wanted.clone())
+    }
+
+    pub(super) fn gives_up(&self) -> bool {
+        self.intent.deleted || self.intent.deadline_passed
+    }
+
+    fn is_held(&self, tick: &Tick) -> bool {
+        self.intent.suspended || self.intent.denied.is_some() || tick.stopping
+    }
+
+    /// C-11, in a pass that serves no publication.
+    pub(super) fn upkeep_asked_owner(
+        &mut self,
+        slot: &Slot,
+        gone: Option<bool>,
+        tick: &Tick,
+    ) -> Option<Next> {
+        self.moves.upkeep.is_some().then(|| self.keep_up(Some(slot), None, Some(gone == Some(true)), tick))
+    }
+
+    /// `owner_gone` is none until the owner of a PREPARED slot has been asked for.
+    fn keep_up(
+        &mut self,
+        slot: Option<&Slot>,
+        missing: Option<&Finding>,
+        owner_gone: Option<bool>,
+        tick: &Tick,
+    ) -> Next {
+        let next = slot.zip(self.moves.upkeep.as_ref());
+        let next =
+            next.and_then(|(slot, upkeep)| Some((slot, upkeep.next_chore(&slot.record, &self.extension)?)));
+        let Some((slot, (due_ms, chore))) = next else {
+            return self.finish(End::Succeeded, vec![], Requeue::Never);
+        };
+        if due_ms > tick.now.wall_ms {
+            return self.finish(End::Succeeded, vec![], Requeue::AfterMs(due_ms - tick.now.wall_ms));
+        }
+        let owner = &slot.record.payload.owner;
+        let may_be_orphaned =
+            slot.record.phase == Phase::Prepared && owner.kube_uid == self.intent.owner.kube_uid;
+        match (chore, missing) {
+            (Chore::Resume, _) => self.observe(slot.clone(), tick),
+            (_, Some(finding)) => self.give_up(finding.clone(), tick),
+            _ if may_be_orphaned && owner_gone.is_none() => {
+                self.state = State::AskingOwner(slot.clone());
+                Call::OwnerGone(owner.clone()).into()
+            }
+            _ if !slot.record.phase.is_final() && owner_gone != Some(true) => {
+                self.finish(End::Waiting, vec![held_by(slot)], Requeue::AfterMs(STALLED_REOBSERVE_MS))
+            }
+            _ if self.is_held(tick) => self.held_back(tick),
+            (Chore::Move(generation, to), None) => self.plan_move(slot.clone(), generation, to),
+        }
+    }
+
+    /// What the retained generations say against taking the slot, as the end of the pass.
+    pub(super) fn refused_by_generations(&mut self, slot: Option<&Slot>, tick: &Tick) -> Option<Next> {
+        let generations = self.generations(slot);
+        let finding = retention::restored(&self.intent.names, &self.terms.retention, &generations).err()?;
+        Some(match finding.code {
+            ErrorCode::GenerationNotRetained => self.finish(End::Failed, vec![finding], Requeue::Never),
+            _ => self.wait_outside(vec![finding], tick),
+        })
+    }
+
+    /// the admission that begins now looks at a rollback's table under the name that it has.
+    pub(super) fn admit_where_retained(&mut self, slot: Option<&Slot>) {
+        let generations = self.generations(slot);
+        if let Ok(Some(kept)) = retention::restored(&self.intent.names, &self.terms.retention, &generations)
+            && kept.name != self.intent.names.candidate
+        {
+            self.moves.candidate =
+                Some(std::mem::replace(&mut self.intent.names.candidate, kept.name.clone()));
+        }
+    }
+
+    pub(super) fn judge_generations(&self, slot: Option<&Slot>, answer: &MembersAnswer) -> Vec<Finding> {
+        let names = &self.intent.names;
+        let generations = self.generations(slot);
+        let Some(slot) = slot.filter(|_| !generations.is_empty()) else { return Vec::new() };
+        // Admission reports members that do not agree on who they are.
+        let Ok(now) = inventory(&names.cluster, self.intent.declared_internal_replication, answer) else {
+            return Vec::new();
+        };
+        retention::judge_candidate(names, &generations, (&slot.record.payload.inventory, &now), answer)
+    }
+
+    /// after the first admission of a rollback, the move to its candidate name.
+    pub(super) fn stage(&mut self, slot: Option<&Slot>) -> Option<Next> {
+        let candidate = self.moves.candidate.take()?;
+        let name = std::mem::replace(&mut self.intent.names.candidate, candidate.clone());
+        let generation = self.generations(slot).into_iter().find(|kept| kept.name == name);
+        Some(match slot.zip(generation) {
+            Some((slot, kept)) => self.plan_move(slot.clone(), kept, Destination::Candidate(candidate)),
+            None => self.halt(),
+        })
+    }
+
+    fn generations(&self, slot: Option<&Slot>) -> Vec<Retained> {
+        slot.map(|slot| slot.record.generations(&self.extension)).unwrap_or_default()
+    }
+
+    fn plan_move(&mut self, over: Slot, generation: Retained, to: Destination) -> Next {
+        let planned = PlannedMove { over, generation, to };
+        let mut ask = self.ask(Scope::Each, planned.names());
+        ask.health_of = Some(self.intent.names.target.clone());
+        self.state = State::Moving(Box::new(planned));
+        Call::Members(ask).into()
+    }
+
+    /// Takes the slot for a move, by a CAS over the version that listed the generation.
+    pub(super) fn begin_move(&mut self, planned: &PlannedMove, answer: &MembersAnswer, tick: &Tick) -> Next {
+        let intent = &self.intent;
+        let first =
+            inventory(&intent.names.cluster, intent.declared_internal_replication, answer).and_then(|now| {
+                bound_to(&now, &self.facades)?;
+                planned.record((intent, &self.extension), now, answer, (tick.now, &tick.random))
+            });
+        let (record, extension) = match first {
+            Ok(first) => first,
+            Err(finding) if finding.code == ErrorCode::InternalInvariant => return self.halt(),
+            Err(finding) => return self.give_up(finding, tick),
+        };
+        let Some(server) = self.server.clone() else { return self.halt() };
+        let (cas, mutation) =
+            PendingCas::swap(&planned.over, record, extension, None, server.clone(), tick.now);
+        self.state = State::Swapping(cas, After::Moving);
+        Call::Mutate(server, mutation).into()
+    }
+
+    /// The move has ended, so the pass starts over.
+    pub(super) fn moved(&mut self) -> Next {
+        self.forget_move();
+        self.seen_slot = None;
+        self.read_slot(State::ReadingSlot)
+    }
+
+    /// A report says nothing of a move's replicas: they would pass for those of the publication. Its findings name the move.
+    pub(super) fn told_of_move(&mut self, mut findings: Vec<Finding>) -> Vec<Finding> {
+        let record = self.seen_slot.as_ref().map(|slot| &slot.record).filter(|record| record.is_move());
+        let Some(record) = record.filter(|_| self.class.is_some()) else { return findings };
+        let verb = match self.extension.retention.destination() {
+            Destination::Dropped => "dropping",
+            _ => "renaming",
+        };
+        let what =
+            format!("{verb} {} (operation {})", record.payload.names.candidate, record.operation.short());
+        for finding in &mut findings {
+            finding.message = format!("{what}: {}", finding.message);
+        }
+        self.forget_move();
+        findings
+    }
+
+    fn forget_move(&mut self) {
+        (self.class, self.evidence, self.stuck, self.looked_at_version) = (None, None, None, None);
+        self.states.clear();
+        self.queues.clear();
+    }
+}

@@ -1,0 +1,190 @@
+//! what a record says about replaced generations that are kept.
+//!
+//! A retained generation changes its name, or is dropped, only in a *move*. That is an operation of its own, which takes the
+//! record in phase COMMITTED and publishes nothing. Its old table is the generation, and its candidate name is the name that the
+//! generation has. The cleanup of section G does the rest.
+
+use super::{Ending, Extension, Record, RecordError, Retained};
+use crate::observation::generation::GenerationIdentity;
+use crate::types::canonical::Digest;
+use crate::types::identity::{Action, Names, RETIRED_INFIX};
+use crate::types::phase::Phase;
+use serde::{Deserialize, Serialize};
+
+/// What one operation does about retained generations. The default is a publication that drops the old table.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Retention {
+    /// How long the old table is kept.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seconds: Option<u64>,
+    /// the candidate is the generation that this operation replaced.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restores: Option<Digest>,
+    /// The operation is a move.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub moves: Option<Move>,
+}
+
+/// Which generation a move is about, and where it takes it.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Move {
+    /// The operation that replaced the generation.
+    pub generation: Digest,
+    /// Where it goes.
+    pub to: Destination,
+}
+
+/// Where the cleanup takes the old table.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub enum Destination {
+    /// It is dropped.
+    Dropped,
+    /// It stays under a fresh retired name.
+    Retired,
+    /// it gets the candidate name of a rollback.
+    Candidate(String),
+}
+
+impl Retention {
+    pub(crate) fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Where this operation's cleanup takes the old table.
+    pub fn destination(&self) -> Destination {
+        match (&self.moves, self.seconds) {
+            (Some(moved), _) => moved.to.clone(),
+            (None, Some(_)) => Destination::Retired,
+            (None, None) => Destination::Dropped,
+        }
+    }
+}
+
+impl Extension {
+    /// Whether the target retains a generation, or may when this operation has ended.
+    pub fn retains(&self) -> bool {
+        !self.retained.is_empty() || !self.retention.is_default()
+    }
+}
+
+impl Retained {
+    /// Whether `found` is this generation, on a member that had `recorded`. The printed definition may have changed since.
+    ///
+    /// A member that joined later has no recorded identity. Its table counts if it replicates one of the others.
+    pub(crate) fn is(&self, recorded: Option<&GenerationIdentity>, found: &GenerationIdentity) -> bool {
+        let replicates = |other: &GenerationIdentity| other.replicates_with(found);
+        recorded.is_some_and(|recorded| recorded.same_table(found))
+            || (recorded.is_none() && self.identities.iter().flatten().any(replicates))
+    }
+
+    /// a rollback has given it a candidate name, and has not published it.
+    pub(crate) fn is_staged(&self, target: &str) -> bool {
+        !is_retired_name(target, &self.name)
+    }
+}
+
+impl Record {
+    /// Whether the operation expires or renames a retained generation instead of publishing a table.
+    pub fn is_move(&self) -> bool {
+        match self.payload.dispatches.first() {
+            Some(first) => first.action != Action::Publish,
+            None => self.phase.is_cleanup() || matches!(self.phase, Phase::Completed | Phase::Abandoned),
+        }
+    }
+
+    /// A move that began while the target was missing binds the moved generation in its place, and asks nothing of the target.
+    pub(crate) fn ignores_target(&self) -> bool {
+        self.is_move() && self.payload.predecessor.as_ref() == Some(&self.payload.desired)
+    }
+
+    /// The name under which this completed operation left its old table.
+    pub fn kept_as(&self, extension: &Extension) -> Option<&str> {
+        let by_verdict = self.payload.verdicts.iter().any(|note| note.decision == "Committed");
+        let keeps = extension.retention.destination() != Destination::Dropped;
+        self.last_dispatch()
+            .filter(|last| {
+                self.phase == Phase::Completed && keeps && !by_verdict && last.action == Action::Retire
+            })
+            .and_then(|last| last.to.as_deref())
+    }
+
+    /// The generations that the target retains, oldest first: those that this operation inherited, and its own once it has
+    /// ended. Its own can be the fifth. The next operation is then the expiry of the first.
+    pub fn generations(&self, extension: &Extension) -> Vec<Retained> {
+        let Retention { seconds, restores, moves } = &extension.retention;
+        let mut all = extension.retained.clone();
+        let name = self.kept_as(extension).map(str::to_owned);
+        if let Some(moved) = moves.as_ref().filter(|_| self.phase.is_final()) {
+            all.retain(|kept| kept.operation != moved.generation || name.is_some());
+            if let Some((kept, name)) = all.iter_mut().find(|k| k.operation == moved.generation).zip(name) {
+                kept.name = name;
+            }
+        } else if self.phase == Phase::Completed {
+            all.retain(|kept| Some(kept.operation) != *restores);
+            let retired_ms = self.last_dispatch().map_or(0, |last| last.at_ms);
+            all.extend(name.zip(*seconds).map(|(name, seconds)| Retained {
+                operation: self.operation,
+                name,
+                until_ms: retired_ms.saturating_add(seconds.saturating_mul(1_000)),
+                identities: extension.tables(&self.payload).into_iter().map(|t| t.predecessor).collect(),
+            }));
+        }
+        all
+    }
+
+    /// How later operations remember this one. A move counts only if it took a rollback's candidate name away, which spends it.
+    pub(super) fn ending(&self) -> Option<Ending> {
+        let names = &self.payload.names;
+        match self.phase {
+            _ if self.is_move() => {
+                (!is_retired_name(&names.target, &names.candidate)).then_some(Ending::Abandoned)
+            }
+            Phase::Completed => Some(Ending::Completed),
+            Phase::Abandoned => Some(Ending::Abandoned),
+            _ => Some(Ending::Released),
+        }
+    }
+
+    /// C-9: the extension must fit the record, and must never give a DROP or a RENAME another table's name.
+    pub(super) fn check_retention(&self, extension: &Extension) -> Result<(), RecordError> {
+        let names = &self.payload.names;
+        let Retention { seconds, restores, moves } = &extension.retention;
+        let destination = extension.retention.destination();
+        let fits = |dispatch: &super::Dispatch| match (dispatch.action, &dispatch.to, &destination) {
+            (Action::Drop, _, destination) => *destination == Destination::Dropped,
+            (Action::Retire, Some(to), Destination::Candidate(name)) => to == name,
+            (Action::Retire, Some(to), _) => is_retired_name(&names.target, to),
+            _ => true,
+        };
+        let staged = match &destination {
+            Destination::Candidate(name) => is_candidate_name(names, name),
+            _ => true,
+        };
+        let valid = self.is_move() == moves.is_some()
+            && (moves.is_none()
+                || (seconds.is_none() && restores.is_none() && self.payload.predecessor.is_some()))
+            && staged
+            && self.payload.dispatches.iter().all(fits)
+            && extension.retained.iter().all(|kept| is_generation_name(names, &kept.name));
+        if valid { Ok(()) } else { Err(RecordError::Malformed("retention")) }
+    }
+}
+
+pub(super) fn is_retired_name(target: &str, name: &str) -> bool {
+    name.strip_prefix(target).is_some_and(|rest| rest.starts_with(RETIRED_INFIX))
+}
+
+pub(super) fn is_candidate_name(names: &Names, name: &str) -> bool {
+    Names::new(&names.cluster, &names.database, &names.target, name).is_ok()
+}
+
+/// Whether a retained generation of this target can have the name.
+pub(super) fn is_generation_name(names: &Names, name: &str) -> bool {
+    is_retired_name(&names.target, name) || is_candidate_name(names, name)
+}

@@ -1,0 +1,393 @@
+//! retained generations, their expiry, rollbacks and drift, over the real driver.
+
+use crate::support::build::{self, ALIEN, CANDIDATE, NEW, OLD, TARGET};
+use crate::support::ports::Worker;
+use crate::support::world::{Fault, Inner, Watch, World};
+use futures::executor::block_on;
+use publication_protocol::adjudicate::SlotName;
+use publication_protocol::admission::Terms;
+use publication_protocol::authority::Mutation;
+use publication_protocol::canonical::Digest;
+use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::drift::{Difference, Published};
+use publication_protocol::driver::upkeep::{self, Upkeep};
+use publication_protocol::driver::{End, ObjectState, Report, Requeue, Tracker};
+use publication_protocol::generation::TableFact;
+use publication_protocol::identity::Names;
+use publication_protocol::intent::Intent;
+use publication_protocol::phase::Phase;
+use publication_protocol::publisher::{Ports, Request, reconcile};
+use publication_protocol::receipt::{Scene, of_extended, verify_extended};
+use publication_protocol::record::{Extension, Record, Retention, VersionedRow};
+use publication_protocol::sqltext::{Ddl, Statement};
+
+const DAY_MS: u64 = 86_400_000;
+const BACK: &str = "t__pub_back";
+
+/// The world's own judge knows one publication only. These tests read the tables themselves.
+struct Unjudged {
+    owners_gone: bool,
+}
+
+impl Watch for Unjudged {
+    fn fault(&mut self, _: u32, _: &'static str, _: usize) -> Option<Fault> {
+        None
+    }
+    fn gone(&self, _: &str) -> bool {
+        self.owners_gone
+    }
+    fn row(&mut self, _: &mut Inner, _: &VersionedRow) {}
+    fn acknowledged(&mut self, _: u32, _: &Mutation) {}
+    fn sent(&mut self, _: &mut Inner, _: &str) {}
+    fn queued(&mut self, _: &mut Inner, _: &str, _: &Statement) {}
+    fn runs(&mut self, _: &mut Inner, _: u32, _: &str, _: &Ddl) {}
+}
+
+fn world() -> World {
+    let world = World::new(2, true);
+    world.lock().watch = Some(Box::new(Unjudged { owners_gone: false }));
+    world
+}
+
+/// A world in which the first publication has retained `OLD` for a day.
+fn retaining() -> (World, Digest) {
+    let (world, intent) = (world(), build::intent());
+    assert_eq!(run(&world, &intent, &for_a_day()).end, End::Succeeded);
+    (world, intent.operation)
+}
+
+fn for_a_day() -> Retention {
+    Retention::asked(Some(86_400), None)
+}
+
+fn restoring(operation: Digest) -> Retention {
+    Retention::asked(None, Some(operation))
+}
+
+fn intent(candidate: &str) -> Intent {
+    build::intent_of(candidate, Names::new("c", "db", TARGET, candidate).expect("valid names"))
+}
+
+fn put(world: &World, name: &str, generation: u64) {
+    world.lock().members.iter_mut().for_each(|member| _ = member.tables.insert(name.to_owned(), generation));
+}
+
+/// One pass. Its receipt must hold.
+fn pass(world: &World, intent: &Intent, retention: &Retention, tracker: &mut Tracker) -> Report {
+    let worker = Worker { uid: intent.owner.uid.clone(), ..Worker::new(world) };
+    let intent = Intent { witnessed: world.lock().witnesses.get(&worker.uid).copied(), ..intent.clone() };
+    let ports =
+        Ports { control: &worker, catalog: &worker, ddl: &worker, owners: &worker, environment: &worker };
+    let mut terms = Terms::default();
+    terms.retention = retention.clone();
+    let request = Request { object: &ObjectState::default(), intent, terms, inputs_digest: String::new() };
+    let conclusion = block_on(reconcile(request, tracker, &ports, || None, |_| {}));
+    let now_ms = world.lock().now.wall_ms;
+    if let Some(scene) = Scene::of_report(&conclusion.report, "p/c".into(), "0", now_ms)
+        && conclusion.report.end == End::Succeeded
+    {
+        assert_eq!(verify_extended(&of_extended(scene, &conclusion.extension, None)), []);
+    }
+    conclusion.report
+}
+
+/// Passes and their pauses, until one does not wait.
+fn until_end(world: &World, mut pass: impl FnMut() -> Report) -> Report {
+    for _ in 0..20 {
+        let report = pass();
+        match (report.end, report.requeue) {
+            (End::Waiting, Requeue::AfterMs(ms)) => world.advance(ms),
+            (End::Waiting, _) => {}
+            _ => return report,
+        }
+    }
+    pass()
+}
+
+fn run(world: &World, intent: &Intent, retention: &Retention) -> Report {
+    let mut tracker = Tracker::default();
+    until_end(world, || pass(world, intent, retention, &mut tracker))
+}
+
+fn keep_up(world: &World, wanted: &[&str]) -> Report {
+    let worker = Worker::new(world);
+    let ports =
+        Ports { control: &worker, catalog: &worker, ddl: &worker, owners: &worker, environment: &worker };
+    let request = upkeep::Request {
+        slot: SlotName {
+            root: build::root(),
+            cluster: "c".into(),
+            database: "db".into(),
+            target: TARGET.into(),
+            declared_internal_replication: false,
+        },
+        owner: build::owner(),
+        deadlines: build::DEADLINES,
+        retry: false,
+        upkeep: Upkeep::new(wanted.iter().map(ToString::to_string).collect()),
+    };
+    let mut remembered = upkeep::Remembered::default();
+    until_end(world, || block_on(upkeep::pass(request.clone(), &mut remembered, &ports, || false)).report)
+}
+
+fn record(world: &World) -> (Record, Extension) {
+    Record::decode_extended(&world.lock().slot.last().expect("a record").row).expect("decodable")
+}
+
+fn listed(world: &World) -> Vec<String> {
+    let (record, extension) = record(world);
+    record.generations(&extension).into_iter().map(|kept| kept.name).collect()
+}
+
+/// Every member has the live generation and exactly these others, each under the name that the record lists.
+#[track_caller]
+fn assert_tables(world: &World, live: u64, retained: &[u64]) {
+    let names = listed(world);
+    assert_eq!(names.len(), retained.len(), "{names:?}");
+    let wanted = names.into_iter().zip(retained.iter().copied()).chain([(TARGET.to_owned(), live)]).collect();
+    for member in &world.lock().members {
+        assert_eq!(member.tables, wanted);
+    }
+}
+
+fn code(report: &Report) -> (End, Option<ErrorCode>) {
+    (report.end, report.findings.first().map(|finding| finding.code))
+}
+
+// proves: R-5
+#[test]
+fn a_retained_table_is_dropped_when_it_is_due_and_not_before() {
+    let (world, _) = retaining();
+    let Requeue::AfterMs(left) = keep_up(&world, &[]).requeue else { panic!("it is due one day") };
+    assert!((DAY_MS - 1_000..=DAY_MS).contains(&left), "{left}");
+    world.advance(DAY_MS - 1_000);
+    keep_up(&world, &[]);
+    assert_tables(&world, NEW, &[OLD]);
+    world.advance(1_000);
+    assert_eq!(keep_up(&world, &[]).requeue, Requeue::Never);
+    assert_tables(&world, NEW, &[]);
+    // The publication is still remembered, and the expiry is not taken for one.
+    assert_eq!(code(&run(&world, &build::intent(), &for_a_day())), (End::Succeeded, None));
+    assert_eq!(record(&world).0.recent_with_self(9).len(), 1);
+}
+
+// proves: R-5
+#[test]
+fn a_rename_that_fails_on_one_replica_ends_with_one_name_everywhere() {
+    let (world, intent, mut tracker) = (world(), build::intent(), Tracker::default());
+    world.lock().members[1].refuses.insert("retire", 241);
+    assert_eq!(pass(&world, &intent, &for_a_day(), &mut tracker).end, End::Waiting);
+    assert_eq!(world.at(CANDIDATE), [None, Some(OLD)]);
+    world.lock().members[1].refuses.clear();
+    assert_eq!(run(&world, &intent, &for_a_day()).end, End::Succeeded);
+    assert_tables(&world, NEW, &[OLD]);
+}
+
+// proves: R-5
+#[test]
+fn generations_are_inherited_and_the_fifth_pushes_out_the_first() {
+    let (world, _) = retaining();
+    for generation in 3..=6 {
+        let candidate = format!("t__pub_{generation}");
+        put(&world, &candidate, generation);
+        assert_eq!(run(&world, &intent(&candidate), &for_a_day()).end, End::Succeeded);
+    }
+    put(&world, "t__pub_7", 7);
+    let next = intent("t__pub_7");
+    let waits = pass(&world, &next, &Retention::default(), &mut Tracker::default());
+    assert_eq!(code(&waits), (End::Waiting, Some(ErrorCode::AuthorityConflict)));
+    keep_up(&world, &[]);
+    assert_eq!(run(&world, &next, &Retention::default()).end, End::Succeeded);
+    assert_tables(&world, 7, &[2, 3, 4, 5]);
+}
+
+// proves: R-5
+#[test]
+fn an_expiry_takes_no_slot_while_the_drop_would_be_unsafe() {
+    type Spoil = fn(&mut Inner, &str);
+    let spoils: [(Spoil, ErrorCode); 4] = [
+        (|w, name| _ = w.members[1].tables.insert(name.into(), ALIEN), ErrorCode::UnsafeCleanupIdentity),
+        (|w, _| _ = w.members[1].tables.remove(TARGET), ErrorCode::UnsafeCleanupIdentity),
+        (|w, _| w.members[1].readonly = true, ErrorCode::CleanupBlocked),
+        (|w, _| w.members[1].up = false, ErrorCode::EndpointUnavailable),
+    ];
+    for (spoil, wanted) in spoils {
+        let (world, operation) = retaining();
+        let name = listed(&world).remove(0);
+        spoil(&mut world.lock(), &name);
+        world.advance(DAY_MS);
+        assert_eq!(code(&keep_up(&world, &[])).1, Some(wanted));
+        assert_eq!((record(&world).0.operation, world.at(&name)[0]), (operation, Some(OLD)));
+    }
+}
+
+// proves: R-5
+#[test]
+fn a_table_that_somebody_removed_or_replaced_everywhere_is_only_forgotten() {
+    for replaced in [false, true] {
+        let (world, _) = retaining();
+        let name = listed(&world).remove(0);
+        world.lock().members.iter_mut().for_each(|member| member.tables.clear());
+        if replaced {
+            put(&world, &name, ALIEN);
+        }
+        world.advance(DAY_MS);
+        assert_eq!(keep_up(&world, &[]).requeue, Requeue::Never);
+        assert_eq!((listed(&world).len(), world.lock().queue.len()), (0, 2));
+    }
+}
+
+// proves: R-5
+#[test]
+fn a_server_upgrade_does_not_keep_a_table_from_expiring() {
+    let (world, _) = retaining();
+    put(&world, &listed(&world)[0], OLD + build::REPRINTED);
+    world.advance(DAY_MS);
+    keep_up(&world, &[]);
+    assert_tables(&world, NEW, &[]);
+}
+
+// proves: R-6
+#[test]
+fn a_rollback_and_its_rollback_copy_and_drop_nothing() {
+    let (world, first) = retaining();
+    let back = intent(BACK);
+    let report = run(&world, &back, &restoring(first));
+    assert_eq!(
+        report.passed,
+        [Phase::Prepared, Phase::Dispatching, Phase::RetireDispatching, Phase::Completed]
+    );
+    assert_tables(&world, OLD, &[NEW]);
+    let again = run(&world, &intent("t__pub_again"), &restoring(first));
+    assert_eq!(code(&again), (End::Failed, Some(ErrorCode::GenerationNotRetained)));
+    assert_eq!(run(&world, &intent("t__pub_forth"), &restoring(back.operation)).end, End::Succeeded);
+    assert_tables(&world, NEW, &[OLD]);
+    assert_eq!(world.entries("drop"), 0);
+}
+
+// proves: R-6
+#[test]
+fn a_rollback_needs_no_healthy_target_and_no_target_at_all() {
+    let (world, first) = retaining();
+    world.lock().members.iter_mut().for_each(|member| _ = member.tables.remove(TARGET));
+    assert_eq!(run(&world, &intent(BACK), &restoring(first)).end, End::Succeeded);
+    assert_tables(&world, OLD, &[]);
+}
+
+// proves: R-6
+#[test]
+fn a_rollback_moves_nothing_but_the_recorded_table_and_only_to_a_free_name() {
+    let (world, first) = retaining();
+    let name = listed(&world).remove(0);
+    put(&world, &name, ALIEN);
+    let report = run(&world, &intent(BACK), &restoring(first));
+    assert_eq!(code(&report), (End::Stalled, Some(ErrorCode::GenerationNotRetained)));
+    put(&world, &name, OLD);
+    put(&world, BACK, ALIEN);
+    let report = run(&world, &intent(BACK), &restoring(first));
+    assert_eq!(code(&report), (End::Stalled, Some(ErrorCode::CandidateInvalid)));
+    let report = run(&world, &intent(CANDIDATE), &restoring(first));
+    assert_eq!(code(&report), (End::Stalled, Some(ErrorCode::CandidateNameSpent)));
+    assert_eq!(world.lock().queue.len(), 2);
+}
+
+/// A rollback that has renamed its table and is PREPARED, but cannot write its status.
+fn prepared_rollback() -> (World, Digest) {
+    let (world, first) = retaining();
+    world.lock().witness_refused = true;
+    pass(&world, &intent(BACK), &restoring(first), &mut Tracker::default());
+    assert_eq!((record(&world).0.phase, world.at(BACK)), (Phase::Prepared, vec![Some(OLD); 2]));
+    world.lock().witness_refused = false;
+    (world, first)
+}
+
+// proves: R-5, C-11
+#[test]
+fn an_expiry_waits_for_a_rollback_that_holds_the_record() {
+    let (world, _) = prepared_rollback();
+    world.advance(DAY_MS);
+    assert_eq!(code(&keep_up(&world, &[BACK])), (End::Waiting, Some(ErrorCode::AuthorityConflict)));
+    assert_eq!(world.at(BACK), [Some(OLD); 2]);
+    world.lock().watch = Some(Box::new(Unjudged { owners_gone: true }));
+    keep_up(&world, &[]);
+    assert_tables(&world, NEW, &[]);
+}
+
+// proves: R-6
+#[test]
+fn a_rollback_that_gives_up_moves_its_table_to_a_fresh_name_first() {
+    for deleted in [true, false] {
+        let (world, first) = prepared_rollback();
+        let over = Intent { deleted, deadline_passed: !deleted, ..intent(BACK) };
+        let end = run(&world, &over, &restoring(first)).end;
+        assert_eq!(end, if deleted { End::Gone } else { End::Failed });
+        assert_tables(&world, NEW, &[OLD]);
+        assert!(listed(&world)[0].contains("__retired_"));
+        let same_name = build::intent_of("another", intent(BACK).names);
+        assert_eq!(code(&run(&world, &same_name, &restoring(first))).1, Some(ErrorCode::CandidateNameSpent));
+        assert_eq!(run(&world, &intent("t__pub_next"), &restoring(first)).end, End::Succeeded);
+    }
+}
+
+// proves: R-6
+#[test]
+fn a_table_that_a_rollback_left_behind_is_neither_published_nor_lost() {
+    let (world, first) = prepared_rollback();
+    let denied = Some(publication_protocol::rule::Rule::Api.blocks(ErrorCode::ReferenceDenied, "x"));
+    run(&world, &Intent { denied, ..intent(BACK) }, &restoring(first));
+    let plain = build::intent_of("plain", intent(BACK).names);
+    assert_eq!(code(&run(&world, &plain, &Retention::default())).1, Some(ErrorCode::CandidateNameSpent));
+    world.advance(60_000);
+    keep_up(&world, &[BACK]);
+    assert_eq!(listed(&world), [BACK]);
+    keep_up(&world, &[]);
+    assert_ne!(listed(&world), [BACK]);
+    assert_tables(&world, NEW, &[OLD]);
+}
+
+// proves: R-5, C-9
+#[test]
+fn a_record_that_would_drop_a_retained_table_or_name_another_is_malformed() {
+    let (world, _) = retaining();
+    world.advance(DAY_MS);
+    keep_up(&world, &[]);
+    let (expiry, extension) = record(&world);
+    let decodes =
+        |record: &Record, extension| Record::decode_extended(&record.encode_extended(extension)).is_ok();
+    assert!(decodes(&expiry, &extension));
+    let mut of_the_target = expiry.clone();
+    of_the_target.payload.names.candidate = TARGET.into();
+    of_the_target.payload.dispatches[0].from = TARGET.into();
+    let (none, mut keeps) = (Extension::default(), Extension::default());
+    keeps.retention = for_a_day();
+    assert!(!decodes(&of_the_target, &extension) && !decodes(&expiry, &none));
+    assert!(!decodes(&build::record_in(Phase::DropDispatching, 2), &keeps));
+}
+
+// proves: R-7
+#[test]
+fn drift_is_measured_against_the_last_publication_also_after_an_expiry() {
+    let differences = |world: &World, second: Option<u64>, first: u64| {
+        let (record, extension) = record(world);
+        let second = second.map_or(TableFact::Absent, |generation| build::fact(generation, 2));
+        let found = [(build::server(1), build::fact(first, 1)), (build::server(2), second)];
+        let all = Published::of(&record, &extension).unwrap().differences(&found);
+        all.into_iter().map(|(_, difference)| difference).collect::<Vec<_>>()
+    };
+    let (world, _) = retaining();
+    for _ in 0..2 {
+        assert_eq!(differences(&world, Some(NEW), NEW), []);
+        assert_eq!(differences(&world, None, NEW), [Difference::Missing]);
+        assert_eq!(differences(&world, Some(ALIEN), NEW), [Difference::Replaced]);
+        assert_eq!(differences(&world, Some(NEW + build::REPRINTED), NEW), [Difference::Altered]);
+        world.advance(DAY_MS);
+        keep_up(&world, &[]);
+    }
+    // An expiry binds whatever the target is. That does not make it the published table.
+    let (world, _) = retaining();
+    put(&world, TARGET, ALIEN);
+    world.advance(DAY_MS);
+    keep_up(&world, &[]);
+    assert_eq!(differences(&world, Some(ALIEN), ALIEN), [Difference::Changed; 2]);
+    assert_eq!(differences(&world, Some(NEW), NEW), []);
+}

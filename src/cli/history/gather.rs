@@ -1,0 +1,94 @@
+//! Finds the target among the namespace's publications, and reads its history from their status or from Keeper.
+
+use super::Which;
+use super::report::{History, Source, Table};
+use crate::api::{ClusterPublication, ClusterRef};
+use crate::cli::Failure;
+use crate::cli::access::stated;
+use crate::cli::inspect::{At, Cluster, Found, find};
+use crate::cli::submit::Stop;
+use crate::cluster_access::retention::retained;
+use crate::environment::kube_now;
+use kube::api::ListParams;
+use kube::{Api, Client, ResourceExt};
+use publication_protocol::record::Ending;
+use std::collections::BTreeSet;
+
+pub(super) async fn history(which: &Which) -> Result<History, Stop> {
+    let config = which.access.config().await?;
+    let namespace = stated(which.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
+    let api: Api<ClusterPublication> =
+        Api::namespaced(Client::try_from(config).map_err(Failure::from)?, &namespace);
+    let mut objects = api.list(&ListParams::default()).await?.items;
+    objects.retain(|object| which.matches(&table_of(object), &namespace));
+    let table = which.table(&objects, &namespace)?;
+    if which.live {
+        return of_record(which, table, &objects).await;
+    }
+    History::of_status(table, &objects, &kube_now()).map_err(Stop::Refused)
+}
+
+fn table_of(object: &ClusterPublication) -> Table {
+    let (spec, own) = (&object.spec, object.namespace().unwrap_or_default());
+    let cluster = qualified(&spec.cluster_ref, &own);
+    Table { cluster, database: spec.database.clone(), target: spec.target.clone() }
+}
+
+fn qualified(cluster: &ClusterRef, namespace: &str) -> String {
+    format!("{}/{}", cluster.namespace_or(namespace), cluster.name)
+}
+
+impl Which {
+    /// Names may contain dots, so TARGET is compared in both forms and not split.
+    fn matches(&self, table: &Table, namespace: &str) -> bool {
+        (self.target == table.target || self.target == table.name())
+            && self.database.as_ref().is_none_or(|database| *database == table.database)
+            && self.cluster.as_ref().is_none_or(|cluster| qualified(cluster, namespace) == table.cluster)
+    }
+
+    fn table(&self, objects: &[ClusterPublication], namespace: &str) -> Result<Table, Stop> {
+        let mut tables: BTreeSet<Table> = objects.iter().map(table_of).collect();
+        if tables.len() > 1 {
+            let each: Vec<String> = tables.iter().map(|t| format!("{} on {}", t.name(), t.cluster)).collect();
+            let why = format!(
+                "{} can mean {}. Choose with --database and --cluster",
+                self.target,
+                each.join(" or ")
+            );
+            return Err(Stop::Refused(why));
+        }
+        let named = match &self.database {
+            Some(database) => Some((database.as_str(), self.target.as_str())),
+            None => self.target.split_once('.'),
+        };
+        let given =
+            named.zip(self.cluster.as_ref()).filter(|_| self.live).map(|((database, target), cluster)| {
+                Table {
+                    cluster: qualified(cluster, namespace),
+                    database: database.to_owned(),
+                    target: target.to_owned(),
+                }
+            });
+        tables.pop_first().or(given).ok_or_else(|| {
+            Stop::Refused(format!(
+                "namespace {namespace} has no ClusterPublication of {}. Choose the namespace with -n, \
+                 or read the Keeper record with --live, --cluster and --database",
+                self.target
+            ))
+        })
+    }
+}
+
+async fn of_record(which: &Which, table: Table, objects: &[ClusterPublication]) -> Result<History, Stop> {
+    let ClusterRef { name, namespace } = table.cluster_ref();
+    let cluster = Cluster::open(&At { cluster: name, namespace, access: which.access.clone() }).await?;
+    let (Found::Slot(seen), extension) = find(&cluster, &table.database, &table.target).await? else {
+        return Err(Stop::Refused(format!("{} has never been published on {}", table.name(), table.cluster)));
+    };
+    let record = &seen.slot.record;
+    let ended =
+        if record.phase.is_final() { record.recent_with_self(0) } else { record.payload.recent.clone() };
+    let last = ended.iter().rev().find(|recent| recent.ending == Ending::Completed);
+    let last = last.map(|recent| recent.operation.to_string());
+    Ok(History::new(table, Source::Keeper, last, &retained(record, &extension), objects, &kube_now()))
+}

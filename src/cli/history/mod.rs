@@ -1,0 +1,51 @@
+//! `history TARGET` lists the tables that a target retains, and `rollback TARGET` restores one of them.
+
+mod gather;
+mod report;
+pub(super) mod rollback;
+
+use super::access::Access;
+use super::output::{Format, tell};
+use super::submit::{self, Stop};
+use crate::api::ClusterRef;
+use clap::Args as ClapArgs;
+use std::process::ExitCode;
+
+/// Which target, and where its history is read.
+#[derive(Debug, ClapArgs)]
+#[group(skip)]
+struct Which {
+    /// The target, as TABLE or DATABASE.TABLE.
+    target: String,
+    /// Database of the target. Needed only if the namespace's publications do not tell.
+    #[arg(long, value_name = "NAME")]
+    database: Option<String>,
+    /// The PublicationCluster. Needed only if the namespace's publications do not tell.
+    #[arg(long, value_name = "[NAMESPACE/]NAME", value_parser = submit::cluster)]
+    cluster: Option<ClusterRef>,
+    /// Read the Keeper record instead of the publications' status. Needs the PublicationCluster's Secret.
+    #[arg(long)]
+    live: bool,
+    /// Namespace of the ClusterPublications. Defaults to the namespace of the kubeconfig context.
+    #[arg(short, long)]
+    namespace: Option<String>,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t)]
+    output: Format,
+    #[command(flatten)]
+    access: Access,
+}
+
+#[derive(Debug, ClapArgs)]
+pub(super) struct Args {
+    #[command(flatten)]
+    which: Which,
+}
+
+pub(super) fn main(Args { which }: &Args) -> ExitCode {
+    submit::run(async {
+        let history = gather::history(which).await?;
+        tell(&history, which.output, report::table).map_err(Stop::from)?;
+        Ok(0)
+    })
+}

@@ -1,0 +1,266 @@
+//! What `history` prints, and which table `rollback` restores. Pure.
+
+use crate::api::{ClusterPublication, ClusterPublicationStatus, ClusterRef, Outcome, Phase, RetainedStatus};
+use crate::cli::output::columns;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::ResourceExt;
+use serde::Serialize;
+
+/// Hex digits of an operation id on a screen, and in a whole one.
+const SHORT_ID: usize = 12;
+const WHOLE_ID: usize = 64;
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub(super) struct Table {
+    /// Namespace and name of the PublicationCluster.
+    pub(super) cluster: String,
+    pub(super) database: String,
+    pub(super) target: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub(super) enum Source {
+    /// The status of the newest publication in the namespace.
+    Status,
+    Keeper,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub(super) enum State {
+    Live,
+    Retained,
+    /// Its time is over. The operator has dropped it, or is about to.
+    Expired,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Generation {
+    state: State,
+    table: String,
+    /// The ClusterPublication that published it, if that still exists.
+    published_by: Option<String>,
+    published_at: Option<Time>,
+    /// What a rollback names in `restore.operationId`.
+    replaced_by: Option<String>,
+    until: Option<Time>,
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct History {
+    #[serde(flatten)]
+    pub(super) table: Table,
+    source: Source,
+    /// The operation that published the live table.
+    #[serde(skip)]
+    last: Option<String>,
+    /// Newest first.
+    generations: Vec<Generation>,
+}
+
+impl Table {
+    pub(super) fn name(&self) -> String {
+        format!("{}.{}", self.database, self.target)
+    }
+
+    pub(super) fn cluster_ref(&self) -> ClusterRef {
+        let (namespace, name) = self.cluster.split_once('/').unwrap_or_default();
+        ClusterRef { name: name.to_owned(), namespace: Some(namespace.to_owned()) }
+    }
+}
+
+/// The objects that have published, oldest first. Versions of the record give the order within one control table.
+fn published(objects: &[ClusterPublication]) -> Vec<(&ClusterPublication, &ClusterPublicationStatus)> {
+    let mut all: Vec<_> =
+        objects.iter().filter_map(|object| Some((object, object.status.as_ref()?))).collect();
+    all.retain(|(_, status)| {
+        status.outcome == Some(Outcome::Succeeded) && status.authority_version.is_some()
+    });
+    let newest = all.iter().max_by_key(|(_, status)| status.completion_time.clone());
+    let root = newest.and_then(|(_, status)| status.facade_root.clone());
+    all.retain(|(_, status)| status.facade_root == root);
+    all.sort_by_key(|(_, status)| status.authority_version);
+    all
+}
+
+impl History {
+    pub(super) fn of_status(
+        table: Table,
+        objects: &[ClusterPublication],
+        now: &Time,
+    ) -> Result<Self, String> {
+        match published(objects).last() {
+            Some((_, status)) if status.is_in(Phase::Completed) => Ok(Self::new(
+                table,
+                Source::Status,
+                status.operation_id.clone(),
+                &status.retained,
+                objects,
+                now,
+            )),
+            Some((object, _)) => Err(format!(
+                "the status of {} does not say what {} retains. Read the Keeper record with --live",
+                object.name_any(),
+                table.name()
+            )),
+            None => Err(format!(
+                "no ClusterPublication of {} in this namespace has succeeded. Read the Keeper record with --live",
+                table.name()
+            )),
+        }
+    }
+
+    pub(super) fn new(
+        table: Table,
+        source: Source,
+        last: Option<String>,
+        retained: &[RetainedStatus],
+        objects: &[ClusterPublication],
+        now: &Time,
+    ) -> Self {
+        let published = published(objects);
+        let generation = |state, table: &str, is: &dyn Fn(&ClusterPublicationStatus) -> bool| {
+            let found = published.iter().rev().find(|(_, status)| is(status));
+            Generation {
+                state,
+                table: table.to_owned(),
+                published_by: found.map(|(object, _)| object.name_any()),
+                published_at: found.and_then(|(_, status)| status.dispatch_time.clone()),
+                replaced_by: None,
+                until: None,
+            }
+        };
+        let live = generation(State::Live, &table.target, &|status| status.operation_id == last);
+        let old = retained.iter().rev().map(|kept| Generation {
+            replaced_by: Some(kept.operation_id.clone()),
+            until: Some(kept.until.clone()),
+            ..generation(
+                if kept.until > *now { State::Retained } else { State::Expired },
+                &kept.table,
+                &|status| status.desired.as_ref().is_some_and(|desired| desired.uuid == kept.uuid),
+            )
+        });
+        let generations = std::iter::once(live).chain(old).collect();
+        Self { table, source, last, generations }
+    }
+
+    /// The operation whose old table is restored, and that table for people. `to` is an id or its beginning; without it,
+    /// the last publication is undone.
+    pub(super) fn restorable(&self, to: Option<&str>) -> Result<(String, String), String> {
+        let name = self.table.name();
+        let list = format!("`publication-operator history {name}` lists the retained tables");
+        let wanted = to.or(self.last.as_deref()).unwrap_or("none");
+        let mut found = (self.generations.iter())
+            .filter_map(|kept| Some((kept, kept.replaced_by.as_ref().filter(|id| id.starts_with(wanted))?)));
+        match (found.next(), found.next(), to) {
+            (Some(_), Some(_), _) => {
+                Err(format!("--to {wanted} matches several operations. Give more of the id"))
+            }
+            (Some((kept, _)), ..) if kept.state == State::Expired => Err(format!(
+                "{} expired at {}, so {name} stays as it is. {list}",
+                kept.table,
+                shown(kept.until.as_ref())
+            )),
+            (Some((kept, id)), ..) => {
+                let by = kept
+                    .published_by
+                    .as_ref()
+                    .map(|by| format!(", which {by} published"))
+                    .unwrap_or_default();
+                Ok((id.clone(), format!("{}{by}", kept.table)))
+            }
+            // The publication may be another namespace's. The operator knows.
+            (None, _, Some(id)) if id.len() == WHOLE_ID => {
+                Ok((id.to_owned(), format!("the table that operation {} replaced", short(id))))
+            }
+            (None, _, Some(id)) => {
+                Err(format!("{name} retains no table that operation {id} replaced. {list}"))
+            }
+            (None, _, None) => Err(format!(
+                "{name} does not retain the table that its last publication replaced. {list}; choose one with --to"
+            )),
+        }
+    }
+}
+
+fn short(id: &str) -> &str {
+    id.get(..SHORT_ID).unwrap_or(id)
+}
+
+fn shown(time: Option<&Time>) -> String {
+    time.map_or_else(|| "-".to_owned(), |time| time.0.to_string())
+}
+
+pub(super) fn table(history: &History) -> String {
+    let heading =
+        ["STATE", "TABLE", "PUBLISHED BY", "PUBLISHED AT", "REPLACED BY", "KEPT UNTIL"].map(str::to_owned);
+    let row = |generation: &Generation| {
+        [
+            format!("{:?}", generation.state),
+            generation.table.clone(),
+            generation.published_by.clone().unwrap_or_else(|| "-".to_owned()),
+            shown(generation.published_at.as_ref()),
+            generation.replaced_by.as_deref().map_or("-", short).to_owned(),
+            shown(generation.until.as_ref()),
+        ]
+    };
+    let rows: Vec<_> = std::iter::once(heading).chain(history.generations.iter().map(row)).collect();
+    let source = match history.source {
+        Source::Status => "as of the last publication in this namespace",
+        Source::Keeper => "from its Keeper record",
+    };
+    format!("{} on {}, {source}\n\n{}", history.table.name(), history.table.cluster, columns("", &rows))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{Value, json};
+
+    fn at(hour: u32) -> String {
+        format!("2026-11-30T{hour:02}:00:00Z")
+    }
+
+    /// Publication `n` has the operation id `nn…`, publishes the table `uuid-n`, and lists these with their last hour.
+    fn object(n: u32, retained: &[(u32, u32)]) -> ClusterPublication {
+        let id = |n: u32| n.to_string().repeat(WHOLE_ID);
+        let kept = |(by, hour): &(u32, u32)| json!({"operationId": id(*by), "table": format!("t__retired_{by}"), "uuid": format!("uuid-{}", by - 1), "until": at(*hour)});
+        let object = json!({
+            "apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "ClusterPublication", "metadata": {"name": format!("t-{n}")},
+            "spec": {"clusterRef": {"name": "c"}, "database": "db", "target": "t", "candidate": "t__pub_1", "rows": {"min": 1}},
+            "status": {
+                "outcome": "Succeeded", "phase": "Completed", "operationId": id(n), "authorityVersion": n,
+                "dispatchTime": at(n), "desired": {"uuid": format!("uuid-{n}"), "digest": ""},
+                "retained": retained.iter().map(kept).collect::<Value>(),
+            },
+        });
+        serde_json::from_value(object).unwrap()
+    }
+
+    fn history(objects: &[ClusterPublication]) -> History {
+        let table = Table { cluster: "p/c".into(), database: "db".into(), target: "t".into() };
+        History::of_status(table, objects, &Time(at(12).parse().unwrap())).unwrap()
+    }
+
+    #[test]
+    fn the_newest_publication_says_what_is_retained() {
+        let history = history(&[object(3, &[(2, 11), (3, 20)]), object(2, &[(2, 11)])]);
+        let wanted = "db.t on p/c, as of the last publication in this namespace\n\n\
+            STATE     TABLE         PUBLISHED BY  PUBLISHED AT          REPLACED BY   KEPT UNTIL\n\
+            Live      t             t-3           2026-11-30T03:00:00Z  -             -\n\
+            Retained  t__retired_3  t-2           2026-11-30T02:00:00Z  333333333333  2026-11-30T20:00:00Z\n\
+            Expired   t__retired_2  -             -                     222222222222  2026-11-30T11:00:00Z\n";
+        assert_eq!(table(&history), wanted);
+        assert_eq!(history.restorable(None).unwrap().0, "3".repeat(WHOLE_ID));
+        assert!(history.restorable(Some("22")).unwrap_err().contains("expired at 2026-11-30T11:00:00Z"));
+        assert!(history.restorable(Some("7")).unwrap_err().contains("retains no table"));
+    }
+
+    // proves: R-6
+    #[test]
+    fn a_rollback_never_goes_further_back_than_it_was_asked_to() {
+        let history = history(&[object(3, &[(2, 20)])]);
+        assert!(history.restorable(None).unwrap_err().contains("choose one with --to"));
+        assert_eq!(history.restorable(Some("2")).unwrap().0, "2".repeat(WHOLE_ID));
+    }
+}

@@ -1,0 +1,76 @@
+//! `rollback TARGET`: creates the ClusterPublication that restores a retained table, and follows it.
+
+use super::{Which, gather};
+use crate::cli::submit::{self, Options, Stop, Submission, duration, note};
+use clap::Args as ClapArgs;
+use clap::builder::NonEmptyStringValueParser;
+use publication_protocol::identity::CANDIDATE_INFIX;
+use serde_json::json;
+use std::process::ExitCode;
+use std::time::Duration;
+
+#[derive(Debug, ClapArgs)]
+pub(in crate::cli) struct Args {
+    #[command(flatten)]
+    which: Which,
+    /// Restore the table that this operation replaced: an id from `history`, or its beginning. Defaults to the last publication.
+    #[arg(long, value_name = "OPERATION", value_parser = operation)]
+    to: Option<String>,
+    /// How long the table that the rollback replaces is kept, such as 7d. Defaults to the platform's default, or a day.
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    retain: Option<Duration>,
+    /// Id of this run. A repeat with the same id resumes its rollback instead of undoing it.
+    #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
+    invocation_id: Option<String>,
+    /// Fail the rollback if the operator has not swapped the tables this long after it was created.
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    deadline: Option<Duration>,
+    /// Stop following after this long, with exit code 2. The rollback continues.
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    timeout: Option<Duration>,
+}
+
+fn operation(text: &str) -> Result<String, String> {
+    let hex = text.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'));
+    if hex && (1..=64).contains(&text.len()) {
+        return Ok(text.to_owned());
+    }
+    Err("an operation id has up to 64 lower-case hex digits; see the REPLACED BY column of history"
+        .to_owned())
+}
+
+pub(in crate::cli) fn main(args: &Args) -> ExitCode {
+    submit::run(async {
+        let which = &args.which;
+        let history = gather::history(which).await?;
+        let table = &history.table;
+        let options = Options {
+            cluster: table.cluster_ref(),
+            database: table.database.clone(),
+            namespace: which.namespace.clone(),
+            output: which.output,
+            invocation_id: args.invocation_id.clone(),
+            name: None,
+            deadline: args.deadline,
+            timeout: args.timeout,
+            access: which.access.clone(),
+        };
+        // The table is restored as it is, however many rows it has.
+        let mut fields = json!({"rows": {"min": 0, "allowEmptyShards": true}});
+        if let Some(retain) = args.retain {
+            fields["retain"] = json!({"seconds": retain.as_secs()});
+        }
+        let asked = ["rollback", args.to.as_deref().unwrap_or_default()];
+        let submission = Submission::new(&options, &table.target, fields, &asked).await?;
+        if let Some(earlier) = submission.earlier().await? {
+            return submission.follow(&earlier).await;
+        }
+        let (operation, restored) = history.restorable(args.to.as_deref()).map_err(Stop::Refused)?;
+        note(&format!("Rolling {} back to {restored}.", table.name()));
+        // Shorter than a retired name, so it fits wherever that does.
+        let candidate = format!("{}{CANDIDATE_INFIX}back_{:012x}", table.target, rand::random::<u64>() >> 16);
+        let object =
+            submission.create(json!({"candidate": candidate, "restore": {"operationId": operation}})).await?;
+        submission.follow(&object).await
+    })
+}

@@ -1,0 +1,48 @@
+//! what `retain` and `restore` change in a plan.
+
+use super::assemble::Seen;
+use super::report::StatementView;
+use crate::clickhouse::sql;
+use publication_protocol::database::is_replicated;
+use publication_protocol::identity::{Action, Names};
+use publication_protocol::planned_statements;
+use publication_protocol::record::Retention;
+use publication_protocol::sqltext::{Ddl, Statement, TableName};
+
+/// What the statements of a plan depend on beside the target.
+pub(super) struct Keeping {
+    retains: bool,
+    /// P-6: statements carry no `ON CLUSTER`.
+    replicated: bool,
+    /// The names of a rollback whose table still has another name, and that name.
+    renames: Option<(Names, String)>,
+}
+
+impl Keeping {
+    /// For a rollback, `seen.names` has the table's present name and `seen.tables` the candidate name of the manifest.
+    pub(super) fn of(seen: &Seen, retention: &Retention) -> Self {
+        let renames = seen.names.as_ref().zip(seen.tables.as_ref()).and_then(|(names, [.., candidate])| {
+            let wanted = Names { candidate: candidate.clone(), ..names.clone() };
+            (wanted != *names).then(|| (wanted, names.candidate.clone()))
+        });
+        let replicated = seen.answer.as_ref().is_some_and(is_replicated);
+        Self { retains: retention.seconds.is_some(), replicated, renames }
+    }
+
+    /// Corrects the statements of a publication that drops the old table.
+    pub(super) fn restate(&self, statements: &mut Vec<StatementView>) {
+        if let Some((names, retired)) = self.renames.as_ref().filter(|_| !statements.is_empty()) {
+            let table = |name: &String| TableName { database: names.database.clone(), table: name.clone() };
+            let ddl = Ddl::Rename { from: table(retired), to: table(&names.candidate) };
+            let publish = planned_statements(names, statements.len() > 1).into_iter();
+            let all = std::iter::once(("restore", Statement { ddl, cluster: names.cluster.clone() }))
+                .chain(publish.map(|(action, statement)| (action.as_str(), statement)));
+            let view = |(step, statement): (&'static str, Statement)| {
+                let statement = if self.replicated { statement.without_cluster() } else { statement };
+                Some(StatementView { step, sql: sql::statement(&statement)?.text().to_owned() })
+            };
+            *statements = all.filter_map(view).collect();
+        }
+        statements.retain(|statement| !(self.retains && statement.step == Action::Drop.as_str()));
+    }
+}

@@ -1,0 +1,50 @@
+//! R-5, R-7: reads over all records of a control table, and over many published targets.
+
+use super::{Inner, SERVER, facade, literals};
+use publication_protocol::facade::BINDING_KEY;
+use publication_protocol::quoting::literal;
+use std::collections::BTreeSet;
+
+/// Every record's key and version, and whether it may have a retained generation. No payload is sent.
+pub(in crate::clickhouse) fn record_keys(control_database: &str) -> Inner {
+    Inner(format!(
+        "SELECT {SERVER}, target_key, toInt64(_version) AS version, \
+         toUInt8(position(payload, '\"retention\":') > 0 OR position(payload, '\"retained\":[{{') > 0) AS retains \
+         FROM {} WHERE target_key != {}",
+        facade(control_database),
+        literal(BINDING_KEY)
+    ))
+}
+
+/// The records with these keys. KeeperMap reads no other.
+pub(in crate::clickhouse) fn records(control_database: &str, keys: &[&str]) -> Inner {
+    Inner(format!(
+        "SELECT {SERVER}, toUInt8(1) AS found, target_key, operation_id, fence_token, phase, dispatch_epoch, payload, \
+         toString(payload_sha256) AS payload_sha256, toInt64(_version) AS version FROM {} WHERE target_key IN ({})",
+        facade(control_database),
+        literals(keys.iter().copied())
+    ))
+}
+
+/// Two plain lists, because system tables use only those to skip tables.
+fn among(column: &str, targets: &[(&str, &str)]) -> String {
+    let (databases, names): (BTreeSet<&str>, BTreeSet<&str>) = targets.iter().copied().unzip();
+    format!("database IN ({}) AND {column} IN ({})", literals(databases), literals(names))
+}
+
+/// A-4: what these tables are. They are given by database and name.
+pub(in crate::clickhouse) fn target_tables(targets: &[(&str, &str)]) -> Inner {
+    Inner(format!(
+        "SELECT {SERVER}, database, name, toString(uuid) AS uuid, engine, engine_full, create_table_query, \
+         sorting_key, primary_key, partition_key, sampling_key FROM system.tables WHERE {}",
+        among("name", targets)
+    ))
+}
+
+/// Where they replicate. These columns cost no Keeper request.
+pub(in crate::clickhouse) fn target_replication(targets: &[(&str, &str)]) -> Inner {
+    Inner(format!(
+        "SELECT {SERVER}, database, table, zookeeper_name, zookeeper_path, replica_name FROM system.replicas WHERE {}",
+        among("table", targets)
+    ))
+}

@@ -1,0 +1,58 @@
+//! `retain` and `restore`, from the spec to the protocol and from the record to the status.
+
+use crate::api::{AccessAdditions, ExtendedPublication, RETAIN_SECONDS_MAX, RetainedStatus};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::jiff::Timestamp;
+use publication_protocol::canonical::Digest;
+use publication_protocol::code::ErrorCode;
+use publication_protocol::finding::Finding;
+use publication_protocol::limits::RETAINED_MAX;
+use publication_protocol::record::{Extension, Record, Retained, Retention};
+use publication_protocol::rule::Rule;
+
+/// The object's own `retain`, or else the longest default of the access entries that admit it.
+pub(super) fn asked(object: &ExtendedPublication, entries: &[&AccessAdditions]) -> Retention {
+    let spec = object.additions();
+    let default = entries.iter().filter_map(|entry| entry.retain.as_ref()).map(|retain| retain.seconds).max();
+    let seconds = spec.retain.as_ref().map(|retain| retain.seconds).or(default);
+    let restores =
+        spec.restore.as_ref().and_then(|restore| Digest::try_from(restore.operation_id.clone()).ok());
+    Retention::asked(seconds.and_then(|seconds| u64::try_from(seconds).ok()), restores)
+}
+
+/// What the CRD refuses of the two fields.
+pub(super) fn check(object: &ExtendedPublication) -> Vec<Finding> {
+    let spec = object.additions();
+    let seconds = spec.retain.as_ref().map(|retain| retain.seconds);
+    let mut wrong = Vec::new();
+    if seconds.is_some_and(|seconds| !(0..=RETAIN_SECONDS_MAX).contains(&seconds)) {
+        let message = format!("retain.seconds: must be between 0 and {RETAIN_SECONDS_MAX}");
+        wrong.push(Rule::R5.blocks(ErrorCode::SpecInvalid, message));
+    }
+    if spec.restore.as_ref().is_some_and(|restore| Digest::try_from(restore.operation_id.clone()).is_err()) {
+        let message =
+            "restore.operationId: must be 64 lower-case hex digits; `history -o yaml` shows the ids";
+        wrong.push(Rule::R6.blocks(ErrorCode::SpecInvalid, message));
+    }
+    if spec.restore.is_some() && seconds == Some(0) {
+        let message =
+            "retain.seconds: a rollback keeps the table that it replaces; give at least 1, or omit retain";
+        wrong.push(Rule::R6.blocks(ErrorCode::SpecInvalid, message));
+    }
+    wrong
+}
+
+/// The record's generations, oldest first. A fifth is left out, because it expires at once.
+pub(crate) fn retained(record: &Record, extension: &Extension) -> Vec<RetainedStatus> {
+    let generations = record.generations(extension);
+    let shown = |kept: &Retained| RetainedStatus {
+        operation_id: kept.operation.to_string(),
+        table: kept.name.clone(),
+        uuid: kept.identities.iter().flatten().next().map(|table| table.uuid.to_string()).unwrap_or_default(),
+        until: Time(
+            Timestamp::from_second(i64::try_from(kept.until_ms / 1_000).unwrap_or(i64::MAX))
+                .unwrap_or(Timestamp::UNIX_EPOCH),
+        ),
+    };
+    generations.iter().skip(generations.len().saturating_sub(RETAINED_MAX)).map(shown).collect()
+}

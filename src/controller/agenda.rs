@@ -1,0 +1,85 @@
+//! what the other controllers ask of the upkeep, and what it tells the PublicationCluster's status.
+
+use super::per_object::PerObject;
+use crate::api::{ConditionType, ExtendedCluster, Reason};
+use crate::environment::now;
+use crate::kubernetes::conditions::Conditions;
+use kube::runtime::reflector::ObjectRef;
+use std::sync::{Mutex, PoisonError};
+use tokio::sync::Notify;
+
+/// A table by database and name.
+pub(crate) type Target = (String, String);
+
+/// A request to read one target's record.
+#[derive(Debug)]
+pub(crate) struct Look {
+    pub(crate) cluster: ObjectRef<ExtendedCluster>,
+    pub(crate) target: Target,
+    /// No later than this, by the wall clock.
+    pub(crate) by_ms: u64,
+    /// G-4: a verdict allows one retry of a failed DROP.
+    pub(crate) retry: bool,
+}
+
+/// What one condition should say.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) enum Says {
+    /// This process has not looked yet, so the condition stays as it is.
+    #[default]
+    AsBefore,
+    Nothing,
+    /// True, false or unknown, with the reason and the message.
+    This(Option<bool>, Reason, String),
+}
+
+/// The conditions of one cluster that come from the upkeep.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Told {
+    pub(crate) expiry: Says,
+    pub(crate) drift: Says,
+}
+
+impl Told {
+    pub(crate) fn each(&self) -> [(ConditionType, &Says); 2] {
+        [(ConditionType::ExpiryBlocked, &self.expiry), (ConditionType::Drifted, &self.drift)]
+    }
+
+    pub(crate) fn show(&self, conditions: &mut Conditions<'_>) {
+        for (kind, says) in self.each() {
+            match says {
+                Says::AsBefore => conditions.keep(kind),
+                Says::Nothing => {}
+                Says::This(Some(is), reason, message) => conditions.set(kind, *is, *reason, message),
+                Says::This(None, reason, message) => conditions.unknown(kind, *reason, message),
+            }
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Agenda {
+    looks: Mutex<Vec<Look>>,
+    /// Starts the upkeep's next round now.
+    pub(crate) wake: Notify,
+    /// By the cluster's UID.
+    pub(crate) told: PerObject<Told>,
+}
+
+impl Agenda {
+    pub(crate) fn look_at(
+        &self,
+        cluster: ObjectRef<ExtendedCluster>,
+        target: Target,
+        within_ms: u64,
+        retry: bool,
+    ) {
+        let look = Look { cluster, target, by_ms: now().wall_ms + within_ms, retry };
+        self.looks.lock().unwrap_or_else(PoisonError::into_inner).push(look);
+        self.wake.notify_one();
+    }
+
+    pub(crate) fn take_looks(&self) -> Vec<Look> {
+        std::mem::take(&mut *self.looks.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}

@@ -1,0 +1,147 @@
+//! every `driftCheckSeconds`, compares the published targets with their records.
+
+use super::manages;
+use crate::api::{ExtendedCluster, IGNORE_DRIFT_ANNOTATION, Word};
+use crate::clickhouse::{Connection, records};
+use crate::cluster_access::credentials::connect;
+use crate::controller::agenda::Says;
+use crate::controller::shared::Shared;
+use crate::environment::now;
+use crate::kubernetes::findings::joined;
+use crate::kubernetes::room::Room;
+use kube::ResourceExt;
+use publication_protocol::driver::drift::{Difference, Published};
+use publication_protocol::finding::Finding;
+use publication_protocol::generation::TableFact;
+use publication_protocol::identity::ServerUuid;
+use std::collections::BTreeMap;
+
+#[derive(Debug, Default)]
+pub(super) struct Watch {
+    /// When the last check ended, by the monotonic clock.
+    checked_ms: Option<u64>,
+    /// By key: the version of each record that was read, and what it has published.
+    known: BTreeMap<String, (i64, Option<Published>)>,
+    /// By key: how each target differed when it was last compared.
+    drifted: BTreeMap<String, String>,
+    says: Says,
+}
+
+impl Watch {
+    pub(super) fn drifted(&self) -> usize {
+        self.drifted.len()
+    }
+
+    pub(super) fn says(&self) -> Says {
+        self.says.clone()
+    }
+
+    /// Checks the cluster if its time has come. `unready` says why its control table cannot be used.
+    pub(super) async fn run(&mut self, shared: &Shared, cluster: &ExtendedCluster, unready: Option<Finding>) {
+        let Some(seconds) = cluster.additions().drift_check_seconds else {
+            *self = Self { says: Says::Nothing, ..Self::default() };
+            return;
+        };
+        let every_ms = u64::try_from(seconds).unwrap_or(0).saturating_mul(1_000);
+        let examined =
+            cluster.status.as_ref().and_then(|s| s.observed_generation) == cluster.metadata.generation;
+        if !examined || self.checked_ms.is_some_and(|at| now().boot_ms - at < every_ms) {
+            return;
+        }
+        let checked = match unready {
+            Some(finding) => Err(finding),
+            None => self.check(shared, cluster).await,
+        };
+        self.checked_ms = Some(now().boot_ms);
+        let each: Vec<&str> = self.drifted.values().map(String::as_str).collect();
+        self.says = match checked {
+            // A replica that cannot be read does not end what was seen before.
+            _ if !each.is_empty() => {
+                Says::This(Some(true), Word::TablesDiffer.into(), joined(&each, "; ", Room::FULL.condition))
+            }
+            Ok(()) => Says::This(
+                Some(false),
+                Word::AsPublished.into(),
+                "every target is as it was published".into(),
+            ),
+            Err(finding) => Says::This(None, finding.code.into(), finding.message),
+        };
+    }
+
+    async fn check(&mut self, shared: &Shared, cluster: &ExtendedCluster) -> Result<(), Finding> {
+        let connection = connect(&shared.client, cluster).await?;
+        self.read_changed_records(&connection).await?;
+        let watched =
+            |published: &&Published| manages(cluster, &published.database) && !is_ignored(cluster, published);
+        let published: Vec<(&String, i64, &Published)> = (self.known.iter())
+            .filter_map(|(key, (version, published))| {
+                Some((key, *version, published.as_ref().filter(watched)?))
+            })
+            .collect();
+        let names: Vec<(&str, &str)> =
+            published.iter().map(|(.., p)| (p.database.as_str(), p.target.as_str())).collect();
+        let members = records::targets(&connection, &names).await?;
+        let mut drifted = BTreeMap::new();
+        for (key, version, published) in published {
+            let name = (published.database.clone(), published.target.clone());
+            let found: Vec<(ServerUuid, TableFact)> = (members.iter())
+                .map(|(server, tables)| {
+                    (server.clone(), tables.get(&name).cloned().unwrap_or(TableFact::Absent))
+                })
+                .collect();
+            if let Some(text) = described(cluster, published, &published.differences(&found)) {
+                drifted.insert(key.clone(), (version, text));
+            }
+        }
+        if drifted.keys().any(|key| !self.drifted.contains_key(key)) {
+            // A publication that began after its record was listed is no drift.
+            let listed = records::list(&connection).await?;
+            drifted.retain(|key, (version, _)| listed.get(key).is_some_and(|row| row.version == *version));
+        }
+        self.drifted = drifted.into_iter().map(|(key, (_, text))| (key, text)).collect();
+        Ok(())
+    }
+
+    async fn read_changed_records(&mut self, connection: &Connection) -> Result<(), Finding> {
+        let listed = records::list(connection).await?;
+        self.known.retain(|key, (version, _)| listed.get(key).is_some_and(|row| row.version == *version));
+        let keys: Vec<&str> =
+            listed.keys().filter(|key| !self.known.contains_key(*key)).map(String::as_str).collect();
+        records::read(connection, &keys, |slot, extension| {
+            let version = i64::try_from(slot.version).unwrap_or(i64::MAX);
+            self.known
+                .insert(slot.record.key().to_string(), (version, Published::of(&slot.record, &extension)));
+        })
+        .await
+    }
+}
+
+fn is_ignored(cluster: &ExtendedCluster, published: &Published) -> bool {
+    let name = format!("{}.{}", published.database, published.target);
+    let listed = cluster.annotations().get(IGNORE_DRIFT_ANNOTATION);
+    listed.is_some_and(|list| list.split(',').any(|ignored| ignored.trim() == name))
+}
+
+/// The worst difference, with the first replica that has it and the number of the others.
+fn described(
+    cluster: &ExtendedCluster,
+    published: &Published,
+    differences: &[(ServerUuid, Difference)],
+) -> Option<String> {
+    let (server, worst) = differences.iter().min_by_key(|(_, difference)| *difference)?;
+    let what = match worst {
+        Difference::Missing => "is missing",
+        Difference::Replaced => "is another table",
+        Difference::Altered => "has another definition",
+        _ => "has changed",
+    };
+    let mut members = cluster.status.iter().flat_map(|status| &status.members);
+    let member = members.find(|member| member.server_uuid.as_deref() == Some(server.as_str()));
+    let on = member
+        .map_or_else(|| format!("server {server}"), |member| format!("{}:{}", member.host, member.port));
+    let others = match differences.len() - 1 {
+        0 => String::new(),
+        others => format!(" and differs on {others} more"),
+    };
+    Some(format!("{}.{} {what} on {on}{others}", published.database, published.target))
+}

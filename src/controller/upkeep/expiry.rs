@@ -1,0 +1,277 @@
+//! when each target that retains a table is due, and the pass that then expires it.
+//!
+//! A process lists the records once. After that it reads a record only when that is due, or when a publication has changed it.
+
+use super::manages;
+use crate::api::{ClusterPublication, ExtendedCluster, REQUESTED_AT_ANNOTATION};
+use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog, records};
+use crate::cluster_access::credentials::{connect, deadlines};
+use crate::controller::agenda::{Look, Says, Target};
+use crate::controller::shared::Shared;
+use crate::environment::{System, now};
+use crate::kubernetes::findings::joined;
+use crate::kubernetes::room::Room;
+use crate::telemetry::metered::{Cas, Metered};
+use futures::StreamExt;
+use kube::{Api, ResourceExt};
+use publication_protocol::adjudicate::SlotName;
+use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::upkeep::{self, Outcome, Remembered, Request, Upkeep};
+use publication_protocol::driver::{End, Requeue};
+use publication_protocol::finding::Finding;
+use publication_protocol::identity::RootId;
+use publication_protocol::limits::UNOBSERVED_GRACE_MS;
+use publication_protocol::ports::Owners;
+use publication_protocol::publisher::Ports;
+use publication_protocol::record::Owner;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tracing::Instrument;
+
+/// The pause after the records could not be listed, or no connection could be made.
+const AGAIN_MS: u64 = 30_000;
+/// A record is read at least this often while it retains a table: another operator may have changed it.
+const LOOK_EVERY_MS: u64 = 3_600_000;
+/// Targets of one cluster that are worked on at once.
+const AT_ONCE: usize = 4;
+
+#[derive(Debug, Default)]
+pub(super) struct Schedule {
+    listed: bool,
+    /// Nothing is tried before this, by the monotonic clock.
+    paused_until_ms: u64,
+    /// G-4: the cluster's generation and `requestedAt` at the last round. A change asks for a retry.
+    inputs: Option<(Option<i64>, Option<String>)>,
+    targets: BTreeMap<Target, Due>,
+}
+
+#[derive(Debug, Default)]
+struct Due {
+    /// Wall clock.
+    at_ms: u64,
+    retry: bool,
+    remembered: Remembered,
+    /// Since when passes have ended with a finding, by the monotonic clock.
+    trouble_since_ms: Option<u64>,
+    blocked: Option<Finding>,
+}
+
+impl Schedule {
+    pub(super) fn after_a_pause() -> Self {
+        Self { paused_until_ms: now().boot_ms + AGAIN_MS, ..Self::default() }
+    }
+
+    pub(super) fn note(&mut self, look: Look) {
+        let due =
+            self.targets.entry(look.target).or_insert_with(|| Due { at_ms: u64::MAX, ..Due::default() });
+        due.at_ms = due.at_ms.min(look.by_ms);
+        due.retry |= look.retry;
+    }
+
+    pub(super) fn blocked(&self) -> usize {
+        self.targets.values().filter(|due| due.blocked.is_some()).count()
+    }
+
+    pub(super) fn says(&self) -> Says {
+        let blocked =
+            || self.targets.iter().filter_map(|(target, due)| Some((target, due.blocked.as_ref()?)));
+        let Some((_, first)) = blocked().next() else {
+            return if self.listed { Says::Nothing } else { Says::AsBefore };
+        };
+        let each: Vec<String> = blocked()
+            .map(|((database, table), why)| format!("{database}.{table}: {}", why.message))
+            .collect();
+        let each: Vec<&str> = each.iter().map(String::as_str).collect();
+        Says::This(Some(true), first.code.into(), joined(&each, "; ", Room::FULL.condition))
+    }
+
+    pub(super) fn log_abandoned(&self) {
+        if !self.targets.is_empty() {
+            tracing::warn!(
+                targets = self.targets.len(),
+                "a deleted PublicationCluster has retained tables; they expire only if you create it again"
+            );
+        }
+    }
+
+    /// Does what is due. It asks no server if nothing is.
+    pub(super) async fn run(&mut self, shared: &Shared, cluster: &ExtendedCluster, root: RootId) {
+        self.retry_if_asked(cluster);
+        let idle = self.listed && !self.targets.iter().any(|(target, due)| is_due(cluster, target, due));
+        if idle || now().boot_ms < self.paused_until_ms {
+            return;
+        }
+        if let Err(finding) = self.work(shared, cluster, root).await {
+            tracing::debug!(
+                code = finding.code.as_str(),
+                "retained tables cannot expire now: {}",
+                finding.message
+            );
+            self.paused_until_ms = now().boot_ms + AGAIN_MS;
+        }
+    }
+
+    fn retry_if_asked(&mut self, cluster: &ExtendedCluster) {
+        let inputs =
+            (cluster.metadata.generation, cluster.annotations().get(REQUESTED_AT_ANNOTATION).cloned());
+        if self.inputs.replace(inputs.clone()).is_some_and(|before| before != inputs) {
+            self.paused_until_ms = 0;
+            for due in self.targets.values_mut().filter(|due| due.trouble_since_ms.is_some()) {
+                (due.at_ms, due.retry) = (0, true);
+            }
+        }
+    }
+
+    async fn work(
+        &mut self,
+        shared: &Shared,
+        cluster: &ExtendedCluster,
+        root: RootId,
+    ) -> Result<(), Finding> {
+        let connection = Arc::new(connect(&shared.client, cluster).await?);
+        if !self.listed {
+            self.list(&connection).await?;
+        }
+        let due = self.targets.iter_mut().filter(|(target, due)| is_due(cluster, target, due));
+        let passes: Vec<_> =
+            due.map(|(target, due)| pass(shared, (cluster, root), &connection, target, due)).collect();
+        futures::stream::iter(passes).buffer_unordered(AT_ONCE).count().await;
+        self.targets.retain(|_, due| due.at_ms != u64::MAX);
+        Ok(())
+    }
+
+    async fn list(&mut self, connection: &Connection) -> Result<(), Finding> {
+        let listed = records::list(connection).await?;
+        let keys: Vec<&str> =
+            listed.iter().filter(|(_, row)| row.retains).map(|(key, _)| key.as_str()).collect();
+        records::read(connection, &keys, |slot, extension| {
+            let names = &slot.record.payload.names;
+            let soon = now().wall_ms + LOOK_EVERY_MS;
+            let at_ms = Upkeep::new(Vec::new()).due_ms(&slot.record, &extension);
+            // A publication that is still running may retain a table when it ends.
+            if let Some(at_ms) = at_ms.or((!slot.record.phase.is_final()).then_some(soon)) {
+                let target = (names.database.clone(), names.target.clone());
+                let due = self.targets.entry(target).or_insert_with(|| Due { at_ms: soon, ..Due::default() });
+                due.at_ms = due.at_ms.min(at_ms);
+            }
+        })
+        .await?;
+        self.listed = true;
+        Ok(())
+    }
+}
+
+fn is_due(cluster: &ExtendedCluster, (database, _): &Target, due: &Due) -> bool {
+    due.at_ms <= now().wall_ms && manages(cluster, database)
+}
+
+async fn pass(
+    shared: &Shared,
+    (cluster, root): (&ExtendedCluster, RootId),
+    connection: &Arc<Connection>,
+    target: &Target,
+    due: &mut Due,
+) {
+    let ddl = DistributedDdl::new(Arc::clone(connection), Arc::new(now));
+    let control = Metered::new(Authority::new(Arc::clone(connection)), &shared.metrics);
+    let ports = Ports {
+        control: &control,
+        catalog: &MemberCatalog::new(Arc::clone(connection)),
+        ddl: &Metered::new(ddl.clone(), &shared.metrics),
+        owners: &OtherOwners(shared),
+        environment: &System,
+    };
+    let request = request(shared, cluster, root, target, std::mem::take(&mut due.retry));
+    let reference = kube::runtime::reflector::ObjectRef::from_obj(cluster);
+    let stopping =
+        || shared.stop.is_set() || shared.caches.clusters.get(&reference).is_none_or(|c| c.spec.suspend);
+    let span = tracing::info_span!("expiry", database = target.0, target = target.1);
+    let outcome = upkeep::pass(request, &mut due.remembered, &ports, stopping).instrument(span).await;
+
+    shared.metrics.scanned(ddl.scans());
+    let conflict = outcome.report.findings.iter().any(|finding| finding.code == ErrorCode::CasConflict);
+    control.judge(|writes| match writes == outcome.writes {
+        true => Cas::Verified,
+        false if conflict => Cas::Conflict,
+        false => Cas::Unknown,
+    });
+    if outcome.report.end == End::Halted {
+        shared.halt();
+    }
+    if outcome.writes > 0 && outcome.report.end == End::Succeeded {
+        let publications = shared.caches.publications.state();
+        let waiting = publications.iter().filter(|p| p.is_of(cluster) && !p.is_finished());
+        waiting
+            .filter(|p| (&p.spec.database, &p.spec.target) == (&target.0, &target.1))
+            .for_each(|p| shared.wake.publication(p));
+    }
+    due.after(&outcome);
+}
+
+fn request(
+    shared: &Shared,
+    cluster: &ExtendedCluster,
+    root: RootId,
+    target: &Target,
+    retry: bool,
+) -> Request {
+    let (database, target) = target.clone();
+    let publications = shared.caches.publications.state();
+    let wanted = (publications.iter())
+        .filter(|p| p.additions().restore.is_some() && p.is_of(cluster) && !p.is_finished())
+        .filter(|p| p.spec.database == database && p.spec.target == target)
+        .map(|p| p.spec.candidate.clone())
+        .collect();
+    Request {
+        slot: SlotName {
+            root,
+            cluster: cluster.spec.cluster_name.clone(),
+            database,
+            target,
+            declared_internal_replication: cluster.spec.declare.internal_replication,
+        },
+        owner: Owner {
+            kube_uid: shared.kube_uid.clone(),
+            namespace: cluster.namespace().unwrap_or_default(),
+            name: cluster.name_any(),
+            uid: cluster.uid().unwrap_or_default(),
+            created_ms: 0,
+        },
+        deadlines: deadlines(cluster),
+        retry,
+        upkeep: Upkeep::new(wanted),
+    }
+}
+
+impl Due {
+    fn after(&mut self, Outcome { report, .. }: &Outcome) {
+        let now = now();
+        self.at_ms = match report.requeue {
+            Requeue::Now => now.wall_ms,
+            Requeue::AfterMs(ms) => now.wall_ms + ms.min(LOOK_EVERY_MS),
+            Requeue::Never => u64::MAX,
+        };
+        let finding = report.findings.first();
+        self.trouble_since_ms = finding.map(|_| self.trouble_since_ms.unwrap_or(now.boot_ms));
+        let lasts = self.trouble_since_ms.is_some_and(|since| now.boot_ms - since > UNOBSERVED_GRACE_MS);
+        self.blocked = finding.filter(|_| lasts || report.end == End::Stalled).cloned();
+    }
+}
+
+/// What the upkeep can ask of Kubernetes. It has no object, so it shows no witness.
+struct OtherOwners<'a>(&'a Shared);
+
+impl Owners for OtherOwners<'_> {
+    async fn witness(&self, _: RootId, _: u64) -> bool {
+        false
+    }
+
+    async fn owner_gone(&self, owner: &Owner) -> Option<bool> {
+        if !self.0.scope.holds(&owner.namespace) {
+            return None;
+        }
+        let api: Api<ClusterPublication> = Api::namespaced(self.0.client.clone(), &owner.namespace);
+        let found = api.get_opt(&owner.name).await.ok()?;
+        Some(found.and_then(|object| object.uid()).as_ref() != Some(&owner.uid))
+    }
+}
