@@ -19,6 +19,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("retain_expires_without_its_object", 2, |s| Box::pin(expires(s))),
     ("retain_a_fifth_table", 2, |s| Box::pin(fifth(s))),
     ("retain_rollback_gives_up", 2, |s| Box::pin(gives_up(s))),
+    ("retain_rollback_needs_approval", 2, |s| Box::pin(needs_approval(s))),
     ("retain_expiry_blocked", 2, |s| Box::pin(expiry_blocked(s))),
     ("retain_drift_is_reported", 2, |s| Box::pin(drift(s))),
     ("retain_in_a_replicated_database", 2, |s| Box::pin(in_a_replicated_database(s))),
@@ -228,6 +229,27 @@ async fn gives_up(s: &mut Stage) -> Result<()> {
     let spent = |o: &Value| (o["status"]["error"]["code"] == "CANDIDATE_NAME_SPENT").then_some(());
     s.wait(&back.name, "the name is spent", spent).await?;
     command(s, "rollback", &[], 0).await?;
+    expect_rows(s, 3, &[5]).await
+}
+
+/// The checks read the table under its retired name, and one approval serves both admissions.
+// proves: R-6
+async fn needs_approval(s: &mut Stage) -> Result<()> {
+    s.env.cluster.table_with_rows(&s.database, TARGET, 3, 0).await?;
+    let first = publish(s, 5, keep(DAY)).await?;
+    s.platform(|cluster| cluster["spec"]["access"][0]["approval"] = "Required".into()).await?;
+    let back = undoing(s, &first, "back", 3).with(json!({"checks": [{"name": "key", "unique": ["id"]}]}));
+    s.env.publish(&back).await?;
+    let waits =
+        |o: &Value| (o["status"]["error"]["code"] == "APPROVAL_REQUIRED").then(|| o["status"].clone());
+    let status = s.wait(&back.name, "it waits for an approval", waits).await?;
+    expect("the check", &text(&status["checks"][0]["result"]), &"Passed")?;
+    expect_rows(s, 5, &[3]).await?;
+
+    let args = ["approve", &back.name, "-n", SPACE, "--yes"];
+    let approved = run(s.env.control_plane.kubeconfig(), &args, "").await?;
+    expect(&printed(&approved), &approved.status.code(), &Some(0))?;
+    s.env.wait_outcome(SPACE, &back.name, "Succeeded", SOON).await?;
     expect_rows(s, 3, &[5]).await
 }
 
