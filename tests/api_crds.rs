@@ -68,8 +68,12 @@ fn names_scope_and_subresources() {
             )
         })
         .collect();
-    let expected =
-        [("PublicationCluster", "pubc"), ("ClusterPublication", "cpub"), ("PublicationVerdict", "pubv")];
+    let expected = [
+        ("PublicationCluster", "pubc"),
+        ("ClusterPublication", "cpub"),
+        ("PublicationVerdict", "pubv"),
+        ("PublicationApproval", "puba"),
+    ];
     assert_eq!(names, expected.map(|(kind, short)| (kind.to_owned(), short.to_owned())));
 }
 
@@ -158,6 +162,7 @@ fn conditions_are_maps_by_type_and_members_by_endpoint() {
         maps,
         [
             "ClusterPublication.status.conditions by type",
+            "PublicationApproval.status.conditions by type",
             "PublicationCluster.spec.members by endpoint",
             "PublicationCluster.status.conditions by type",
             "PublicationVerdict.status.conditions by type",
@@ -199,6 +204,7 @@ fn printer_columns() {
             "Cluster, Ready, Reason, Suspended, Age, Control-DB (wide), Root (wide)",
             "Target, Phase, Outcome, Replicas, Reason, Age, Classification (wide), Operation (wide), Entry (wide), Error (wide)",
             "Decision, Database, Target, Applied, Refused, Age, Operation (wide)",
+            "Publication, Status, Age, Digest (wide)",
         ]
     );
 }

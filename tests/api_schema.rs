@@ -43,7 +43,7 @@ fn expectation(fixture: &Fixture) -> &str {
     first.strip_prefix("# expect: ").unwrap_or_else(|| panic!("{}: no `# expect: ` line", fixture.name))
 }
 
-/// Every `x-kubernetes-validations` message of the three kinds.
+/// Every `x-kubernetes-validations` message of all kinds.
 fn messages(value: &Value, found: &mut Vec<String>) {
     match value {
         Value::Object(map) => {
@@ -108,6 +108,7 @@ fn the_types_keep_every_field_of_every_good_object() {
         let again = match object["kind"].as_str() {
             Some("PublicationCluster") => round_trip::<PublicationCluster>(&object),
             Some("ClusterPublication") => round_trip::<ClusterPublication>(&object),
+            Some("PublicationApproval") => round_trip::<api::PublicationApproval>(&object),
             Some("PublicationVerdict") => round_trip::<PublicationVerdict>(&object),
             other => panic!("{}: kind {other:?}", fixture.name),
         };

@@ -32,6 +32,7 @@ fn every_rule_of_the_protocol_has_one_line() {
         ("N", 8),
         ("O", 2),
         ("P", 7),
+        ("R", 4),
     ];
     let mut wanted: BTreeSet<String> = ["E", "F", "H", "api"].map(str::to_owned).into();
     wanted.extend(sections.iter().flat_map(|(s, count)| (1..=*count).map(move |n| format!("{s}-{n}"))));

@@ -154,6 +154,7 @@ fn controllers_import_only_earlier_ones() {
         "queues",
         "agenda",
         "shared",
+        "approval",
         "publication",
         "cluster",
         "upkeep",

@@ -52,12 +52,13 @@ receiptsPolicy:
 personas:
   create: true
   # Adds them to the roles view, edit and admin of Kubernetes, which widens what those allow in every namespace: viewer to
-  # view, author to edit, platform to admin. Verdicts are never added to anything.
+  # view, author to edit, platform to admin. Verdicts and approvals are never added to anything.
   aggregate: true
   viewerName: publication-viewer
   authorName: publication-author
   platformName: publication-platform
   verdictName: publication-verdict
+  approverName: publication-approver
 
 log:
   # json or text

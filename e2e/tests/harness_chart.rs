@@ -142,7 +142,9 @@ async fn upgrade_rollback_and_removal_keep_the_objects() {
 async fn rights(control_plane: &ControlPlane) -> Vec<String> {
     let mut found = Vec::new();
     for user in ["view", "edit", "admin"] {
-        for kind in ["clusterpublications", "publicationclusters", "publicationverdicts"] {
+        for kind in
+            ["clusterpublications", "publicationapprovals", "publicationclusters", "publicationverdicts"]
+        {
             for verb in ["get", "create", "patch", "delete"] {
                 if control_plane.may(user, verb, kind, "team").await.unwrap() {
                     found.push(format!("{user}: {verb} {kind}"));
@@ -164,7 +166,8 @@ async fn personas_are_part_of_kubernetes_roles_and_verdicts_of_none() {
         control_plane.kubectl(["create", "rolebinding", role, "-n", "team", &bound, &user]).await.unwrap();
     }
     let read = |user: &str| {
-        let kinds = ["clusterpublications", "publicationclusters", "publicationverdicts"];
+        let kinds =
+            ["clusterpublications", "publicationapprovals", "publicationclusters", "publicationverdicts"];
         kinds.map(|kind| format!("{user}: get {kind}")).to_vec()
     };
     let publish = |user: &str| ["create", "delete"].map(|verb| format!("{user}: {verb} clusterpublications"));

@@ -31,7 +31,8 @@ impl Bed {
         let control_plane = ControlPlane::start(work.path()).await.unwrap();
         let crds = paths::root().join("crds").display().to_string();
         control_plane.kubectl(["apply", "--server-side", "-k", &crds]).await.unwrap();
-        let kinds = ["clusterpublications", "publicationclusters", "publicationverdicts"];
+        let kinds =
+            ["clusterpublications", "publicationapprovals", "publicationclusters", "publicationverdicts"];
         for name in kinds.map(|kind| format!("crd/{kind}.{GROUP}")) {
             control_plane
                 .kubectl(["wait", "--for=condition=Established", &name, "--timeout=60s"])

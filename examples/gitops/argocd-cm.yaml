@@ -9,6 +9,9 @@ data:
     -- Without an outcome it runs or waits. Blocked needs a person, or other tables, like Failed.
     local health = {Succeeded = "Healthy", Failed = "Degraded", Blocked = "Degraded"}
     hs.status = health[obj.status.outcome] or "Progressing"
+    if obj.status.error ~= nil and obj.status.error.code == "APPROVAL_REQUIRED" then
+      hs.status = "Suspended"
+    end
     for _, condition in ipairs(obj.status.conditions or {}) do
       if condition.type == "Ready" then
         hs.message = condition.reason .. ": " .. condition.message

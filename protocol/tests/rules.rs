@@ -6,6 +6,8 @@ mod admission;
 mod authority;
 mod bad_input;
 mod bootstrap;
+mod check_gate;
+mod check_results;
 mod classification;
 mod cleanup;
 mod codec;

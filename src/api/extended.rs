@@ -154,6 +154,7 @@ pub(crate) trait Decode: DeserializeOwned {
 }
 
 impl Decode for PublicationVerdict {}
+impl Decode for super::PublicationApproval {}
 
 impl<K: Extensible> Decode for Extended<K> {
     fn decode(json: &Value) -> Result<Self, DecodeError> {

@@ -1,7 +1,8 @@
-//! The Kubernetes API: three kinds, split by who writes them.
+//! The Kubernetes API: four kinds, split by who writes them.
 //!
 //! `PublicationCluster` is the platform's, `ClusterPublication` the author's, `PublicationVerdict` the
-//! adjudicator's. Doc comments here become the descriptions in the CRDs, so they speak to those people.
+//! adjudicator's, `PublicationApproval` the approver's.
+//! Doc comments here become the descriptions in the CRDs, so they speak to those people.
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
@@ -46,7 +47,7 @@ pub const IGNORE_DRIFT_ANNOTATION: &str = "clickhouse.dpone.dev/ignore-drift";
 /// `status.lastHandledRequestedAt` acknowledges it.
 pub const REQUESTED_AT_ANNOTATION: &str = "clickhouse.dpone.dev/requestedAt";
 
-/// The three CRDs as they are installed; use these rather than `T::crd()`.
+/// The CRDs as they are installed; use these rather than `T::crd()`.
 ///
 /// # Errors
 /// When a generated definition is not valid JSON, which would be a defect of this build.
@@ -55,6 +56,7 @@ pub fn crds() -> Result<Vec<CustomResourceDefinition>, serde_json::Error> {
         schema::extended_crd::<PublicationCluster>()?,
         schema::extended_crd::<ClusterPublication>()?,
         PublicationVerdict::crd(),
+        PublicationApproval::crd(),
     ]
     .into_iter()
     .map(without_nullable)

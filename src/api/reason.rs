@@ -43,6 +43,8 @@ pub enum Word {
     Retained,
     AsPublished,
     TablesDiffer,
+    Accepted,
+    Stale,
 }
 
 impl Word {

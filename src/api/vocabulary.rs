@@ -51,7 +51,7 @@ impl StatementResult {
     }
 }
 
-/// Condition types of the three kinds.
+/// Condition types of all kinds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, IntoStaticStr, VariantArray)]
 #[strum(const_into_str)]
 pub enum ConditionType {
@@ -91,6 +91,8 @@ pub enum ConditionType {
     ExpiryBlocked,
     /// PublicationCluster: a published table differs from its record.
     Drifted,
+    /// PublicationApproval: its digest is the publication's.
+    Accepted,
 }
 
 impl ConditionType {

@@ -3,14 +3,15 @@
 
 use super::inspect::{At, Failure, runtime};
 use super::output::{Format, could_not_tell, put, render, wrapped};
-use crate::api::PublicationCluster;
+use crate::api::{ExtendedCluster, PublicationCluster};
 use crate::cli::access::stated;
-use crate::cluster_access::credentials::user_as_caller;
-use crate::cluster_access::{no_cluster, scopes};
+use crate::cluster_access::credentials::{check_user_as_caller, user_as_caller};
+use crate::cluster_access::{no_cluster, scope, scopes};
 use clap::Args as ClapArgs;
 use kube::{Api, Client};
 use publication_protocol::facade::FACADE_TABLE;
 use publication_protocol::preflight::rights::{Grantee, Right, statements};
+use publication_protocol::rule::Rule;
 use publication_protocol::sqltext::TableName;
 use serde::Serialize;
 use std::process::ExitCode;
@@ -121,7 +122,7 @@ async fn gather(args: &Args) -> Result<Report, Failure> {
     let config = args.at.access.config().await?;
     let namespace = stated(args.at.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
     let client = Client::try_from(config)?;
-    let api: Api<PublicationCluster> = Api::namespaced(client.clone(), &namespace);
+    let api: Api<ExtendedCluster> = Api::namespaced(client.clone(), &namespace);
     let object = api.get_opt(&args.at.cluster).await?;
     let object = object.ok_or_else(|| no_cluster(&namespace, &args.at.cluster).message)?;
     let user = match &args.user {
@@ -130,5 +131,26 @@ async fn gather(args: &Args) -> Result<Report, Failure> {
             .await
             .map_err(|finding| format!("{} (or pass the user name with --user)", finding.message))?,
     };
-    Ok(report(format!("{namespace}/{}", args.at.cluster), &object, user))
+    let mut report = report(format!("{namespace}/{}", args.at.cluster), &object, user);
+    report.statements.extend(for_check_users(&client, &object).await);
+    Ok(report)
+}
+
+/// each `checkUser` reads the databases of its access entry. A user whose Secret cannot be read is shown as `<user>`.
+async fn for_check_users(client: &Client, object: &ExtendedCluster) -> Vec<Statement> {
+    const WHY: &str = "the checkUser runs the authors' SQL checks; grant it nothing that they may not read";
+    let facade = TableName { database: object.spec.control_database.clone(), table: FACADE_TABLE.to_owned() };
+    let mut all = Vec::new();
+    for (entry, added) in object.spec.access.iter().zip(&object.additions().access) {
+        let Some(check_user) = &added.check_user else { continue };
+        let user = check_user_as_caller(client, object, &check_user.secret_ref.name).await.ok();
+        let databases: Vec<_> = entry.databases.iter().filter_map(scope).collect();
+        let to = Grantee { user: user.as_deref(), databases: &databases, facade: &facade };
+        all.extend(statements(&[Right::Select], &to).into_iter().map(|statement| Statement {
+            sql: statement.sql,
+            rights: vec![Reason { right: Right::Select.access(), rule: Rule::R3.id(), why: WHY }],
+            note: statement.prefix.then_some(NO_PREFIXES),
+        }));
+    }
+    all
 }

@@ -2,6 +2,8 @@
 
 pub mod access;
 pub mod adjudicate;
+mod approve;
+mod audit;
 pub mod called;
 pub mod colour;
 pub mod completion;
@@ -78,6 +80,11 @@ enum Command {
     /// Show the status of a publication on each replica. Does not connect to ClickHouse.
     #[command(after_help = "Exit code: 0 shown, 3 could not tell; with --watch 0 Succeeded, 1 Failed.")]
     Status(status::Args),
+    /// Show what a publication would change and its check results, ask for confirmation, and approve it.
+    #[command(
+        after_help = "Exit code: 0 approved, 1 not approved, 3 could not tell. See docs/guides/checks.md."
+    )]
+    Approve(approve::Args),
     /// Explain an error code, a rule, a cause or a condition reason. Works offline.
     #[command(after_help = "Exit code: 0 printed, 64 unknown code, rule, cause or reason.")]
     Explain(explain::Args),
@@ -149,6 +156,7 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Rollback(args) => return history::rollback::main(&args),
         Command::Plan(args) => return plan::main(&args),
         Command::Status(args) => return status::main(&args),
+        Command::Approve(args) => return approve::main(&args),
         Command::Explain(args) => return explain::main(&args),
         Command::Inspect(args) => return inspect::main(&args),
         Command::Init(args) => return init::main(&args),

@@ -48,6 +48,10 @@ pub fn page(code: ErrorCode) -> &'static str {
         ErrorCode::VerdictStale => page!("VERDICT_STALE"),
         ErrorCode::InternalInvariant => page!("INTERNAL_INVARIANT"),
         ErrorCode::GenerationNotRetained => page!("GENERATION_NOT_RETAINED"),
+        ErrorCode::ChecksRunning => page!("CHECKS_RUNNING"),
+        ErrorCode::CheckFailed => page!("CHECK_FAILED"),
+        ErrorCode::CheckNotRun => page!("CHECK_NOT_RUN"),
+        ErrorCode::ApprovalRequired => page!("APPROVAL_REQUIRED"),
     }
 }
 

@@ -24,13 +24,22 @@ struct Reader<'a> {
     denied: &'static str,
 }
 
+/// Whose rights read a Secret.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Asker {
+    Operator,
+    /// Whoever runs a command.
+    Caller,
+}
+
+const CHECK_USER: &str = "access.checkUser.secretRef";
+const OPERATOR_DENIED: &str = "the operator's role does not allow it (chart value secrets.namespaces)";
 const CALLER_DENIED: &str =
     "your kubeconfig does not allow it; ask the platform, or let them run the command";
 
 /// Makes the connection of one pass, from what the platform listed and nothing else.
 pub(crate) async fn connect(client: &Client, cluster: &ExtendedCluster) -> Result<Connection, Finding> {
-    const DENIED: &str = "the operator's role does not allow it (chart value secrets.namespaces)";
-    connect_as(client, cluster, DENIED).await
+    connect_as(client, cluster, OPERATOR_DENIED).await
 }
 
 /// The same with the rights of whoever runs a command.
@@ -49,6 +58,39 @@ pub(crate) async fn user_as_caller(client: &Client, cluster: &PublicationCluster
     text(&secret, "username", "auth.secretRef")
 }
 
+/// The name of a `checkUser`, with the rights of whoever runs a command.
+pub(crate) async fn check_user_as_caller(
+    client: &Client,
+    cluster: &PublicationCluster,
+    secret: &str,
+) -> Result<String, Finding> {
+    let namespace = cluster.namespace().unwrap_or_default();
+    let reader = Reader { client, namespace: &namespace, denied: CALLER_DENIED };
+    Ok(reader.login(secret, CHECK_USER).await?.0)
+}
+
+/// a connection as the user of this Secret, who must not be the operator's.
+pub(crate) async fn connect_check_user(
+    client: &Client,
+    cluster: &ExtendedCluster,
+    secret: &str,
+    asker: Asker,
+) -> Result<Connection, Finding> {
+    let namespace = cluster.namespace().unwrap_or_default();
+    let denied = match asker {
+        Asker::Operator => OPERATOR_DENIED,
+        Asker::Caller => CALLER_DENIED,
+    };
+    let reader = Reader { client, namespace: &namespace, denied };
+    let login = reader.login(secret, CHECK_USER).await?;
+    if login.0 == reader.login(&cluster.spec.auth.secret_ref.name, "auth.secretRef").await?.0 {
+        let message =
+            format!("{CHECK_USER}: is the operator's own user; SQL checks need a user that can only read");
+        return Err(Rule::R3.blocks(ErrorCode::CredentialsInvalid, message));
+    }
+    connect_with(reader, cluster, login).await
+}
+
 async fn connect_as(
     client: &Client,
     cluster: &ExtendedCluster,
@@ -56,10 +98,16 @@ async fn connect_as(
 ) -> Result<Connection, Finding> {
     let namespace = cluster.namespace().unwrap_or_default();
     let reader = Reader { client, namespace: &namespace, denied };
+    let login = reader.login(&cluster.spec.auth.secret_ref.name, "auth.secretRef").await?;
+    connect_with(reader, cluster, login).await
+}
+
+async fn connect_with(
+    reader: Reader<'_>,
+    cluster: &ExtendedCluster,
+    (user, password): (String, String),
+) -> Result<Connection, Finding> {
     let spec = &cluster.spec;
-    let secret = reader.secret(&spec.auth.secret_ref.name, "auth.secretRef").await?;
-    let user = text(&secret, "username", "auth.secretRef")?;
-    let password = text(&secret, "password", "auth.secretRef")?;
     let mut tls = TlsMaterial::default();
     if let Some(refs) = &spec.tls {
         if let Some(ca) = &refs.ca_ref {
@@ -124,6 +172,12 @@ async fn quietly<F: Future>(call: F) -> F::Output {
 }
 
 impl Reader<'_> {
+    /// User and password.
+    async fn login(&self, name: &str, field: &str) -> Result<(String, String), Finding> {
+        let secret = self.secret(name, field).await?;
+        Ok((text(&secret, "username", field)?, text(&secret, "password", field)?))
+    }
+
     async fn secret(&self, name: &str, field: &str) -> Result<BTreeMap<String, ByteString>, Finding> {
         let api: Api<Secret> = Api::namespaced(self.client.clone(), self.namespace);
         let found =

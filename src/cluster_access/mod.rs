@@ -1,6 +1,7 @@
 //! From Kubernetes objects to what the protocol asks for: access, facade root, names, connection. The controller and
 //! the commands share it, so that `plan` says what the operator would do.
 
+pub(crate) mod checks;
 pub(crate) mod credentials;
 pub(crate) mod examination;
 #[cfg(test)]
@@ -93,12 +94,15 @@ async fn labels(client: &Client, namespace: &str) -> Result<BTreeMap<String, Str
 /// What `spec.access` lets be published, each once.
 pub(crate) fn scopes(cluster: &PublicationCluster) -> Vec<DatabaseScope> {
     let patterns = cluster.spec.access.iter().flat_map(|rule| &rule.databases);
-    let scope = patterns.filter_map(|pattern| match (&pattern.name, &pattern.prefix) {
+    patterns.filter_map(scope).collect::<BTreeSet<_>>().into_iter().collect()
+}
+
+pub(crate) fn scope(pattern: &api::DatabasePattern) -> Option<DatabaseScope> {
+    match (&pattern.name, &pattern.prefix) {
         (Some(name), _) => Some(DatabaseScope::Name(name.clone())),
         (None, Some(prefix)) => Some(DatabaseScope::Prefix(prefix.clone())),
         (None, None) => None,
-    });
-    scope.collect::<BTreeSet<_>>().into_iter().collect()
+    }
 }
 
 /// Root of a cluster whose facade is ready; otherwise what stands against it.

@@ -22,6 +22,7 @@ pub(crate) fn terms(
     terms.unreplicated_targets = cluster.additions().accept.unreplicated_targets;
     terms.distribute_by = object.additions().distribute_by.as_ref().map(|by| by.table.clone());
     terms.retention = super::retention::asked(object, entries);
+    terms.checks = super::checks::terms(object, entries)?;
     Ok(terms)
 }
 
@@ -32,6 +33,7 @@ pub(crate) fn check(object: &ExtendedPublication) -> Vec<Finding> {
         let message = "distributeBy.table: must have 1 to 200 characters and no control characters";
         findings.push(Rule::Api.blocks(ErrorCode::SpecInvalid, message));
     }
+    findings.extend(super::checks::list(&object.additions().checks).err());
     findings
 }
 

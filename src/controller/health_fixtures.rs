@@ -69,6 +69,11 @@ fn publications() {
     let _: ClusterPublication = typed("ClusterPublication", &spec);
     let thin = Finding::wait(ErrorCode::RowCountMismatch, "B-8", "4 counted");
     let silent = Finding::wait(ErrorCode::EndpointUnavailable, "B-2", "h1: no answer");
+    let unapproved = Finding::wait(
+        ErrorCode::ApprovalRequired,
+        "R-4",
+        "approval: waiting for a person to approve this candidate",
+    );
     let late = Finding::block(ErrorCode::AdmissionDeadline, "api", "admissionDeadlineSeconds passed");
     let partial = Finding::block(ErrorCode::PartialTerminal, "F", "h2:9000 (replica 2) has the old table");
     let behind =
@@ -79,6 +84,7 @@ fn publications() {
         ("publication-waits-for-rows", found(End::Waiting, thin)),
         ("publication-waits-for-a-member", found(End::Waiting, silent)),
         ("publication-waits-for-another", behind),
+        ("publication-waits-for-approval", Report { converged: true, ..found(End::Waiting, unapproved) }),
         ("publication-runs", held(Phase::InProgress, End::Waiting, MemberState::Pending)),
         ("publication-succeeded", held(Phase::Completed, End::Succeeded, MemberState::Committed)),
         ("publication-failed", found(End::Failed, late)),

@@ -1,6 +1,7 @@
 //! The controllers: observe -> decide -> perform -> project. Decisions are the protocol crate's.
 
 mod agenda;
+mod approval;
 mod claims;
 mod cluster;
 #[cfg(test)]
@@ -15,7 +16,7 @@ mod status_size_tests;
 mod upkeep;
 mod verdict;
 
-use crate::api::{ExtendedCluster, ExtendedPublication, PublicationVerdict};
+use crate::api::{ExtendedCluster, ExtendedPublication, PublicationApproval, PublicationVerdict};
 use crate::environment::now;
 use crate::kubernetes::crds;
 use crate::kubernetes::leader::{Candidacy, Candidate, Term};
@@ -28,7 +29,7 @@ use crate::telemetry::census::Census;
 use crate::telemetry::health;
 use crate::telemetry::metrics::Metrics;
 use futures::future::{self, BoxFuture};
-use futures::{FutureExt, StreamExt};
+use futures::{FutureExt, StreamExt, TryStreamExt};
 use k8s_openapi::api::core::v1::Namespace;
 use kube::runtime::Controller;
 use kube::runtime::controller::{self, Action, Config};
@@ -93,7 +94,7 @@ pub struct Settings {
 pub async fn run(settings: Settings) -> Result<(), RunError> {
     let client = Client::try_from(answering(settings.kubernetes, ANSWER_WITHIN))?;
     let listener = health::bind(settings.listen).await?;
-    let ready = Arc::new(health::Readiness::new(4));
+    let ready = Arc::new(health::Readiness::new(5));
     let publications = reflector::store();
     let metrics = Arc::new(Metrics::new(Census::new(publications.0.clone(), Arc::clone(&ready))));
     tokio::spawn(health::serve(listener, Arc::clone(&ready), Arc::clone(&metrics)));
@@ -186,6 +187,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
     let (clusters, cluster_writer) = reflector::store();
     // A second watch of the few clusters: publications wait for what its status says. They read what woke them.
     let (watched, watch_writer) = reflector::store();
+    let (approvals, approval_writer) = reflector::store();
     let (wake, woken) = Wakeups::channels();
     let shared = Arc::new(Shared {
         client: client.clone(),
@@ -195,6 +197,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         caches: Caches {
             clusters: watched,
             publications: publications.clone(),
+            approvals: approvals.clone(),
             undecodable: Undecodable::new(&client),
             ready: Arc::clone(&ready),
             written: Arc::default(),
@@ -226,6 +229,14 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
     let verdict_stream =
         changes(at, verdict_writer, undecodable(), ready.caches(), |v: &PublicationVerdict| {
             intent_hash(v, None)
+        });
+    let approval_stream =
+        changes(at, approval_writer, undecodable(), ready.caches(), |a: &PublicationApproval| {
+            intent_hash(a, None)
+        })
+        .inspect_ok({
+            let shared = Arc::clone(&shared);
+            move |new| approval::wake_publication(new, &shared)
         });
     let cluster_changes = changes(at, watch_writer, undecodable(), ready.caches(), |c: &ExtendedCluster| {
         spec_hash(c, c.status.as_ref().map(|s| format!("{:?}{:?}", s.facade_root, s.conditions)).as_deref())
@@ -284,6 +295,16 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
             of_publications,
         )
         .for_each(told);
+    let for_approvals = Controller::for_stream(approval_stream, approvals)
+        .with_config(config.clone())
+        .reconcile_on(woken.approvals)
+        .graceful_shutdown_on(stop_verdicts.clone())
+        .run(
+            |object, shared| caught(approval::reconcile::reconcile(object, shared)),
+            |object, error, shared| retry(object.as_ref(), error, &shared),
+            Arc::clone(&shared),
+        )
+        .for_each(told);
     let for_verdicts = Controller::for_stream(verdict_stream, verdicts)
         .with_config(config)
         .graceful_shutdown_on(stop_verdicts)
@@ -294,7 +315,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         )
         .for_each(told);
     tracing::info!(namespaces = %scope, "running");
-    futures::join!(for_upkeep, for_clusters, for_publications, for_verdicts);
+    futures::join!(for_upkeep, for_clusters, for_publications, for_approvals, for_verdicts);
     tracing::info!("stopped");
 }
 

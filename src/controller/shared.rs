@@ -1,8 +1,8 @@
-//! What all three controllers use. Each keeps its own state in the `Context` of its folder.
+//! What all controllers use. Each keeps its own state in the `Context` of its folder.
 
 use super::claims::Claims;
 use super::queues::Queues;
-use crate::api::{ExtendedCluster, ExtendedPublication};
+use crate::api::{ExtendedCluster, ExtendedPublication, PublicationApproval};
 use crate::environment::now;
 use crate::kubernetes::leader::Term;
 use crate::kubernetes::refused::Refused;
@@ -23,7 +23,7 @@ use std::time::Duration;
 /// How long after the start a cache without its first list is taken to be merely slow.
 const STARTING_MS: u64 = 10_000;
 
-/// What all three controllers use.
+/// What all controllers use.
 pub(crate) struct Shared {
     pub(crate) client: Client,
     /// The namespaces that the operator watches.
@@ -58,6 +58,7 @@ impl Shared {
 pub(crate) struct Caches {
     pub(crate) clusters: Store<ExtendedCluster>,
     pub(crate) publications: Store<ExtendedPublication>,
+    pub(crate) approvals: Store<PublicationApproval>,
     /// The publications that are missing from the cache because they do not decode.
     pub(crate) undecodable: Undecodable,
     /// Whether every cache has its first list.
@@ -105,6 +106,7 @@ pub(crate) struct Wakeups {
     publications: UnboundedSender<ObjectRef<ExtendedPublication>>,
     after_verdict: UnboundedSender<ObjectRef<ExtendedPublication>>,
     clusters: UnboundedSender<ObjectRef<ExtendedCluster>>,
+    approvals: UnboundedSender<ObjectRef<PublicationApproval>>,
 }
 
 /// The receiving ends of [`Wakeups`].
@@ -112,14 +114,26 @@ pub(crate) struct Woken {
     pub(crate) publications: UnboundedReceiver<ObjectRef<ExtendedPublication>>,
     pub(crate) after_verdict: UnboundedReceiver<ObjectRef<ExtendedPublication>>,
     pub(crate) clusters: UnboundedReceiver<ObjectRef<ExtendedCluster>>,
+    pub(crate) approvals: UnboundedReceiver<ObjectRef<PublicationApproval>>,
 }
 
 impl Wakeups {
     pub(crate) fn channels() -> (Self, Woken) {
         let (publications, after_verdict, clusters) = (unbounded(), unbounded(), unbounded());
+        let approvals = unbounded();
         (
-            Self { publications: publications.0, after_verdict: after_verdict.0, clusters: clusters.0 },
-            Woken { publications: publications.1, after_verdict: after_verdict.1, clusters: clusters.1 },
+            Self {
+                publications: publications.0,
+                after_verdict: after_verdict.0,
+                clusters: clusters.0,
+                approvals: approvals.0,
+            },
+            Woken {
+                publications: publications.1,
+                after_verdict: after_verdict.1,
+                clusters: clusters.1,
+                approvals: approvals.1,
+            },
         )
     }
 
@@ -134,6 +148,10 @@ impl Wakeups {
     /// G-4: a verdict that concerns this publication took effect.
     pub(crate) fn after_verdict(&self, object: &ExtendedPublication) {
         let _ = self.after_verdict.unbounded_send(ObjectRef::from_obj(object));
+    }
+
+    pub(crate) fn approval(&self, object: &PublicationApproval) {
+        let _ = self.approvals.unbounded_send(ObjectRef::from_obj(object));
     }
 
     /// A publication saw something else than the cluster's status says.

@@ -149,6 +149,28 @@ fn sixty_four_members_with_long_names_and_full_messages_fit() {
     }
 }
 
+// proves: K29, R-1
+#[test]
+fn thirty_two_checks_and_a_wide_change_fit_beside_them() {
+    let result = |n: u32| serde_json::json!({"name": format!("{n:063}"), "kind": "unique", "result": "Warned", "count": u64::MAX});
+    let digest = "a".repeat(64);
+    let approval = serde_json::json!({"name": "a".repeat(253), "uid": "u", "digest": digest});
+    let results: Vec<_> = (0..32).map(result).collect();
+    let checked = serde_json::json!({"binding": digest, "results": results, "approval": approval});
+    let extension = serde_json::from_value(serde_json::json!({"checked": checked})).unwrap();
+    let mut change = publication_protocol::admission::checks::Change::default();
+    let columns = vec!["ä".repeat(300); 500];
+    (change.added, change.removed, change.changed) = (columns.clone(), columns.clone(), columns);
+    let change = crate::kubernetes::audit::change(&change, crate::kubernetes::room::Room::FULL);
+    assert_eq!(change.added_columns.last().map(String::as_str), Some("and 485 more"));
+    let old = ClusterPublicationStatus { change: Some(change), ..ClusterPublicationStatus::default() };
+    let report = full(|_| MemberState::Committed);
+    let facts = Facts { extension: &extension, deleted: true, ..Facts::of(&report) };
+    let status = project(&old, &facts, &Time(k8s_openapi::jiff::Timestamp::UNIX_EPOCH));
+    assert_eq!((status.checks.len(), status.replicas.len()), (32, MEMBERS_MAX));
+    fits("checks", &status);
+}
+
 // proves: K29
 #[test]
 fn what_is_left_out_of_a_list_is_counted() {

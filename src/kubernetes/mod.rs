@@ -1,5 +1,6 @@
 //! What every controller needs from Kubernetes: watches, writes, conditions and leader election.
 
+pub(crate) mod audit;
 pub(crate) mod conditions;
 pub(crate) mod crds;
 pub(crate) mod findings;

@@ -30,6 +30,7 @@ pub(crate) trait Pruned: Decode {
 
 impl Pruned for ExtendedCluster {}
 impl Pruned for PublicationVerdict {}
+impl Pruned for crate::api::PublicationApproval {}
 
 impl Pruned for ExtendedPublication {
     /// Of a finished one nothing is read but how and when it ended, and under which facade (B-6). There may be thousands.
@@ -46,6 +47,7 @@ impl Pruned for ExtendedPublication {
             facade_root: status.facade_root,
             authority_version: status.authority_version,
             completion_time: status.completion_time,
+            approval_digest: status.approval_digest,
             ..ClusterPublicationStatus::default()
         });
     }

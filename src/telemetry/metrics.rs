@@ -3,6 +3,7 @@
 //! Every value of a label is there from the beginning: a counter's first value is no increase.
 
 use super::census::{Census, OTHER};
+use super::checks::CheckMetrics;
 use super::metered::{Cas, Dispatched};
 use crate::api;
 use prometheus_client::encoding::{EncodeLabelSet, text::encode};
@@ -72,6 +73,7 @@ pub(crate) struct Metrics {
     leader: Gauge,
     expiries_blocked: Gauge,
     drifted: Gauge,
+    pub(crate) checks: CheckMetrics,
 }
 
 impl Metrics {
@@ -91,6 +93,7 @@ impl Metrics {
             leader: Gauge::default(),
             expiries_blocked: Gauge::default(),
             drifted: Gauge::default(),
+            checks: CheckMetrics::new(),
         };
         metrics.begin();
         metrics.registered(census)
@@ -147,6 +150,7 @@ impl Metrics {
             "Published tables that differ from their Keeper record (R-7)",
             self.drifted.clone(),
         );
+        self.checks.register(r);
         r.register_collector(Box::new(census));
         self
     }

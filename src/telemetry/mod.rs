@@ -1,6 +1,7 @@
 //! Logs, metrics and health endpoints.
 
 pub(crate) mod census;
+mod checks;
 pub(crate) mod health;
 pub mod logging;
 pub(crate) mod metered;

@@ -64,6 +64,15 @@ spec:
                 maximum: 2592000.0
                 minimum: 1.0
                 type: integer
+              approval:
+                description: |-
+                  When a publication waits for a PublicationApproval: `None` (the default), `Required`, or `OnWarning` if a check warns. The
+                  strictest setting of the publication and its access entries applies.
+                enum:
+                - None
+                - Required
+                - OnWarning
+                type: string
               candidate:
                 description: Fully built table that replaces the target, named `<target>__pub_<suffix>`. Each name can be used only once.
                 maxLength: 200
@@ -72,6 +81,79 @@ spec:
                 x-kubernetes-validations:
                 - message: 'candidate: must not contain control characters: remove them'
                   rule: '!self.matches(''\\p{Cc}'')'
+              checks:
+                description: Tests that the candidate must pass before it replaces the target.
+                items:
+                  description: A test of the candidate that runs inside ClickHouse before the swap.
+                  properties:
+                    maxShrinkPercent:
+                      description: The candidate may have at most this many percent fewer rows than the live table.
+                      format: int64
+                      maximum: 100.0
+                      minimum: 0.0
+                      type: integer
+                    name:
+                      description: Name of the check in the status and the receipt.
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[A-Za-z0-9][A-Za-z0-9_.-]*$
+                      type: string
+                    notNull:
+                      description: No row may have a NULL in these columns.
+                      items:
+                        maxLength: 200
+                        minLength: 1
+                        type: string
+                      maxItems: 32
+                      minItems: 1
+                      type: array
+                    replicasAgree:
+                      description: The replicas of each shard must have the same rows, by checksum.
+                      type: boolean
+                      x-kubernetes-validations:
+                      - message: 'replicasAgree: must be true: remove the check if you do not want it'
+                        rule: self
+                    schema:
+                      description: |-
+                        `Compatible`: the candidate must keep every column of the live table with its type. `Identical`: it must have the same
+                        columns in the same order.
+                      enum:
+                      - Compatible
+                      - Identical
+                      type: string
+                    severity:
+                      description: '`Error` (the default) blocks the publication when the check finds something. `Warn` only reports it.'
+                      enum:
+                      - Error
+                      - Warn
+                      type: string
+                    sql:
+                      description: |-
+                        A SELECT that must return no rows. It runs on each shard as the platform's `checkUser`, and can name the tables as
+                        `{candidate:Identifier}` and `{target:Identifier}`.
+                      maxLength: 8192
+                      minLength: 1
+                      type: string
+                    unique:
+                      description: No two rows may have the same values in these columns, on any shard. NULLs count as equal.
+                      items:
+                        maxLength: 200
+                        minLength: 1
+                        type: string
+                      maxItems: 32
+                      minItems: 1
+                      type: array
+                  required:
+                  - name
+                  type: object
+                  x-kubernetes-validations:
+                  - message: 'checks: each check must have exactly one of unique, notNull, maxShrinkPercent, schema, replicasAgree and sql: split it into several checks'
+                    rule: '[has(self.unique), has(self.notNull), has(self.maxShrinkPercent), has(self.schema), has(self.replicasAgree), has(self.sql)].exists_one(set, set)'
+                maxItems: 32
+                type: array
+                x-kubernetes-validations:
+                - message: 'checks: each name may be used only once: rename one of the checks'
+                  rule: self.all(a, self.exists_one(b, a.name == b.name))
               clusterRef:
                 description: The PublicationCluster to publish on.
                 properties:
@@ -223,6 +305,16 @@ spec:
                 - dispatchEpoch
                 - requestedAt
                 type: object
+              approvalDigest:
+                description: |-
+                  Digest of the tables, the candidate's content and the check results, which a PublicationApproval must quote. Absent
+                  until the checks have passed, and if no approval is needed.
+                maxLength: 128
+                type: string
+              approvedBy:
+                description: Name of the PublicationApproval that the operator accepted.
+                maxLength: 253
+                type: string
               authorityVersion:
                 description: Highest `_version` of the Keeper record seen so far. The operator uses it and `facadeRoot` to detect lost Keeper data.
                 format: int64
@@ -231,6 +323,68 @@ spec:
                 description: Why the classification is unknown or blocked, or why a statement is stuck.
                 maxLength: 256
                 type: string
+              change:
+                description: How the candidate differs from the live table. Only for a publication with checks or approval.
+                properties:
+                  addedColumns:
+                    description: Columns that only the candidate has. A long list ends with the number of further columns.
+                    items:
+                      maxLength: 128
+                      type: string
+                    maxItems: 16
+                    type: array
+                  changedColumns:
+                    description: Columns whose type differs, with both types.
+                    items:
+                      maxLength: 128
+                      type: string
+                    maxItems: 16
+                    type: array
+                  previousRows:
+                    description: Rows stored in the live table. Absent if it does not exist.
+                    format: int64
+                    type: integer
+                  removedColumns:
+                    description: Columns that only the live table has.
+                    items:
+                      maxLength: 128
+                      type: string
+                    maxItems: 16
+                    type: array
+                  rows:
+                    description: Rows of the candidate.
+                    format: int64
+                    type: integer
+                required:
+                - rows
+                type: object
+              checks:
+                description: Result of each check, in the order of `spec.checks`.
+                items:
+                  description: The result of one check. It never contains row values or SQL text.
+                  properties:
+                    count:
+                      description: How many rows, columns or replicas the check found. Absent if it found none.
+                      format: int64
+                      type: integer
+                    message:
+                      description: What the count means, or why the check could not run.
+                      maxLength: 256
+                      type: string
+                    name:
+                      description: Name of the check.
+                      maxLength: 63
+                      type: string
+                    result:
+                      description: '`Running`, `Passed`, `Warned`, `Failed` or `NotRun`.'
+                      maxLength: 64
+                      type: string
+                  required:
+                  - name
+                  - result
+                  type: object
+                maxItems: 32
+                type: array
               classification:
                 description: Summary of the phase, the replicas and the DDL queue, for example `PartialInProgress`.
                 maxLength: 64

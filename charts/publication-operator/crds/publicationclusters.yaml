@@ -94,6 +94,33 @@ spec:
                 items:
                   description: Allows some namespaces to publish to some databases.
                   properties:
+                    approval:
+                      description: |-
+                        When a publication waits for a PublicationApproval: `None` (the default), `Required`, or `OnWarning` if a check warns. The
+                        strictest setting of the publication and its access entries applies.
+                      enum:
+                      - None
+                      - Required
+                      - OnWarning
+                      type: string
+                    checkUser:
+                      description: The ClickHouse user that runs the `sql` checks of these publications. Without it they cannot have any.
+                      properties:
+                        secretRef:
+                          description: Secret with the keys `username` and `password`, in the namespace of this PublicationCluster.
+                          properties:
+                            name:
+                              description: Name of the Secret.
+                              maxLength: 253
+                              minLength: 1
+                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                              type: string
+                          required:
+                          - name
+                          type: object
+                      required:
+                      - secretRef
+                      type: object
                     databases:
                       description: Databases that those namespaces may publish to.
                       items:
@@ -194,6 +221,27 @@ spec:
                     type: object
                 required:
                 - secretRef
+                type: object
+              checks:
+                description: Limits of the publications' checks.
+                properties:
+                  maxConcurrent:
+                    description: How many publications may run a check at the same time. Defaults to 8.
+                    format: int64
+                    maximum: 256.0
+                    minimum: 1.0
+                    type: integer
+                  maxMemoryBytes:
+                    description: Most memory that one check may use on one server. Defaults to 2 GiB.
+                    format: int64
+                    minimum: 16777216.0
+                    type: integer
+                  timeoutSeconds:
+                    description: Longest time that one check may run. Defaults to 300.
+                    format: int64
+                    maximum: 86400.0
+                    minimum: 1.0
+                    type: integer
                 type: object
               clusterName:
                 description: Name of the cluster in `system.clusters`. Immutable.

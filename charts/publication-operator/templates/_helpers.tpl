@@ -54,7 +54,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{/* The operator's work, in one namespace or in all. */}}
 {{- define "publication-operator.workRules" -}}
 - apiGroups: [clickhouse.dpone.dev]
-  resources: [publicationclusters, clusterpublications, publicationverdicts]
+  resources: [publicationclusters, clusterpublications, publicationverdicts, publicationapprovals]
   verbs: [list, watch]
 # What a watch does not show yet, and finalizers. Specs are never written.
 - apiGroups: [clickhouse.dpone.dev]
@@ -65,7 +65,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
   resources: [clusterpublications]
   verbs: [delete]
 - apiGroups: [clickhouse.dpone.dev]
-  resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status]
+  resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status, publicationapprovals/status]
   verbs: [patch]
 - apiGroups: [events.k8s.io]
   resources: [events]

@@ -12,7 +12,7 @@ metadata:
     {{- end }}
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationclusters, publicationverdicts]
+    resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals]
     verbs: [get, list, watch]
 ---
 # Bind it in the namespaces that publish. An object's spec is immutable, so there is nothing to update.
@@ -45,7 +45,7 @@ rules:
     resources: [publicationclusters]
     verbs: [create, delete, get, list, patch, update, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationverdicts]
+    resources: [clusterpublications, publicationverdicts, publicationapprovals]
     verbs: [get, list, watch]
 ---
 # A verdict ends a fail-closed publication: give it to few, in the namespaces of PublicationClusters. So it is part of no
@@ -62,5 +62,20 @@ rules:
     verbs: [create, get, list, watch]
   - apiGroups: [clickhouse.dpone.dev]
     resources: [publicationclusters]
+    verbs: [get, list, watch]
+---
+# Bind it in the namespaces that publish. It is part of no other role, so that authors cannot approve their own tables.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ .Values.personas.approverName | default "publication-approver" }}
+  labels:
+    {{- $labels | nindent 4 }}
+rules:
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [publicationapprovals]
+    verbs: [create, delete, get, list, watch]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [clusterpublications]
     verbs: [get, list, watch]
 {{- end }}

@@ -29,7 +29,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationclusters, publicationverdicts]
+    resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals]
     verbs: [get, list, watch]
 
 ---
@@ -70,7 +70,7 @@ rules:
     resources: [publicationclusters]
     verbs: [create, delete, get, list, patch, update, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationverdicts]
+    resources: [clusterpublications, publicationverdicts, publicationapprovals]
     verbs: [get, list, watch]
 
 ---
@@ -96,6 +96,27 @@ rules:
     verbs: [get, list, watch]
 
 ---
+# Source: publication-operator/templates/personas.yaml
+# Bind it in the namespaces that publish. It is part of no other role, so that authors cannot approve their own tables.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: publication-approver
+  labels:
+    helm.sh/chart: publication-operator-0.1.0
+    app.kubernetes.io/name: "publication-operator"
+    app.kubernetes.io/instance: "publication-operator"
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+rules:
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [publicationapprovals]
+    verbs: [create, delete, get, list, watch]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [clusterpublications]
+    verbs: [get, list, watch]
+
+---
 # Source: publication-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -109,7 +130,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters, clusterpublications, publicationverdicts]
+    resources: [publicationclusters, clusterpublications, publicationverdicts, publicationapprovals]
     verbs: [list, watch]
   # What a watch does not show yet, and finalizers. Specs are never written.
   - apiGroups: [clickhouse.dpone.dev]
@@ -120,7 +141,7 @@ rules:
     resources: [clusterpublications]
     verbs: [delete]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status]
+    resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status, publicationapprovals/status]
     verbs: [patch]
   - apiGroups: [events.k8s.io]
     resources: [events]

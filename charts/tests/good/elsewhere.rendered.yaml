@@ -71,7 +71,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationclusters, publicationverdicts]
+    resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals]
     verbs: [get, list, watch]
 
 ---
@@ -110,7 +110,7 @@ rules:
     resources: [publicationclusters]
     verbs: [create, delete, get, list, patch, update, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationverdicts]
+    resources: [clusterpublications, publicationverdicts, publicationapprovals]
     verbs: [get, list, watch]
 
 ---
@@ -133,6 +133,27 @@ rules:
     verbs: [create, get, list, watch]
   - apiGroups: [clickhouse.dpone.dev]
     resources: [publicationclusters]
+    verbs: [get, list, watch]
+
+---
+# Source: publication-operator/templates/personas.yaml
+# Bind it in the namespaces that publish. It is part of no other role, so that authors cannot approve their own tables.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: publication-approver
+  labels:
+    helm.sh/chart: publication-operator-0.1.0
+    app.kubernetes.io/name: "publication-operator"
+    app.kubernetes.io/instance: "publication-operator"
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+rules:
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [publicationapprovals]
+    verbs: [create, delete, get, list, watch]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [clusterpublications]
     verbs: [get, list, watch]
 
 ---

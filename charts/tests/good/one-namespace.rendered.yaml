@@ -68,7 +68,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters, clusterpublications, publicationverdicts]
+    resources: [publicationclusters, clusterpublications, publicationverdicts, publicationapprovals]
     verbs: [list, watch]
   # What a watch does not show yet, and finalizers. Specs are never written.
   - apiGroups: [clickhouse.dpone.dev]
@@ -79,7 +79,7 @@ rules:
     resources: [clusterpublications]
     verbs: [delete]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status]
+    resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status, publicationapprovals/status]
     verbs: [patch]
   - apiGroups: [events.k8s.io]
     resources: [events]

@@ -28,7 +28,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationclusters, publicationverdicts]
+    resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals]
     verbs: [get, list, watch]
 
 ---
@@ -67,7 +67,7 @@ rules:
     resources: [publicationclusters]
     verbs: [create, delete, get, list, patch, update, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationverdicts]
+    resources: [clusterpublications, publicationverdicts, publicationapprovals]
     verbs: [get, list, watch]
 
 ---
@@ -90,6 +90,27 @@ rules:
     verbs: [create, get, list, watch]
   - apiGroups: [clickhouse.dpone.dev]
     resources: [publicationclusters]
+    verbs: [get, list, watch]
+
+---
+# Source: publication-operator/templates/personas.yaml
+# Bind it in the namespaces that publish. It is part of no other role, so that authors cannot approve their own tables.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: publication-approver
+  labels:
+    helm.sh/chart: publication-operator-0.1.0
+    app.kubernetes.io/name: "publication-operator"
+    app.kubernetes.io/instance: "publication-operator"
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+rules:
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [publicationapprovals]
+    verbs: [create, delete, get, list, watch]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [clusterpublications]
     verbs: [get, list, watch]
 
 ---
@@ -147,7 +168,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters, clusterpublications, publicationverdicts]
+    resources: [publicationclusters, clusterpublications, publicationverdicts, publicationapprovals]
     verbs: [list, watch]
   # What a watch does not show yet, and finalizers. Specs are never written.
   - apiGroups: [clickhouse.dpone.dev]
@@ -158,7 +179,7 @@ rules:
     resources: [clusterpublications]
     verbs: [delete]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status]
+    resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status, publicationapprovals/status]
     verbs: [patch]
   - apiGroups: [events.k8s.io]
     resources: [events]
@@ -184,7 +205,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters, clusterpublications, publicationverdicts]
+    resources: [publicationclusters, clusterpublications, publicationverdicts, publicationapprovals]
     verbs: [list, watch]
   # What a watch does not show yet, and finalizers. Specs are never written.
   - apiGroups: [clickhouse.dpone.dev]
@@ -195,7 +216,7 @@ rules:
     resources: [clusterpublications]
     verbs: [delete]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status]
+    resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status, publicationapprovals/status]
     verbs: [patch]
   - apiGroups: [events.k8s.io]
     resources: [events]
@@ -221,7 +242,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters, clusterpublications, publicationverdicts]
+    resources: [publicationclusters, clusterpublications, publicationverdicts, publicationapprovals]
     verbs: [list, watch]
   # What a watch does not show yet, and finalizers. Specs are never written.
   - apiGroups: [clickhouse.dpone.dev]
@@ -232,7 +253,7 @@ rules:
     resources: [clusterpublications]
     verbs: [delete]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status]
+    resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status, publicationapprovals/status]
     verbs: [patch]
   - apiGroups: [events.k8s.io]
     resources: [events]

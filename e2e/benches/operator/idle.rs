@@ -74,7 +74,7 @@ fn writes(env: &Environment) -> Result<usize> {
     Ok(written.count())
 }
 
-fn memory(pid: i32, field: &str) -> Result<f64> {
+pub fn memory(pid: i32, field: &str) -> Result<f64> {
     let what = format!("/proc/{pid}/status");
     let text = std::fs::read_to_string(&what).map_err(|error| Error::other(&what, error))?;
     let line = text.lines().find_map(|line| line.strip_prefix(field)).context(field.to_owned())?;

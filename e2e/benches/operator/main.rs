@@ -4,6 +4,7 @@
 #![allow(clippy::print_stdout)]
 
 mod bed;
+mod checks;
 mod crowd;
 mod figures;
 mod hand;
@@ -17,13 +18,14 @@ use publication_e2e::{Error, Result};
 #[tokio::main]
 async fn main() -> Result<()> {
     let chosen = std::env::var("BENCH").ok().filter(|part| !part.is_empty());
-    let parts: [(&str, LocalBoxFuture<'_, Result<Vec<Figure>>>); 6] = [
+    let parts: [(&str, LocalBoxFuture<'_, Result<Vec<Figure>>>); 7] = [
         ("short", hand::short_queue().boxed_local()),
         ("long", hand::long_queue().boxed_local()),
         ("members", hand::eight_members().boxed_local()),
         ("tables", hand::many_tables().boxed_local()),
         ("crowd", crowd::measure().boxed_local()),
         ("idle", idle::measure().boxed_local()),
+        ("checks", checks::measure().boxed_local()),
     ];
     let names = parts.each_ref().map(|(name, _)| *name);
     if let Some(unknown) = chosen.as_deref().filter(|chosen| !names.contains(chosen)) {

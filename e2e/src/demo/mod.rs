@@ -1,5 +1,6 @@
 //! `make demo`: from nothing to a proved publication, and one fault, on one terminal.
 
+mod audit;
 mod plugin;
 mod pods;
 mod proof;
@@ -176,6 +177,7 @@ async fn play(ui: &Terminal, slot: &mut Option<Environment>) -> Result<(), Failu
         story::existing_target(ui, env).await?;
         story::absent_target(ui, env).await?;
         story::paused_replica(ui, env).await?;
+        audit::play(ui, env).await?;
         rollback::play(ui, env).await?;
         story::summary(ui, env).await
     };

@@ -12,7 +12,7 @@ const NAMESPACE: &str = "shop";
 pub async fn play(ui: &Terminal, env: &Environment) -> Result<()> {
     let sample = Sample::load(samples::AUTHOR)?;
     let (target, rows) = (sample.target.as_str(), sample.exact_rows()?);
-    ui.title("7  The last load was wrong: one command rolls it back");
+    ui.title("8  The last load of shop.orders was wrong: one command rolls it back");
     let before = proof::tables(env, &sample).await?;
     let wrong = proof::generation(&before, target)?;
     run(ui, env, &["history", target, "-n", NAMESPACE]).await?;

@@ -192,12 +192,12 @@ fn expect_partial(tables: &Tables, sample: &Sample, (old, new): (uuid::Uuid, uui
 }
 
 pub async fn summary(ui: &Terminal, env: &Environment) -> Result<()> {
-    ui.title("8  What happened");
+    ui.title("9  What happened");
     kubectl(ui, env, &["-n", NAMESPACE, "get", "cpub"]).await?;
     ui.line("");
     let entries = env.ddl_entries().await?;
-    let swaps = entries.iter().filter(|e| e.kind() == "EXCHANGE").count();
-    expect("EXCHANGE entries in all of Keeper", &swaps, &3)?;
+    let swaps = entries.iter().filter(|e| e.kind() == "EXCHANGE" && e.query.contains("orders")).count();
+    expect("EXCHANGE entries of shop.orders", &swaps, &3)?;
     for member in &env.cluster.members {
         ui.text(&called(&member.spec));
         ui.text(
@@ -206,7 +206,8 @@ pub async fn summary(ui: &Terminal, env: &Environment) -> Result<()> {
     }
     for line in [
         "Replica 2 ran the second EXCHANGE late because its DDL worker was blocked. The operator did not resend it.",
-        "Keeper has exactly 3 EXCHANGE entries, one for each publication of shop.orders and one for the rollback.",
+        "Keeper has exactly 3 EXCHANGE entries for shop.orders, one for each publication and one for the rollback.",
+        "A check kept a duplicate key out of shop.payments, and the corrected table waited for its approval.",
         "The operator retired each old table only after it verified that every replica served the new table.",
     ] {
         ui.text(line);

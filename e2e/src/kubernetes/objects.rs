@@ -27,6 +27,7 @@ pub enum Kind {
     Publication,
     Cluster,
     Verdict,
+    Approval,
 }
 
 impl Kind {
@@ -35,6 +36,7 @@ impl Kind {
             Self::Publication => ("ClusterPublication", "clusterpublications"),
             Self::Cluster => ("PublicationCluster", "publicationclusters"),
             Self::Verdict => ("PublicationVerdict", "publicationverdicts"),
+            Self::Approval => ("PublicationApproval", "publicationapprovals"),
         };
         ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(GROUP, VERSION, kind), plural)
     }

@@ -52,6 +52,7 @@ fn api(s: &Stage, object: &DynamicObject) -> Result<Api<DynamicObject>> {
         Some("ClusterPublication") => Kind::Publication,
         Some("PublicationCluster") => Kind::Cluster,
         Some("PublicationVerdict") => Kind::Verdict,
+        Some("PublicationApproval") => Kind::Approval,
         other => return Err(Error::other("fixture", format!("{other:?}"))),
     };
     Ok(s.env.control_plane.api(kind, FIXTURES))
@@ -289,6 +290,8 @@ async fn rights_of_the_operator(s: &mut Stage) -> Result<()> {
         ("delete", GROUP, "publicationclusters", false),
         ("create", GROUP, "publicationverdicts", false),
         ("patch", GROUP, "publicationverdicts", false),
+        ("create", GROUP, "publicationapprovals", false),
+        ("patch", GROUP, "publicationapprovals", false),
         ("escalate", "rbac.authorization.k8s.io", "clusterroles", false),
     ];
     let reviews: Api<SelfSubjectAccessReview> = Api::all(client.clone());

@@ -6,11 +6,13 @@
 mod admission;
 mod answers;
 mod api;
+mod approval;
 mod authority;
 mod authors;
 mod bad_clusters;
 mod basics;
 mod busy;
+mod checks;
 mod cli;
 mod cluster_edits;
 mod commands;
@@ -89,6 +91,8 @@ fn main() {
         speed::CASES,
         drift::CASES,
         busy::CASES,
+        checks::CASES,
+        approval::CASES,
         profiles::CASES,
         late::CASES,
         refusals::CASES,

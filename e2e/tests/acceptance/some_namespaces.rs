@@ -20,7 +20,8 @@ pub const CASES: &[(&str, usize, Case)] = &[
 ];
 
 const GRACE: Duration = Duration::from_secs(15);
-const KINDS: [&str; 3] = ["clusterpublications", "publicationclusters", "publicationverdicts"];
+const KINDS: [&str; 4] =
+    ["clusterpublications", "publicationapprovals", "publicationclusters", "publicationverdicts"];
 
 fn user_of(installed: &Installed) -> String {
     format!("system:serviceaccount:{}:{}", installed.namespace, installed.service_account)

@@ -66,7 +66,7 @@ fn main() -> ExitCode {
 }
 
 /// Each file of examples/gitops/fixtures with what Argo CD and Flux make of it.
-const STATES: [(&str, &str, &str); 14] = [
+const STATES: [(&str, &str, &str); 15] = [
     ("cluster-blocked", "Degraded", "Failed"),
     ("cluster-ready", "Healthy", "Current"),
     ("cluster-suspended", "Suspended", "Current"),
@@ -77,6 +77,7 @@ const STATES: [(&str, &str, &str); 14] = [
     ("publication-succeeded", "Healthy", "Current"),
     ("publication-waits-for-a-member", "Progressing", "InProgress"),
     ("publication-waits-for-another", "Progressing", "InProgress"),
+    ("publication-waits-for-approval", "Suspended", "InProgress"),
     ("publication-waits-for-rows", "Progressing", "InProgress"),
     ("verdict-applied", "Healthy", "Current"),
     ("verdict-refused", "Degraded", "Failed"),

@@ -1,6 +1,7 @@
 //! B: what must hold before a slot is taken (B-1..B-8), and again before the dispatch ([`crate::admission::revalidation`]).
 
 pub mod activity;
+pub mod checks;
 mod convergence;
 pub mod distribution;
 mod layout;
@@ -14,7 +15,7 @@ use crate::observation::generation::{GenerationIdentity, NotAGeneration, TableFa
 use crate::observation::inventory::{Inventory, InventoryError, Member, MemberView};
 use crate::observation::members::{MemberAnswer, MembersAnswer};
 use crate::observation::no_generation::no_generation;
-use crate::record::MemberTables;
+use crate::record::{Checked, MemberTables};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, RowExpectation};
@@ -56,6 +57,8 @@ pub struct Admitted {
     pub(crate) database: Option<ReplicatedDatabase>,
     /// what becomes of the old table.
     pub retention: crate::record::Retention,
+    /// the checks that it has passed, and its approval.
+    pub checked: Option<Box<Checked>>,
 }
 
 impl Deref for Admitted {
@@ -124,7 +127,14 @@ pub fn admit_with(
     let empty_shards =
         if allows_empty_shards(rows, terms) { Vec::new() } else { empty_shards(&groups, answer) };
     let bound = Bound { inventory: inventory.clone(), predecessor, desired, row_count };
-    Ok(Admitted { bound, by_member, empty_shards, database: None, retention: terms.retention.clone() })
+    Ok(Admitted {
+        bound,
+        by_member,
+        empty_shards,
+        database: None,
+        checked: None,
+        retention: terms.retention.clone(),
+    })
 }
 
 /// B-1, B-2: the inventory that all members agree on, from a complete answer only.

@@ -1,5 +1,7 @@
 //! What a publication and its cluster ask for beyond the fields of release 0.1.0.
 
+use super::checks::CheckTerms;
+
 /// The default asks for nothing more than that release did.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
@@ -12,4 +14,6 @@ pub struct Terms {
     pub unreplicated_targets: bool,
     /// `retain` or the platform's default, and `restore`.
     pub retention: crate::record::Retention,
+    /// checks and approval.
+    pub checks: CheckTerms,
 }

@@ -80,7 +80,7 @@ impl Intent {
             return Err(invariant());
         }
         self.check_slot(over)?;
-        let Admitted { bound, by_member, database, retention, .. } = admitted;
+        let Admitted { bound, by_member, database, checked, retention, .. } = admitted;
         let before = over.map(|slot| earlier.tables(&slot.record.payload)).unwrap_or_default();
         let is_own = over.is_some_and(|slot| slot.record.operation == self.operation);
         self.check_direction(if is_own { &before } else { &[] }, &by_member)?;
@@ -114,7 +114,7 @@ impl Intent {
             },
         };
         let retained = over.map(|slot| slot.record.generations(earlier)).unwrap_or_default();
-        let mut extension = Extension { retained, retention, database, ..Extension::default() };
+        let mut extension = Extension { retained, retention, database, checked, ..Extension::default() };
         if let Some(slot) = over {
             extension.realign(&slot.record.payload.inventory, &record.payload.inventory);
         }

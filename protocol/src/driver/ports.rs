@@ -1,6 +1,7 @@
 //! The small ports behind which every effect lives. Nothing here retries; what is not surely known is `Unknown`.
 
 use crate::admission::activity::ActivityAnswer;
+use crate::admission::checks::{ContentAnswer, ContentAsk};
 use crate::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
 use crate::admission::preflight::{PreflightAnswer, PreflightAsk};
 use crate::authority::read::AuthorityRead;
@@ -81,6 +82,10 @@ pub trait Catalog {
     /// P-6: a `Replicated` database and its log. With a catalog that does not implement this, nothing is published there.
     fn database(&self, _ask: &DatabaseAsk) -> impl Future<Output = DatabaseAnswer> + Send {
         std::future::ready(DatabaseAnswer::unreadable())
+    }
+    /// the content version of a table, each member at its own endpoint. With the default no check ever passes.
+    fn contents(&self, _ask: &ContentAsk) -> impl Future<Output = ContentAnswer> + Send {
+        std::future::ready(ContentAnswer::default())
     }
 }
 

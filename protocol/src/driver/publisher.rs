@@ -67,6 +67,7 @@ where
         tracker.after_pass(object, operation, inputs_digest, report, ports.environment.now());
     conclusion.extension.clone_from(driver.extension());
     conclusion.move_writes = driver.move_writes();
+    conclusion.audit = driver.audit().cloned().map(Box::new);
     conclusion
 }
 
@@ -138,6 +139,7 @@ where
         reply = match next {
             Next::Layouts(ask) => Reply::Layouts(ports.catalog.layouts(&ask).await),
             Next::MisplacedRows(scans) => Reply::MisplacedRows(ports.catalog.misplaced_rows(&scans).await),
+            Next::Contents(ask) => Reply::Contents(ports.catalog.contents(&ask).await),
             Next::Call(call) => Reply::Input(match call {
                 Call::ReadSlot(key) => Input::Slot(match slot {
                     Some((of, read)) if of == key => read,

@@ -1,6 +1,6 @@
 //! O-1: what a record in format 2 holds beside its [`super::Payload`], whose fields are fixed by release 0.1.0.
 
-use super::{Payload, Retention};
+use super::{Checked, Payload, Retention};
 use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::{Inventory, Member};
@@ -29,6 +29,9 @@ pub struct Extension {
     /// what this operation does about retained generations.
     #[serde(default, skip_serializing_if = "Retention::is_default")]
     pub retention: Retention,
+    /// the check results and the approval of this operation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checked: Option<Box<Checked>>,
 }
 
 /// The two tables of an operation on one member.

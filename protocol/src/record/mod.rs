@@ -1,6 +1,7 @@
 //! C: the record of one target in Keeper, as the protocol works with it. `codec` stores it in the format `v1` or `v2`.
 
 pub(crate) mod account;
+mod checked;
 mod codec;
 pub(crate) mod effect;
 mod extension;
@@ -20,6 +21,7 @@ use crate::types::limits::{RECENT_OPERATIONS_MAX, RECENT_RECEIPTS_MAX, VERDICTS_
 use crate::types::phase::Phase;
 use serde::{Deserialize, Serialize};
 
+pub use checked::{Approval, CheckKind, CheckOutcome, CheckResult, Checked};
 pub use codec::{RecordError, SCHEMA_VERSION};
 pub use extension::{Extension, MemberTables, Retained};
 pub use retention::{Destination, Move, Retention};

@@ -4,8 +4,8 @@
 //! so a row that has any is not converted. The reader gets [`RecordError::UnknownVersion`], and the row stays as it is.
 
 use super::{
-    Dispatch, ErrorNote, Extension, Fence, MemberTables, Owner, Payload, Recent, RecordError, Retention,
-    VerdictNote,
+    Checked, Dispatch, ErrorNote, Extension, Fence, MemberTables, Owner, Payload, Recent, RecordError,
+    Retention, VerdictNote,
 };
 use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::GenerationIdentity;
@@ -66,6 +66,8 @@ pub(super) struct Stored {
     error: Option<ErrorNote>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     receipt: Option<Digest>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    checked: Option<Box<Checked>>,
     #[serde(flatten)]
     unknown: UnknownFields,
 }
@@ -156,6 +158,7 @@ impl Stored {
             updated_ms: payload.updated_ms,
             error: payload.error,
             receipt: payload.receipt,
+            checked: extension.checked.clone(),
             unknown: UnknownFields::new(),
         }
     }
@@ -194,6 +197,7 @@ impl TryFrom<Stored> for (Payload, Extension) {
             retained: retained.collect(),
             database: stored.database,
             retention: stored.retention,
+            checked: stored.checked,
         };
         let payload = Payload {
             schema: stored.schema,

@@ -78,6 +78,14 @@ pub enum ErrorCode {
     InternalInvariant,
     ///
     GenerationNotRetained,
+    /// the checks have no result yet for the candidate as it is.
+    ChecksRunning,
+    ///
+    CheckFailed,
+    ///
+    CheckNotRun,
+    ///
+    ApprovalRequired,
 }
 
 impl ErrorCode {
@@ -111,6 +119,6 @@ mod tests {
             let squeezed = code.as_str().replace('_', "").to_lowercase();
             assert_eq!(squeezed, code.reason().to_lowercase());
         }
-        assert_eq!(ErrorCode::ALL.len(), 34);
+        assert_eq!(ErrorCode::ALL.len(), 38);
     }
 }

@@ -127,6 +127,14 @@ pub enum Rule {
     P6,
     #[strum(serialize = "P-7")]
     P7,
+    #[strum(serialize = "R-1")]
+    R1,
+    #[strum(serialize = "R-2")]
+    R2,
+    #[strum(serialize = "R-3")]
+    R3,
+    #[strum(serialize = "R-4")]
+    R4,
     #[strum(serialize = "R-5")]
     R5,
     #[strum(serialize = "R-6")]

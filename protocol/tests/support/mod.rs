@@ -2,6 +2,7 @@
 #![allow(dead_code, missing_debug_implementations, clippy::panic)]
 
 pub mod build;
+pub mod contents;
 pub mod ddl_queue;
 pub mod facts;
 pub mod ports;

@@ -3,6 +3,7 @@
 //! Every field is optional and is not serialised while it is unset. The CRD then has no default for it, and the plan digest of
 //! an object that does not use it stays the same (O-1).
 
+use super::checks::{ApprovalPolicy, Check, CheckLimits, CheckUser};
 use super::retention::{Restore, Retain};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
@@ -27,6 +28,16 @@ pub struct PublicationAdditions {
     /// Before publishing, proves that every row of the candidate is on the shard that this table's sharding key selects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub distribute_by: Option<super::DistributeBy>,
+    /// Tests that the candidate must pass before it replaces the target.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32))]
+    #[x_kube(validation = Rule::new("self.all(a, self.exists_one(b, a.name == b.name))").message(
+        "checks: each name may be used only once: rename one of the checks"
+    ))]
+    pub checks: Vec<Check>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub approval: Option<ApprovalPolicy>,
 }
 
 /// Further fields of `spec.rows`.
@@ -54,6 +65,9 @@ pub struct ClusterAdditions {
     /// Further fields of `accept`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub accept: AcceptAdditions,
+    /// Limits of the publications' checks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checks: Option<CheckLimits>,
 }
 
 /// Further fields of `spec.accept`.
@@ -78,6 +92,12 @@ pub struct AccessAdditions {
     /// Default `retain` of the publications that this entry allows. If several entries allow one, the longest applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retain: Option<Retain>,
+    /// The ClickHouse user that runs the `sql` checks of these publications. Without it they cannot have any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub check_user: Option<CheckUser>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub approval: Option<ApprovalPolicy>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

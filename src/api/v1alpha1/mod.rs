@@ -1,7 +1,9 @@
-//! Version `v1alpha1` of the three kinds.
+//! Version `v1alpha1` of the four kinds.
 
 mod access;
 mod additions;
+mod approval;
+mod checks;
 mod cluster;
 mod common;
 mod distribution;
@@ -13,6 +15,10 @@ mod verdict;
 
 pub use access::{AccessRule, DatabasePattern, NamespaceFrom, NamespacePolicy};
 pub use additions::{AcceptAdditions, AccessAdditions, ClusterAdditions, PublicationAdditions, RowAdditions};
+pub use approval::{PublicationApproval, PublicationApprovalSpec, PublicationApprovalStatus, PublicationRef};
+pub use checks::{
+    ApprovalPolicy, ChangeStatus, Check, CheckLimits, CheckSeverity, CheckStatus, CheckUser, SchemaCheck,
+};
 pub use cluster::{
     Accept, Auth, CaRef, CaRefKind, ClusterError, Declare, DependentKind, History, Member, MemberStatus,
     PublicationCluster, PublicationClusterSpec, PublicationClusterStatus, Tls,

@@ -8,6 +8,7 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::checks::{ChangeStatus, CheckStatus};
 use super::common::ErrorStatus;
 
 /// Progress and result of the publication.
@@ -89,6 +90,22 @@ pub struct ClusterPublicationStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub replicas: Vec<ReplicaStatus>,
+    /// Result of each check, in the order of `spec.checks`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32))]
+    pub checks: Vec<CheckStatus>,
+    /// How the candidate differs from the live table. Only for a publication with checks or approval.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub change: Option<ChangeStatus>,
+    /// Digest of the tables, the candidate's content and the check results, which a PublicationApproval must quote. Absent
+    /// until the checks have passed, and if no approval is needed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 128))]
+    pub approval_digest: Option<String>,
+    /// Name of the PublicationApproval that the operator accepted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    pub approved_by: Option<String>,
     /// Why the publication waits, is blocked or failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ErrorStatus>,

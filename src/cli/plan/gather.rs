@@ -4,6 +4,7 @@
 use super::assemble::Seen;
 use super::manifest;
 use crate::api::{ConditionType, ExtendedCluster, ExtendedPublication, Outcome, is_true};
+use crate::cli::audit::AuditView;
 use crate::cli::note::{CHECK_KUBECONFIG, Level, Note};
 use crate::cli::output::causes;
 use crate::clickhouse::{Authority, Connection, MemberCatalog};
@@ -29,10 +30,11 @@ use publication_protocol::record::{Owner, Retention};
 use publication_protocol::rule::Rule;
 use std::sync::Arc;
 
-/// Reads everything about an object; a finding ends only what depends on it.
+/// Reads everything about an object; a finding ends only what depends on it. The checks run if there is a view for them.
 pub(super) async fn gather(
     client: Result<&Client, &str>,
     mut object: ExtendedPublication,
+    audit: Option<&mut AuditView>,
 ) -> (Seen, Retention) {
     let spec = object.spec.clone();
     let publication = format!("{}/{}", object.namespace().unwrap_or_default(), object.name_any());
@@ -56,6 +58,7 @@ pub(super) async fn gather(
     seen.stopped = blocked.and_then(|status| status.error.clone());
     if let Some((cluster, terms)) = cluster(client, &object, &mut seen).await {
         members(client, &object, &cluster, &terms, &mut seen).await;
+        super::checks::add(client, &cluster, &terms.checks, &mut seen, audit).await;
         return (seen, terms.retention);
     }
     (seen, Retention::default())

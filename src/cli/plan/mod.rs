@@ -1,6 +1,7 @@
 //! `publication-operator plan -f FILE`: what an admission would say, and the statements that would run. Reads only.
 
 pub mod assemble;
+mod checks;
 mod distribution;
 mod gather;
 pub mod manifest;
@@ -10,6 +11,7 @@ pub mod screen;
 mod shards;
 
 use super::access::{Access, stated};
+use super::audit::{AuditView, Audited};
 use super::output::{Format, could_not_tell, tell};
 use assemble::{assemble_sharded, unreadable};
 use clap::{Args as ClapArgs, ValueHint};
@@ -28,6 +30,9 @@ pub struct Args {
     /// Namespace to use if the manifest has none. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long)]
     namespace: Option<String>,
+    /// Do not run `spec.checks`, which read the whole candidate.
+    #[arg(long)]
+    skip_checks: bool,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
@@ -38,17 +43,25 @@ pub struct Args {
 /// Prints the report; the exit code says admissible (0), blocked (1), waiting (2), could not tell (3).
 pub(super) fn main(args: &Args) -> ExitCode {
     let told = report(args).and_then(|report| {
-        tell(&report, args.output, |all| screen::sharded_table(&all.report, &all.shards))?;
-        Ok(report.report.verdict.exit_code())
+        tell(&report, args.output, |shown| {
+            shown.audit.within(&screen::sharded_table(&shown.report.report, &shown.report.shards), "Findings")
+        })?;
+        Ok(report.report.report.verdict.exit_code())
     });
     told.map_or_else(|error| could_not_tell(&error), ExitCode::from)
 }
 
-fn report(args: &Args) -> Result<ShardedReport, Box<dyn std::error::Error>> {
+fn report(args: &Args) -> Result<Audited<ShardedReport>, Box<dyn std::error::Error>> {
     let text = read(&args.filename).map_err(|e| format!("{}: {e}", shown(&args.filename)))?;
+    let mut audit = AuditView::default();
     let mut object = match manifest::parse_extended(&text) {
         Ok(object) => object,
-        Err(findings) => return Ok(assemble_sharded(unreadable(shown(&args.filename), &findings))),
+        Err(findings) => {
+            return Ok(Audited {
+                report: assemble_sharded(unreadable(shown(&args.filename), &findings)),
+                audit,
+            });
+        }
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     Ok(runtime.block_on(async {
@@ -57,11 +70,13 @@ fn report(args: &Args) -> Result<ShardedReport, Box<dyn std::error::Error>> {
         object.metadata.namespace =
             given.or_else(|| config.as_ref().ok().map(|c| c.default_namespace.clone()));
         let client = config.and_then(|config| Ok(Client::try_from(config)?)).map_err(|why| why.to_string());
-        let (seen, retention) = gather::gather(client.as_ref().map_err(String::as_str), object).await;
+        let checked = (!args.skip_checks).then_some(&mut audit);
+        let (seen, retention) =
+            gather::gather(client.as_ref().map_err(String::as_str), object, checked).await;
         let keeping = retention::Keeping::of(&seen, &retention);
         let mut report = assemble_sharded(seen);
         keeping.restate(&mut report.report.statements);
-        report
+        Audited { report, audit }
     }))
 }
 

@@ -6,6 +6,7 @@ pub mod report;
 pub mod screen;
 
 use super::access::Access;
+use super::audit::AuditView;
 use super::inspect::{Failure, runtime};
 use super::output::{Format, could_not_tell, tell};
 use clap::{Args as ClapArgs, ValueHint};
@@ -54,7 +55,10 @@ pub struct VerifyArgs {
 pub(super) fn main(args: &Args) -> ExitCode {
     let told = runtime().and_then(|runtime| {
         let document = runtime.block_on(find::receipt(args))?;
-        tell(&document, args.output, |receipt| screen::document(receipt))
+        tell(&document, args.output, |receipt| {
+            AuditView::of_record(receipt.extension.checked.as_deref())
+                .within(&screen::document(receipt), "Statements")
+        })
     });
     told.map_or_else(|error| could_not_tell(&error), |()| ExitCode::SUCCESS)
 }

@@ -7,6 +7,7 @@ pub mod view;
 pub(super) mod watch;
 
 use super::access::{Access, stated};
+use super::audit::{AuditView, Audited};
 use super::output::{COULD_NOT_TELL, Format, could_not_tell, tell};
 use crate::api::{ClusterPublication, Outcome};
 use clap::Args as ClapArgs;
@@ -63,6 +64,7 @@ async fn show(args: &Args) -> Result<Option<Outcome>, Failure> {
         let following = watch::Following { name: &args.name, output: args.output, as_a_task: false };
         return watch::follow(following, api, view, missing, std::future::pending()).await;
     }
-    tell(&view, args.output, screen::table)?;
+    let shown = Audited { report: &view, audit: AuditView::of(object.status.as_ref()) };
+    tell(&shown, args.output, |shown| shown.audit.within(&screen::table(shown.report), "Conditions"))?;
     Ok(view.outcome)
 }

@@ -1,6 +1,7 @@
 //! B, F: facts about members. Several queries, no snapshot: the protocol reads the record before and after.
 
 mod activity;
+pub(crate) mod checks;
 pub mod checkup;
 mod distribution;
 mod members;
@@ -20,6 +21,7 @@ use futures::future::try_join_all;
 use futures::try_join;
 use members::answers;
 use publication_protocol::activity::ActivityAnswer;
+use publication_protocol::admission::checks::{ContentAnswer, ContentAsk};
 use publication_protocol::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
 use publication_protocol::database::{DatabaseAnswer, DatabaseAsk};
 use publication_protocol::generation::TableFact;
@@ -245,6 +247,10 @@ impl Catalog for MemberCatalog {
 
     async fn database(&self, ask: &DatabaseAsk) -> DatabaseAnswer {
         database_log::read(&self.connection, ask).await
+    }
+
+    async fn contents(&self, ask: &ContentAsk) -> ContentAnswer {
+        checks::contents(&self.connection, ask).await
     }
 }
 

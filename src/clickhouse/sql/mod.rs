@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 mod activity;
+pub(super) mod checks;
 pub(super) mod database;
 mod distribution;
 mod entries;

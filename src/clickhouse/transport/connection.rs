@@ -190,6 +190,17 @@ impl Connection {
         self.transport.read(endpoint, sql).await
     }
 
+    /// the query of a check.
+    pub(in crate::clickhouse) async fn read_long<T: RowOwned + RowRead + Read>(
+        &self,
+        endpoint: &Endpoint,
+        sql: &Sql,
+        limits: super::long::QueryLimits,
+        settings: Vec<(&'static str, String)>,
+    ) -> Result<Vec<T>, ReadFailure> {
+        self.transport.read_long(endpoint, sql, limits, settings).await
+    }
+
     /// C-4.
     pub(in crate::clickhouse) async fn one_shot(
         &self,

@@ -11,6 +11,7 @@ pub mod error;
 mod error_fuzz;
 mod header;
 mod idle;
+pub(crate) mod long;
 mod meter;
 mod pace;
 pub(super) mod permit;

@@ -1,5 +1,6 @@
 //! The state of the ClusterPublication controller.
 
+use super::check_runs::CheckRuns;
 use super::scheduling::concurrency::ConcurrencyLimiter;
 use super::scheduling::pending_releases::PendingReleases;
 use super::scheduling::turns::JustEnded;
@@ -30,6 +31,7 @@ pub(crate) struct Context {
     pub(super) pending_releases: Arc<PendingReleases>,
     pub(super) just_ended: JustEnded,
     pub(super) limiter: ConcurrencyLimiter,
+    pub(super) check_runs: CheckRuns,
     /// When the limiter last put off the object's reconcile, by the wall clock.
     pub(super) put_off_ms: PerObject<u64>,
 }
@@ -43,6 +45,7 @@ impl Context {
             pending_releases: Arc::new(PendingReleases::new(shared.wake.clone())),
             just_ended: JustEnded::default(),
             limiter: ConcurrencyLimiter::default(),
+            check_runs: CheckRuns::default(),
             put_off_ms: PerObject::default(),
             shared,
         }
@@ -64,6 +67,7 @@ impl Context {
         self.remembered.remove(uid);
         self.new_verdict.remove(uid);
         self.put_off_ms.remove(uid);
+        self.check_runs.forget(uid);
         self.shared.claims.give_back(uid);
     }
 }

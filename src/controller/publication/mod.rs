@@ -1,8 +1,10 @@
 //! The controller of `ClusterPublication`. Start reading at `reconcile`.
 
+mod check_runs;
 mod context;
 mod events;
 pub(crate) mod expiry;
+mod gate;
 mod input;
 mod log;
 mod owners;

@@ -7,7 +7,8 @@ use super::resolve::{Operation, Resolved};
 use super::status::phase_time;
 use super::{Context, log};
 use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog};
-use crate::cluster_access::credentials::connect;
+use crate::cluster_access::checks::Runner;
+use crate::cluster_access::credentials::{Asker, connect};
 use crate::environment::{System, kube_now, now};
 use crate::telemetry::metered::{Cas, Metered};
 use kube::ResourceExt;
@@ -49,7 +50,18 @@ async fn attempt(
         return Ok(queued);
     }
     let connection = Arc::new(connect(&ctx.shared.client, &operation.cluster).await?.reusing_connections());
-    Ok(drive(input, ctx, operation, connection, remembered).await)
+    let conclusion = drive(input, ctx, operation, Arc::clone(&connection), remembered).await;
+    if let Some(audit) = conclusion.audit.as_ref().filter(|audit| !audit.is_passed()) {
+        let runner = Runner {
+            client: ctx.shared.client.clone(),
+            cluster: Arc::clone(&operation.cluster),
+            connection,
+            sql_user: operation.terms.checks.sql_user.clone(),
+            asker: Asker::Operator,
+        };
+        ctx.check_runs.start((&input.object, input.state.requested_at.clone()), audit, runner, &ctx.shared);
+    }
+    Ok(conclusion)
 }
 
 async fn drive(

@@ -75,6 +75,7 @@ async fn by_stage(object: Arc<ExtendedPublication>, ctx: &Context) -> kube::Resu
 }
 
 async fn advance(input: &Input, ctx: &Context) -> kube::Result<Action> {
+    super::gate::before_pass(input, ctx);
     // Resolve.
     let resolved = resolve(input, ctx).await;
     // Observe, decide and perform: the driver repeats these until it has to wait.

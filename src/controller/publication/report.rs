@@ -45,6 +45,7 @@ pub(super) async fn write(
         retry: conclusion.retry.clone(),
         waited_for: conclusion.waited_for.as_ref(),
         extension: &conclusion.extension,
+        audit: conclusion.audit.as_deref(),
         report,
     };
     let new = status::project(old, &facts, &kube_now());
@@ -55,6 +56,9 @@ pub(super) async fn write(
             ctx.shared.receipts.keep_of_report(object, report, &conclusion.extension).await;
         }
         written = apply_status_over(&ctx.shared.client, object, &new, &input.version).await;
+    }
+    if written.is_ok() && new != *old {
+        super::gate::announce(input, ctx, &new, conclusion);
     }
     if written.is_ok() && !new.holds_slot() {
         ctx.shared.claims.give_back(&input.uid);

@@ -85,12 +85,16 @@ fn operation(
     ctx: &Context,
     cluster: Arc<ExtendedCluster>,
     denied: Option<Finding>,
-    terms: Terms,
+    mut terms: Terms,
 ) -> Result<Operation, Finding> {
     let object = &input.object;
     not_going(object, &cluster)?;
     let root = cluster_access::root(&cluster)?;
     let intent = cluster_access::intent(&ctx.shared.kube_uid, object, &cluster, root, input.begun_ms)?;
     log::identify(object, &intent.operation.to_string());
+    if terms.checks.apply() {
+        terms.checks.approvals = crate::controller::approval::of(object, &ctx.shared);
+        terms.checks.measured = ctx.check_runs.measured(&input.uid);
+    }
     Ok(Operation { cluster, intent: Intent { behind: turns::behind(ctx, object), denied, ..intent }, terms })
 }

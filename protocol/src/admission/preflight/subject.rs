@@ -46,6 +46,7 @@ impl Subject {
             empty_shards: Vec::new(),
             database: None,
             retention: crate::record::Retention::default(),
+            checked: None,
         })
     }
 

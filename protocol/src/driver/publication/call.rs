@@ -1,6 +1,7 @@
 //! What the driver asks its shell for, and what it is given: one call, one input.
 
 use super::Report;
+use crate::admission::checks::{ContentAnswer, ContentAsk};
 use crate::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
 use crate::admission::preflight::{PreflightAnswer, PreflightAsk};
 use crate::authority::read::AuthorityRead;
@@ -76,6 +77,8 @@ pub(crate) enum Next {
     Call(Call),
     /// [`crate::driver::ports::Catalog::database`].
     Database(DatabaseAsk),
+    /// [`crate::driver::ports::Catalog::contents`].
+    Contents(ContentAsk),
 }
 
 /// The result of the last [`Next`].
@@ -85,6 +88,7 @@ pub(crate) enum Reply {
     MisplacedRows(ScanAnswer),
     Input(Input),
     Database(DatabaseAnswer),
+    Contents(ContentAnswer),
 }
 
 impl From<Call> for Next {

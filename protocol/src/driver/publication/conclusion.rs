@@ -1,6 +1,7 @@
 //! The last decision of a pass: what becomes of the object, also when the record could not be read.
 
 use super::{End, ObjectState, Report, Requeue, RetryStatus, WaitedFor};
+use crate::admission::checks::Audit;
 use crate::record::Extension;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -18,6 +19,8 @@ pub struct Conclusion {
     pub extension: Extension,
     /// verified writes that renamed a retained table. [`Report::passed`] does not have them.
     pub move_writes: usize,
+    /// the checks and the approval, if the pass got as far as judging them.
+    pub audit: Option<Box<Audit>>,
     /// C-10: the deadline ended the object before the record could be read. A PREPARED slot may still have to be released.
     pub release_pending: bool,
     /// What the object was waiting for, if the deadline ended it in this pass.
@@ -33,6 +36,7 @@ impl Conclusion {
             report,
             extension: Extension::default(),
             move_writes: 0,
+            audit: None,
             release_pending: false,
             waited_for: None,
             retry: object.retry.clone(),

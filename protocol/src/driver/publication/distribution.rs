@@ -78,6 +78,6 @@ impl Driver {
     }
 
     fn distribution_holds(&mut self, slot: Slot) -> Next {
-        self.read_slot(State::RevalidatingSlot(slot))
+        self.recheck(slot)
     }
 }

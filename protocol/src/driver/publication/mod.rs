@@ -8,6 +8,7 @@ mod activity;
 mod again;
 mod authority_read;
 mod call;
+mod checks;
 mod conclusion;
 mod database;
 mod distribution;
@@ -40,6 +41,7 @@ pub use review::{Review, Standing, admission_ask, review, review_with, where_ret
 pub use tracker::Tracker;
 
 use crate::admission::activity::ActivityAnswer;
+use crate::admission::checks::Audit;
 use crate::admission::{Admitted, Terms};
 use crate::authority::PendingCas;
 use crate::authority::control_table::FacadeSeen;
@@ -88,6 +90,8 @@ enum State {
     LocatingDatabase(Option<Slot>, MembersAnswer),
     /// Admitted so far: what would stand in the way later (B-9).
     Preflighting(Option<Slot>, Admitted),
+    /// the content version, for the checks and the approval.
+    Checking(Option<Slot>, Admitted),
     /// Nothing is admitted in this pass, and the object does not remember both tables yet.
     LookingFirst(Vec<Finding>),
     /// the members are read before a move takes the slot.
@@ -104,6 +108,7 @@ enum State {
     ConfirmingRefusal(Slot, Box<Record>),
     /// D-1: catalogs, then the authority again.
     Revalidating(Slot),
+    Rechecking(Slot),
     RevalidatingSlot(Slot),
     Sending(Slot),
     /// H-2: a last look at what the finished operation published.
@@ -149,6 +154,7 @@ pub struct Driver {
     admitted_database: Option<ReplicatedDatabase>,
     /// P-6: read at the start of an observation, and judged with the members.
     observed_database: Option<Box<DatabaseAnswer>>,
+    audit: Option<Box<Audit>>,
     converged: bool,
     passed: Vec<crate::types::phase::Phase>,
     /// For the receipt alone.
@@ -191,6 +197,7 @@ impl Driver {
             activity: None,
             admitted_database: None,
             observed_database: None,
+            audit: None,
             converged: false,
             passed: Vec::new(),
             history: Vec::new(),
@@ -243,6 +250,7 @@ impl Driver {
             Reply::Layouts(answer) => self.layouts_read(state, &answer, tick),
             Reply::MisplacedRows(answer) => self.rows_scanned(state, &answer, tick),
             Reply::Input(input) => self.take(state, input, tick),
+            Reply::Contents(answer) => self.contents_read(state, &answer, tick),
             Reply::Database(answer) => self.database_read(state, answer, tick),
         };
         self.through_database_log(next)

@@ -220,6 +220,11 @@ impl Driver {
         if tick.stopping {
             return self.held_back(tick);
         }
+        self.check_candidate(slot, bound, tick)
+    }
+
+    /// Nothing stands against the operation any more.
+    pub(super) fn prepare(&mut self, slot: Option<Slot>, bound: Admitted, tick: &Tick) -> Next {
         if let Some(next) = self.stage(slot.as_ref()) {
             return next;
         }

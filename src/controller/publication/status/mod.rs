@@ -1,5 +1,6 @@
 //! Status of a ClusterPublication: a pure projection of (old, report, now). It decides nothing.
 
+pub(super) mod checks;
 mod evidence;
 pub(crate) mod phase_time;
 mod progress;
@@ -14,6 +15,7 @@ use crate::kubernetes::conditions::cut;
 use crate::kubernetes::findings::{remedy, told};
 use crate::kubernetes::room::{Room, fitted};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use publication_protocol::admission::checks::Audit;
 use publication_protocol::driver::{End, Report, RetryStatus, WaitedFor};
 use publication_protocol::finding::Finding;
 use publication_protocol::identity::RootId;
@@ -38,6 +40,8 @@ pub(crate) struct Facts<'a> {
     pub(crate) waited_for: Option<&'a WaitedFor>,
     /// Of the report's record.
     pub(crate) extension: &'a Extension,
+    /// what this pass found of the checks.
+    pub(crate) audit: Option<&'a Audit>,
     pub(crate) report: &'a Report,
 }
 
@@ -55,6 +59,7 @@ impl<'a> Facts<'a> {
             retry: RetryStatus::default(),
             waited_for: None,
             extension: Box::leak(Box::default()),
+            audit: None,
             report,
         }
     }
@@ -112,6 +117,7 @@ fn projected(
         new.classification = Some(Word::Completed.as_str().to_owned());
     }
     remember(&mut new, old, report);
+    checks::project(&mut new, facts, room);
     for replica in &mut new.replicas {
         replica.host = cut(&replica.host, room.host);
         replica.message = replica.message.as_deref().map(|text| cut(text, room.replica));

@@ -142,7 +142,9 @@ pub(crate) fn waits_converged(status: &ClusterPublicationStatus) -> bool {
 pub(crate) fn in_line(status: &ClusterPublicationStatus) -> bool {
     let unready =
         |c: &Condition| c.type_ == ConditionType::CandidateConverged.as_str() && c.status == "False";
-    status.outcome.is_none() && !status.conditions.iter().any(unready)
+    status.outcome.is_none()
+        && !status.conditions.iter().any(unready)
+        && !super::checks::waits_at_gate(status)
 }
 
 /// What keeps every publication of a cluster out alike, as a rule.

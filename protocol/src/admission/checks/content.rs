@@ -1,0 +1,210 @@
+//! the content version, and the digest that binds results and approvals to it.
+
+use super::{CheckTerms, Column, Test};
+use crate::admission::{Bound, read_failures};
+use crate::observation::failure::ReadFailure;
+use crate::observation::generation::GenerationIdentity;
+use crate::observation::inventory::{Inventory, Member};
+use crate::record::Record;
+use crate::sql::parse::{Token, tokenize};
+use crate::types::canonical::{Canonical, Digest};
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::{Names, ServerUuid};
+use crate::types::rule::Rule;
+use std::collections::BTreeSet;
+
+/// What to read of every member, each at its own endpoint.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct ContentAsk {
+    /// Database of both tables.
+    pub database: String,
+    /// The table that is checked.
+    pub table: String,
+    /// The live table.
+    pub target: String,
+    /// Every word of the SQL checks. A table with such a name may have been read by one.
+    pub words: BTreeSet<String>,
+}
+
+impl ContentAsk {
+    /// For this publication.
+    pub fn new(names: &Names, terms: &CheckTerms) -> Self {
+        let mut words = BTreeSet::new();
+        for check in &terms.list {
+            let Test::Sql(text) = &check.test else { continue };
+            // Too many words are harmless. Splitting finds bare names also in a text that our tokenizer cannot read.
+            words.extend(text.split(|c: char| !c.is_alphanumeric() && c != '_').map(str::to_owned));
+            for token in tokenize(text).unwrap_or_default() {
+                if let Token::Quoted(name) = token {
+                    words.insert(name);
+                }
+            }
+        }
+        words.retain(|word| !word.is_empty() && *word != names.candidate && *word != names.target);
+        let table = names.candidate.clone();
+        Self { database: names.database.clone(), table, target: names.target.clone(), words }
+    }
+}
+
+/// One table on one member.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct TableContent {
+    /// Its UUID.
+    pub uuid: String,
+    /// Name of its engine.
+    pub engine: String,
+    /// Its rows, without FINAL.
+    pub rows: u64,
+    /// In their order.
+    pub columns: Vec<Column>,
+}
+
+impl TableContent {
+    /// Whether a merge can combine rows.
+    pub(super) fn merges_rows(&self) -> bool {
+        !matches!(self.engine.as_str(), "MergeTree" | "ReplicatedMergeTree")
+    }
+}
+
+/// What one member answered.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct MemberContent {
+    /// The table that is checked.
+    pub table: TableContent,
+    /// Its Keeper ensemble and path; empty if it is not replicated.
+    pub keeper_path: String,
+    /// A hash of each partition's lowest and highest block number and mutation version. Merges do not change it.
+    pub version: String,
+    /// The live table; none = absent.
+    pub target: Option<TableContent>,
+    /// A hash of the UUIDs of the tables that [`ContentAsk::words`] name.
+    pub other_tables: String,
+}
+
+impl MemberContent {
+    /// The row count shows a dropped part, but only where merges cannot change it.
+    fn content_version(&self) -> (&str, u64) {
+        (&self.version, if self.table.merges_rows() { 0 } else { self.table.rows })
+    }
+}
+
+/// What all members answered.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct ContentAnswer {
+    /// Every answer.
+    pub members: Vec<(ServerUuid, MemberContent)>,
+    /// Endpoints that gave none, with why.
+    pub failures: Vec<(String, ReadFailure)>,
+}
+
+/// The operation and the tables that admission bound.
+#[derive(Debug, Clone, Copy)]
+pub struct Subject<'a> {
+    operation: Digest,
+    names: &'a Names,
+    inventory: &'a Inventory,
+    predecessor: Option<&'a GenerationIdentity>,
+    desired: &'a GenerationIdentity,
+}
+
+impl<'a> Subject<'a> {
+    /// Before the record is taken.
+    pub fn admitted(operation: Digest, names: &'a Names, bound: &'a Bound) -> Self {
+        let Bound { inventory, predecessor, desired, .. } = bound;
+        Self { operation, names, inventory, predecessor: predecessor.as_ref(), desired }
+    }
+
+    /// The tables.
+    pub fn names(&self) -> &'a Names {
+        self.names
+    }
+
+    /// At D-1.
+    pub(super) fn prepared(record: &'a Record) -> Self {
+        let payload = &record.payload;
+        Self {
+            operation: record.operation,
+            names: &payload.names,
+            inventory: &payload.inventory,
+            predecessor: payload.predecessor.as_ref(),
+            desired: &payload.desired,
+        }
+    }
+}
+
+/// The members that share the table's rows.
+pub(super) struct Group<'a> {
+    /// Speaks for the group: all of its members have the same content version.
+    pub(super) first: (&'a Member, &'a MemberContent),
+    pub(super) others: Vec<&'a Member>,
+}
+
+/// A complete answer in which each group agrees.
+pub(super) struct Content<'a> {
+    pub(super) binding: Digest,
+    pub(super) inventory: &'a Inventory,
+    pub(super) groups: Vec<Group<'a>>,
+    /// Every member has the same definitions (B-7), so the first one's count for all.
+    pub(super) first: &'a MemberContent,
+}
+
+impl<'a> Content<'a> {
+    pub(super) fn of(subject: &Subject<'a>, answer: &'a ContentAnswer) -> Result<Self, Finding> {
+        if answer.failures.iter().any(|(_, failure)| *failure == ReadFailure::NoTable) {
+            let message = "candidate: the table disappeared while the operator read it";
+            return Err(Rule::R2.waits(ErrorCode::CandidateNotConverged, message));
+        }
+        if let Some(finding) = read_failures(&answer.failures) {
+            return Err(finding);
+        }
+        let unread = |who: &str| {
+            let message = format!("{who} returned no information about the candidate's parts");
+            Rule::B2.waits(ErrorCode::EndpointUnavailable, message)
+        };
+        let mut binding = Canonical::new("checks/v1")
+            .bytes(subject.operation.bytes())
+            .bytes(subject.inventory.digest().bytes())
+            .bytes(subject.desired.digest().bytes())
+            .maybe(subject.predecessor.map(|old| old.digest().to_string()).as_deref());
+        let mut groups: Vec<Group<'a>> = Vec::new();
+        for member in &subject.inventory.members {
+            let found = answer.members.iter().find(|(server, _)| *server == member.server_uuid);
+            let (_, content) = found.ok_or_else(|| unread(&subject.inventory.name_of(member)))?;
+            binding = bind(binding, content);
+            let shares = |group: &&mut Group<'_>| group.first.1.keeper_path == content.keeper_path;
+            match groups.iter_mut().find(shares).filter(|_| !content.keeper_path.is_empty()) {
+                Some(group) if group.first.1.content_version() != content.content_version() => {
+                    let (one, other) =
+                        (subject.inventory.name_of(group.first.0), subject.inventory.name_of(member));
+                    let message = format!("candidate: {one} and {other} do not have the same parts yet");
+                    return Err(Rule::R2.waits(ErrorCode::CandidateNotConverged, message));
+                }
+                Some(group) => group.others.push(member),
+                None => groups.push(Group { first: (member, content), others: Vec::new() }),
+            }
+        }
+        let first = groups.first().ok_or_else(|| unread("the cluster"))?.first.1;
+        Ok(Self { binding: binding.digest(), inventory: subject.inventory, groups, first })
+    }
+
+    /// The sum over the groups.
+    pub(super) fn total(&self, rows: impl Fn(&MemberContent) -> u64) -> u64 {
+        self.groups.iter().map(|group| rows(group.first.1)).fold(0, u64::saturating_add)
+    }
+}
+
+/// The target's rows are left out: a writer to the live table must not void a result (N-3).
+fn bind(binding: Canonical, content: &MemberContent) -> Canonical {
+    let (version, rows) = content.content_version();
+    binding
+        .text(&content.table.uuid)
+        .text(version)
+        .number(rows)
+        .maybe(content.target.as_ref().map(|target| target.uuid.as_str()))
+        .text(&content.other_tables)
+}

@@ -1,0 +1,197 @@
+//! the queries of each check, and what their answers add up to.
+
+use super::columns::{Column, different, incompatible, named};
+use super::content::{Content, ContentAsk, Group, TableContent};
+use super::{Check, Test};
+use crate::observation::failure::ReadFailure;
+use crate::observation::inventory::Member;
+use crate::record::CheckKind;
+use crate::sql::parse::TableName;
+use crate::types::canonical::Digest;
+use crate::types::finding::Finding;
+use crate::types::identity::ServerUuid;
+use std::collections::BTreeMap;
+
+/// A table as a check reads it.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Source {
+    /// Which.
+    pub table: TableName,
+    /// Its engine merges rows, so it is read with FINAL.
+    pub merged: bool,
+}
+
+/// What one query computes inside ClickHouse. Its answer is one [`Reading`], whatever the size of the table.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Scan {
+    /// The rows that repeat a key in these columns: on this server, or on all shards of this cluster.
+    Duplicates(Source, Vec<String>, Option<String>),
+    /// The rows with a NULL in one of these columns.
+    Nulls(Source, Vec<String>),
+    /// Only the number of rows.
+    Rows(Source),
+    /// A sum of hashes of these columns.
+    Checksum(Source, Vec<Column>),
+    /// the rows that an author's query returns, given the checked table and the target's name.
+    Sql(String, TableName, String),
+}
+
+/// One query, for one server.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Query {
+    /// Where it runs.
+    pub server: ServerUuid,
+    /// That member, for people.
+    pub member: String,
+    /// What it computes.
+    pub scan: Scan,
+}
+
+/// The queries of one check.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Job {
+    /// Name of the check.
+    pub name: String,
+    /// What it tests.
+    pub kind: CheckKind,
+    /// They may run at the same time.
+    pub queries: Vec<Query>,
+}
+
+/// The answer to one query: the rows that it read, and what it computed.
+pub type Reading = (u64, u64);
+
+/// The answers to a job's queries, in their order.
+pub type Measurement = Result<Vec<Reading>, Unmeasured>;
+
+/// Why a job has no answers.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Unmeasured {
+    /// A query failed on this member.
+    Query(String, ReadFailure),
+    /// there is no user to run it as.
+    User(Finding),
+}
+
+/// The measurements for one content version.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Measured {
+    /// [`super::Audit::binding`], as it was read before the first query began.
+    pub binding: Digest,
+    /// By name of the check.
+    pub by_check: BTreeMap<String, Measurement>,
+}
+
+impl Measured {
+    /// Nothing yet.
+    pub fn new(binding: Digest) -> Self {
+        Self { binding, by_check: BTreeMap::new() }
+    }
+}
+
+/// One check, and the content that it is to judge.
+pub(super) struct Planned<'a> {
+    pub(super) check: &'a Check,
+    pub(super) content: &'a Content<'a>,
+    pub(super) ask: &'a ContentAsk,
+    pub(super) cluster: &'a str,
+}
+
+impl Planned<'_> {
+    /// A column that the check names and no query could read.
+    pub(super) fn unknown_column(&self) -> Option<&str> {
+        let (Test::Unique(names) | Test::NotNull(names)) = &self.check.test else { return None };
+        let columns = &self.content.first.table.columns;
+        names.iter().map(String::as_str).find(|name| !named(columns, name).is_some_and(Column::is_readable))
+    }
+
+    /// Empty if the catalog alone decides the check.
+    pub(super) fn queries(&self) -> Vec<Query> {
+        let (first, groups) = (self.content.first, &self.content.groups);
+        let table = self.source(&self.ask.table, &first.table);
+        let on = |member: &Member, scan: &Scan| Query {
+            server: member.server_uuid.clone(),
+            member: self.content.inventory.name_of(member),
+            scan: scan.clone(),
+        };
+        let on_each_group =
+            |scan: Scan| groups.iter().map(|group| on(group.first.0, &scan)).collect::<Vec<_>>();
+        match (&self.check.test, &first.target) {
+            (Test::Unique(columns), _) => {
+                let cluster = (groups.len() > 1).then(|| self.cluster.to_owned());
+                let scan = Scan::Duplicates(table, columns.clone(), cluster);
+                groups.iter().take(1).map(|group| on(group.first.0, &scan)).collect()
+            }
+            (Test::NotNull(columns), _) => on_each_group(Scan::Nulls(table, columns.clone())),
+            (Test::MaxShrinkPercent(_), Some(target)) => {
+                let live = Scan::Rows(self.source(&self.ask.target, target));
+                [on_each_group(Scan::Rows(table)), on_each_group(live)].concat()
+            }
+            (Test::ReplicasAgree, _) => {
+                let stored = first.table.columns.iter().filter(|column| column.is_stored());
+                let scan = Scan::Checksum(table, stored.cloned().collect());
+                let members =
+                    self.replicated().flat_map(|group| [&[group.first.0][..], &group.others].concat());
+                members.map(|member| on(member, &scan)).collect()
+            }
+            (Test::Sql(text), _) => {
+                on_each_group(Scan::Sql(text.clone(), table.table, self.ask.target.clone()))
+            }
+            (Test::MaxShrinkPercent(_), None) | (Test::Compatible | Test::Identical, _) => Vec::new(),
+        }
+    }
+
+    /// How much the check found, from the answers to [`Self::queries`].
+    pub(super) fn count(&self, readings: &[Reading]) -> u64 {
+        let first = self.content.first;
+        match (&self.check.test, &first.target) {
+            (Test::Unique(_) | Test::NotNull(_) | Test::Sql(_), _) => sum(readings, |(_, found)| found),
+            (Test::MaxShrinkPercent(percent), Some(_)) => {
+                let (new, old) = readings.split_at(readings.len() / 2);
+                let (new, old) = (sum(new, |(rows, _)| rows), sum(old, |(rows, _)| rows));
+                let lost = old.saturating_sub(new);
+                if u128::from(lost) * 100 > u128::from(old) * u128::from(*percent) { lost } else { 0 }
+            }
+            (Test::Compatible, Some(target)) => incompatible(&target.columns, &first.table.columns) as u64,
+            (Test::Identical, Some(target)) => different(&target.columns, &first.table.columns) as u64,
+            (Test::MaxShrinkPercent(_) | Test::Compatible | Test::Identical, None) => 0,
+            (Test::ReplicasAgree, _) => {
+                let mut readings = readings.iter();
+                let outside_majority = |group: &Group<'_>| {
+                    let its: Vec<_> = readings.by_ref().take(1 + group.others.len()).collect();
+                    let alike = its.iter().map(|one| its.iter().filter(|other| *other == one).count());
+                    (its.len() - alike.max().unwrap_or(0)) as u64
+                };
+                self.replicated().map(outside_majority).sum()
+            }
+        }
+    }
+
+    /// The rows that a scan read and the rows that the table has, if they differ. A row policy or a wrong cluster definition
+    /// would hide rows from it.
+    pub(super) fn missed_rows(&self, readings: &[Reading]) -> Option<(u64, u64)> {
+        let scans_all = matches!(self.check.test, Test::Unique(_) | Test::NotNull(_));
+        let (read, stored) =
+            (sum(readings, |(rows, _)| rows), self.content.total(|member| member.table.rows));
+        (scans_all && !self.content.first.table.merges_rows() && read != stored).then_some((read, stored))
+    }
+
+    fn replicated(&self) -> impl Iterator<Item = &Group<'_>> {
+        self.content.groups.iter().filter(|group| !group.others.is_empty())
+    }
+
+    fn source(&self, name: &str, table: &TableContent) -> Source {
+        let name = TableName { database: self.ask.database.clone(), table: name.to_owned() };
+        Source { table: name, merged: table.merges_rows() }
+    }
+}
+
+fn sum(readings: &[Reading], part: impl Fn(Reading) -> u64) -> u64 {
+    readings.iter().copied().map(part).fold(0, u64::saturating_add)
+}

@@ -1,0 +1,58 @@
+//! Why a check could not run, for people. The server's own text is never repeated: it may quote a row.
+
+use super::queries::{Scan, Unmeasured};
+use crate::admission::read_failure;
+use crate::observation::failure::{ReadFailure, Silence};
+use crate::types::finding::Severity;
+use crate::types::server_error::server_error;
+
+const OVER_TIME: &str = "it ran longer than the PublicationCluster's checks.timeoutSeconds";
+const OVER_MEMORY: &str =
+    "it needed more than the PublicationCluster's checks.maxMemoryBytes, or than the server had";
+const BETWEEN_SHARDS: &str =
+    "unique must compare the rows of all shards, and this server cannot query the other shards";
+
+/// The reason, and whether it may pass by itself.
+pub(super) fn explain(why: &Unmeasured, scan: Option<&Scan>) -> (Severity, String) {
+    let (member, failure) = match why {
+        Unmeasured::User(finding) => return (finding.severity, finding.message.clone()),
+        Unmeasured::Query(member, failure) => (member, *failure),
+    };
+    let sql = matches!(scan, Some(Scan::Sql(..)));
+    let across = matches!(scan, Some(Scan::Duplicates(_, _, Some(_))));
+    let reason = match failure {
+        ReadFailure::NoAnswer(Silence::TimedOut | Silence::Server(159 | 160)) => OVER_TIME.to_owned(),
+        ReadFailure::NoAnswer(Silence::Server(241)) => OVER_MEMORY.to_owned(),
+        ReadFailure::Credentials
+        | ReadFailure::AccessDenied
+        | ReadFailure::BetweenMembers
+        | ReadFailure::NoAnswer(Silence::Server(32 | 210 | 279 | 519))
+            if across =>
+        {
+            BETWEEN_SHARDS.to_owned()
+        }
+        ReadFailure::Lacks(62) if sql => {
+            format!("sql is not one valid SELECT statement: {}", server_error(62))
+        }
+        ReadFailure::Lacks(code) => format!("the query names something unknown: {}", server_error(code)),
+        ReadFailure::NoTable => "the query names a table or database that does not exist".to_owned(),
+        ReadFailure::NoAnswer(Silence::Server(456)) => {
+            "sql can use only the parameters {candidate:Identifier} and {target:Identifier}".to_owned()
+        }
+        ReadFailure::Credentials if sql => "ClickHouse refused the checkUser's name or password".to_owned(),
+        ReadFailure::AccessDenied if sql => "the checkUser lacks a grant that the query needs".to_owned(),
+        ReadFailure::Forbidden => {
+            "the query is not read-only, or the user's profile forbids the settings that limit it".to_owned()
+        }
+        ReadFailure::NoAnswer(Silence::Server(code)) => {
+            // The server was full, or was stopping.
+            let severity = if matches!(code, 202 | 236 | 394) { Severity::Wait } else { Severity::Block };
+            return (severity, format!("{} on {member}", server_error(code)));
+        }
+        _ => {
+            let finding = read_failure(member, failure);
+            return (finding.severity, finding.message);
+        }
+    };
+    (Severity::Block, format!("{reason}, on {member}"))
+}

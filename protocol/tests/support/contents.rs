@@ -1,0 +1,137 @@
+//! The rows behind the world's candidate, and passes that check them.
+
+use super::build::{self, CANDIDATE, TARGET};
+use super::ports::Worker;
+use super::world::World;
+use publication_protocol::activity::ActivityAnswer;
+use publication_protocol::admission::Terms;
+use publication_protocol::admission::checks::{
+    Audit, CheckTerms, Column, ContentAnswer, ContentAsk, Measured, MemberContent, TableContent,
+};
+use publication_protocol::driver::{Conclusion, ObjectState, Tracker};
+use publication_protocol::intent::Intent;
+use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk};
+use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
+use publication_protocol::publisher::{Ports, Request, reconcile};
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+/// What is true of the candidate's rows.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Rows {
+    /// Grows with every insert or mutation.
+    pub version: u64,
+    /// What a check would find.
+    pub bad: u64,
+    /// Grows when a table that a check reads is published anew.
+    pub other_table: u64,
+}
+
+#[derive(Clone)]
+pub struct Contents {
+    pub world: World,
+    rows: Arc<Mutex<Rows>>,
+    /// How often a pass has read them.
+    reads: Arc<Mutex<u32>>,
+}
+
+pub fn table(uuid: u64, rows: u64, columns: &[(&str, &str, &str)]) -> TableContent {
+    let mut table = TableContent::default();
+    (table.uuid, table.engine, table.rows) = (uuid.to_string(), "ReplicatedMergeTree".into(), rows);
+    let column =
+        |(name, of, kind): &(&str, &str, &str)| Column::new((*name).into(), (*of).into(), (*kind).into());
+    table.columns = columns.iter().map(column).collect();
+    table
+}
+
+impl Contents {
+    pub fn new() -> Self {
+        Self { world: World::new(2, true), rows: Arc::default(), reads: Arc::default() }
+    }
+
+    pub fn rows(&self) -> MutexGuard<'_, Rows> {
+        self.rows.lock().expect("no panic while locked")
+    }
+
+    pub fn reads(&self) -> u32 {
+        *self.reads.lock().expect("no panic while locked")
+    }
+
+    /// Somebody writes to the candidate.
+    pub fn write(&self, bad: u64) {
+        let mut rows = self.rows();
+        (rows.version, rows.bad) = (rows.version + 1, bad);
+    }
+
+    /// Runs the audit's queries on the rows as they are now.
+    pub fn measure(&self, audit: &Audit) -> Measured {
+        let mut measured = Measured::new(audit.binding());
+        let bad = self.rows().bad;
+        for job in &audit.jobs {
+            measured.by_check.insert(job.name.clone(), Ok(vec![(10, bad); job.queries.len()]));
+        }
+        measured
+    }
+
+    /// Phase of the record.
+    pub fn phase(&self) -> Option<String> {
+        self.world.phases().pop()
+    }
+
+    /// A pass of a process that remembers only these terms. It yields before each port call.
+    pub fn begin(&self, checks: &CheckTerms) -> Pin<Box<dyn Future<Output = Conclusion>>> {
+        let intent = build::intent();
+        let worker = Worker { uid: intent.owner.uid.clone(), ..Worker::yielding(&self.world) };
+        let intent = Intent { witnessed: self.world.lock().witnesses.get(&worker.uid).copied(), ..intent };
+        let mut terms = Terms::default();
+        terms.checks = checks.clone();
+        let catalog = Reader { worker: worker.clone(), contents: self.clone() };
+        Box::pin(async move {
+            let ports = Ports {
+                control: &worker,
+                catalog: &catalog,
+                ddl: &worker,
+                owners: &worker,
+                environment: &worker,
+            };
+            let request =
+                Request { object: &ObjectState::default(), intent, terms, inputs_digest: String::new() };
+            reconcile(request, &mut Tracker::default(), &ports, || None, |_| {}).await
+        })
+    }
+}
+
+struct Reader {
+    worker: Worker,
+    contents: Contents,
+}
+
+impl Catalog for Reader {
+    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
+        self.worker.members(ask).await
+    }
+
+    async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
+        self.worker.preflight(ask).await
+    }
+
+    async fn activity(&self) -> ActivityAnswer {
+        self.worker.activity().await
+    }
+
+    async fn contents(&self, _: &ContentAsk) -> ContentAnswer {
+        *self.contents.reads.lock().expect("no panic while locked") += 1;
+        let rows = self.contents.rows().clone();
+        let mut answer = ContentAnswer::default();
+        for member in self.contents.world.lock().members.iter().filter(|member| member.up) {
+            let of =
+                |name: &str| member.tables.get(name).map(|uuid| table(*uuid, 10, &[("id", "UInt64", "")]));
+            let mut content = MemberContent::default();
+            (content.table, content.target) = (of(CANDIDATE).unwrap_or_default(), of(TARGET));
+            (content.keeper_path, content.version) = ("/candidate".into(), rows.version.to_string());
+            content.other_tables = rows.other_table.to_string();
+            answer.members.push((build::server(member.number), content));
+        }
+        answer
+    }
+}

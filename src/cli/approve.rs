@@ -1,0 +1,175 @@
+//! `publication-operator approve NAME`: shows what a publication would change, asks, and creates the PublicationApproval. It
+//! reads only the publication's status, so it needs no Secret and no access to ClickHouse.
+
+use super::Failure;
+use super::access::{Access, stated};
+use super::audit::AuditView;
+use super::inspect::runtime;
+use super::output::{Format, could_not_tell, for_people, put, screen, tell};
+use crate::api::{ClusterPublication, PublicationApproval, PublicationApprovalSpec, PublicationRef};
+use clap::Args as ClapArgs;
+use kube::api::PostParams;
+use kube::{Api, Client, Resource, ResourceExt};
+use serde::Serialize;
+use std::io::{BufRead, IsTerminal};
+use std::process::ExitCode;
+
+/// Of a publication's name in the name of its approval, which has at most 253 characters.
+const NAME_CHARS_MAX: usize = 240;
+const DIGEST_CHARS: usize = 12;
+
+/// Arguments.
+#[derive(Debug, ClapArgs)]
+pub(super) struct Args {
+    /// Name of the ClusterPublication.
+    name: String,
+    /// Namespace of the ClusterPublication. Defaults to the namespace of the kubeconfig context.
+    #[arg(short, long)]
+    namespace: Option<String>,
+    /// Why you approve. Stored in the PublicationApproval.
+    #[arg(long)]
+    reason: Option<String>,
+    /// Skip the confirmation and approve what the status shows now.
+    #[arg(long)]
+    yes: bool,
+    /// Skip the confirmation if `status.approvalDigest` still has this value.
+    #[arg(long)]
+    digest: Option<String>,
+    /// Output format. json and yaml never prompt, and need --digest or --yes.
+    #[arg(short, long, value_enum, default_value_t)]
+    output: Format,
+    #[command(flatten)]
+    access: Access,
+}
+
+/// What was shown, and what came of it.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Answer {
+    publication: String,
+    #[serde(flatten)]
+    audit: AuditView,
+    /// Name of the PublicationApproval; none = not approved.
+    approval: Option<String>,
+}
+
+/// Runs the command.
+pub(super) fn main(args: &Args) -> ExitCode {
+    match runtime().and_then(|runtime| runtime.block_on(approve(args))) {
+        Ok(Ok(())) => ExitCode::SUCCESS,
+        Ok(Err(why)) => {
+            eprint!("{}", screen(&format!("not approved: {why}")));
+            ExitCode::FAILURE
+        }
+        Err(error) => could_not_tell(&error),
+    }
+}
+
+/// The inner error says why there is no approval.
+async fn approve(args: &Args) -> Result<Result<(), String>, Failure> {
+    let config = args.access.config().await?;
+    let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
+    let client = Client::try_from(config)?;
+    let publication = format!("{namespace}/{}", args.name);
+    let found = Api::<ClusterPublication>::namespaced(client.clone(), &namespace).get_opt(&args.name).await?;
+    let object = found.ok_or_else(|| {
+        format!("there is no ClusterPublication {publication}. Use -n to choose the namespace")
+    })?;
+    let audit = AuditView::of(object.status.as_ref());
+    let table = args.output == Format::Table;
+    if table {
+        let spec = &object.spec;
+        let title =
+            format!("{publication}: {0}.{1} becomes {0}.{2}\n", spec.database, spec.candidate, spec.target);
+        put(&for_people(&screen(&(title + &audit.screen()))))?;
+    }
+    let outcome = match consented(args, &object, &audit)? {
+        Ok(digest) => create(&client, &object, digest, args.reason.clone()).await?,
+        Err(why) => Err(why),
+    };
+    if !table {
+        tell(&Answer { publication, audit, approval: outcome.clone().ok() }, args.output, |_| String::new())?;
+    } else if let Ok(name) = &outcome {
+        put(&for_people(&format!(
+            "\nApproved with publicationapproval/{name}. The operator publishes the table if it has not changed:\n  \
+             publication-operator status {} -n {namespace} --watch\n",
+            args.name
+        )))?;
+    }
+    Ok(outcome.map(drop))
+}
+
+/// The digest that the person approves.
+fn consented(
+    args: &Args,
+    object: &ClusterPublication,
+    audit: &AuditView,
+) -> Result<Result<String, String>, Failure> {
+    let Some(digest) = audit.approval_digest.clone() else { return Ok(Err(nothing_to_approve(object))) };
+    if object.is_finished() && audit.approved_by.is_none() {
+        return Ok(Err("the publication has already ended".to_owned()));
+    }
+    Ok(match &args.digest {
+        Some(seen) if *seen == digest => Ok(digest),
+        Some(_) => Err(format!("the tables or the check results have changed, and the digest is now {digest}. Review them again")),
+        None if args.yes => Ok(digest),
+        None if args.output != Format::Table || !std::io::stdin().is_terminal() => {
+            Err("there is no terminal to confirm on. Pass the digest that you reviewed with --digest, or use --yes".to_owned())
+        }
+        None => {
+            put("\nPublish this table? Type yes to approve: ")?;
+            let mut typed = String::new();
+            std::io::stdin().lock().read_line(&mut typed)?;
+            if typed.trim() == "yes" { Ok(digest) } else { Err("you did not type yes".to_owned()) }
+        }
+    })
+}
+
+fn nothing_to_approve(object: &ClusterPublication) -> String {
+    const NOT_WAITING: &str = "the publication is not waiting for an approval";
+    match object.status.as_ref().map(|status| &status.error) {
+        None => "the operator has not seen the publication yet".to_owned(),
+        Some(Some(error)) => format!("{NOT_WAITING}. Its status is {}: {}", error.code, error.message),
+        Some(None) => NOT_WAITING.to_owned(),
+    }
+}
+
+/// The name follows from the digest, so approving twice creates one object. It is deleted with its publication.
+async fn create(
+    client: &Client,
+    object: &ClusterPublication,
+    digest: String,
+    reason: Option<String>,
+) -> Result<Result<String, String>, Failure> {
+    let (namespace, own) = (object.namespace().unwrap_or_default(), object.name_any());
+    let start = |text: &str, chars: usize| text.chars().take(chars).collect::<String>();
+    let name =
+        format!("{}-{}", start(&own, NAME_CHARS_MAX).trim_end_matches('.'), start(&digest, DIGEST_CHARS));
+    let spec = PublicationApprovalSpec {
+        publication_ref: PublicationRef { name: own },
+        approval_digest: digest,
+        reason,
+    };
+    let mut approval = PublicationApproval::new(&name, spec);
+    approval.metadata.owner_references = object.owner_ref(&()).map(|owner| vec![owner]);
+    let api: Api<PublicationApproval> = Api::namespaced(client.clone(), &namespace);
+    match api.create(&PostParams::default(), &approval).await {
+        Ok(_) => Ok(Ok(name)),
+        Err(kube::Error::Api(status)) if status.code == 409 => {
+            let found = api.get(&name).await?.spec;
+            let same = found.publication_ref == approval.spec.publication_ref
+                && found.approval_digest == approval.spec.approval_digest;
+            Ok(if same {
+                Ok(name)
+            } else {
+                Err(format!("another PublicationApproval has the name {name}. Delete it"))
+            })
+        }
+        Err(kube::Error::Api(status)) if status.code == 403 => Ok(Err(format!(
+            "you may not create a PublicationApproval in namespace {namespace}. That takes the role publication-approver. \
+             The API server said: {}",
+            status.message
+        ))),
+        Err(error) => Err(error.into()),
+    }
+}

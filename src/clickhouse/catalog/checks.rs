@@ -1,0 +1,132 @@
+//! reads the content version, and runs the queries of a check. Numbers only: the protocol judges.
+
+use crate::clickhouse::rows::{Attributed, Read};
+use crate::clickhouse::sql;
+use crate::clickhouse::transport::Endpoint;
+use crate::clickhouse::transport::connection::Connection;
+use crate::clickhouse::transport::long::QueryLimits;
+use clickhouse::Row;
+use futures::future::{join_all, try_join_all};
+use publication_protocol::admission::checks::{
+    Column, ContentAnswer, ContentAsk, Job, Measurement, MemberContent, Query, Reading, Scan, TableContent,
+    Unmeasured,
+};
+use publication_protocol::identity::ServerUuid;
+use publication_protocol::ports::ReadFailure;
+use serde::Deserialize;
+
+/// [`sql::checks::content`]
+#[derive(Row, Deserialize)]
+struct ContentRow {
+    server: String,
+    found_tables: Vec<(String, String, String, u64)>,
+    found_columns: Vec<(String, u64, String, String, String)>,
+    keeper_path: String,
+    content_version: String,
+    other_tables: String,
+    counted: u64,
+}
+
+impl Read for ContentRow {
+    const OF: &'static str = "the candidate's columns and parts";
+}
+
+impl Attributed for ContentRow {
+    fn server(&self) -> &str {
+        &self.server
+    }
+}
+
+impl ContentRow {
+    fn table(&self, wanted: &str) -> Option<TableContent> {
+        let (_, uuid, engine, rows) = self.found_tables.iter().find(|(name, ..)| name == wanted)?.clone();
+        let mut columns: Vec<_> =
+            self.found_columns.iter().filter(|(of, ..)| of == wanted).cloned().collect();
+        columns.sort();
+        let mut table = TableContent::default();
+        (table.uuid, table.engine, table.rows) = (uuid, engine, rows);
+        table.columns =
+            columns.into_iter().map(|(_, _, name, of, kind)| Column::new(name, of, kind)).collect();
+        Some(table)
+    }
+}
+
+/// [`sql::checks::scan`]
+#[derive(Row, Deserialize)]
+struct ScanRow {
+    server: String,
+    scanned: u64,
+    found: u64,
+}
+
+impl Read for ScanRow {
+    const OF: &'static str = "the result of a check";
+}
+
+/// One query for each member, at its own endpoint.
+pub(super) async fn contents(connection: &Connection, ask: &ContentAsk) -> ContentAnswer {
+    let endpoints = connection.endpoints();
+    let found = join_all(endpoints.iter().map(|endpoint| content(connection, endpoint, ask))).await;
+    let mut answer = ContentAnswer::default();
+    for (endpoint, found) in endpoints.iter().zip(found) {
+        match found {
+            Ok(member) => answer.members.push(member),
+            Err(failure) => answer.failures.push((endpoint.label().to_owned(), failure)),
+        }
+    }
+    answer
+}
+
+async fn content(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    ask: &ContentAsk,
+) -> Result<(ServerUuid, MemberContent), ReadFailure> {
+    let (server, rows) = connection.read::<ContentRow>(endpoint, &sql::checks::content(ask)).await?;
+    let [row] = <[_; 1]>::try_from(rows).map_err(|_| ReadFailure::Malformed)?;
+    let mut content = MemberContent::default();
+    content.table = row.table(&ask.table).ok_or(ReadFailure::NoTable)?;
+    // `total_rows` includes lightweight deletes until a merge removes them.
+    content.table.rows = row.counted;
+    content.target = row.table(&ask.target);
+    (content.keeper_path, content.version, content.other_tables) =
+        (row.keeper_path, row.content_version, row.other_tables);
+    Ok((server, content))
+}
+
+/// Runs the queries of a job as the user of `login`. `connection` is the operator's, which knows each server's endpoint.
+pub(crate) async fn measure(
+    connection: &Connection,
+    login: &Connection,
+    job: &Job,
+    limits: QueryLimits,
+) -> Measurement {
+    try_join_all(job.queries.iter().map(|query| async move {
+        let reading = reading(connection, login, (&job.name, query), limits).await;
+        reading.map_err(|failure| Unmeasured::Query(query.member.clone(), failure))
+    }))
+    .await
+}
+
+async fn reading(
+    connection: &Connection,
+    login: &Connection,
+    (check, query): (&str, &Query),
+    limits: QueryLimits,
+) -> Result<Reading, ReadFailure> {
+    let endpoint = connection.endpoint_of(&query.server).await.ok_or(ReadFailure::Unavailable)?;
+    let text = sql::checks::scan(&query.scan).ok_or(ReadFailure::Malformed)?;
+    let mut settings = vec![("log_comment", format!("publication check {check}"))];
+    if let Scan::Sql(_, candidate, target) = &query.scan {
+        settings.push(("database", candidate.database.clone()));
+        settings.push(("param_candidate", candidate.table.clone()));
+        settings.push(("param_target", target.clone()));
+    }
+    match login.read_long::<ScanRow>(endpoint, &text, limits, settings).await?.as_slice() {
+        [row] if ServerUuid::parse(&row.server).as_ref() == Some(&query.server) => {
+            Ok((row.scanned, row.found))
+        }
+        [_] => Err(ReadFailure::WrongServer),
+        _ => Err(ReadFailure::Malformed),
+    }
+}

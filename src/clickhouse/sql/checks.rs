@@ -1,0 +1,91 @@
+//! SQL of R-1 and R-2: the content version, and each check as a query that returns one row.
+
+use super::{SERVER, Sql, identifier, literal, literals, table};
+use publication_protocol::admission::checks::{Column, ContentAsk, Scan, Source};
+
+/// An alias hides a column of the same name, so these are names that no table has.
+const ROWS: &str = "__publication_rows";
+const FOUND: &str = "__publication_found";
+const COPIES: &str = "__publication_copies";
+
+/// R-2. An insert or an attached part raises a partition's highest block number, and a mutation raises its data version above
+/// that. A merge changes neither the greater of the two nor the lowest block number. No Keeper request is made.
+pub(in crate::clickhouse) fn content(ask: &ContentAsk) -> Sql {
+    let (database, name) = (literal(&ask.database), literal(&ask.table));
+    let both = literals([ask.table.as_str(), ask.target.as_str()]);
+    // No table has an empty name.
+    let words = literals(ask.words.iter().map(String::as_str).chain([""]));
+    let hash = |tuple: &str| format!("hex(sipHash128(toString(arraySort(groupArray({tuple})))))");
+    Sql(format!(
+        "WITH [{words}] AS words SELECT {SERVER}, \
+         (SELECT groupArray((name, toString(uuid), engine, ifNull(total_rows, 0))) FROM system.tables \
+         WHERE database = {database} AND name IN ({both})) AS found_tables, \
+         (SELECT groupArray((table, position, name, type, default_kind)) FROM system.columns \
+         WHERE database = {database} AND table IN ({both})) AS found_columns, \
+         ifNull((SELECT any(concat(zookeeper_name, ':', zookeeper_path)) FROM system.replicas \
+         WHERE database = {database} AND table = {name}), '') AS keeper_path, \
+         ifNull((SELECT {} FROM (SELECT partition_id, min(min_block_number) AS lowest, \
+         greatest(max(max_block_number), toInt64(max(data_version))) AS highest FROM system.parts \
+         WHERE database = {database} AND table = {name} AND active AND rows > 0 GROUP BY partition_id)), '') AS content_version, \
+         ifNull((SELECT {} FROM system.tables WHERE (database = {database} OR has(words, database)) \
+         AND database != 'system' AND has(words, name)), '') AS other_tables, \
+         ifNull((SELECT count() FROM {}.{}), 0) AS counted",
+        hash("(partition_id, lowest, highest)"),
+        hash("(database, name, uuid)"),
+        identifier(&ask.database),
+        identifier(&ask.table),
+    ))
+}
+
+/// R-1. None for a scan that this build does not know.
+pub(in crate::clickhouse) fn scan(scan: &Scan) -> Option<Sql> {
+    let over = |found: &str, from: &str| format!("SELECT count() AS {ROWS}, {found} AS {FOUND} FROM {from}");
+    let inner = match scan {
+        Scan::Duplicates(source, columns, cluster) => duplicates(source, columns, cluster.as_deref()),
+        Scan::Nulls(source, columns) => {
+            let nulls: Vec<_> =
+                columns.iter().map(|column| format!("isNull({})", identifier(column))).collect();
+            over(&format!("countIf({})", nulls.join(" OR ")), &from(source))
+        }
+        Scan::Rows(source) => over("0", &from(source)),
+        Scan::Checksum(source, columns) => {
+            let values: Vec<_> = columns.iter().map(hashable).collect();
+            over(&format!("sum(cityHash64({}))", values.join(", ")), &from(source))
+        }
+        // As a subquery it can only be a SELECT, and none of its values leaves the server. A last comment ends with its line.
+        Scan::Sql(text, ..) => over("count()", &format!("(\n{}\n)", text.trim_end().trim_end_matches(';'))),
+        _ => return None,
+    };
+    Some(Sql(format!(
+        "SELECT {SERVER}, toUInt64({ROWS}) AS scanned, toUInt64({FOUND}) AS found FROM ({inner})"
+    )))
+}
+
+fn from(source: &Source) -> String {
+    format!("{}{}", table(&source.table), if source.merged { " FINAL" } else { "" })
+}
+
+fn duplicates(source: &Source, columns: &[String], cluster: Option<&str>) -> String {
+    let key = columns.iter().map(|column| identifier(column)).collect::<Vec<_>>().join(", ");
+    let rows = match cluster {
+        // Given a table, `cluster` splits its name at dots.
+        Some(cluster) => format!("cluster({}, view(SELECT {key} FROM {}))", literal(cluster), from(source)),
+        None => from(source),
+    };
+    format!(
+        "SELECT sum({COPIES}) AS {ROWS}, sum({COPIES}) - count() AS {FOUND} \
+         FROM (SELECT count() AS {COPIES} FROM {rows} GROUP BY {key})"
+    )
+}
+
+/// A NULL would make its whole row's hash NULL, and some types have no hash. Text works for all of them, but is slower.
+fn hashable(column: &Column) -> String {
+    const PLAIN: [&str; 8] =
+        ["Int", "UInt", "Float", "Date", "String", "FixedString", "UUID", "LowCardinality(String)"];
+    let name = identifier(&column.name);
+    if PLAIN.iter().any(|plain| column.data_type.starts_with(plain)) {
+        name
+    } else {
+        format!("toString(tuple({name}))")
+    }
+}

@@ -1,0 +1,64 @@
+//! a read that may take minutes. It is read-only, has limits of its own, and ends when its connection is closed.
+
+use super::silence::without_exception;
+use super::wire::Wire;
+use super::{Endpoint, Transport, all_rows, failure, quietly, settings};
+use crate::clickhouse::rows::Read;
+use crate::clickhouse::sql::Sql;
+use clickhouse::{RowOwned, RowRead};
+use publication_protocol::ports::{ReadFailure, Silence};
+use std::time::Duration;
+
+/// One row, or an exception that quotes the query.
+const ANSWER_BYTES_MAX: u64 = 256 * 1024;
+/// The server looks at its own time limit only between blocks.
+const GRACE: Duration = Duration::from_secs(5);
+
+/// What the platform allows one query.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct QueryLimits {
+    pub(crate) time: Duration,
+    pub(crate) memory_bytes: u64,
+}
+
+impl QueryLimits {
+    fn settings(self) -> [(&'static str, String); 7] {
+        [
+            ("readonly", "1".into()),
+            ("cancel_http_readonly_queries_on_client_close", "1".into()),
+            ("max_memory_usage", self.memory_bytes.to_string()),
+            // More keys than fit into memory go to disk. Merging them needs about as much again.
+            ("max_bytes_before_external_group_by", (self.memory_bytes / 2).to_string()),
+            ("distributed_aggregation_memory_efficient", "1".into()),
+            // A profile could make each shard group its own rows only, or FINAL stop at a partition's border.
+            ("distributed_group_by_no_merge", "0".into()),
+            ("do_not_merge_across_partitions_select_final", "0".into()),
+        ]
+    }
+}
+
+impl Transport {
+    pub(super) async fn read_long<T: RowOwned + RowRead + Read>(
+        &self,
+        endpoint: &Endpoint,
+        sql: &Sql,
+        limits: QueryLimits,
+        more: Vec<(&'static str, String)>,
+    ) -> Result<Vec<T>, ReadFailure> {
+        let wire = Wire::of_rows(ANSWER_BYTES_MAX);
+        let all = settings::read(limits.time, self.timeouts.ddl_wait)
+            .into_iter()
+            .chain(limits.settings())
+            .chain(more);
+        let client = all.fold(self.client(endpoint, &wire, false), |client, (name, value)| {
+            client.with_setting(name, value)
+        });
+        let rows = tokio::time::timeout(limits.time + GRACE, quietly(all_rows::<T>(&client, sql))).await;
+        let traffic = wire.seal();
+        if traffic.refused {
+            return Err(ReadFailure::NoAnswer(without_exception(traffic.opening)));
+        }
+        let rows = rows.map_err(|_| ReadFailure::NoAnswer(Silence::TimedOut))?;
+        rows.map_err(|error| failure(&error, T::OF, traffic.opening))
+    }
+}
