@@ -5,8 +5,10 @@
 use crate::database_log::{ABANDONED, COMMITTED, PATH, database, entry, local, log, replica};
 use crate::support::build::{self, CANDIDATE, NEW, OLD, TARGET};
 use crate::support::ports::Worker;
+use crate::support::verdicts::slot_name;
 use crate::support::world::{Execution, World};
 use futures::executor::block_on;
+use publication_protocol::adjudicate;
 use publication_protocol::authority::DispatchPermit;
 use publication_protocol::classify::Classification;
 use publication_protocol::database::{DatabaseAnswer, DatabaseAsk, LogEntries};
@@ -145,7 +147,8 @@ fn a_publication_goes_through_the_log_and_records_its_database() {
 // proves: P-6, D-1, N-7
 #[test]
 fn nothing_is_sent_to_a_database_that_changed_after_admission() {
-    let changes: [(Change, &str, Phase); 5] = [
+    let changes: [(Change, &str, Phase); 6] = [
+        (|answer| answer.members[1].0 = build::server(3), "Replicated", Phase::Released),
         (|_| {}, "Atomic", Phase::Released),
         (|answer| log(answer).replicas.push(replica(3, 1)), "Replicated", Phase::Released),
         (
@@ -175,6 +178,23 @@ fn a_recovering_replica_is_waited_for_although_it_lacks_the_target() {
     world.lock().members[1].tables.insert(TARGET.into(), OLD);
     catch_up(&world);
     assert_eq!((Servers::of(&world).settle().end, world.publications()), (End::Succeeded, 1));
+}
+
+// proves: P-6
+#[test]
+fn a_verdict_does_not_look_at_a_recovering_replica() {
+    let world = half_swapped();
+    let look = |servers: Servers| {
+        let w = &servers.worker;
+        let ports =
+            adjudicate::Ports { control: w, catalog: &servers, ddl: &servers, processes: w, environment: w };
+        block_on(adjudicate::look_extended(&slot_name(), build::DEADLINES, &mut Memory::default(), &ports))
+            .err()
+    };
+    assert_eq!(look(Servers::of(&world)), None);
+    let finding =
+        look(Servers { later: |answer| log(answer).replicas[1].active = None, ..Servers::of(&world) });
+    assert_eq!(finding.unwrap().message, "database: db is starting or recovering on h2:9000 (replica 2)");
 }
 
 // proves: P-6

@@ -220,3 +220,19 @@ fn the_backlog_is_what_each_replica_has_yet_to_apply() {
     let on_second = |number, state| (build::entry_name(number), "h2".to_owned(), state);
     assert_eq!(found, [on_second(5, EntryState::Active), on_second(7, EntryState::Inactive)]);
 }
+
+// proves: P-6
+#[test]
+fn only_a_replica_that_holds_the_entry_up_is_diagnosed() {
+    let blamed = |answer: &DatabaseAnswer| -> Vec<String> {
+        let rows = answer.backlog_for(&build::entry_name(5), &build::inventory(2)).unwrap();
+        rows.into_iter().filter(|row| row.entry == build::entry_name(5)).map(|row| row.host).collect()
+    };
+    let trying = LogEntry { running: ["01|r1".to_owned()].into(), ..exchange(5, TRYING) };
+    assert_eq!(blamed(&database(&[4, 4], vec![trying])), ["h1"]);
+    assert_eq!(blamed(&database(&[9, 3], Vec::new())), ["h2"], "trimmed");
+    let mut recovering = database(&[5, 4], vec![exchange(5, COMMITTED)]);
+    assert_eq!(blamed(&recovering), ["h2"]);
+    log(&mut recovering).replicas[1].active = None;
+    assert_eq!(blamed(&recovering), [""; 0]);
+}

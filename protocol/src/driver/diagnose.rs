@@ -123,7 +123,7 @@ impl StuckCause {
             Self::OlderEntry(_) => "check what blocks that entry",
             Self::Running => "check its system.processes",
             Self::WorkerStopped => "search its log for DDLWorker; restarting the server restarts the worker",
-            Self::Unexplained => "check system.distributed_ddl_queue",
+            Self::Unexplained => "check system.distributed_ddl_queue, or the log of a Replicated database",
         }
     }
 }

@@ -13,6 +13,8 @@ use publication_protocol::preflight::rights::DatabaseScope;
 use publication_protocol::rule::Rule;
 
 const CHECK: &str = "Replicated databases";
+const OLDER: &str =
+    "Check system.processes on that replica, and search its log for DDLWorker, to see what delays the entry.";
 
 /// No note at all if neither the control database nor one that `spec.access` allows is `Replicated`.
 pub(super) async fn checks(
@@ -43,6 +45,7 @@ pub(super) async fn checks(
             notes.push(Note {
                 check: Some(CHECK),
                 message: format!("database {database}: {}", note.message),
+                remedy: Some(OLDER.to_owned()),
                 ..note
             });
         }

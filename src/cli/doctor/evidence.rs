@@ -13,7 +13,7 @@ pub(super) async fn source(connection: &Connection) -> Option<Note> {
     let message = match KeeperQueue::default().probe(connection).await {
         Ok(path) => format!("read through system.zookeeper at {path}, which agrees with system.distributed_ddl_queue"),
         Err(Unproven::NothingToCompare) => {
-            "read from system.distributed_ddl_queue until a publication leaves an entry to compare with system.zookeeper".to_owned()
+            "read from system.distributed_ddl_queue until a publication in an Atomic database leaves an entry to compare with system.zookeeper".to_owned()
         }
         Err(Unproven::NotFound) => format!("{TABLE}; system.zookeeper does not show the same entries at a known path"),
         Err(Unproven::Unread(ReadFailure::AccessDenied)) => {

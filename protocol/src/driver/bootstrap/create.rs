@@ -227,7 +227,7 @@ impl Bootstrap {
 }
 
 pub(super) fn unreadable_queue(failure: ReadFailure) -> Finding {
-    read_failure("system.distributed_ddl_queue", failure)
+    read_failure("system.distributed_ddl_queue (or a Replicated database's log)", failure)
 }
 
 /// A server that rejects the statement puts nothing into the DDL queue, so only its error code says why.
@@ -257,7 +257,8 @@ fn still_running(replicas: &[String]) -> Finding {
 }
 
 fn changed_in_queue(how: &str) -> Finding {
-    let message = format!("system.distributed_ddl_queue shows the control table's CREATE {how}");
+    let message =
+        format!("the DDL queue (or a Replicated database's log) shows the control table's CREATE {how}");
     Rule::B4.blocks(ErrorCode::CapabilityMissing, message)
 }
 

@@ -41,9 +41,15 @@ impl Driver {
             return self.halt();
         };
         let input = match &state {
-            State::Diagnosing(_) => Input::Backlog(answer.backlog(inventory)),
+            State::Diagnosing(overdue) => Input::Backlog(answer.backlog_for(&overdue.entry, inventory)),
             _ => Input::Scan(answer.rows(inventory)),
         };
+        if let State::CheckingQueue(slot, None) = &state
+            && answer.has_other_servers(inventory)
+        {
+            let message = "members: a replica's server was replaced after the publication was admitted";
+            return self.release(slot, Some(Rule::D1.waits(ErrorCode::IdentityDrift, message)), tick);
+        }
         // D-1, N-7: every replica must follow the recorded log before a statement goes into it.
         if let State::CheckingQueue(slot, cleanup) = &state
             && let Err(findings) = answer.admit(&self.subject(), inventory)

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) struct Overdue {
     ended: Ended,
     inventory: Inventory,
-    entry: String,
+    pub(super) entry: String,
     unfinished: BTreeSet<ServerUuid>,
     signs: BTreeMap<ServerUuid, StuckCause>,
 }

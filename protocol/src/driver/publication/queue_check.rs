@@ -50,15 +50,20 @@ impl Driver {
     }
 
     pub(super) fn queue_unreadable(&mut self, failure: ReadFailure, tick: &Tick) -> Next {
-        const WAITS: &str = "No statement is sent while system.distributed_ddl_queue cannot be read";
+        let source = if self.extension.database.is_some() {
+            "the database's log"
+        } else {
+            "system.distributed_ddl_queue"
+        };
+        let waits = format!("No statement is sent while {source} cannot be read");
         let finding = if failure == ReadFailure::Lacks(SYNTAX_ERROR) {
             let message = format!(
-                "{WAITS}: the servers cannot parse one of its entries, ClickHouse error 62 (SYNTAX_ERROR)"
+                "{waits}: the servers cannot parse one of its entries, ClickHouse error 62 (SYNTAX_ERROR)"
             );
             Rule::N7.waits(ErrorCode::CapabilityMissing, message).remedied(UNPARSABLE_ENTRY)
         } else {
             let cause = read_failure(&format!("in cluster {}", self.intent.names.cluster), failure);
-            Rule::N7.waits(cause.code, format!("{WAITS}; {}", cause.message)).remedied(cause.remedy)
+            Rule::N7.waits(cause.code, format!("{waits}; {}", cause.message)).remedied(cause.remedy)
         };
         self.give_up(finding, tick)
     }

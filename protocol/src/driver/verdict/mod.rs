@@ -105,7 +105,7 @@ where
 /// Everything of a slot, read afresh (F: record, queue, members, record again); none = no such slot.
 ///
 /// # Errors
-/// A finding when members disagree, do not answer, or the record moved meanwhile.
+/// A finding when members disagree, do not answer or are recovering, or the record moved meanwhile.
 pub async fn look_extended<C, K, D, P, E>(
     name: &SlotName,
     deadlines: Deadlines,
@@ -129,12 +129,18 @@ where
         memory.seen = Some((slot.version, now.boot_ms));
     }
     let tokens = evidence::tokens(record);
-    let rows = match &extension.database {
+    let database = match &extension.database {
+        Some(database) => Some(
+            ports
+                .catalog
+                .database(&database.ask(&name.database, LogEntries::WithTokens(tokens.clone())))
+                .await,
+        ),
+        None => None,
+    };
+    let rows = match &database {
         _ if tokens.is_empty() => Some(Vec::new()),
-        Some(database) => {
-            let ask = database.ask(&name.database, LogEntries::WithTokens(tokens));
-            ports.catalog.database(&ask).await.rows(&record.payload.inventory).ok()
-        }
+        Some(database) => database.rows(&record.payload.inventory).ok(),
         None => ports.ddl.scan(&name.cluster, &tokens).await.ok(),
     };
     let running = running(record, ports.processes).await;
@@ -147,6 +153,13 @@ where
     }
     let deadlines_past = deadlines_past(record, deadlines, memory, now);
     let inventory = inventory(&name.cluster, name.declared_internal_replication, &members);
+    // P-6: the tables of a recovering replica prove nothing. That may be a new server, which the record does not know yet.
+    if let Some(database) = &database {
+        let current = inventory.as_ref().unwrap_or(&record.payload.inventory);
+        if let Some(finding) = database.recovering(&format!("database: {}", name.database), current).pop() {
+            return Err(finding);
+        }
+    }
     Ok(Some((Afresh { slot, rows, members, inventory, running, deadlines_past }, extension)))
 }
 

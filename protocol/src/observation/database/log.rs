@@ -94,6 +94,41 @@ impl DatabaseAnswer {
         Ok(backlog)
     }
 
+    /// The backlog from which to diagnose why `awaited` does not finish. A member has a row for that entry only if it is to
+    /// blame: not while it recovers, or while it waits for another replica to commit.
+    ///
+    /// # Errors
+    /// The log could not be read.
+    pub fn backlog_for(&self, awaited: &str, inventory: &Inventory) -> Result<Vec<Backlog>, ReadFailure> {
+        let log = self.log.as_ref().map_err(|failure| *failure)?;
+        let entry = log.entries.iter().find(|entry| entry.name == awaited);
+        let undecided = entry.filter(|entry| entry.fate() == Fate::Undecided);
+        let mut backlog = self.backlog(inventory)?;
+        for member in inventory.members.iter().filter(|member| !self.has_passed(log, member, awaited)) {
+            let blameless = match self.standing(log, &member.server_uuid) {
+                Standing::Recovering(_) => true,
+                Standing::Following(replica) => {
+                    undecided.is_some_and(|entry| !entry.running.contains(&replica.name))
+                }
+                _ => false,
+            };
+            let (host, port) = (member.host.clone(), member.port);
+            if blameless {
+                backlog.retain(|row| row.entry != awaited || row.host != host || row.port != port);
+            } else if entry.is_none() {
+                // The log was trimmed before this member came to the entry.
+                backlog.push(Backlog {
+                    entry: awaited.to_owned(),
+                    host,
+                    port,
+                    state: EntryState::Inactive,
+                    age_s: 0,
+                });
+            }
+        }
+        Ok(backlog)
+    }
+
     /// What became of an entry that the record is bound to, and that the log no longer has (`logs_to_keep`).
     ///
     /// It is over on every member whose pointer has passed it. The tables then tell whether it ran.

@@ -139,6 +139,12 @@ impl DatabaseAnswer {
         findings
     }
 
+    /// Whether every endpoint answered and a member is still missing, so that waiting will not bring it back.
+    pub(crate) fn has_other_servers(&self, inventory: &Inventory) -> bool {
+        let answered = |member: &Member| self.members.iter().any(|(server, _)| *server == member.server_uuid);
+        self.failures.is_empty() && !self.members.is_empty() && !inventory.members.iter().all(answered)
+    }
+
     /// One finding for each member that is recovering.
     pub(crate) fn recovering(&self, subject: &str, inventory: &Inventory) -> Vec<Finding> {
         let Ok(log) = &self.log else { return Vec::new() };
