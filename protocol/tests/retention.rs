@@ -223,6 +223,19 @@ fn an_expiry_takes_no_slot_while_the_drop_would_be_unsafe() {
 
 // proves: R-5
 #[test]
+fn a_table_that_cannot_expire_does_not_keep_the_others() {
+    let (world, _) = retaining();
+    put(&world, "t__pub_3", 3);
+    assert_eq!(run(&world, &intent("t__pub_3"), &for_a_day()).end, End::Succeeded);
+    let names = listed(&world);
+    world.lock().members[1].tables.insert(names[0].clone(), ALIEN);
+    world.advance(DAY_MS);
+    assert_eq!(code(&keep_up(&world, &[])).1, Some(ErrorCode::UnsafeCleanupIdentity));
+    assert_eq!((listed(&world), world.at(&names[1])), (names[..1].to_vec(), vec![None; 2]));
+}
+
+// proves: R-5
+#[test]
 fn a_table_that_somebody_removed_or_replaced_everywhere_is_only_forgotten() {
     for replaced in [false, true] {
         let (world, _) = retaining();
@@ -343,6 +356,22 @@ fn a_table_that_a_rollback_left_behind_is_neither_published_nor_lost() {
     keep_up(&world, &[]);
     assert_ne!(listed(&world), [BACK]);
     assert_tables(&world, NEW, &[OLD]);
+}
+
+// proves: R-6
+#[test]
+fn a_superseded_rollback_moves_its_table_back_and_fails() {
+    let (world, first) = prepared_rollback();
+    let denied = Some(publication_protocol::rule::Rule::Api.blocks(ErrorCode::ReferenceDenied, "x"));
+    run(&world, &Intent { denied, ..intent(BACK) }, &restoring(first));
+    let mut newer = intent("t__pub_3");
+    newer.owner.created_ms += 1;
+    put(&world, "t__pub_3", 3);
+    assert_eq!(run(&world, &newer, &Retention::default()).end, End::Succeeded);
+    let report = run(&world, &intent(BACK), &restoring(first));
+    assert_eq!(code(&report), (End::Failed, Some(ErrorCode::Superseded)));
+    assert_ne!(listed(&world), [BACK]);
+    assert_tables(&world, 3, &[OLD]);
 }
 
 // proves: R-5, C-9

@@ -123,13 +123,7 @@ impl Intent {
             let message = "the operator has not yet upgraded the control table's binding row, which this publication needs; retrying";
             return Err(Rule::O2.waits(ErrorCode::AuthorityUnavailable, message));
         }
-        let (bytes, limit) = (record.worst_case_bytes_with(&extension), record.bytes_max());
-        if bytes > limit {
-            let message = format!(
-                "the Keeper record could grow to {bytes} bytes, {limit} allowed; use shorter host names or fewer replicas"
-            );
-            return Err(Rule::C9.blocks(ErrorCode::UnsupportedTopology, message));
-        }
+        check_size(&record, &extension)?;
         Ok((record, extension))
     }
 
@@ -154,6 +148,12 @@ impl Intent {
             );
             return Err(Rule::C9.blocks(ErrorCode::FenceLimit, message));
         }
+        self.check_newer(slot)
+    }
+
+    /// api: an object does not publish over a newer one.
+    pub(crate) fn check_newer(&self, slot: &Slot) -> Result<(), Finding> {
+        let recent = slot.record.recent_with_self(slot.version);
         if let Some(newer) = recent.iter().find(|r| self.is_older_than(r)) {
             let message = format!(
                 "a newer object has published to this target (operation {}); to publish this candidate anyway, create a new object",
@@ -218,6 +218,18 @@ pub(crate) fn release(slot: &Slot, now: Now) -> Option<Record> {
     next.phase = Phase::Released;
     next.payload.updated_ms = now.wall_ms;
     Some(next)
+}
+
+/// C-9: an operation takes the slot only if its record fits to the end.
+pub(crate) fn check_size(record: &Record, extension: &Extension) -> Result<(), Finding> {
+    let (bytes, limit) = (record.worst_case_bytes_with(extension), record.bytes_max());
+    if bytes > limit {
+        let message = format!(
+            "the Keeper record could grow to {bytes} bytes, {limit} allowed; use shorter host names or fewer replicas"
+        );
+        return Err(Rule::C9.blocks(ErrorCode::UnsupportedTopology, message));
+    }
+    Ok(())
 }
 
 pub(crate) fn invariant() -> Finding {

@@ -2,8 +2,8 @@
 
 use crate::admission::retention::{Holding, holding, is_below};
 use crate::authority::Now;
-use crate::driver::intent::{Intent, invariant};
-use crate::observation::database::is_replicated;
+use crate::driver::intent::{Intent, check_size, invariant};
+use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::MembersAnswer;
@@ -44,7 +44,7 @@ impl PlannedMove {
     pub(crate) fn record(
         &self,
         (intent, inherited): (&Intent, &Extension),
-        inventory: Inventory,
+        (inventory, database): (Inventory, Option<ReplicatedDatabase>),
         answer: &MembersAnswer,
         (now, random): (Now, &Random),
     ) -> Result<(Record, Extension), Finding> {
@@ -61,7 +61,7 @@ impl PlannedMove {
         let found = self.found(&inventory, answer)?;
         let exists = found.is_some();
         // P-6: a statement for the one engine must not reach a database with the other.
-        if exists && is_replicated(answer) != inherited.database.is_some() {
+        if exists && database.is_some() != inherited.database.is_some() {
             let message = format!(
                 "{} is kept, because its database has another engine now; drop it yourself",
                 self.generation.name
@@ -85,7 +85,6 @@ impl PlannedMove {
         }
         let moves = Some(Move { generation: self.generation.operation, to });
         let retention = Retention { moves, ..Retention::default() };
-        let database = inherited.database.clone();
         let mut extension = Extension { retained, retention, database, ..Extension::default() };
         extension.realign(&last.payload.inventory, &inventory);
         let operation =
@@ -116,6 +115,9 @@ impl PlannedMove {
             },
         };
         extension.bind(&mut record.payload, tables);
+        if exists {
+            check_size(&record, &extension)?;
+        }
         if exists && self.to == Destination::Dropped {
             // N-4.
             let unfit = strategy::of(&record).cleanup_findings(&record, Classification::Cleanup, answer);

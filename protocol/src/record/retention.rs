@@ -76,10 +76,11 @@ impl Extension {
 impl Retained {
     /// Whether `found` is this generation, on a member that had `recorded`. The printed definition may have changed since.
     ///
-    /// A member that joined later has no recorded identity. Its table counts if it replicates one of the others.
+    /// A member that joined later has no recorded identity, or after a Rebound another member's. Its table counts if it is a
+    /// replica of the generation.
     pub(crate) fn is(&self, recorded: Option<&GenerationIdentity>, found: &GenerationIdentity) -> bool {
         let replicates = |other: &GenerationIdentity| other.replicates_with(found);
-        recorded.is_some_and(|recorded| recorded.same_table(found))
+        recorded.is_some_and(|recorded| recorded.same_table(found) || replicates(recorded))
             || (recorded.is_none() && self.identities.iter().flatten().any(replicates))
     }
 

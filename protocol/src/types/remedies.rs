@@ -146,7 +146,7 @@ pub const EXCHANGED_BY_HAND: &str = "If the target already has the right data, d
 pub const PATH_BELOW: &str = "Give the candidate its own Keeper path, preferably with `{uuid}`, and never below another table's path. If an existing table is below that path, first recreate it with its own path.";
 
 /// R-5.
-pub const EXPIRY_FIRST: &str = "Wait. If this lasts, the ExpiryBlocked condition of the PublicationCluster says why the oldest retained table cannot be dropped.";
+pub const EXPIRY_FIRST: &str = "Wait. If this lasts, the ExpiryBlocked condition of the PublicationCluster says why. To go on at once, drop the oldest retained table on every replica yourself.";
 
 /// R-6.
 pub const FRESH_NAME: &str = "Create the rollback with another candidate name, and create no table under it. The operator renames the retained table to that name.";

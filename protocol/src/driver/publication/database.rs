@@ -37,6 +37,9 @@ impl Driver {
         if let State::LocatingDatabase(slot, members) = state {
             return self.database_located(slot, &members, &answer, tick);
         }
+        if let State::LocatingForMove(planned, members) = &state {
+            return self.begin_move(planned, members, Some(&answer), tick);
+        }
         let Some(inventory) = self.seen_slot.as_ref().map(|slot| &slot.record.payload.inventory) else {
             return self.halt();
         };
@@ -120,7 +123,7 @@ impl Driver {
         if evidence.drift.is_some() { Vec::new() } else { answer.recovering(&subject, inventory) }
     }
 
-    fn subject(&self) -> String {
+    pub(super) fn subject(&self) -> String {
         format!("database: {}", self.intent.names.database)
     }
 }

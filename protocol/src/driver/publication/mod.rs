@@ -96,6 +96,7 @@ enum State {
     LookingFirst(Vec<Finding>),
     /// the members are read before a move takes the slot.
     Moving(Box<super::moves::PlannedMove>),
+    LocatingForMove(Box<super::moves::PlannedMove>, MembersAnswer),
     /// C-11.
     AskingOwner(Slot),
     Swapping(PendingCas, After),
@@ -273,7 +274,7 @@ impl Driver {
             (State::LookingFirst(findings), Input::Members(answer)) => {
                 self.looked_first(findings, &answer, tick)
             }
-            (State::Moving(planned), Input::Members(answer)) => self.begin_move(&planned, &answer, tick),
+            (State::Moving(planned), Input::Members(answer)) => self.move_observed(planned, answer, tick),
             (State::AskingOwner(slot), Input::OwnerGone(gone)) => self.owner_answered(slot, gone, tick),
             (State::Swapping(cas, after), Input::Mutated(answer)) => {
                 self.swap_answered(cas, after, answer, tick)

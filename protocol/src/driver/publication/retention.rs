@@ -10,6 +10,7 @@ use crate::authority::PendingCas;
 use crate::authority::control_table::bound_to;
 use crate::driver::chores::{Chore, Upkeep};
 use crate::driver::moves::PlannedMove;
+use crate::observation::database::{DatabaseAnswer, DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::members::{MembersAnswer, Scope};
 use crate::record::{Destination, Record, Retained, Slot};
 use crate::types::code::ErrorCode;
@@ -24,6 +25,9 @@ pub(super) struct Moves {
     upkeep: Option<Upkeep>,
     /// A rollback's candidate name, while the intent has the generation's present name in its place.
     candidate: Option<String>,
+    /// The chores that this pass could not begin, and why not the first of them.
+    refused: Vec<Chore>,
+    refusal: Option<Finding>,
     /// Verified writes of moves. They are not phases of the publication.
     pub(super) written: usize,
 }
@@ -61,8 +65,7 @@ impl Driver {
             let own = moved.generation == restores && moved.to != Destination::Dropped;
             return own.then(|| self.observe(slot.clone(), tick));
         }
-        let superseded =
-            self.intent.check_slot(Some(slot)).is_err_and(|why| why.code == ErrorCode::Superseded);
+        let superseded = self.intent.check_newer(slot).is_err();
         let gives_up = self.gives_up() || superseded;
         let ended = slot.record.operation == self.intent.operation && slot.record.phase != Phase::Released;
         let staged =
@@ -104,8 +107,13 @@ impl Driver {
         tick: &Tick,
     ) -> Next {
         let next = slot.zip(self.moves.upkeep.as_ref());
-        let next =
-            next.and_then(|(slot, upkeep)| Some((slot, upkeep.next_chore(&slot.record, &self.extension)?)));
+        let next = next.and_then(|(slot, upkeep)| {
+            Some((slot, upkeep.next_chore(&slot.record, &self.extension, &self.moves.refused)?))
+        });
+        let idle = next.as_ref().is_none_or(|(_, (at_ms, _))| tick.now.wall_ms < *at_ms);
+        if let Some(refusal) = self.moves.refusal.take_if(|_| idle) {
+            return self.give_up(refusal, tick);
+        }
         let Some((slot, (due_ms, chore))) = next else {
             return self.finish(End::Succeeded, vec![], Requeue::Never);
         };
@@ -132,6 +140,11 @@ impl Driver {
 
     /// What the retained generations say against taking the slot, as the end of the pass.
     pub(super) fn refused_by_generations(&mut self, slot: Option<&Slot>, tick: &Tick) -> Option<Next> {
+        // A superseded rollback has spent its name by moving the table back. That must not keep it from ending.
+        if let Some(Err(newer)) = self.terms.retention.restores.and(slot).map(|s| self.intent.check_newer(s))
+        {
+            return Some(self.finish(End::Failed, vec![newer], Requeue::Never));
+        }
         let generations = self.generations(slot);
         let finding = retention::restored(&self.intent.names, &self.terms.retention, &generations).err()?;
         Some(match finding.code {
@@ -185,17 +198,52 @@ impl Driver {
         Call::Members(ask).into()
     }
 
+    /// P-6: a recovering replica seems to lack tables that it has, so a `Replicated` database is judged first.
+    pub(super) fn move_observed(
+        &mut self,
+        planned: Box<PlannedMove>,
+        answer: MembersAnswer,
+        tick: &Tick,
+    ) -> Next {
+        if !is_replicated(&answer) {
+            return self.begin_move(&planned, &answer, None, tick);
+        }
+        self.state = State::LocatingForMove(planned, answer);
+        Next::Database(DatabaseAsk::new(&self.intent.names.database, LogEntries::NONE))
+    }
+
     /// Takes the slot for a move, by a CAS over the version that listed the generation.
-    pub(super) fn begin_move(&mut self, planned: &PlannedMove, answer: &MembersAnswer, tick: &Tick) -> Next {
+    pub(super) fn begin_move(
+        &mut self,
+        planned: &PlannedMove,
+        answer: &MembersAnswer,
+        database: Option<&DatabaseAnswer>,
+        tick: &Tick,
+    ) -> Next {
         let intent = &self.intent;
+        let now = inventory(&intent.names.cluster, intent.declared_internal_replication, answer)
+            .and_then(|now| bound_to(&now, &self.facades).map(|()| now));
+        let now = match now {
+            Ok(now) => now,
+            Err(finding) => return self.give_up(finding, tick),
+        };
+        let database = match database.map(|read| read.admit(&self.subject(), &now)).transpose() {
+            Ok(database) => database,
+            Err(findings) => return self.give_up_all(findings, tick),
+        };
         let first =
-            inventory(&intent.names.cluster, intent.declared_internal_replication, answer).and_then(|now| {
-                bound_to(&now, &self.facades)?;
-                planned.record((intent, &self.extension), now, answer, (tick.now, &tick.random))
-            });
+            planned.record((intent, &self.extension), (now, database), answer, (tick.now, &tick.random));
         let (record, extension) = match first {
             Ok(first) => first,
             Err(finding) if finding.code == ErrorCode::InternalInvariant => return self.halt(),
+            // This may concern one generation only, so the others get their turn.
+            Err(finding)
+                if finding.code == ErrorCode::UnsafeCleanupIdentity && self.moves.upkeep.is_some() =>
+            {
+                self.moves.refused.push(Chore::Move(planned.generation.clone(), planned.to.clone()));
+                self.moves.refusal.get_or_insert(finding);
+                return self.keep_up(Some(&planned.over), None, None, tick);
+            }
             Err(finding) => return self.give_up(finding, tick),
         };
         let Some(server) = self.server.clone() else { return self.halt() };
