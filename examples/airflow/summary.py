@@ -16,7 +16,7 @@ WORTH_A_RETRY = (2, 3)  # not finished yet; a server was unavailable
 def publish() -> None:
     """Every try of a run has the same id, so a retry resumes the publication and does not load again."""
     table = ["-n", "shop", "--cluster", "platform/analytics", "--database", "shop", "--target", "summary"]
-    terms = ["--deadline", "6h", "--timeout", "30m"]
+    terms = ["--unique", "id", "--retain", "1d", "--deadline", "6h", "--timeout", "30m"]
     run = ["--invocation-id", get_current_context()["run_id"]]
     code = subprocess.call(["kubectl", "publication", "publish", *table, "--query", QUERY, *terms, *run])
     if code in WORTH_A_RETRY:

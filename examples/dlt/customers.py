@@ -21,4 +21,4 @@ if __name__ == "__main__":
     with pipeline.sql_client() as sql:
         query = f"SELECT id, value FROM {sql.make_qualified_table_name('customers')}"  # without dlt's own columns
     table = ["-n", "shop", "--cluster", "platform/analytics", "--database", "shop", "--target", "customers"]
-    sys.exit(subprocess.call(["kubectl", "publication", "publish", *table, "--query", query]))
+    sys.exit(subprocess.call(["kubectl", "publication", "publish", *table, "--query", query, "--unique", "id", "--retain", "1d"]))

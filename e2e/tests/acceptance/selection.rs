@@ -83,6 +83,7 @@ const FULL_ONLY: &[&str] = &[
     "one_of_three_fails",
     "one_of_three_killed",
     "publish_checks_the_cluster_first",
+    "publish_in_a_replicated_database",
     "publish_on_one_server",
     "receipt_of_a_verdict",
     "replicated_initiator_lags",

@@ -9,8 +9,10 @@ use serde_json::{Value, json};
 const NAMESPACE: &str = "packaged";
 
 pub const CASES: &[Case] = &[case!(dbt_package_publishes_only_what_passed_its_tests)];
-pub const FULL_ONLY: &[Case] =
-    &[case!(dbt_package_installs_from_git_and_refuses_wrong_projects), case!(dbt_package_works_on_shards)];
+pub const FULL_ONLY: &[Case] = &[
+    case!(dbt_package_installs_from_git_and_refuses_wrong_projects),
+    case!(dbt_package_works_on_shards_and_in_a_replicated_database),
+];
 
 struct Project<'a> {
     bed: &'a Bed,
@@ -90,6 +92,15 @@ async fn dbt_package_publishes_only_what_passed_its_tests(bed: &Bed) -> Result<(
         manifests.iter().map(|one| one["spec"]["target"].as_str().unwrap()).collect();
     targets.sort_unstable();
     assert_eq!(targets, ["copied", "sales", "totals"]);
+    let sales = manifests.iter().find(|one| one["spec"]["target"] == "sales").unwrap();
+    let sales = bed.env.publication(NAMESPACE, sales["metadata"]["name"].as_str().unwrap()).await?;
+    assert_eq!(sales["spec"]["approval"], "OnWarning");
+    assert_eq!(sales["spec"]["admissionDeadlineSeconds"], 600);
+    assert_eq!(sales["status"]["checks"][0]["result"], "Passed");
+    assert_eq!(
+        cluster.counts(SPACE, sales["status"]["retained"][0]["table"].as_str().unwrap()).await?,
+        [4, 4]
+    );
     assert_eq!(cluster.sql(1, "SELECT id, even FROM shop.totals").await?.trim(), "5\t3");
     assert_eq!(cluster.sql(1, "SELECT id FROM shop.copied").await?.trim(), "5");
     assert_eq!(cluster.counts(SPACE, "sales_view").await?, [5, 5]);
@@ -123,13 +134,21 @@ async fn dbt_package_installs_from_git_and_refuses_wrong_projects(bed: &Bed) -> 
         .await
 }
 
-async fn dbt_package_works_on_shards(_: &Bed) -> Result<()> {
+async fn dbt_package_works_on_shards_and_in_a_replicated_database(_: &Bed) -> Result<()> {
     let bed = Bed::start(Options { name: "recipes-shards".into(), shards: 2, ..Options::default() }).await?;
     let (project, cluster) = (Project::local(&bed, "shards").await?, &bed.env.cluster);
-    project.assert_refused("dbt build --select path:models/shards", &["Set `sharding_key`"]).await?;
-    // Its test sees all ten rows.
-    project.publish("--select spread").await?;
-    assert_eq!(cluster.counts(SPACE, "spread").await?, [3, 3, 7, 7]);
-    assert_eq!(candidates(&bed).await?, "");
+    for replicated in [false, true] {
+        cluster.sql_everywhere("DROP DATABASE shop SYNC").await?;
+        if replicated {
+            cluster.create_replicated_database(SPACE).await?;
+        } else {
+            cluster.create_database(SPACE).await?;
+            project.assert_refused("dbt build --select path:models/shards", &["Set `sharding_key`"]).await?;
+        }
+        // Its test sees all ten rows.
+        project.publish("--select spread").await?;
+        assert_eq!(cluster.counts(SPACE, "spread").await?, [3, 3, 7, 7]);
+        assert_eq!(candidates(&bed).await?, "");
+    }
     Ok(())
 }

@@ -9,6 +9,7 @@ use desk::{Desk, ENDLESS, candidates, ends, loads, rows};
 use publication_e2e::Result;
 use publication_e2e::cluster::{COLUMNS, EVERYWHERE};
 use publication_e2e::error::Context;
+use publication_e2e::kubernetes::Kind;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tokio::io::AsyncReadExt;
@@ -18,8 +19,10 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("publish_refuses_bad_input", 2, |s| Box::pin(bad_input(s))),
     ("publish_never_publishes_a_cut_load", 2, |s| Box::pin(cut_load(s))),
     ("publish_gives_each_outcome_an_exit_code", 2, |s| Box::pin(exit_codes(s))),
+    ("publish_with_checks_approval_and_retention", 2, |s| Box::pin(terms(s))),
     ("publish_checks_the_cluster_first", 2, |s| Box::pin(cluster_first(s))),
     ("publish_routes_rows_to_shards", TWO_BY_TWO, |s| Box::pin(shards(s))),
+    ("publish_in_a_replicated_database", TWO_BY_TWO, |s| Box::pin(replicated_database(s))),
     ("publish_on_one_server", ONE_SERVER, |s| Box::pin(one_server(s))),
 ];
 
@@ -177,6 +180,33 @@ async fn exit_codes(s: &mut Stage) -> Result<()> {
     s.published(5).await
 }
 
+async fn terms(s: &mut Stage) -> Result<()> {
+    s.env.cluster.table_with_rows(&s.database, "orders", 3, 0).await?;
+    let (desk, query) = (Desk::new(s).await?, rows(5));
+    desk.run(s, &["--query", &query, "--not-null", "id,it's"], 1, "has no column").await?;
+    desk.run(s, &["--query", &query, "--unique", "value", "--name", "duplicates"], 4, "CHECK_FAILED").await?;
+    s.env.control_plane.kubectl(["delete", "cpub", "duplicates", "-n", &desk.space]).await?;
+
+    let checks =
+        "--unique id --not-null id,value --max-shrink-percent 10 --schema Identical --replicas-agree";
+    let mut args = vec!["--query", &query, "--approval", "Required", "--retain", "1h", "--name", "good"];
+    args.extend(checks.split(' '));
+    desk.run(s, &[&args[..], &["--timeout", "0"]].concat(), 2, "has not finished").await?;
+    let waits = |object: &Value| (object["status"]["error"]["code"] == "APPROVAL_REQUIRED").then_some(());
+    s.env.wait_for(Kind::Publication, &desk.space, "good", SOON, "waiting for approval", waits).await?;
+    expect("rows before the approval", &s.env.cluster.counts(&s.database, "orders").await?, &vec![3, 3])?;
+    s.shell(&format!("publication-operator approve good -n {} --yes", desk.space)).await?;
+    desk.run(s, &args, 0, "Resuming").await?;
+
+    let status = s.env.publication(&desk.space, "good").await?["status"].take();
+    let passed =
+        status["checks"].as_array().into_iter().flatten().filter(|check| check["result"] == "Passed");
+    expect("checks that passed", &passed.count(), &5)?;
+    let retained = status["retained"][0]["table"].as_str().context("a retained table")?;
+    expect("retained rows", &s.env.cluster.counts(&s.database, retained).await?, &vec![3, 3])?;
+    expect("rows", &s.env.cluster.counts(&s.database, "orders").await?, &vec![5, 5])
+}
+
 async fn cluster_first(s: &mut Stage) -> Result<()> {
     s.env.cluster.table_with_rows(&s.database, "orders", 3, 0).await?;
     let (desk, query) = (Desk::new(s).await?, rows(5));
@@ -223,6 +253,21 @@ async fn shards(s: &mut Stage) -> Result<()> {
     desk.target = "regions".to_owned();
     desk.run(s, &["--query", &rows(6)], 0, "Loaded 6 rows").await?;
     expect("rows of a table that every server has", &cluster.counts(database, "regions").await?, &vec![6; 4])
+}
+
+/// The database's own cluster has no `internal_replication`, so a routed INSERT would store each row twice.
+async fn replicated_database(s: &mut Stage) -> Result<()> {
+    s.replicated_database().await?;
+    let (cluster, database) = (&s.env.cluster, &s.database);
+    cluster.sharded_with_rows(database, "orders", &[2, 1], 0).await?;
+    let engine = format!("Distributed({database}, {database}, orders, id >= 3)");
+    cluster
+        .sql(0, &format!("CREATE TABLE {database}.orders_all AS {database}.orders ENGINE = {engine}"))
+        .await?;
+    let desk = Desk::new(s).await?;
+    desk.run(s, &["--query", &rows(1000), "--max-source-bytes", "10"], 1, "Dropped").await?;
+    desk.run(s, &["--query", &rows(10), "--clickhouse-cluster", ""], 0, "Loaded 10 rows").await?;
+    s.published_by_shard(&[3, 7]).await
 }
 
 async fn one_server(s: &mut Stage) -> Result<()> {

@@ -1,5 +1,11 @@
 models:
   - name: sales
+    config:
+      meta:
+        publication_checks: [{name: size, maxShrinkPercent: 20}]
+        publication_approval: OnWarning
+        publication_retain_seconds: 3600
+        publication_deadline_seconds: 600
     columns:
       - name: id
         data_tests: [unique]
