@@ -32,11 +32,10 @@ fn every_rule_of_the_protocol_has_one_line() {
         ("N", 8),
         ("O", 2),
         ("P", 7),
-        ("R", 4),
+        ("R", 7),
     ];
     let mut wanted: BTreeSet<String> = ["E", "F", "H", "api"].map(str::to_owned).into();
     wanted.extend(sections.iter().flat_map(|(s, count)| (1..=*count).map(move |n| format!("{s}-{n}"))));
-    wanted.extend(["R-5", "R-6", "R-7"].map(str::to_owned));
     assert_eq!(ids().into_iter().map(str::to_owned).collect::<BTreeSet<_>>(), wanted);
     assert_eq!(all().len(), wanted.len(), "one line each");
 }

@@ -70,7 +70,7 @@ fn each_row_is_read_once_and_only_unique_crosses_shards() {
         |test: Test| asked(test, &answer()).into_iter().map(|query| query.server).collect::<Vec<_>>();
     assert_eq!(servers(Test::Unique(id())), [1].map(build::server));
     assert_eq!(servers(Test::NotNull(id())), [1, 4].map(build::server));
-    assert_eq!(servers(Test::Sql("SELECT 1".into())), [1, 4].map(build::server));
+    assert_eq!(servers(Test::Sql("SELECT 1".into())), [1, 4, 1, 4].map(build::server));
     assert_eq!(servers(Test::MaxShrinkPercent(0)), [1, 4, 1, 4].map(build::server));
     assert_eq!(servers(Test::ReplicasAgree), [1, 2, 3].map(build::server));
     let unique = |answer: &ContentAnswer| match asked(Test::Unique(id()), answer).remove(0).scan {
@@ -97,13 +97,14 @@ fn answers_add_up_over_the_groups() {
         (Test::Unique(id()), vec![(20, 0)], (Passed, 0)),
         (Test::Unique(id()), vec![(20, 1)], (Failed, 1)),
         (Test::NotNull(id()), vec![(10, 2), (10, 3)], (Failed, 5)),
-        (Test::Sql("SELECT 1".into()), vec![(0, 0), (4, 4)], (Failed, 4)),
+        (Test::Sql("SELECT 1".into()), vec![(0, 0), (4, 4), (10, 0), (10, 0)], (Failed, 4)),
         (Test::MaxShrinkPercent(50), vec![(10, 0), (10, 0), (20, 0), (20, 0)], (Passed, 0)),
         (Test::MaxShrinkPercent(49), vec![(10, 0), (10, 0), (20, 0), (20, 0)], (Failed, 20)),
         (Test::MaxShrinkPercent(0), vec![(10, 0), (10, 0), (0, 0), (0, 0)], (Passed, 0)),
         (Test::ReplicasAgree, vec![(10, 7); 3], (Passed, 0)),
         (Test::ReplicasAgree, vec![(10, 8), (10, 7), (10, 7)], (Failed, 1)),
         // A row policy hid a row, and an answer is missing.
+        (Test::Sql("SELECT 1".into()), vec![(0, 0), (0, 0), (10, 0), (9, 0)], (NotRun, 0)),
         (Test::Unique(id()), vec![(19, 0)], (NotRun, 0)),
         (Test::Sql("SELECT 1".into()), vec![(0, 0)], (NotRun, 0)),
     ] {
@@ -182,6 +183,21 @@ fn a_check_that_cannot_run_never_passes_whatever_its_severity() {
     }
 }
 
+// proves
+#[test]
+fn no_query_is_sent_for_hidden_rows_or_an_alias() {
+    let filtered = changed(|c| c.rows_in_parts = 11);
+    for (test, answer, words) in [
+        (Test::NotNull(id()), &filtered, "a row policy hides rows"),
+        (Test::Sql("SELECT 1".into()), &filtered, "a row policy hides rows"),
+        (Test::Unique(vec!["twice".into()]), &answer(), "use an sql check for an ALIAS column"),
+    ] {
+        let audit = judged(&terms(test), answer).unwrap();
+        assert!(audit.jobs.is_empty() && audit.not_run["c"].contains(words), "{audit:?}");
+    }
+    assert!(judged(&terms(Test::Identical), &filtered).unwrap().is_passed());
+}
+
 // proves: R-2
 #[test]
 fn results_are_bound_to_what_merges_and_writers_to_the_target_cannot_change() {
@@ -224,5 +240,5 @@ fn every_table_that_a_query_may_name_is_watched() {
     let sql = "SELECT 1 FROM t JOIN crm.`our customers` USING id JOIN countries USING c";
     let words = ContentAsk::new(&build::names(), &terms(Test::Sql(sql.into()))).words;
     assert!(["crm", "our customers", "countries"].iter().all(|name| words.contains(*name)), "{words:?}");
-    assert!(!words.contains(build::TARGET), "it is bound by its identity");
+    assert!(words.contains(build::TARGET), "another database may have a table of that name");
 }

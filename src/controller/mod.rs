@@ -94,7 +94,7 @@ pub struct Settings {
 pub async fn run(settings: Settings) -> Result<(), RunError> {
     let client = Client::try_from(answering(settings.kubernetes, ANSWER_WITHIN))?;
     let listener = health::bind(settings.listen).await?;
-    let ready = Arc::new(health::Readiness::new(5));
+    let ready = Arc::new(health::Readiness::new(4));
     let publications = reflector::store();
     let metrics = Arc::new(Metrics::new(Census::new(publications.0.clone(), Arc::clone(&ready))));
     tokio::spawn(health::serve(listener, Arc::clone(&ready), Arc::clone(&metrics)));
@@ -198,6 +198,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
             clusters: watched,
             publications: publications.clone(),
             approvals: approvals.clone(),
+            approvals_ready: Arc::new(health::Readiness::new(1)),
             undecodable: Undecodable::new(&client),
             ready: Arc::clone(&ready),
             written: Arc::default(),
@@ -230,14 +231,17 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         changes(at, verdict_writer, undecodable(), ready.caches(), |v: &PublicationVerdict| {
             intent_hash(v, None)
         });
-    let approval_stream =
-        changes(at, approval_writer, undecodable(), ready.caches(), |a: &PublicationApproval| {
-            intent_hash(a, None)
-        })
-        .inspect_ok({
-            let shared = Arc::clone(&shared);
-            move |new| approval::wake_publication(new, &shared)
-        });
+    let approval_stream = changes(
+        at,
+        approval_writer,
+        undecodable(),
+        shared.caches.approvals_ready.caches(),
+        |a: &PublicationApproval| intent_hash(a, None),
+    )
+    .inspect_ok({
+        let shared = Arc::clone(&shared);
+        move |new| approval::wake_publication(new, &shared)
+    });
     let cluster_changes = changes(at, watch_writer, undecodable(), ready.caches(), |c: &ExtendedCluster| {
         spec_hash(c, c.status.as_ref().map(|s| format!("{:?}{:?}", s.facade_root, s.conditions)).as_deref())
     });

@@ -59,6 +59,8 @@ pub(crate) struct Caches {
     pub(crate) clusters: Store<ExtendedCluster>,
     pub(crate) publications: Store<ExtendedPublication>,
     pub(crate) approvals: Store<PublicationApproval>,
+    /// Not part of `ready`: a role that may not list approvals must stop only the publications that need one.
+    pub(crate) approvals_ready: Arc<Readiness>,
     /// The publications that are missing from the cache because they do not decode.
     pub(crate) undecodable: Undecodable,
     /// Whether every cache has its first list.

@@ -8,8 +8,10 @@ use publication_protocol::diagnose::StuckCause;
 use publication_protocol::identity::Action;
 use publication_protocol::phase::Phase;
 
+/// Later words follow the released ones.
 fn check(words: impl IntoIterator<Item = &'static str>, released: &str) {
-    assert_eq!(words.into_iter().collect::<Vec<_>>().join(" "), released);
+    let count = released.split(' ').count();
+    assert_eq!(words.into_iter().take(count).collect::<Vec<_>>().join(" "), released);
 }
 
 #[test]

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use tokio::process::Command;
 
+use super::plugin::run;
 use super::proof::{self, Table, expect};
 use super::samples::{self, Sample};
 use super::story::kubectl;
@@ -12,7 +12,6 @@ use super::terminal::{Terminal, grouped};
 use crate::environment::Environment;
 use crate::error::Result;
 use crate::kubernetes::Kind;
-use crate::paths;
 
 const SAMPLE: &str = "config/samples/author-checked.yaml";
 const NAMESPACE: &str = "shop";
@@ -20,15 +19,6 @@ const OLD_ROWS: u64 = 90_000;
 const NEW_ROWS: u64 = 100_000;
 const DUPLICATE: u64 = 4_711;
 const WITHIN: Duration = Duration::from_secs(120);
-
-/// `kubectl publication`, shown as typed and as answered.
-async fn plugin(ui: &Terminal, env: &Environment, args: &[&str]) -> Result<()> {
-    ui.command(&format!("kubectl publication {}", args.join(" ")));
-    let mut command = Command::new(paths::operator()?);
-    command.arg0("kubectl-publication").args(args).env("KUBECONFIG", env.control_plane.kubeconfig());
-    ui.quote(&paths::output(&mut command, None).await?);
-    Ok(())
-}
 
 async fn wait_for(ui: &Terminal, env: &Environment, sample: &Sample, code: &str) -> Result<Value> {
     let has = |object: &Value| (object["status"]["error"]["code"] == code).then(|| object.clone());
@@ -78,7 +68,7 @@ pub async fn play(ui: &Terminal, env: &Environment) -> Result<()> {
         .await?;
     wait_for(ui, env, &sample, "APPROVAL_REQUIRED").await?;
     expect("EXCHANGE entries before the approval", &proof::exchanges(env, &sample).await?, &0)?;
-    plugin(ui, env, &["approve", name, "-n", NAMESPACE, "--yes"]).await?;
+    run(ui, env, &["approve", name, "-n", NAMESPACE, "--yes"]).await?;
     ui.during("publishing", env.wait_outcome(NAMESPACE, name, "Succeeded", WITHIN)).await?;
     kubectl(ui, env, &["-n", NAMESPACE, "get", "cpub", name]).await?;
     let after = proof::tables(env, &sample).await?;

@@ -156,7 +156,7 @@ async fn holds_up_nobody(s: &mut Stage) -> Result<()> {
 /// The candidate stays the same, and the table that its check reads is replaced.
 // proves
 async fn other_table(s: &mut Stage) -> Result<()> {
-    with_check_user(s, |_| {}).await?;
+    with_check_user(s, |cluster| cluster["spec"]["accept"] = json!({"dependents": ["RowPolicy"]})).await?;
     s.tables(true, 5).await?;
     let (cluster, db) = (&s.env.cluster, &s.database);
     cluster.table_with_rows(db, "customers", 5, 100).await?;
@@ -169,5 +169,17 @@ async fn other_table(s: &mut Stage) -> Result<()> {
     let failed = |o: &Value| o["status"]["error"]["code"] == "CHECK_FAILED";
     let status = s.nudged_until("the check fails", SOON, failed).await?["status"].clone();
     expect_results(&status["checks"], &["known Failed 2"])?;
-    expect("approvalDigest", &status["approvalDigest"], &Value::Null)
+    expect("approvalDigest", &status["approvalDigest"], &Value::Null)?;
+
+    // A policy that hides the two rows from the checkUser must not let the check pass.
+    let policy = format!("hides ON {db}.*");
+    cluster.sql_everywhere(&format!("CREATE ROW POLICY {policy} USING id < 103 TO checker")).await?;
+    cluster
+        .sql_everywhere(&format!("CREATE ROW POLICY rest ON {db}.* USING 1 TO ALL EXCEPT checker"))
+        .await?;
+    let request = json!({"metadata": {"annotations": {format!("{GROUP}/requestedAt"): "now"}}});
+    s.env.control_plane.merge_patch(Kind::Publication, SPACE, &s.name(), &request).await?;
+    let hidden = s.blocked("CHECK_NOT_RUN").await;
+    cluster.sql_everywhere(&format!("DROP ROW POLICY hides, rest ON {db}.*")).await?;
+    expect_in(&hidden?["status"]["error"].to_string(), "read 3 of the candidate's 5 rows")
 }

@@ -311,7 +311,7 @@ async fn slow(s: &mut Stage) -> Result<()> {
         s.env.cluster.members.iter().map(|m| json!({"endpoint": format!("http://{}", m.http())})).collect();
     with_check_user(s, |cluster| {
         cluster["spec"]["members"] = direct.into();
-        cluster["spec"]["checks"] = json!({"maxConcurrent": SLOW + 1});
+        cluster["spec"]["checks"] = json!({"maxConcurrent": 2 * (SLOW + 1)});
     })
     .await?;
     s.tables(true, 5).await?;

@@ -25,6 +25,7 @@ struct ContentRow {
     content_version: String,
     other_tables: String,
     counted: u64,
+    rows_in_parts: u64,
 }
 
 impl Read for ContentRow {
@@ -88,6 +89,7 @@ async fn content(
     content.table = row.table(&ask.table).ok_or(ReadFailure::NoTable)?;
     // `total_rows` includes lightweight deletes until a merge removes them.
     content.table.rows = row.counted;
+    content.rows_in_parts = row.rows_in_parts;
     content.target = row.table(&ask.target);
     (content.keeper_path, content.version, content.other_tables) =
         (row.keeper_path, row.content_version, row.other_tables);

@@ -10,6 +10,8 @@ const COPIES: &str = "__publication_copies";
 
 /// R-2. An insert or an attached part raises a partition's highest block number, and a mutation raises its data version above
 /// that. A merge changes neither the greater of the two nor the lowest block number. No Keeper request is made.
+///
+/// The rows in parts are summed after the count, so that a merge in between cannot make rows seem hidden.
 pub(in crate::clickhouse) fn content(ask: &ContentAsk) -> Sql {
     let (database, name) = (literal(&ask.database), literal(&ask.table));
     let both = literals([ask.table.as_str(), ask.target.as_str()]);
@@ -28,8 +30,11 @@ pub(in crate::clickhouse) fn content(ask: &ContentAsk) -> Sql {
          greatest(max(max_block_number), toInt64(max(data_version))) AS highest FROM system.parts \
          WHERE database = {database} AND table = {name} AND active AND rows > 0 GROUP BY partition_id)), '') AS content_version, \
          ifNull((SELECT {} FROM system.tables WHERE (database = {database} OR has(words, database)) \
-         AND database != 'system' AND has(words, name)), '') AS other_tables, \
-         ifNull((SELECT count() FROM {}.{}), 0) AS counted",
+         AND database != 'system' AND has(words, name) \
+         AND NOT (database = {database} AND name IN ({both}))), '') AS other_tables, \
+         ifNull((SELECT count() FROM {}.{}), 0) AS counted, \
+         ifNull((SELECT if(countIf(has_lightweight_delete != 0 OR startsWith(partition_id, 'patch-')) = 0, sum(rows), 0) \
+         FROM system.parts WHERE database = {database} AND table = {name} AND active), 0) AS rows_in_parts",
         hash("(partition_id, lowest, highest)"),
         hash("(database, name, uuid)"),
         identifier(&ask.database),

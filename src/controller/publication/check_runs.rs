@@ -30,6 +30,8 @@ struct Triggers {
 #[derive(Debug)]
 struct Run {
     measured: Measured,
+    /// results of one user say nothing of what another sees.
+    sql_user: Option<String>,
     triggers: Triggers,
     /// By name of the check, monotonic.
     retry_at_ms: BTreeMap<String, u64>,
@@ -62,14 +64,18 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 pub(crate) struct CheckRuns {
     /// By UID of the publication.
     runs: Arc<Runs>,
-    /// By UID and limit of the PublicationCluster, while a run uses it.
+    /// By owner and limit, while a run uses it. The owner is a PublicationCluster, or a namespace on one.
     turns: Mutex<HashMap<(String, usize), Weak<Semaphore>>>,
 }
 
 impl CheckRuns {
-    /// For the next pass.
-    pub(super) fn measured(&self, uid: &str) -> Option<Measured> {
-        lock(&self.runs).get(uid).map(|run| run.measured.clone())
+    /// For the next pass. A run as another `checkUser` is forgotten.
+    pub(super) fn measured(&self, uid: &str, sql_user: Option<&str>) -> Option<Measured> {
+        let mut runs = lock(&self.runs);
+        if runs.get(uid)?.sql_user.as_deref() != sql_user {
+            runs.remove(uid);
+        }
+        runs.get(uid).map(|run| run.measured.clone())
     }
 
     /// Also cancels what is running.
@@ -90,6 +96,7 @@ impl CheckRuns {
         let mut runs = lock(&self.runs);
         let fresh = || Run {
             measured: Measured::new(audit.binding()),
+            sql_user: runner.sql_user.clone(),
             triggers: Triggers::default(),
             retry_at_ms: BTreeMap::new(),
             task: None,
@@ -109,12 +116,17 @@ impl CheckRuns {
         if jobs.is_empty() {
             return;
         }
-        let (turns, binding) = (self.turns(&runner), audit.binding());
+        let (cluster, max) = (runner.cluster.uid().unwrap_or_default(), concurrent_max(&runner.cluster));
+        // One namespace's slow checks must leave turns for the others.
+        let share =
+            self.turns(format!("{cluster}/{}", object.namespace().unwrap_or_default()), (max / 2).max(1));
+        let (turns, binding) = (self.turns(cluster, max), audit.binding());
         let (all, object, shared) = (Arc::clone(&self.runs), Arc::clone(object), Arc::clone(shared));
         run.task = Some(tokio::spawn(async move {
             let last = jobs.len() - 1;
+            let mut pauses_ms = Vec::new();
             for (at, job) in jobs.into_iter().enumerate() {
-                let _turn = turns.acquire().await;
+                let _turn = (share.acquire().await, turns.acquire().await);
                 let begun_ms = now().boot_ms;
                 let measurement = runner.measure(&job).await;
                 let ended_ms = now().boot_ms;
@@ -125,9 +137,10 @@ impl CheckRuns {
                 let Some(run) = all.get_mut(&uid).filter(|run| run.measured.binding == binding) else {
                     return;
                 };
-                run.retry_at_ms.insert(job.name.clone(), ended_ms + RETRY_MS_MIN.max(took_ms * RETRY_FACTOR));
+                pauses_ms.push((job.name.clone(), RETRY_MS_MIN.max(took_ms * RETRY_FACTOR)));
                 run.measured.by_check.insert(job.name, measurement);
                 if at == last {
+                    run.retry_at_ms.extend(pauses_ms.drain(..).map(|(name, pause)| (name, ended_ms + pause)));
                     run.task = None;
                 }
             }
@@ -136,11 +149,10 @@ impl CheckRuns {
     }
 
     /// A turn lasts for one check, so a publication with many checks does not keep the others waiting for all of them.
-    fn turns(&self, runner: &Runner) -> Arc<Semaphore> {
-        let max = concurrent_max(&runner.cluster);
+    fn turns(&self, owner: String, max: usize) -> Arc<Semaphore> {
         let mut all = lock(&self.turns);
         all.retain(|_, turns| turns.strong_count() > 0);
-        let known = all.entry((runner.cluster.uid().unwrap_or_default(), max)).or_default();
+        let known = all.entry((owner, max)).or_default();
         let turns = known.upgrade().unwrap_or_else(|| Arc::new(Semaphore::new(max)));
         *known = Arc::downgrade(&turns);
         turns
@@ -158,6 +170,7 @@ mod tests {
         let same = Triggers { requested_at: None, cluster_generation: Some(1) };
         let run = Run {
             measured: Measured::new(Digest::of_bytes(b"content")),
+            sql_user: None,
             triggers: same.clone(),
             retry_at_ms: BTreeMap::from([("key".to_owned(), 100)]),
             task: None,

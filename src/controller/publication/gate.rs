@@ -1,12 +1,14 @@
-//! who must learn that a publication's status says something new about its checks or its approval.
+//! what checks and approval need from a reconcile, before its pass and after its status write.
 
 use super::Context;
 use super::input::Input;
+use super::resolve::Resolved;
 use super::scheduling::turns::wake_next;
 use super::status::checks::waits_at_gate;
 use crate::api::ClusterPublicationStatus;
 use crate::controller::approval::wake_approvals;
 use publication_protocol::driver::Conclusion;
+use publication_protocol::finding::Severity;
 
 /// The status was written, and has changed.
 pub(super) fn announce(
@@ -29,8 +31,16 @@ pub(super) fn announce(
     wake_approvals(&input.object, &ctx.shared);
 }
 
-/// The cache shows by now that the object has left the line, so it may get its place back later.
-pub(super) fn before_pass(input: &Input, ctx: &Context) {
+/// Cancels the checks of an object that may no longer publish, and lets one that has left the line get its place back later.
+pub(super) fn before_pass(input: &Input, ctx: &Context, resolved: &Resolved) {
+    let stopped = match &resolved.operation {
+        Ok(operation) => operation.intent.suspended || operation.intent.denied.is_some(),
+        Err(why) => why.severity == Severity::Block,
+    };
+    if stopped {
+        ctx.check_runs.forget(&input.uid);
+    }
+    // The cache shows by now that it has left the line.
     if waits_at_gate(&input.status) {
         ctx.just_ended.forget(&input.object);
     }

@@ -75,9 +75,9 @@ async fn by_stage(object: Arc<ExtendedPublication>, ctx: &Context) -> kube::Resu
 }
 
 async fn advance(input: &Input, ctx: &Context) -> kube::Result<Action> {
-    super::gate::before_pass(input, ctx);
     // Resolve.
     let resolved = resolve(input, ctx).await;
+    super::gate::before_pass(input, ctx, &resolved);
     // Observe, decide and perform: the driver repeats these until it has to wait.
     let conclusion = pass::run(input, ctx, &resolved).await;
     // Report.

@@ -94,7 +94,8 @@ fn operation(
     log::identify(object, &intent.operation.to_string());
     if terms.checks.apply() {
         terms.checks.approvals = crate::controller::approval::of(object, &ctx.shared);
-        terms.checks.measured = ctx.check_runs.measured(&input.uid);
+        terms.checks.approvals_unread = !ctx.shared.caches.approvals_ready.is_ready();
+        terms.checks.measured = ctx.check_runs.measured(&input.uid, terms.checks.sql_user.as_deref());
     }
     Ok(Operation { cluster, intent: Intent { behind: turns::behind(ctx, object), denied, ..intent }, terms })
 }

@@ -42,7 +42,7 @@ impl ContentAsk {
                 }
             }
         }
-        words.retain(|word| !word.is_empty() && *word != names.candidate && *word != names.target);
+        words.remove("");
         let table = names.candidate.clone();
         Self { database: names.database.clone(), table, target: names.target.clone(), words }
     }
@@ -79,9 +79,11 @@ pub struct MemberContent {
     pub keeper_path: String,
     /// A hash of each partition's lowest and highest block number and mutation version. Merges do not change it.
     pub version: String,
+    /// The rows in its parts, whoever may read them; 0 if some of them are deleted and not yet merged away.
+    pub rows_in_parts: u64,
     /// The live table; none = absent.
     pub target: Option<TableContent>,
-    /// A hash of the UUIDs of the tables that [`ContentAsk::words`] name.
+    /// A hash of the UUIDs of the other tables that [`ContentAsk::words`] name.
     pub other_tables: String,
 }
 

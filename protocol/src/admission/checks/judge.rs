@@ -6,7 +6,6 @@ use super::unmeasured::explain;
 use super::{Change, CheckTerms};
 use crate::admission::revalidation::Revalidation;
 use crate::record::{Approval, CheckKind, CheckOutcome, CheckResult, Checked, Record};
-use crate::sql::quoting::identifier;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
@@ -124,7 +123,12 @@ fn impossible(planned: &Planned<'_>, terms: &CheckTerms) -> Option<String> {
             "sql needs a checkUser in the PublicationCluster's access entry; ask the platform".to_owned(),
         );
     }
-    planned.unknown_column().map(|column| format!("the candidate has no column {}", identifier(column)))
+    if planned.is_filtered() {
+        return Some(
+            "a row policy hides rows of the candidate from the operator's user; exempt that user".to_owned(),
+        );
+    }
+    planned.unusable_column()
 }
 
 /// How much a check found, or why that is not known.
@@ -160,6 +164,11 @@ fn approval(terms: &CheckTerms, digest: Digest) -> Option<&Approval> {
 
 fn unapproved(terms: &CheckTerms) -> Finding {
     let message = match terms.approvals.iter().min() {
+        None if terms.approvals_unread => {
+            "approval: the operator has not been able to list PublicationApprovals; \
+            if this lasts, let its role list and watch them"
+                .to_owned()
+        }
         None => "approval: waiting for a person to approve this candidate".to_owned(),
         Some(stale) => format!(
             "approval: PublicationApproval {} is stale, because the tables or the check results have changed; approve again",

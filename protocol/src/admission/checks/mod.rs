@@ -102,6 +102,8 @@ pub struct CheckTerms {
     pub approval: ApprovalNeed,
     /// The approvals that name this publication, stale ones included.
     pub approvals: Vec<Approval>,
+    /// The caller could not list approvals, so there may be more.
+    pub approvals_unread: bool,
     /// The results of the last queries that an [`Audit`] asked for.
     pub measured: Option<Measured>,
 }

@@ -7,6 +7,7 @@ use crate::observation::failure::ReadFailure;
 use crate::observation::inventory::Member;
 use crate::record::CheckKind;
 use crate::sql::parse::TableName;
+use crate::sql::quoting::identifier;
 use crate::types::canonical::Digest;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
@@ -104,11 +105,22 @@ pub(super) struct Planned<'a> {
 }
 
 impl Planned<'_> {
-    /// A column that the check names and no query could read.
-    pub(super) fn unknown_column(&self) -> Option<&str> {
+    /// Why a column that the check names cannot be read. R-3: an ALIAS is an author's expression.
+    pub(super) fn unusable_column(&self) -> Option<String> {
         let (Test::Unique(names) | Test::NotNull(names)) = &self.check.test else { return None };
-        let columns = &self.content.first.table.columns;
-        names.iter().map(String::as_str).find(|name| !named(columns, name).is_some_and(Column::is_readable))
+        names.iter().find_map(|name| match named(&self.content.first.table.columns, name) {
+            Some(column) if column.is_stored() => None,
+            Some(column) if column.is_readable() => {
+                Some(format!("{} is not stored; use an sql check for an ALIAS column", identifier(name)))
+            }
+            _ => Some(format!("the candidate has no column {}", identifier(name))),
+        })
+    }
+
+    /// Whether the check would read a table of which the operator's user sees only a part.
+    pub(super) fn is_filtered(&self) -> bool {
+        let hides = |group: &Group<'_>| group.first.1.table.rows < group.first.1.rows_in_parts;
+        self.check.kind() != CheckKind::Schema && self.content.groups.iter().any(hides)
     }
 
     /// Empty if the catalog alone decides the check.
@@ -141,7 +153,9 @@ impl Planned<'_> {
                 members.map(|member| on(member, &scan)).collect()
             }
             (Test::Sql(text), _) => {
-                on_each_group(Scan::Sql(text.clone(), table.table, self.ask.target.clone()))
+                let sql = Scan::Sql(text.clone(), table.table.clone(), self.ask.target.clone());
+                // Shows whether the checkUser sees every row.
+                [on_each_group(sql), on_each_group(Scan::Rows(Source { merged: false, ..table }))].concat()
             }
             (Test::MaxShrinkPercent(_), None) | (Test::Compatible | Test::Identical, _) => Vec::new(),
         }
@@ -176,10 +190,21 @@ impl Planned<'_> {
     /// The rows that a scan read and the rows that the table has, if they differ. A row policy or a wrong cluster definition
     /// would hide rows from it.
     pub(super) fn missed_rows(&self, readings: &[Reading]) -> Option<(u64, u64)> {
-        let scans_all = matches!(self.check.test, Test::Unique(_) | Test::NotNull(_));
-        let (read, stored) =
-            (sum(readings, |(rows, _)| rows), self.content.total(|member| member.table.rows));
-        (scans_all && !self.content.first.table.merges_rows() && read != stored).then_some((read, stored))
+        let stored = self.content.total(|member| member.table.rows);
+        let read = |readings: &[Reading]| sum(readings, |(rows, _)| rows);
+        let (read, missed) = match self.check.test {
+            Test::Unique(_) | Test::NotNull(_) if !self.content.first.table.merges_rows() => {
+                let read = read(readings);
+                (read, read != stored)
+            }
+            Test::Sql(_) => {
+                // Merges may have removed rows since they were counted.
+                let read = read(&readings[readings.len() / 2..]);
+                (read, read < stored)
+            }
+            _ => return None,
+        };
+        missed.then_some((read, stored))
     }
 
     fn replicated(&self) -> impl Iterator<Item = &Group<'_>> {
