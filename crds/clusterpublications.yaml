@@ -230,7 +230,7 @@ spec:
                 type: object
               rows:
                 description: |-
-                  Number of rows the candidate must have on every replica: either `exact`, or one or both of `min` and
+                  Number of rows the candidate must have, summed over its shards: either `exact`, or one or both of `min` and
                   `max`. Use `{exact: 0}` to publish an empty table.
                 properties:
                   allowEmptyShards:
