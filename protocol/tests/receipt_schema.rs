@@ -39,6 +39,9 @@ impl Validator {
                 "const" => rule == value,
                 "enum" => rule.as_array().unwrap().contains(value),
                 "minimum" => value.as_u64().is_some() || !value.is_number(),
+                "maxItems" => {
+                    value.as_array().is_none_or(|items| items.len() as u64 <= rule.as_u64().unwrap())
+                }
                 "pattern" => value.as_str().is_none_or(|text| matches(rule.as_str().unwrap(), text)),
                 "anyOf" | "oneOf" => {
                     rule.as_array().unwrap().iter().any(|one| self.check(one, value, at).is_ok())

@@ -131,7 +131,7 @@ mod tests {
     fn without_crds_every_kind_is_missing() {
         assert_eq!(
             missing_from(&Value::Null),
-            ["PublicationCluster", "ClusterPublication", "PublicationVerdict"]
+            ["PublicationCluster", "ClusterPublication", "PublicationVerdict", "PublicationApproval"]
         );
     }
 }

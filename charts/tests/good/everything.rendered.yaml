@@ -439,6 +439,38 @@ data:
           ]
         },
         {
+          "id": 28,
+          "type": "timeseries",
+          "title": "Check results",
+          "description": "By kind of check and result.",
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "gridPos": {"h": 8, "w": 8, "x": 0, "y": 36},
+          "fieldConfig": {"defaults": {"unit": "short"}, "overrides": []},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum by (kind, result) (increase(publication_checks_total{namespace=~\"$namespace\", job=~\"$job\"}[$__rate_interval])) > 0",
+              "legendFormat": "{{kind}} {{result}}"
+            }
+          ]
+        },
+        {
+          "id": 29,
+          "type": "timeseries",
+          "title": "Time of a check",
+          "description": "95th percentile, by kind of check.",
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "gridPos": {"h": 8, "w": 8, "x": 8, "y": 36},
+          "fieldConfig": {"defaults": {"unit": "s"}, "overrides": []},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "histogram_quantile(0.95, sum by (kind, le) (rate(publication_check_duration_seconds_bucket{namespace=~\"$namespace\", job=~\"$job\"}[$__rate_interval])))",
+              "legendFormat": "{{kind}}"
+            }
+          ]
+        },
+        {
           "id": 30,
           "type": "timeseries",
           "title": "Drift and blocked expiries",

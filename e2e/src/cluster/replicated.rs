@@ -64,7 +64,7 @@ impl ClickHouseCluster {
 
     /// Runs a table's CREATE. In a `Replicated` database the other replicas start the table after they have answered, so this
     /// waits until it is writable everywhere.
-    pub(super) async fn create_table(&self, database: &str, table: &str, definition: &str) -> Result<()> {
+    pub async fn create_table(&self, database: &str, table: &str, definition: &str) -> Result<()> {
         let on = self.on_cluster(database).await?;
         self.sql(0, &format!("CREATE TABLE {database}.{table} {on} {definition}")).await?;
         let (database, table) = (literal(database), literal(table));

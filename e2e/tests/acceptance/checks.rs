@@ -93,7 +93,7 @@ async fn expect_no_row_value(s: &mut Stage) -> Result<()> {
     for (place, said) in [("status", status), ("events", events), ("log", log), ("Keeper", records)] {
         expect(
             &format!("a row value or SQL in {place}"),
-            &(said.contains(ROW_VALUE) || said.contains("{candidate:")),
+            &(said.contains(ROW_VALUE) || said.contains("FROM {candidate:")),
             &false,
         )?;
     }

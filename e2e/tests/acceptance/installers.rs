@@ -134,7 +134,7 @@ impl Site {
         for (table, rows) in [(TARGET, 3), (CANDIDATE, 5)] {
             if self.servers.installer == Installer::Official {
                 let columns = "(id UInt64, value String) ENGINE = ReplicatedMergeTree ORDER BY id";
-                cluster.sql(0, &format!("CREATE TABLE {database}.{table} {columns}")).await?;
+                cluster.create_table(database, table, columns).await?;
                 cluster.load_shards(database, table, &vec![rows; shards], 0).await?;
             } else {
                 cluster.sharded_with_rows(database, table, &vec![rows; shards], 0).await?;

@@ -15,6 +15,7 @@ mod distribution;
 mod drop_retry;
 mod explain;
 mod first_look;
+mod last_check;
 mod object;
 mod observe;
 mod overdue;
@@ -25,6 +26,7 @@ mod report;
 mod retention;
 mod retries;
 mod review;
+mod state;
 mod swap;
 mod tracker;
 
@@ -40,10 +42,9 @@ pub use retries::Retries;
 pub use review::{Review, Standing, admission_ask, review, review_with, where_retained};
 pub use tracker::Tracker;
 
+use crate::admission::Terms;
 use crate::admission::activity::ActivityAnswer;
 use crate::admission::checks::Audit;
-use crate::admission::{Admitted, Terms};
-use crate::authority::PendingCas;
 use crate::authority::control_table::FacadeSeen;
 use crate::authority::read::AuthorityRead;
 use crate::driver::diagnose::Stuck;
@@ -53,7 +54,7 @@ use crate::observation::generation::GenerationIdentity;
 use crate::observation::members::{MemberAnswer, MembersAnswer};
 use crate::observation::queue::QueueView;
 use crate::receipt::Look;
-use crate::record::{Extension, Record, Slot};
+use crate::record::{Extension, Slot};
 use crate::strategy::exchange::classify::Classification;
 use crate::strategy::exchange::replica::MemberState;
 use crate::types::canonical::Digest;
@@ -62,6 +63,7 @@ use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
+use state::State;
 use std::collections::BTreeMap;
 use swap::After;
 
@@ -77,52 +79,6 @@ const BACKOFF_DOUBLINGS_MAX: u32 = 7;
 /// Up to 4 s in the first minute of a statement; a scan reads the whole queue, so a long wait is polled rarely.
 const POLL_DOUBLINGS_MAX: u32 = 4;
 const POLLS_OFTEN_MAX: u32 = 16;
-
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-enum State {
-    Start,
-    ReadingSlot,
-    /// Admission before the slot is taken.
-    Admitting(Option<Slot>),
-    /// P-5.
-    Distribution(Box<distribution::Step>),
-    /// P-6: the same, after the members have shown a `Replicated` database.
-    LocatingDatabase(Option<Slot>, MembersAnswer),
-    /// Admitted so far: what would stand in the way later (B-9).
-    Preflighting(Option<Slot>, Admitted),
-    /// the content version, for the checks and the approval.
-    Checking(Option<Slot>, Admitted),
-    /// Nothing is admitted in this pass, and the object does not remember both tables yet.
-    LookingFirst(Vec<Finding>),
-    /// the members are read before a move takes the slot.
-    Moving(Box<super::moves::PlannedMove>),
-    LocatingForMove(Box<super::moves::PlannedMove>, MembersAnswer),
-    /// C-11.
-    AskingOwner(Slot),
-    Swapping(PendingCas, After),
-    SwapReading(PendingCas, After),
-    /// C-14.
-    Witnessing(Slot),
-    /// N-7, with the next record if a cleanup statement waits for the check.
-    CheckingQueue(Slot, Option<Box<Record>>),
-    /// N-6, with the record that takes the dispatch back.
-    ConfirmingRefusal(Slot, Box<Record>),
-    /// D-1: catalogs, then the authority again.
-    Revalidating(Slot),
-    Rechecking(Slot),
-    RevalidatingSlot(Slot),
-    Sending(Slot),
-    /// H-2: a last look at what the finished operation published.
-    LookingBack(Slot),
-    // One observation: record, queue, members, record again.
-    ObservingQueue(Slot),
-    ObservingMembers(Slot, BTreeMap<u64, QueueView>),
-    ObservingSlot(Slot, BTreeMap<u64, QueueView>, MembersAnswer),
-    Rereading,
-    /// Everything is decided; what is said of an overdue statement is missing.
-    Diagnosing(Box<overdue::Overdue>),
-    Done,
-}
 
 /// One pass over one operation.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

@@ -1,0 +1,57 @@
+//! Where a pass is: the call that it waits for, with what it needs when the result comes.
+
+use super::{After, distribution, overdue};
+use crate::admission::Admitted;
+use crate::authority::PendingCas;
+use crate::driver::moves::PlannedMove;
+use crate::observation::members::MembersAnswer;
+use crate::observation::queue::QueueView;
+use crate::record::{Record, Slot};
+use crate::types::finding::Finding;
+use std::collections::BTreeMap;
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) enum State {
+    Start,
+    ReadingSlot,
+    /// Admission before the slot is taken.
+    Admitting(Option<Slot>),
+    /// P-5.
+    Distribution(Box<distribution::Step>),
+    /// P-6: the same, after the members have shown a `Replicated` database.
+    LocatingDatabase(Option<Slot>, MembersAnswer),
+    /// Admitted so far: what would stand in the way later (B-9).
+    Preflighting(Option<Slot>, Admitted),
+    /// the content version, for the checks and the approval.
+    Checking(Option<Slot>, Admitted),
+    /// Nothing is admitted in this pass, and the object does not remember both tables yet.
+    LookingFirst(Vec<Finding>),
+    /// the members are read before a move takes the slot.
+    Moving(Box<PlannedMove>),
+    LocatingForMove(Box<PlannedMove>, MembersAnswer),
+    /// C-11.
+    AskingOwner(Slot),
+    Swapping(PendingCas, After),
+    SwapReading(PendingCas, After),
+    /// C-14.
+    Witnessing(Slot),
+    /// N-7, with the next record if a cleanup statement waits for the check.
+    CheckingQueue(Slot, Option<Box<Record>>),
+    /// N-6, with the record that takes the dispatch back.
+    ConfirmingRefusal(Slot, Box<Record>),
+    /// D-1: catalogs, then the authority again.
+    Revalidating(Slot),
+    Rechecking(Slot),
+    RevalidatingSlot(Slot),
+    Sending(Slot),
+    /// H-2: a last look at what the finished operation published.
+    LookingBack(Slot),
+    // One observation: record, queue, members, record again.
+    ObservingQueue(Slot),
+    ObservingMembers(Slot, BTreeMap<u64, QueueView>),
+    ObservingSlot(Slot, BTreeMap<u64, QueueView>, MembersAnswer),
+    Rereading,
+    /// Everything is decided; what is said of an overdue statement is missing.
+    Diagnosing(Box<overdue::Overdue>),
+    Done,
+}
