@@ -111,7 +111,7 @@ fn consented(
     }
     Ok(match &args.digest {
         Some(seen) if *seen == digest => Ok(digest),
-        Some(_) => Err(format!("the tables or the check results have changed, and the digest is now {digest}. Review them again")),
+        Some(_) => Err(format!("--digest is not the present digest, {digest}. If you copied it whole, the tables or the check results have changed. Review them again")),
         None if args.yes => Ok(digest),
         None if args.output != Format::Table || !std::io::stdin().is_terminal() => {
             Err("there is no terminal to confirm on. Pass the digest that you reviewed with --digest, or use --yes".to_owned())

@@ -170,7 +170,7 @@ async fn errors_of_publications(s: &mut Stage) -> Result<()> {
     add(s, "namespace", ("REFERENCE_DENIED", closed), |spec| spec["clusterRef"]["name"] = "closed".into());
     let private = "clusterRef: platform/analytics does not let namespace shop publish database private; the platform grants it in spec.access (api)";
     add(s, "database", ("REFERENCE_DENIED", private), |spec| spec["database"] = "private".into());
-    let no_database = "database: shop_nowhere does not exist on {h}; it must be Atomic on every replica, or Replicated on every replica (B-3)";
+    let no_database = "database: shop_nowhere does not exist on {h}; create it on every replica (B-3)";
     add(s, "no-database", ("TARGET_INVALID", no_database), |spec| spec["database"] = "shop_nowhere".into());
     // Could be created, and its predecessor's new name never dropped.
     let long = "target (under its retired name): the escaped database and table names have 226 bytes, 213 allowed; shorten the name (A-8)";

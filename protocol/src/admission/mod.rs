@@ -192,11 +192,15 @@ impl<'a> Judge<'a> {
         for (member, answer) in self.members() {
             let engine = answer.database_engine.as_deref();
             if engine != Some("Atomic") && !is_replicated(self.answer) {
-                let found = engine.map_or("does not exist".to_owned(), |e| format!("has the engine {e}"));
-                let message = format!(
-                    "database: {} {found} on {member}; it must be Atomic on every replica, or Replicated on every replica",
-                    self.names.database
-                );
+                let database = &self.names.database;
+                let message = match engine {
+                    None => {
+                        format!("database: {database} does not exist on {member}; create it on every replica")
+                    }
+                    Some(engine) => format!(
+                        "database: {database} has the engine {engine} on {member}; it must be Atomic on every replica, or Replicated on every replica"
+                    ),
+                };
                 let finding = Rule::B3.blocks(ErrorCode::TargetInvalid, message);
                 self.findings.push(finding.remedied(remedies::DATABASE));
             }

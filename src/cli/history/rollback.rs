@@ -17,7 +17,7 @@ pub(in crate::cli) struct Args {
     #[arg(long, value_name = "OPERATION", value_parser = operation)]
     to: Option<String>,
     /// How long the table that the rollback replaces is kept, such as 7d. Defaults to the platform's default, or a day.
-    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    #[arg(long, value_name = "DURATION", value_parser = retention)]
     retain: Option<Duration>,
     /// Id of this run. A repeat with the same id resumes its rollback instead of undoing it.
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
@@ -73,4 +73,12 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
             submission.create(json!({"candidate": candidate, "restore": {"operationId": operation}})).await?;
         submission.follow(&object).await
     })
+}
+
+fn retention(text: &str) -> Result<Duration, String> {
+    let kept = duration(text)?;
+    if kept.as_secs() == 0 {
+        return Err("a rollback keeps the table that it replaces, so give at least 1s".to_owned());
+    }
+    Ok(kept)
 }
