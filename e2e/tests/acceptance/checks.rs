@@ -334,7 +334,9 @@ async fn slow(s: &mut Stage) -> Result<()> {
     s.env.publish(&s.publication(5).with(json!({"checks": [{"name": "key", "unique": ["id"]}]}))).await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(5).await?;
-    s.env.control_plane.forget_publications().await?;
+    for name in &names {
+        s.env.control_plane.delete(Kind::Publication, SPACE, name).await?;
+    }
     running(0).await
 }
 

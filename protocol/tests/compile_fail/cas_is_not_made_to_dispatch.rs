@@ -1,12 +1,12 @@
 // C-6: whether a CAS can yield a permit is the transition table's word, not the caller's.
 use publication_protocol::authority::{Now, PendingCas};
 use publication_protocol::identity::{Action, CorrelationToken, ServerUuid};
-use publication_protocol::record::{Record, Slot};
+use publication_protocol::record::{Extension, Record, Slot};
 use publication_protocol::sqltext::Statement;
 
 fn begin(from: &Slot, record: Record, server: ServerUuid, now: Now) {
-    let _ = PendingCas::swap(from, record.clone(), None, server.clone(), now);
-    let _ = PendingCas::create(record, server, now);
+    let _ = PendingCas::swap(from, record.clone(), Extension::default(), None, server.clone(), now);
+    let _ = PendingCas::create(record, Extension::default(), server, now);
 }
 
 fn turn(mut cas: PendingCas, token: CorrelationToken, statement: Box<Statement>) {
