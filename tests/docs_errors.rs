@@ -121,3 +121,12 @@ fn pages_for_users_name_no_internal_case() {
         assert_eq!(case, None, "{}", path.display());
     }
 }
+
+/// Users copy this file or its folder, so it cannot be a link.
+#[test]
+fn the_lone_dbt_macro_is_a_copy_of_the_one_in_the_package() {
+    let [lone, packaged] = ["dbt", "dbt-package"]
+        .map(|folder| docs().join(format!("../examples/{folder}/macros/publication.sql")));
+    assert!(!lone.is_symlink());
+    assert_eq!(std::fs::read_to_string(lone).unwrap(), std::fs::read_to_string(packaged).unwrap());
+}

@@ -135,7 +135,10 @@ async fn follow_the_page(lane: Lane) {
     }
     assert_eq!(reader.cluster.counts("shop", "orders").await.unwrap(), [1200, 1200]);
     let tables = reader.cluster.sql(0, "SHOW TABLES FROM shop").await.unwrap();
-    assert_eq!(tables.trim(), "orders", "the old table is gone");
+    let tables: Vec<&str> = tables.lines().collect();
+    assert_eq!((tables.len(), tables[0]), (2, "orders"), "the new table and the retained one");
+    let retained = tables[1];
+    assert_eq!(reader.cluster.counts("shop", retained).await.unwrap(), [1000, 1000]);
     let entries = reader.zookeeper.keeper().ddl_entries().await.unwrap();
     assert_eq!(count_kind(&entries, "EXCHANGE", None), 1);
 

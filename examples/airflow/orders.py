@@ -10,8 +10,9 @@ PROJECT = os.environ["DBT_PROJECT_DIR"]  # such as examples/dbt
 
 @task(retries=2)
 def build() -> str:
-    """Each try builds and tests a candidate of its own; what dbt prints is the manifest."""
-    command = ["dbt", "--quiet", "build", "--select", "orders"]
+    """Each try builds a candidate of its own; what dbt prints is the manifest."""
+    # With the dbt package, use "build", which also tests the candidate.
+    command = ["dbt", "--quiet", "run", "--select", "orders"]
     done = subprocess.run(command, cwd=PROJECT, check=False, stdout=subprocess.PIPE, text=True)
     if done.returncode:
         raise RuntimeError(f"dbt failed:\n{done.stdout}")  # dbt prints its errors there too

@@ -1,1 +1,213 @@
-../../dbt-package/macros/publication.sql
+{#- Builds the model as a candidate beside the live table, under a new name for each run, and makes the manifest that publishes
+    it. `this` stays the live table: nothing here changes its rows or definition.
+
+    In the package, run.sql prints the manifest after the tests. This file also works alone, copied into a project: it then
+    prints the manifest as soon as the model is built. `own` holds this file's macros in either case. -#}
+{% materialization publication, adapter='clickhouse' %}
+  {%- set own = context.get('publication', context) -%}
+  {%- set packaged = own.publication_begin is defined -%}
+  {%- set suffix = var('publication', run_started_at.strftime('%Y%m%d%H%M%S')) -%}
+  {%- set options = own.publication_options() -%}
+  {%- set candidate = own.publication_candidate(suffix) -%}
+  {#- On shards, rows are written and read through a Distributed table, which is dropped before the publication. -#}
+  {%- set sharded = own.publication_is_sharded() -%}
+  {%- set whole = candidate.incorporate(path={'identifier': candidate.identifier ~ '_all'}) if sharded else candidate -%}
+  {%- set built = own.publication_begin(whole) if packaged else {'created': []} -%}
+
+  {{ run_hooks(pre_hooks, inside_transaction=false) }}
+  {{ run_hooks(pre_hooks, inside_transaction=true) }}
+  {% do own.publication_create(candidate, sql, built.created) %}
+  {% if sharded %}
+    {% do own.publication_create_distributed(whole, candidate, built.created) %}
+  {% endif %}
+  {% do own.publication_load(whole, sql) %}
+  {% if sharded and config.get('engine', '').startswith('Replicated') %}
+    {#- The count and the tests may read any replica of a shard. -#}
+    {% do run_query('system sync replica on cluster ' ~ adapter.get_clickhouse_cluster_name() ~ ' ' ~ candidate) %}
+  {% endif %}
+  {#- With --empty or --sample the candidate lacks rows on purpose. -#}
+  {%- set partial = flags.EMPTY or invocation_args_dict.get('sample') -%}
+  {%- set manifest = none if partial else own.publication_manifest(candidate, suffix, whole, options) -%}
+  {#- ClickHouse grants belong to the name, so they go to the target. -#}
+  {% do apply_grants(this, config.get('grants'), should_revoke=true) %}
+  {{ run_hooks(post_hooks, inside_transaction=true) }}
+  {{ run_hooks(post_hooks, inside_transaction=false) }}
+  {#- Last, so that a model that fails has no manifest. -#}
+  {% if packaged %}
+    {% do built.update(manifest=manifest) %}
+  {% else %}
+    {% do own.publication_drop(built.created[1:] if manifest else built.created) %}
+    {% if manifest %}{% do print(manifest) %}{% endif %}
+  {% endif %}
+  {{ return({'relations': [this]}) }}
+{% endmaterialization %}
+
+{#- The model's `publication_*` keys of `meta`, without the prefix. A misspelt or misplaced key would silently drop a check. -#}
+{% macro publication_options() %}
+  {%- set known = ['checks', 'approval', 'retain_seconds', 'deadline_seconds', 'distribute_by', 'allow_empty', 'allow_empty_shards'] -%}
+  {%- for key in model['config'] if key.startswith('publication_') -%}
+    {% do exceptions.raise_compiler_error(key ~ " belongs in the model's meta: meta={'" ~ key ~ "': ...}") %}
+  {%- endfor -%}
+  {%- set options = {} -%}
+  {%- for key, value in (config.get('meta') or {}).items() if key.startswith('publication_') and key != 'publication_reads' -%}
+    {%- set name = key['publication_' | length:] -%}
+    {%- if name not in known -%}
+      {% do exceptions.raise_compiler_error('Unknown meta key ' ~ key ~ '. The keys are publication_' ~ known | join(', publication_')) %}
+    {%- endif -%}
+    {% do options.update({name: value}) %}
+  {%- endfor -%}
+  {{ return(options) }}
+{% endmacro %}
+
+{% macro publication_candidate(suffix) %}
+  {%- set own = context.get('publication', context) -%}
+  {#- A Replicated database spreads each statement itself, and refuses ON CLUSTER. -#}
+  {%- set on_cluster = not run_query(
+    "select name from system.databases where engine = 'Replicated' and name = " ~ own.publication_literal(this.schema)).rows -%}
+  {%- if not adapter.get_clickhouse_cluster_name() -%}
+    {% do exceptions.raise_compiler_error(this ~ ' must be created on every replica. Set `cluster` in the dbt profile.') %}
+  {%- endif -%}
+  {{ return(this.incorporate(path={'identifier': this.identifier ~ '__pub_' ~ suffix}, type='table', can_on_cluster=on_cluster)) }}
+{% endmacro %}
+
+{#- Whether the rows must be routed: the cluster has several shards, and the Keeper path is not the same on all of them. -#}
+{% macro publication_is_sharded() %}
+  {%- set own = context.get('publication', context) -%}
+  {%- set cluster = own.publication_literal(adapter.get_clickhouse_cluster_name()[1:-1]) -%}
+  {%- set path = modules.re.match("Replicated\\w*\\s*\\(\\s*'([^']*)'", config.get('engine', '')) -%}
+  {%- set everywhere = path and not modules.re.search('{[^}]*shard', path.group(1)) and not config.get('sharding_key') -%}
+  {%- if everywhere or run_query('select count() from cluster(' ~ cluster ~ ', system.one)').rows[0][0] | int == 1 -%}
+    {{ return(false) }}
+  {%- endif -%}
+  {%- if not config.get('sharding_key') -%}
+    {% do exceptions.raise_compiler_error(
+      this ~ ' has several shards. Set `sharding_key` to that of the Distributed table over it, or all rows would go to one shard.') %}
+  {%- endif -%}
+  {%- if run_query(
+    'select cluster from system.clusters where replica_num > 1 and not internal_replication and cluster = ' ~ cluster).rows -%}
+    {% do exceptions.raise_compiler_error(
+      'The cluster ' ~ cluster ~ ' has internal_replication off, so each replica would store every row again. '
+      ~ 'Name a cluster that has it on in the dbt profile.') %}
+  {%- endif -%}
+  {{ return(true) }}
+{% endmacro %}
+
+{#- The table that materialized='table' would create. Fails if it exists: a publication may already be looking at it. -#}
+{% macro publication_create(candidate, sql, created) %}
+  {#- The adapter adds its default table settings only for materializations that it knows. This call adds them to the model. -#}
+  {% do adapter.get_model_settings({'config': {'materialized': 'table', 'settings': model['config'].setdefault('settings', {})}}) %}
+  {% call statement('create_candidate') %}
+    {{ create_table_or_empty(false, candidate, sql, config.get('contract').enforced) }}
+  {% endcall %}
+  {% do created.append(candidate) %}
+
+  {#- The adapter's add_index_and_projections() does not wait for its ALTER. A replica that applies it late would write parts
+      without the index, and lose the column comments. -#}
+  {%- set additions = [] -%}
+  {%- for projection in config.get('projections') or [] -%}
+    {% do additions.append('add ' ~ clickhouse_projection_ddl(projection)) %}
+  {%- endfor -%}
+  {%- for index in config.get('indexes') or [] -%}
+    {% do additions.append('add index ' ~ index['name'] ~ ' ' ~ index['definition']) %}
+  {%- endfor -%}
+  {% if additions %}
+    {% call statement('add_projections_and_indexes') %}
+      alter table {{ candidate }} {{ additions | join(', ') }} settings alter_sync = 2
+    {% endcall %}
+  {% endif %}
+  {#- Two statements: an ALTER with both table and column comments reaches only one replica, even ON CLUSTER. -#}
+  {% do persist_docs(candidate, model, for_columns=false) %}
+  {% do persist_docs(candidate, model, for_relation=false) %}
+{% endmacro %}
+
+{% macro publication_create_distributed(distributed, candidate, created) %}
+  {%- set own = context.get('publication', context) -%}
+  {% call statement('create_distributed') %}
+    create table {{ distributed }} {{ on_cluster_clause(distributed) }} as {{ candidate }}
+    engine = Distributed(
+      {{ own.publication_literal(adapter.get_clickhouse_cluster_name()[1:-1]) }},
+      {{ own.publication_literal(candidate.schema) }},
+      {{ own.publication_literal(candidate.identifier) }},
+      {{ config.get('sharding_key') }})
+  {% endcall %}
+  {% do created.append(distributed) %}
+{% endmacro %}
+
+{% macro publication_drop(tables) %}
+  {% for table in tables | reverse %}
+    {% do run_query('drop table if exists ' ~ table ~ ' ' ~ on_cluster_clause(table) ~ ' settings max_table_size_to_drop = 0') %}
+  {% endfor %}
+{% endmacro %}
+
+{#- A replicated table drops an inserted block that equals an earlier one, even within one INSERT. A parallel INSERT would leave
+    each row on the shard that read it. The settings go before the SELECT, because the model may end in a SETTINGS clause. -#}
+{% macro publication_load(candidate, sql) %}
+  {%- set columns = adapter.get_columns_in_relation(candidate) | map(attribute='quoted') | join(', ') -%}
+  {% call statement('main') %}
+    insert into {{ candidate }} ({{ columns }})
+    settings insert_deduplicate = 0, distributed_foreground_insert = 1, parallel_distributed_insert_select = 0
+    {% if config.get('contract').enforced %}
+      {#- A contract may list the columns in another order. #}
+      select {{ columns }} from (
+        {{ sql }}
+      )
+    {% else %}
+      {{ sql }}
+    {% endif %}
+    {{ adapter.get_model_query_settings(model) }}
+  {% endcall %}
+{% endmacro %}
+
+{#- `spec.rows`. The operator runs a plain count(), which goes down later if merges remove rows. -#}
+{% macro publication_rows(candidate, whole, allow_empty) %}
+  {%- set own = context.get('publication', context) -%}
+  {%- set engine, definition = run_query(
+    'select engine, engine_full from system.tables where database = ' ~ own.publication_literal(candidate.schema)
+    ~ ' and name = ' ~ own.publication_literal(candidate.identifier)).rows[0] -%}
+  {%- set most = run_query('select count() from ' ~ whole).columns[0][0] | int -%}
+
+  {%- if engine in ['MergeTree', 'ReplicatedMergeTree'] and ' TTL ' not in definition -%}
+    {%- set least = most -%}
+  {%- elif engine in ['ReplacingMergeTree', 'ReplicatedReplacingMergeTree'] and ' TTL ' not in definition -%}
+    {%- set least = run_query('select count() from ' ~ whole ~ ' final').columns[0][0] | int -%}
+  {%- else -%}
+    {%- set least = 0 if allow_empty or most == 0 else 1 -%}
+  {%- endif -%}
+
+  {%- if least == 0 and not allow_empty -%}
+    {% do exceptions.raise_compiler_error(
+      candidate ~ ' has no rows, and publishing it would empty ' ~ this ~ '. Check the sources of the model. '
+      ~ "If it may be empty, add meta={'publication_allow_empty': true} to its config.") %}
+  {%- endif -%}
+  {{ return({'exact': most} if least == most else {'min': least, 'max': most}) }}
+{% endmacro %}
+
+{% macro publication_literal(text) %}
+  {{ return("'" ~ text.replace('\\', '\\\\').replace("'", "\\'") ~ "'") }}
+{% endmacro %}
+
+{% macro publication_manifest(candidate, suffix, whole, options) %}
+  {%- set own = context.get('publication', context) -%}
+  {%- set spec = {
+    'clusterRef': var('publication_cluster'),
+    'database': candidate.schema,
+    'target': this.identifier,
+    'candidate': candidate.identifier,
+    'rows': own.publication_rows(candidate, whole, options.allow_empty is sameas true),
+    'invocationId': 'dbt:' ~ candidate.schema ~ '.' ~ candidate.identifier,
+  } -%}
+  {#- The API server validates the values. -#}
+  {%- for option, field in {'checks': 'checks', 'approval': 'approval', 'deadline_seconds': 'admissionDeadlineSeconds'}.items() -%}
+    {%- if option in options %}{% do spec.update({field: options[option]}) %}{% endif -%}
+  {%- endfor -%}
+  {%- if 'retain_seconds' in options %}{% do spec.update(retain={'seconds': options.retain_seconds}) %}{% endif -%}
+  {%- if 'distribute_by' in options %}{% do spec.update(distributeBy={'table': options.distribute_by}) %}{% endif -%}
+  {%- if 'allow_empty_shards' in options %}{% do spec.rows.update(allowEmptyShards=options.allow_empty_shards) %}{% endif -%}
+  {%- set name = (this.identifier ~ '-' ~ suffix) | lower | replace('_', '-') -%}
+  {{ return('---\n' ~ toyaml({
+    'apiVersion': 'clickhouse.dpone.dev/v1alpha1',
+    'kind': 'ClusterPublication',
+    'metadata': {'name': name, 'namespace': var('publication_namespace')},
+    'spec': spec,
+  })) }}
+{% endmacro %}

@@ -7,6 +7,7 @@ mod progress;
 mod terms;
 
 use super::submit::{self, Options, Stop, Submission};
+use crate::api::{ClusterPublication, Outcome};
 use clap::{ArgGroup, ValueHint};
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -56,11 +57,21 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
     let submission =
         Submission::new(&args.options, &args.target, fields, query.as_deref().as_slice()).await?;
     let object = match (submission.earlier().await?, &query) {
+        // The same query may have new rows. Only an invocation id says that this is the same run.
+        (Some(object), Some(_)) if object.spec.invocation_id.is_none() && has_succeeded(&object) => {
+            return Err(Stop::Refused(
+                "a publication with this --name has already succeeded. Pass a new --name or --invocation-id to publish again".to_owned(),
+            ));
+        }
         (Some(object), _) => object,
         (None, Some(query)) => build::build_and_create(args, &submission, query).await?,
         (None, None) => submission.create(json!({})).await?,
     };
     submission.follow(&object).await
+}
+
+fn has_succeeded(object: &ClusterPublication) -> bool {
+    object.status.as_ref().is_some_and(|status| status.outcome == Some(Outcome::Succeeded))
 }
 
 /// The text of a file, or of standard input for `-`.

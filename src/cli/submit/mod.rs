@@ -96,7 +96,9 @@ impl<'a> Submission<'a> {
         fields: Value,
         more: &[&str],
     ) -> Result<Self, Stop> {
-        let config = options.access.config().await?;
+        let mut config = options.access.config().await?;
+        // A hidden resend could be refused after the first request was stored, and `create` would then report no object.
+        config.default_retry = false;
         let namespace =
             stated(options.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
         let mut spec = fields;

@@ -74,7 +74,12 @@ impl Route {
                 layout.shards
             )));
         }
-        let to_every_replica = layout.internal_replication_off != 0 && layout.servers > layout.shards;
+        let to_every_replica = layout.internal_replication_off != 0;
+        if to_every_replica && layout.internal_replication_on != 0 {
+            return Err(Error::Refused(format!(
+                "the cluster {cluster} of the Distributed table {name} has internal_replication on in some shards and off in others. Set it alike in remote_servers, or load a candidate yourself and pass --candidate"
+            )));
+        }
         Ok(Self::Sharded { cluster, key, to_every_replica })
     }
 }

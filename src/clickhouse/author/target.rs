@@ -41,8 +41,9 @@ pub(super) struct Replica {
 #[derive(Deserialize)]
 pub(super) struct Layout {
     pub shards: usize,
-    pub servers: usize,
+    /// Whether some shard of several replicas has it off, and whether some has it on.
     pub internal_replication_off: u8,
+    pub internal_replication_on: u8,
 }
 
 #[derive(Deserialize)]
@@ -158,7 +159,9 @@ impl Target {
 
 pub(super) async fn layout(session: &Session, cluster: &str) -> Result<Layout> {
     let sql = format!(
-        "SELECT uniqExact(shard_num) AS shards, count() AS servers, max(internal_replication = 0) AS internal_replication_off \
+        "SELECT uniqExact(shard_num) AS shards, \
+         max(internal_replication = 0 AND replica_num > 1) AS internal_replication_off, \
+         max(internal_replication != 0 AND replica_num > 1) AS internal_replication_on \
          FROM system.clusters WHERE cluster = {} GROUP BY cluster",
         literal(cluster)
     );

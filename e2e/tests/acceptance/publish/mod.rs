@@ -195,8 +195,10 @@ async fn terms(s: &mut Stage) -> Result<()> {
     let waits = |object: &Value| (object["status"]["error"]["code"] == "APPROVAL_REQUIRED").then_some(());
     s.env.wait_for(Kind::Publication, &desk.space, "good", SOON, "waiting for approval", waits).await?;
     expect("rows before the approval", &s.env.cluster.counts(&s.database, "orders").await?, &vec![3, 3])?;
+    desk.run(s, &[&args[..], &["--timeout", "0"]].concat(), 2, "Resuming").await?;
     s.shell(&format!("publication-operator approve good -n {} --yes", desk.space)).await?;
-    desk.run(s, &args, 0, "Resuming").await?;
+    s.env.wait_outcome(&desk.space, "good", "Succeeded", SOON).await?;
+    desk.run(s, &args, 1, "has already succeeded").await?;
 
     let status = s.env.publication(&desk.space, "good").await?["status"].take();
     let passed =
