@@ -158,6 +158,7 @@ pub(super) fn heavy() -> Vec<Config> {
         },
         Config { faults: 1, split: true, down: true, crash: true, ..database("n2_w1_database_log_split") },
         Config {
+            faults: 1,
             snapshot: true,
             verdicts: true,
             loss: true,
