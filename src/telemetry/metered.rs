@@ -1,6 +1,7 @@
 //! Ports that count what goes through them. Nothing is decided here.
 
 use super::metrics::Metrics;
+use publication_protocol::authority::local::{LocalOutcome, LocalPermit};
 use publication_protocol::authority::{DispatchPermit, Mutation, MutationAnswer, MutationOutcome};
 use publication_protocol::identity::{CorrelationToken, ServerUuid};
 use publication_protocol::ports::{AuthorityRead, ControlTable, Ddl, Order, ReadFailure, SendOutcome};
@@ -127,6 +128,13 @@ impl<P: Ddl + Sync> Ddl for Metered<'_, P> {
         );
         self.metrics.dispatched(kind, answer);
         (outcome, refusal)
+    }
+
+    async fn send_local(&self, permits: Vec<LocalPermit>) -> Vec<LocalOutcome> {
+        tracing::info!(statements = permits.len(), "sending statements to single replicas");
+        let outcomes = self.port.send_local(permits).await;
+        tracing::info!(?outcomes, "the requests have ended");
+        outcomes
     }
 
     async fn scan_on(

@@ -1,6 +1,7 @@
 //! C: compare-and-swap over a raw port: mutate once, read exactly, compare, and only then issue the permit.
 
 pub mod control_table;
+pub mod local;
 pub(crate) mod read;
 pub mod refusal;
 
@@ -77,6 +78,7 @@ pub struct PendingCas {
     version: u64,
     server: ServerUuid,
     dispatch: Option<(Action, CorrelationToken, Box<Statement>)>,
+    local: Vec<local::LocalOrder>,
     begun: Now,
 }
 
@@ -106,7 +108,10 @@ impl PendingCas {
         let record = record.sealed(&extension);
         let written = record.encode_extended(&extension);
         let mutation = Mutation::Insert(written.clone());
-        (Self { record, extension, written, version: 0, server, dispatch: None, begun }, mutation)
+        (
+            Self { record, extension, written, version: 0, server, dispatch: None, local: Vec::new(), begun },
+            mutation,
+        )
     }
 
     /// C-3. `statement` is what the permit will allow. Only a dispatching edge of the transition table has one.
@@ -130,7 +135,8 @@ impl PendingCas {
         let dispatch = record.last_dispatch().zip(statement);
         let dispatch =
             dispatch.map(|(last, statement)| (last.action, last.token.clone(), Box::new(statement)));
-        (Self { record, extension, written, version: from.version + 1, server, dispatch, begun }, mutation)
+        let version = from.version + 1;
+        (Self { record, extension, written, version, server, dispatch, local: Vec::new(), begun }, mutation)
     }
 
     /// The key, and the server that must be read: the one that was written to.
@@ -250,13 +256,17 @@ impl DispatchPermit {
     /// # Errors
     /// The permit itself, not spent.
     pub fn redeem(self, now: Now) -> Result<Redeemed, Self> {
-        let late =
-            |now: u64, begun: u64| now.checked_sub(begun).is_none_or(|age| age > DISPATCH_PERMIT_MS_MAX);
-        if late(now.boot_ms, self.begun.boot_ms) || late(now.wall_ms, self.begun.wall_ms) {
+        if is_expired(self.begun, now) {
             return Err(self);
         }
         Ok(Redeemed { permit: self })
     }
+}
+
+/// C-12.
+fn is_expired(begun: Now, now: Now) -> bool {
+    let late = |now: u64, begun: u64| now.checked_sub(begun).is_none_or(|age| age > DISPATCH_PERMIT_MS_MAX);
+    late(now.boot_ms, begun.boot_ms) || late(now.wall_ms, begun.wall_ms)
 }
 
 /// A permit that was in time. The transport turns it back only when it knows that no byte was written.

@@ -4,6 +4,7 @@ use crate::admission::activity::ActivityAnswer;
 use crate::admission::checks::{ContentAnswer, ContentAsk};
 use crate::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
 use crate::admission::preflight::{PreflightAnswer, PreflightAsk};
+use crate::authority::local::{LocalOutcome, LocalPermit, SyncAsk};
 use crate::authority::read::AuthorityRead;
 use crate::authority::refusal::Refusal;
 use crate::authority::{DispatchPermit, Mutation, MutationAnswer, Now};
@@ -87,6 +88,10 @@ pub trait Catalog {
     fn contents(&self, _ask: &ContentAsk) -> impl Future<Output = ContentAnswer> + Send {
         std::future::ready(ContentAnswer::default())
     }
+    /// Syncs each replica, side by side, and answers in the same order. Only `Done` proves anything; the default sends nothing.
+    fn sync(&self, asks: &[SyncAsk]) -> impl Future<Output = Vec<LocalOutcome>> + Send {
+        std::future::ready(vec![LocalOutcome::NotSent; asks.len()])
+    }
 }
 
 /// D: the distributed DDL.
@@ -118,6 +123,11 @@ pub trait Ddl {
         _tokens: &[CorrelationToken],
     ) -> impl Future<Output = Result<Vec<QueueRow>, ReadFailure>> + Send {
         async { Err(ReadFailure::Unavailable) }
+    }
+    /// C-6: sends each statement to its server, once, and answers in the same order. One server's statements go one after the
+    /// other, and stop at the first that is not `Done`. The default sends nothing.
+    fn send_local(&self, permits: Vec<LocalPermit>) -> impl Future<Output = Vec<LocalOutcome>> + Send {
+        std::future::ready(vec![LocalOutcome::NotSent; permits.len()])
     }
 }
 

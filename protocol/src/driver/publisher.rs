@@ -140,6 +140,7 @@ where
             Next::Layouts(ask) => Reply::Layouts(ports.catalog.layouts(&ask).await),
             Next::MisplacedRows(scans) => Reply::MisplacedRows(ports.catalog.misplaced_rows(&scans).await),
             Next::Contents(ask) => Reply::Contents(ports.catalog.contents(&ask).await),
+            Next::SendLocal(permits) => Reply::SentLocal(ports.ddl.send_local(permits).await),
             Next::Call(call) => Reply::Input(match call {
                 Call::ReadSlot(key) => Input::Slot(match slot {
                     Some((of, read)) if of == key => read,

@@ -1,6 +1,7 @@
 //! Parsing and quoting of ClickHouse SQL.
 
 pub(crate) mod distributed;
+pub(crate) mod local;
 pub(crate) mod parse;
 pub mod quoting;
 pub(crate) mod sharding_key;

@@ -17,12 +17,13 @@ use super::sql;
 use super::transport::Endpoint;
 use super::transport::connection::Connection;
 use crate::clickhouse::transport::ask::From;
-use futures::future::try_join_all;
+use futures::future::{join_all, try_join_all};
 use futures::try_join;
 use members::answers;
 use publication_protocol::activity::ActivityAnswer;
 use publication_protocol::admission::checks::{ContentAnswer, ContentAsk};
 use publication_protocol::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
+use publication_protocol::authority::local::{LocalOutcome, SyncAsk};
 use publication_protocol::database::{DatabaseAnswer, DatabaseAsk};
 use publication_protocol::generation::TableFact;
 use publication_protocol::identity::ServerUuid;
@@ -251,6 +252,10 @@ impl Catalog for MemberCatalog {
 
     async fn contents(&self, ask: &ContentAsk) -> ContentAnswer {
         checks::contents(&self.connection, ask).await
+    }
+
+    async fn sync(&self, asks: &[SyncAsk]) -> Vec<LocalOutcome> {
+        join_all(asks.iter().map(|ask| super::ddl::local::sync(&self.connection, ask))).await
     }
 }
 

@@ -1,6 +1,7 @@
 //! D: distributed statements. `send.rs` sends each once, and `evidence/` reads what became of them.
 
 pub(super) mod evidence;
+pub(super) mod local;
 mod send;
 
 use super::transport::connection::Connection;
@@ -8,6 +9,7 @@ use super::transport::permit::Clock;
 use evidence::keeper::KeeperQueue;
 use evidence::{Entries, EvidenceReader, database_log};
 use publication_protocol::authority::DispatchPermit;
+use publication_protocol::authority::local::{LocalOutcome, LocalPermit};
 use publication_protocol::database::{DatabaseAsk, LogEntries};
 use publication_protocol::identity::{CorrelationToken, ServerUuid};
 use publication_protocol::inventory::Inventory;
@@ -120,6 +122,10 @@ impl Ddl for DistributedDdl {
             return (SendOutcome::NotSent(permit), None);
         }
         self.send_permitted(permit).await
+    }
+
+    async fn send_local(&self, permits: Vec<LocalPermit>) -> Vec<LocalOutcome> {
+        self.send_each(permits).await
     }
 
     async fn scan_on(

@@ -99,7 +99,7 @@ impl DistributedDdl {
         }
     }
 
-    async fn submit(
+    pub(super) async fn submit(
         &self,
         endpoint: &Endpoint,
         statement: &sql::Sql,

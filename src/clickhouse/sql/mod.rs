@@ -18,6 +18,7 @@ pub(super) mod database;
 mod distribution;
 mod entries;
 mod keeper_queue;
+pub(crate) mod local;
 mod merged;
 mod preflight;
 mod records;

@@ -118,6 +118,11 @@ pub(in crate::clickhouse) fn distributed(token: &CorrelationToken, wait: Duratio
     own.into_iter().chain(awaited(wait)).chain(pinned(PLAIN_STATEMENT)).collect()
 }
 
+/// `SYSTEM SYNC REPLICA` waits for as long as `receive_timeout` says.
+pub(in crate::clickhouse) fn sync(wait: Duration) -> Settings {
+    vec![("receive_timeout", seconds(wait))]
+}
+
 fn awaited(wait: Duration) -> Settings {
     vec![
         ("distributed_ddl_output_mode", "throw".into()),

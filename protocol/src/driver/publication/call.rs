@@ -4,6 +4,7 @@ use super::Report;
 use crate::admission::checks::{ContentAnswer, ContentAsk};
 use crate::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
 use crate::admission::preflight::{PreflightAnswer, PreflightAsk};
+use crate::authority::local::{LocalOutcome, LocalPermit};
 use crate::authority::read::AuthorityRead;
 use crate::authority::{DispatchPermit, Mutation, MutationAnswer, Now};
 use crate::driver::ports::{Order, SendOutcome};
@@ -79,6 +80,8 @@ pub(crate) enum Next {
     Database(DatabaseAsk),
     /// [`crate::driver::ports::Catalog::contents`].
     Contents(ContentAsk),
+    /// [`crate::driver::ports::Ddl::send_local`].
+    SendLocal(Vec<LocalPermit>),
 }
 
 /// The result of the last [`Next`].
@@ -89,6 +92,7 @@ pub(crate) enum Reply {
     Input(Input),
     Database(DatabaseAnswer),
     Contents(ContentAnswer),
+    SentLocal(Vec<LocalOutcome>),
 }
 
 impl From<Call> for Next {

@@ -16,6 +16,7 @@ mod drop_retry;
 mod explain;
 mod first_look;
 mod last_check;
+mod local;
 mod object;
 mod observe;
 mod overdue;
@@ -208,6 +209,7 @@ impl Driver {
             Reply::MisplacedRows(answer) => self.rows_scanned(state, &answer, tick),
             Reply::Input(input) => self.take(state, input, tick),
             Reply::Contents(answer) => self.contents_read(state, &answer, tick),
+            Reply::SentLocal(outcomes) => self.sent_local(state, &outcomes, tick),
             Reply::Database(answer) => self.database_read(state, answer, tick),
         };
         self.through_database_log(next)

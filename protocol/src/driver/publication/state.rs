@@ -44,6 +44,7 @@ pub(super) enum State {
     Rechecking(Slot),
     RevalidatingSlot(Slot),
     Sending(Slot),
+    SendingLocal(Slot),
     /// H-2: a last look at what the finished operation published.
     LookingBack(Slot),
     // One observation: record, queue, members, record again.

@@ -1,6 +1,7 @@
 //! One compare-and-swap of the record, what its result leads to, and the statement that only a verified one may send.
 
 use super::{Call, Driver, End, Next, Requeue, State, Tick, again};
+use crate::authority::local::LocalPermit;
 use crate::authority::{CasResult, DispatchPermit, MutationAnswer, PendingCas};
 use crate::driver::ports::{Order, SendOutcome};
 use crate::receipt::Look;
@@ -22,6 +23,8 @@ pub(super) enum After {
     Moving,
     /// A dispatching CAS: send.
     Dispatch,
+    /// Statements for single servers were permitted: send.
+    Local,
     /// Evidence was stored.
     Stored,
     /// PREPARED was released; report why.
@@ -78,7 +81,7 @@ impl Driver {
                 self.retries.unanswered_prepare =
                     Some((over, Box::new((cas.record(), cas.extension().clone()))));
             }
-            return self.swap_judged(result, after, tick);
+            return self.swap_judged(result, Vec::new(), after, tick);
         }
         let (server, key) = cas.exact_read();
         self.state = State::SwapReading(cas, after);
@@ -93,14 +96,14 @@ impl Driver {
         tick: &Tick,
     ) -> Next {
         let extension = cas.extension().clone();
-        let result = cas.after_read(read);
+        let (result, local) = cas.after_read_permitting(read);
         if matches!(result, CasResult::Verified(..)) {
             self.extension = extension;
         }
-        self.swap_judged(result, after, tick)
+        self.swap_judged(result, local, after, tick)
     }
 
-    fn swap_judged(&mut self, result: CasResult, after: After, tick: &Tick) -> Next {
+    fn swap_judged(&mut self, result: CasResult, local: Vec<LocalPermit>, after: After, tick: &Tick) -> Next {
         let (slot, permit) = match result {
             CasResult::Verified(slot, permit) => (*slot, permit),
             CasResult::Conflict => {
@@ -132,6 +135,10 @@ impl Driver {
         match (after, permit) {
             (After::Prepared, None) => self.prepared(slot, tick),
             (After::Dispatch, Some(permit)) => self.send(slot, permit),
+            (After::Local, None) => {
+                self.state = State::SendingLocal(slot);
+                Next::SendLocal(local)
+            }
             (After::Moving | After::Stored, None)
                 if slot.record.is_move() && slot.record.phase.is_final() =>
             {

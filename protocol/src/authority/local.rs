@@ -1,0 +1,87 @@
+//! C-6 for statements that go to one server each: one verified CAS permits a list of them, each once.
+
+use super::{CasResult, Now, PendingCas, is_expired};
+use crate::record::VersionedRow;
+use crate::sql::parse::TableName;
+use crate::types::identity::{CorrelationToken, ServerUuid};
+
+pub use crate::sql::local::Local;
+
+/// One statement and its destination.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct LocalOrder {
+    /// Where it goes.
+    pub server: ServerUuid,
+    /// What it does.
+    pub statement: Local,
+    /// Its `log_comment`, from which its `query_id` is derived.
+    pub token: CorrelationToken,
+}
+
+/// The right to send one [`LocalOrder`], once. Only a verified CAS creates it, and it expires as in C-12.
+#[derive(Debug)]
+#[must_use]
+pub struct LocalPermit {
+    order: LocalOrder,
+    begun: Now,
+}
+
+impl LocalPermit {
+    /// What it allows. A transport renders the SQL from this.
+    pub fn order(&self) -> &LocalOrder {
+        &self.order
+    }
+
+    /// C-12: spends the permit right before the first byte is written. False means that it is too old.
+    pub fn redeem(self, now: Now) -> bool {
+        !is_expired(self.begun, now)
+    }
+}
+
+/// What became of a statement for one server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum LocalOutcome {
+    /// The server acknowledged it.
+    Done,
+    /// The server answered with this error code. The statement may still have done part of its work.
+    Failed(u32),
+    /// No answer: it may have run, and may still run.
+    Unknown,
+    /// No byte was written.
+    NotSent,
+    /// C-4 was broken by the transport.
+    OneShotViolation,
+}
+
+/// `SYSTEM SYNC REPLICA … LIGHTWEIGHT`: waits until a replica has the data that was in its log. It needs no permit.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct SyncAsk {
+    /// The replica's server.
+    pub server: ServerUuid,
+    /// The table.
+    pub table: TableName,
+    /// How long the server may wait before it answers with error 159.
+    pub wait_seconds: u64,
+}
+
+impl PendingCas {
+    /// Makes this CAS permit the orders. The record that it writes must hold every name that they use.
+    pub(crate) fn permitting(self, local: Vec<LocalOrder>) -> Self {
+        Self { local, ..self }
+    }
+
+    /// Like [`Self::after_read`], with a permit for each order if the CAS is verified.
+    pub(crate) fn after_read_permitting(
+        mut self,
+        read: Option<(ServerUuid, Option<VersionedRow>)>,
+    ) -> (CasResult, Vec<LocalPermit>) {
+        let (orders, begun) = (std::mem::take(&mut self.local), self.begun);
+        let result = self.after_read(read);
+        let verified = matches!(result, CasResult::Verified(..));
+        let permits = orders.into_iter().filter(|_| verified).map(|order| LocalPermit { order, begun });
+        (result, permits.collect())
+    }
+}

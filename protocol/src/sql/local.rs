@@ -1,0 +1,13 @@
+//! Statements that go to one server, without `ON CLUSTER`. In an `Atomic` database they leave no queue entry.
+
+use super::parse::TableName;
+
+/// A statement for one server.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Local {
+    /// `RENAME TABLE from TO to, …`. The server stops at the first pair that fails, and keeps the earlier ones.
+    Rename(Vec<(TableName, TableName)>),
+    /// `EXCHANGE TABLES first AND second`
+    Exchange(TableName, TableName),
+}

@@ -1,0 +1,69 @@
+//! Sends statements to single servers, each at most once.
+
+use super::DistributedDdl;
+use crate::clickhouse::sql::local as sql;
+use crate::clickhouse::transport::connection::Connection;
+use crate::clickhouse::transport::{Answer, OneShot, settings};
+use futures::future::join_all;
+use publication_protocol::authority::local::{LocalOutcome, LocalPermit, SyncAsk};
+use publication_protocol::identity::ServerUuid;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How much longer than the server's own wait its answer may take.
+const SYNC_GRACE: Duration = Duration::from_secs(5);
+
+impl DistributedDdl {
+    /// Servers are addressed side by side. One server's statements go in order, and stop at the first that is not done.
+    pub(super) async fn send_each(&self, permits: Vec<LocalPermit>) -> Vec<LocalOutcome> {
+        let mut outcomes = vec![LocalOutcome::NotSent; permits.len()];
+        let mut by_server: BTreeMap<ServerUuid, Vec<(usize, LocalPermit)>> = BTreeMap::new();
+        for (at, permit) in permits.into_iter().enumerate() {
+            by_server.entry(permit.order().server.clone()).or_default().push((at, permit));
+        }
+        let sent = join_all(by_server.into_values().map(|permits| self.send_in_order(permits))).await;
+        sent.into_iter().flatten().for_each(|(at, outcome)| outcomes[at] = outcome);
+        outcomes
+    }
+
+    async fn send_in_order(&self, permits: Vec<(usize, LocalPermit)>) -> Vec<(usize, LocalOutcome)> {
+        let mut sent = Vec::new();
+        for (at, permit) in permits {
+            let outcome = self.send_one(permit).await;
+            sent.push((at, outcome));
+            if outcome != LocalOutcome::Done {
+                break;
+            }
+        }
+        sent
+    }
+
+    /// C-6: the SQL, the token and the server all come from the permit.
+    async fn send_one(&self, permit: LocalPermit) -> LocalOutcome {
+        let order = permit.order().clone();
+        let endpoint = self.connection.endpoint_of(&order.server).await;
+        let Some((statement, endpoint)) = sql::statement(&order.statement).zip(endpoint) else {
+            return LocalOutcome::NotSent;
+        };
+        let clock = Arc::clone(&self.clock);
+        let gate = Box::new(move || permit.redeem(clock()));
+        outcome(&self.submit(endpoint, &statement, &order.token, Some(gate)).await.0)
+    }
+}
+
+pub(in crate::clickhouse) async fn sync(connection: &Connection, ask: &SyncAsk) -> LocalOutcome {
+    let Some(endpoint) = connection.endpoint_of(&ask.server).await else { return LocalOutcome::NotSent };
+    let (statement, wait) = (sql::sync_replica(&ask.table), Duration::from_secs(ask.wait_seconds));
+    outcome(&connection.one_shot(endpoint, &statement, settings::sync(wait), wait + SYNC_GRACE, None).await.0)
+}
+
+fn outcome(sent: &OneShot) -> LocalOutcome {
+    match (sent.calls, sent.answer) {
+        (1, Answer::Done { .. }) => LocalOutcome::Done,
+        (1, Answer::Exception(error)) => LocalOutcome::Failed(error.code),
+        (1, Answer::Broken) => LocalOutcome::Unknown,
+        (1, Answer::NotSent) => LocalOutcome::NotSent,
+        _ => LocalOutcome::OneShotViolation,
+    }
+}

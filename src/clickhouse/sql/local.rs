@@ -1,0 +1,21 @@
+//! Statements for one server.
+
+use super::{Sql, table};
+use publication_protocol::authority::local::Local;
+use publication_protocol::sqltext::TableName;
+
+/// None for a statement that this operator cannot render.
+pub(crate) fn statement(statement: &Local) -> Option<Sql> {
+    Some(Sql(match statement {
+        Local::Rename(pairs) => {
+            let pairs = pairs.iter().map(|(from, to)| format!("{} TO {}", table(from), table(to)));
+            format!("RENAME TABLE {}", pairs.collect::<Vec<_>>().join(", "))
+        }
+        Local::Exchange(first, second) => format!("EXCHANGE TABLES {} AND {}", table(first), table(second)),
+        _ => return None,
+    }))
+}
+
+pub(crate) fn sync_replica(name: &TableName) -> Sql {
+    Sql(format!("SYSTEM SYNC REPLICA {} LIGHTWEIGHT", table(name)))
+}
