@@ -3,9 +3,7 @@
 //! Other programs build the released spec structs by literal, so those structs gain no field. The newer fields are read from
 //! the same JSON into a second struct, and the two are merged again for the API server and for the CRD.
 
-use super::{
-    ClusterAdditions, ClusterPublication, PublicationAdditions, PublicationCluster, PublicationVerdict,
-};
+use super::{ClusterAdditions, ClusterPublication, PublicationAdditions, PublicationCluster};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Resource;
 use schemars::JsonSchema;
@@ -29,6 +27,11 @@ pub trait Extensible: Resource + Serialize + DeserializeOwned {
 
     /// The additions of an object that uses none.
     fn no_additions() -> &'static Self::Additions;
+
+    /// The object as the released struct can read it. It differs only where an enum has gained a value.
+    fn as_released(json: &Value) -> Cow<'_, Value> {
+        Cow::Borrowed(json)
+    }
 }
 
 impl Extensible for ClusterPublication {
@@ -153,7 +156,6 @@ pub(crate) trait Decode: DeserializeOwned {
     }
 }
 
-impl Decode for PublicationVerdict {}
 impl Decode for super::PublicationApproval {}
 
 impl<K: Extensible> Decode for Extended<K> {
@@ -162,7 +164,7 @@ impl<K: Extensible> Decode for Extended<K> {
         struct Outer<A> {
             spec: A,
         }
-        let object = serde_path_to_error::deserialize(json)?;
+        let object = serde_path_to_error::deserialize(K::as_released(json).as_ref())?;
         let outer: Outer<K::Additions> = serde_path_to_error::deserialize(json)?;
         Ok(Self::new(object, outer.spec))
     }

@@ -55,7 +55,7 @@ pub fn crds() -> Result<Vec<CustomResourceDefinition>, serde_json::Error> {
     [
         schema::extended_crd::<PublicationCluster>()?,
         schema::extended_crd::<ClusterPublication>()?,
-        PublicationVerdict::crd(),
+        schema::extended_crd::<PublicationVerdict>()?,
         PublicationApproval::crd(),
     ]
     .into_iter()

@@ -40,7 +40,7 @@ fn schema_of<T: schemars::JsonSchema>() -> Value {
     settings.into_generator().into_root_schema_for::<T>().to_value()
 }
 
-/// Adds fields and CEL rules. A field that both schemas have keeps its released description and limits.
+/// Adds fields, enum values and CEL rules. A field that both schemas have keeps its released description and limits.
 fn merge(released: &mut Value, mut added: Value) {
     if released.is_null() {
         *released = added;
@@ -53,10 +53,11 @@ fn merge(released: &mut Value, mut added: Value) {
     if let Some(items) = take("items") {
         merge(&mut released["items"], items);
     }
-    if let Some(Value::Array(rules)) = take("x-kubernetes-validations") {
-        match &mut released["x-kubernetes-validations"] {
-            Value::Array(own) => own.extend(rules),
-            none => *none = rules.into(),
+    for list in ["enum", "x-kubernetes-validations"] {
+        let Some(Value::Array(more)) = take(list) else { continue };
+        match &mut released[list] {
+            Value::Array(own) => own.extend(more),
+            none => *none = more.into(),
         }
     }
 }

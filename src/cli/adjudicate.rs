@@ -4,7 +4,7 @@
 use super::inspect::report::{self, Report};
 use super::inspect::{At, Cluster, Failure, Found, find, runtime, screen};
 use super::output::{Format, could_not_tell, for_people, put, screen as lines, tell};
-use crate::api::{Decision, LocalClusterRef, PublicationVerdict, PublicationVerdictSpec};
+use crate::api::{Decision, ExtendedVerdict, LocalClusterRef, PublicationVerdictSpec};
 use clap::{Args as ClapArgs, ValueEnum};
 use kube::api::PostParams;
 use kube::{Api, Client, ResourceExt};
@@ -171,7 +171,8 @@ async fn adjudicate(args: &Args) -> Result<Option<String>, Failure> {
         Consent::Ask => (!confirmed(&answer.spec, answer.consequence)?).then(String::new),
     };
     if withheld.is_none() {
-        answer.verdict = Some(create(&cluster.client, &answer.namespace, answer.spec.clone()).await?);
+        let verdict = ExtendedVerdict::deciding(answer.spec.clone(), None);
+        answer.verdict = Some(create(&cluster.client, &answer.namespace, &verdict).await?);
     }
     if !table {
         tell(&answer, args.output, shown)?;
@@ -310,10 +311,12 @@ fn confirmed(spec: &PublicationVerdictSpec, consequence: &str) -> Result<bool, F
     Ok(typed.trim() == <&str>::from(spec.decision))
 }
 
-async fn create(client: &Client, namespace: &str, spec: PublicationVerdictSpec) -> Result<String, Failure> {
-    let mut verdict = PublicationVerdict::new("", spec);
-    verdict.metadata.name = None;
-    verdict.metadata.generate_name = Some("verdict-".to_owned());
-    let api: Api<PublicationVerdict> = Api::namespaced(client.clone(), namespace);
-    Ok(api.create(&PostParams::default(), &verdict).await?.name_any())
+/// Creates the verdict, and returns its name.
+pub(super) async fn create(
+    client: &Client,
+    namespace: &str,
+    verdict: &ExtendedVerdict,
+) -> Result<String, Failure> {
+    let api: Api<ExtendedVerdict> = Api::namespaced(client.clone(), namespace);
+    Ok(api.create(&PostParams::default(), verdict).await?.name_any())
 }

@@ -16,7 +16,7 @@ mod status_size_tests;
 mod upkeep;
 mod verdict;
 
-use crate::api::{ExtendedCluster, ExtendedPublication, PublicationApproval, PublicationVerdict};
+use crate::api::{ExtendedCluster, ExtendedPublication, ExtendedVerdict, PublicationApproval};
 use crate::environment::now;
 use crate::kubernetes::crds;
 use crate::kubernetes::leader::{Candidacy, Candidate, Term};
@@ -227,10 +227,9 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         |p: &ExtendedPublication| intent_hash(p, None),
     );
     let (verdicts, verdict_writer) = reflector::store();
-    let verdict_stream =
-        changes(at, verdict_writer, undecodable(), ready.caches(), |v: &PublicationVerdict| {
-            intent_hash(v, None)
-        });
+    let verdict_stream = changes(at, verdict_writer, undecodable(), ready.caches(), |v: &ExtendedVerdict| {
+        intent_hash(v, None)
+    });
     let approval_stream = changes(
         at,
         approval_writer,

@@ -5,9 +5,7 @@ use super::merged::merged;
 use super::scope::Scope;
 use super::undecodable::Undecodable;
 use super::watch_backoff::with_backoff;
-use crate::api::{
-    ClusterPublicationStatus, Decode, ExtendedCluster, ExtendedPublication, PublicationVerdict,
-};
+use crate::api::{ClusterPublicationStatus, Decode, ExtendedCluster, ExtendedPublication, ExtendedVerdict};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use k8s_openapi::NamespaceResourceScope;
@@ -29,7 +27,7 @@ pub(crate) trait Pruned: Decode {
 }
 
 impl Pruned for ExtendedCluster {}
-impl Pruned for PublicationVerdict {}
+impl Pruned for ExtendedVerdict {}
 impl Pruned for crate::api::PublicationApproval {}
 
 impl Pruned for ExtendedPublication {

@@ -41,7 +41,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: A person's decision that resolves a blocked publication. The operator applies it only if the evidence is unchanged. A verdict sends no DDL statement.
+        description: A person's decision that resolves a blocked publication. The operator applies it only if the evidence is unchanged. Only Finish and Revert make it change a table.
         properties:
           spec:
             description: A decision on the slot of one target. It names the slot, not the publication object. Immutable.
@@ -65,6 +65,7 @@ spec:
                 type: string
               decision:
                 description: |-
+                  `Finish` or `Revert`: the operator repairs an interrupted swap, so that every replica serves the new or the old table.
                   `Committed`: the publication took place. `NotApplied`: it did not, and never will. `NameCleared`: no delayed statement
                   can rename the fenced table any more. `Rebound`: the replicas changed permanently. `Rebaselined`: the tables are
                   unchanged, but ClickHouse prints their definitions differently.
@@ -74,6 +75,8 @@ spec:
                 - NameCleared
                 - Rebound
                 - Rebaselined
+                - Finish
+                - Revert
                 type: string
               evidenceDigest:
                 description: Digest of the evidence that you reviewed. If the evidence has changed, the verdict is refused with VERDICT_STALE.

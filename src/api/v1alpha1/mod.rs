@@ -12,6 +12,7 @@ mod publication_status;
 mod retention;
 mod rules;
 mod verdict;
+mod verdict_additions;
 
 pub use access::{AccessRule, DatabasePattern, NamespaceFrom, NamespacePolicy};
 pub use additions::{AcceptAdditions, AccessAdditions, ClusterAdditions, PublicationAdditions, RowAdditions};
@@ -33,3 +34,4 @@ pub use publication_status::{
 pub(crate) use retention::RETAIN_SECONDS_MAX;
 pub use retention::{Restore, Retain, RetainedStatus};
 pub use verdict::{Decision, PublicationVerdict, PublicationVerdictSpec, PublicationVerdictStatus};
+pub use verdict_additions::{AddedDecision, ExtendedVerdict, VerdictAdditions};

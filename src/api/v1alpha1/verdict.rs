@@ -24,7 +24,7 @@ use super::rules;
     namespaced,
     status = "PublicationVerdictStatus",
     derive = "PartialEq",
-    doc = "A person's decision that resolves a blocked publication. The operator applies it only if the evidence is unchanged. A verdict sends no DDL statement.",
+    doc = "A person's decision that resolves a blocked publication. The operator applies it only if the evidence is unchanged. Only Finish and Revert make it change a table.",
     printcolumn(name = "Decision", type_ = "string", json_path = ".spec.decision"),
     printcolumn(name = "Database", type_ = "string", json_path = ".spec.database"),
     printcolumn(name = "Target", type_ = "string", json_path = ".spec.target"),
@@ -71,6 +71,7 @@ pub struct PublicationVerdictSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 128))]
     pub operation_id: Option<String>,
+    /// `Finish` or `Revert`: the operator repairs an interrupted swap, so that every replica serves the new or the old table.
     /// `Committed`: the publication took place. `NotApplied`: it did not, and never will. `NameCleared`: no delayed statement
     /// can rename the fenced table any more. `Rebound`: the replicas changed permanently. `Rebaselined`: the tables are
     /// unchanged, but ClickHouse prints their definitions differently.

@@ -1,5 +1,6 @@
 //! The controller of `PublicationVerdict`.
 
+mod asked;
 pub(crate) mod reconcile;
 
 use super::per_object::PerObject;

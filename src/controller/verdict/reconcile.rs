@@ -1,8 +1,10 @@
 //! One reconciliation of a PublicationVerdict (J): it is judged, stored or refused, and never sends a statement.
 
 use super::Context;
+use super::asked::{Asked, Named, asked};
 use crate::api::{
-    ClusterPublication, ConditionType, PublicationCluster, PublicationVerdict, PublicationVerdictStatus, Word,
+    ClusterPublication, ConditionType, ExtendedVerdict, PublicationCluster, PublicationVerdict,
+    PublicationVerdictStatus, Word,
 };
 use crate::clickhouse::{Authority, DistributedDdl, MemberCatalog, MemberProcesses};
 use crate::cluster_access::credentials::{connect, deadlines};
@@ -18,27 +20,26 @@ use kube::ResourceExt;
 use kube::runtime::controller::Action;
 use kube::runtime::reflector::ObjectRef;
 use publication_protocol::adjudicate::{
-    ClusterName, Outcome, Ports, SlotName, decision, pass_extended, pass_over_cluster, wait,
+    ClusterName, Outcome, Ports, SlotName, pass_extended, pass_over_cluster, wait,
 };
-use publication_protocol::canonical::Digest;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{Memory, Requeue};
 use publication_protocol::finding::Finding;
 use publication_protocol::identity::RootId;
 use publication_protocol::record::Extension;
 use publication_protocol::rule::Rule;
-use publication_protocol::verdict::{Decision, Verdict};
+use publication_protocol::verdict::Verdict;
 use std::sync::Arc;
 use std::time::Duration;
 use tracing::Instrument;
 
 /// Reconciles one object.
-pub(crate) async fn reconcile(object: Arc<PublicationVerdict>, ctx: Arc<Context>) -> kube::Result<Action> {
+pub(crate) async fn reconcile(object: Arc<ExtendedVerdict>, ctx: Arc<Context>) -> kube::Result<Action> {
     let span = log::verdict(&object);
     reconciled(object, ctx).inspect_err(log::failed).instrument(span).await
 }
 
-async fn reconciled(object: Arc<PublicationVerdict>, ctx: Arc<Context>) -> kube::Result<Action> {
+async fn reconciled(object: Arc<ExtendedVerdict>, ctx: Arc<Context>) -> kube::Result<Action> {
     // An empty cache would say that there is no such cluster, and nobody to wake.
     if !ctx.shared.caches.ready.is_ready() {
         return Ok(ctx.shared.caches.retry());
@@ -97,38 +98,6 @@ async fn reconciled(object: Arc<PublicationVerdict>, ctx: Arc<Context>) -> kube:
     }
 }
 
-/// What a verdict asks for.
-#[derive(Debug, PartialEq, Eq)]
-enum Asked {
-    /// On the operation that holds a slot.
-    Slot { database: String, target: String, operation: Digest, decision: Decision, evidence: Digest },
-    /// J-4 without a slot.
-    Binding { inventory: Digest, evidence: Digest },
-}
-
-/// The verdict's own fields, and nothing else: what it finds wrong never gets better.
-fn asked(object: &PublicationVerdict) -> Result<Asked, Finding> {
-    let spec = &object.spec;
-    let digest = |text: &str, field: &str| {
-        Digest::try_from(text.to_owned())
-            .map_err(|_| invalid(&format!("{field} must be 64 lower-case hex digits")))
-    };
-    let evidence = digest(&spec.evidence_digest, "evidenceDigest")?;
-    let inventory =
-        spec.inventory_digest.as_deref().map(|text| digest(text, "inventoryDigest")).transpose()?;
-    let decision = decision(&format!("{:?}", spec.decision), spec.name.as_deref(), inventory)
-        .ok_or_else(|| invalid("NameCleared needs name, and Rebound needs inventoryDigest; no other decision takes these fields"))?;
-    match (&spec.database, &spec.target, &spec.operation_id, decision) {
-        (Some(database), Some(target), Some(operation), decision) => {
-            let operation = digest(operation, "operationId")?;
-            let (database, target) = (database.clone(), target.clone());
-            Ok(Asked::Slot { database, target, operation, decision, evidence })
-        }
-        (None, None, None, Decision::Rebound(inventory)) => Ok(Asked::Binding { inventory, evidence }),
-        _ => Err(invalid("database, target and operationId identify the Keeper record; set all three")),
-    }
-}
-
 /// What stands between the verdict and its evidence, the PublicationCluster's own mistakes included, is waited out.
 async fn consider(
     object: &PublicationVerdict,
@@ -170,21 +139,27 @@ async fn judged(
         environment: &System,
     };
     let declared = cluster.spec.declare.internal_replication;
+    let root = shown_root(&cluster)?;
+    let slot = |named: &Named| SlotName {
+        root,
+        cluster: cluster.spec.cluster_name.clone(),
+        database: named.database.clone(),
+        target: named.target.clone(),
+        declared_internal_replication: declared,
+    };
+    let uid = object.uid().unwrap_or_default();
     let (outcome, extension) = match asked {
-        Asked::Slot { database, target, operation, decision, evidence } => {
-            let slot = SlotName {
-                root: shown_root(&cluster)?,
-                cluster: cluster.spec.cluster_name.clone(),
-                database,
-                target,
-                declared_internal_replication: declared,
-            };
-            let verdict = Verdict { uid: object.uid().unwrap_or_default(), operation, decision, evidence };
-            pass_extended(&slot, &verdict, deadlines(&cluster), memory, &ports).await
+        Asked::Slot(named, decision) => {
+            let verdict = Verdict { uid, operation: named.operation, decision, evidence: named.evidence };
+            pass_extended(&slot(&named), &verdict, deadlines(&cluster), memory, &ports).await
+        }
+        Asked::Repair(_named, _direction) => {
+            let message = "this operator cannot repair a swap";
+            (Outcome::Refused(Rule::J1.blocks(ErrorCode::SpecInvalid, message)), Extension::default())
         }
         Asked::Binding { inventory, evidence } => {
             let name = ClusterName {
-                root: shown_root(&cluster)?,
+                root,
                 cluster: &cluster.spec.cluster_name,
                 declared_internal_replication: declared,
             };
@@ -210,10 +185,6 @@ fn last_write(outcome: &Outcome) -> Cas {
         Outcome::Waiting(finding, _) if finding.code == ErrorCode::CasConflict => Cas::Conflict,
         Outcome::Waiting(..) | Outcome::Refused(_) | Outcome::Halted => Cas::Unknown,
     }
-}
-
-fn invalid(message: &str) -> Finding {
-    Rule::J1.blocks(ErrorCode::SpecInvalid, message)
 }
 
 /// Whoever the verdict concerns looks at the record again now: its own operation, and those that wait for the slot, are
@@ -278,45 +249,9 @@ pub(crate) fn project(object: &PublicationVerdict, outcome: &Outcome) -> Publica
 
 #[cfg(test)]
 mod tests {
+    use super::super::asked::tests::verdict;
     use super::*;
     use serde_json::{Value, json};
-
-    fn verdict(change: &Value) -> PublicationVerdict {
-        let mut spec = json!({
-            "clusterRef": {"name": "analytics"}, "database": "shop", "target": "orders",
-            "operationId": "a".repeat(64), "decision": "NotApplied", "evidenceDigest": "b".repeat(64), "reason": "r",
-        });
-        for (field, value) in change.as_object().into_iter().flatten() {
-            spec[field] = value.clone();
-        }
-        let object = json!({
-            "apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "PublicationVerdict",
-            "metadata": {"name": "v", "namespace": "platform", "uid": "u"}, "spec": spec,
-        });
-        serde_json::from_value(object).unwrap()
-    }
-
-    /// Everything that can refuse a verdict before its slot is read is in its own fields.
-    // proves: J-1
-    #[test]
-    fn only_its_own_fields_refuse_a_verdict() {
-        assert!(matches!(asked(&verdict(&json!({}))), Ok(Asked::Slot { .. })));
-        for (change, word) in [
-            (json!({"evidenceDigest": "x"}), "evidenceDigest"),
-            (json!({"operationId": "x"}), "operationId"),
-            (json!({"target": null}), "all three"),
-            (json!({"name": "orders__pub_1"}), "NameCleared"),
-            (json!({"decision": "Rebound"}), "Rebound"),
-        ] {
-            let finding = asked(&verdict(&change)).unwrap_err();
-            assert!(finding.code == ErrorCode::SpecInvalid && finding.message.contains(word), "{finding:?}");
-        }
-        let binding = json!({
-            "database": null, "target": null, "operationId": null, "decision": "Rebound",
-            "inventoryDigest": "c".repeat(64),
-        });
-        assert!(matches!(asked(&verdict(&binding)), Ok(Asked::Binding { .. })));
-    }
 
     fn publication(change: &Value) -> ClusterPublication {
         let mut object = json!({
