@@ -161,11 +161,12 @@ fn every_receipt_is_of_the_published_schema_and_uses_all_of_it() {
     let sharded = crate::shard_records::receipt_of_two_shards().1;
     let mut replicated = sharded.clone();
     replicated.extension.database = serde_json::from_value(json!({"keeperPath": "/databases/db"})).unwrap();
-    for document in receipts().into_iter().map(Into::into).chain([
-        crate::check_gate::approved_receipt(),
-        sharded,
-        replicated.sealed(),
-    ]) {
+    for document in receipts()
+        .into_iter()
+        .map(Into::into)
+        .chain([crate::check_gate::approved_receipt(), sharded, replicated.sealed()])
+        .chain(crate::sets::receipts())
+    {
         let value: Value = serde_json::from_str(&document.to_json()).unwrap();
         assert_eq!(validator.check(&schema, &value, ""), Ok(()));
     }
@@ -206,6 +207,7 @@ fn every_finding_is_on_the_page() {
         include_str!("../src/receipt/mod.rs"),
         include_str!("../src/receipt/extended.rs"),
         include_str!("../src/receipt/live.rs"),
+        include_str!("../src/receipt/set.rs"),
         include_str!("../src/receipt/verify.rs"),
         include_str!("../src/receipt/verify/members.rs"),
         include_str!("../src/receipt/verify/order.rs"),

@@ -42,6 +42,7 @@ mod retention;
 mod retries;
 mod revalidation;
 mod review;
+mod sets;
 mod shard_admission;
 mod shard_records;
 mod slot;

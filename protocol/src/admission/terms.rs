@@ -16,4 +16,6 @@ pub struct Terms {
     pub retention: crate::record::Retention,
     /// checks and approval.
     pub checks: CheckTerms,
+    /// U-3: other tables whose records are held while this one is published.
+    pub guests: Vec<crate::sql::parse::TableName>,
 }

@@ -1,7 +1,7 @@
 //! what the operator has to do for a target although no publication asks for it, and when.
 
 use crate::record::{Destination, Extension, Record, Retained};
-use crate::types::limits::{RETAINED_MAX, STAGED_GRACE_MS};
+use crate::types::limits::{RETAINED_MAX, SET_STANDSTILL_MS, STAGED_GRACE_MS};
 
 /// What the operator knows of a target beside its record.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -28,6 +28,9 @@ impl Upkeep {
 
     /// When the next thing is due, by the wall clock. None if the target retains nothing.
     pub fn due_ms(&self, record: &Record, extension: &Extension) -> Option<u64> {
+        if record.is_held_by_set(extension) {
+            return Some(record.payload.updated_ms.saturating_add(SET_STANDSTILL_MS));
+        }
         self.next_chore(record, extension, &[]).map(|(due_ms, _)| due_ms)
     }
 

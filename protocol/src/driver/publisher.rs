@@ -5,6 +5,7 @@ use crate::driver::intent::Intent;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
 use crate::driver::{
     Call, Conclusion, Driver, Held, Input, Memory, Next, ObjectState, Reply, Report, Retries, Tick, Tracker,
+    set,
 };
 use crate::types::phase::Phase;
 
@@ -24,7 +25,7 @@ pub struct Ports<'a, C, K, D, O, E> {
 }
 
 /// What [`reconcile`] is asked to do.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Request<'a> {
     /// The object.
     pub object: &'a ObjectState,
@@ -52,13 +53,21 @@ where
     O: Owners,
     E: Environment,
 {
-    let Request { object, mut intent, terms, inputs_digest } = request;
+    if tracker.set.is_some() {
+        return Box::pin(set::reconcile_alone(request, tracker, ports, hold, written)).await;
+    }
+    let Request { object, mut intent, terms, inputs_digest } = request.clone();
     let operation = intent.operation;
     tracker.before_pass(object, &mut intent, &inputs_digest);
     let retries = std::mem::take(&mut tracker.retries);
     let mut driver = Driver::new(intent, tracker.memory.clone()).with_retries(retries).with_terms(terms);
-    let mut report = drive(&mut driver, ports, || hold().is_some(), written).await;
+    let mut report = drive(&mut driver, ports, || hold().is_some(), &written).await;
     tracker.retries.clone_from(driver.retries());
+    if driver.needs_set() {
+        let mut conclusion = Box::pin(set::reconcile_alone(request, tracker, ports, hold, written)).await;
+        conclusion.met.reset += driver.met().reset;
+        return conclusion;
+    }
     if report.held == Some(Held::Stopping) {
         // The driver knows only that it was held. A stopping process stays so, but a suspension may be over by now.
         report.held = hold().or(Some(Held::Suspended));
@@ -66,8 +75,7 @@ where
     let mut conclusion =
         tracker.after_pass(object, operation, inputs_digest, report, ports.environment.now());
     conclusion.extension.clone_from(driver.extension());
-    conclusion.move_writes = driver.move_writes();
-    conclusion.audit = driver.audit().cloned().map(Box::new);
+    driver.tell(&mut conclusion);
     conclusion
 }
 

@@ -6,8 +6,9 @@ use crate::admission::preflight::Accepted;
 use crate::driver::intent::Intent;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
 use crate::driver::publisher::{Ports, drive};
+use crate::driver::set::{SetTracker, carry};
 use crate::driver::verdict::SlotName;
-use crate::driver::{Driver, Memory, Report, Retries};
+use crate::driver::{Driver, End, Memory, Report, Requeue, Retries};
 use crate::record::Owner;
 use crate::types::canonical::Canonical;
 use crate::types::identity::{Names, RowExpectation};
@@ -33,6 +34,7 @@ pub struct Request {
 pub struct Remembered {
     memory: Memory,
     retries: Retries,
+    set: SetTracker,
 }
 
 /// The result of [`pass`].
@@ -87,9 +89,16 @@ where
 {
     let Request { slot, owner, deadlines, retry, upkeep } = request;
     let intent = Intent { changed: retry, ..intent(&slot, owner, deadlines) };
-    let Remembered { memory, retries } = std::mem::take(remembered);
-    let mut driver = Driver::new(intent, memory).with_retries(retries).with_upkeep(upkeep);
-    let report = drive(&mut driver, ports, stopping, |_| {}).await;
-    *remembered = Remembered { memory: report.memory.clone(), retries: driver.retries().clone() };
+    let Remembered { memory, retries, set } = std::mem::take(remembered);
+    let mut driver = Driver::new(intent.clone(), memory).with_retries(retries).with_upkeep(upkeep);
+    let report = drive(&mut driver, ports, &stopping, |_| {}).await;
+    *remembered = Remembered { memory: report.memory.clone(), retries: driver.retries().clone(), set };
+    if let Some(membership) = driver.extension().set.as_ref().filter(|_| driver.needs_set()) {
+        let carried = Box::pin(carry((membership.id, intent), &mut remembered.set, ports, stopping)).await;
+        // When the set has ended, the next pass looks at what the target retains.
+        let ended = Report { requeue: Requeue::Now, ..Report::of_nothing(End::Succeeded, vec![]) };
+        let report = if carried.set.is_final() { ended } else { carried.set.report };
+        return Outcome { report, writes: carried.writes };
+    }
     Outcome { report, writes: driver.move_writes() }
 }

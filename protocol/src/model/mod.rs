@@ -13,6 +13,7 @@ mod next;
 mod person;
 mod real;
 mod retention;
+mod sets;
 mod state;
 mod tests;
 mod worker;

@@ -9,6 +9,7 @@ mod extended;
 mod history;
 mod live;
 mod seen;
+mod set;
 mod verify;
 
 pub use crate::record::account::{Account, Sent, account};
@@ -20,6 +21,7 @@ pub(crate) use history::words;
 pub use history::{HISTORY_MAX, Look, merged};
 pub use live::{Live, compare, compare_extended};
 pub use seen::{Identity, Observed, SeenMember};
+pub use set::{SetReceipt, verify_set};
 pub use verify::{Flaw, verify, verify_extended};
 
 use crate::record::account::digest_of;

@@ -1,6 +1,6 @@
 //! O-1: what a record in format 2 holds beside its [`super::Payload`], whose fields are fixed by release 0.1.0.
 
-use super::{Checked, Payload, Retention};
+use super::{Checked, Membership, Payload, Retention};
 use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::{Inventory, Member};
@@ -32,6 +32,9 @@ pub struct Extension {
     /// the check results and the approval of this operation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checked: Option<Box<Checked>>,
+    /// S: the set that this operation belongs to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub set: Option<Box<Membership>>,
 }
 
 /// The two tables of an operation on one member.

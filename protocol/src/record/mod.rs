@@ -6,6 +6,7 @@ mod codec;
 pub(crate) mod effect;
 mod extension;
 mod retention;
+mod set;
 mod size;
 pub(crate) mod v1;
 pub(crate) mod v2;
@@ -25,6 +26,7 @@ pub use checked::{Approval, CheckKind, CheckOutcome, CheckResult, Checked};
 pub use codec::{RecordError, SCHEMA_VERSION};
 pub use extension::{Extension, MemberTables, Retained};
 pub use retention::{Destination, Move, Retention};
+pub use set::{Commit, Membership, SetEnding, TakenSlot};
 
 /// A control row as written, typed columns.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

@@ -146,6 +146,8 @@ impl Record {
             _ if self.is_move() => {
                 (!is_retired_name(&names.target, &names.candidate)).then_some(Ending::Abandoned)
             }
+            _ if self.is_guest() => None,
+            _ if self.is_reverted_unsent() => Some(Ending::Abandoned),
             Phase::Completed => Some(Ending::Completed),
             Phase::Abandoned => Some(Ending::Abandoned),
             _ => Some(Ending::Released),

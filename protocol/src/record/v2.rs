@@ -68,6 +68,8 @@ pub(super) struct Stored {
     receipt: Option<Digest>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     checked: Option<Box<Checked>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    set: Option<Box<super::Membership>>,
     #[serde(flatten)]
     unknown: UnknownFields,
 }
@@ -159,6 +161,7 @@ impl Stored {
             error: payload.error,
             receipt: payload.receipt,
             checked: extension.checked.clone(),
+            set: extension.set.clone(),
             unknown: UnknownFields::new(),
         }
     }
@@ -198,6 +201,7 @@ impl TryFrom<Stored> for (Payload, Extension) {
             database: stored.database,
             retention: stored.retention,
             checked: stored.checked,
+            set: stored.set,
         };
         let payload = Payload {
             schema: stored.schema,

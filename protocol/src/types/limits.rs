@@ -47,6 +47,12 @@ pub const TOKEN_BYTES_MAX: usize = 200;
 pub const NAME_BYTES_MAX: usize = 200;
 /// K02: a dropped table's metadata file is `<db>.<table>.<uuid>.sql` and may have 255 bytes.
 pub const ESCAPED_NAME_BYTES_MAX: usize = 255 - 1 - 1 - 36 - 4;
+/// S-1: tables that one set publishes.
+pub const SET_TABLES_MAX: usize = 32;
+/// S-1: records that one set holds, those of its guests included.
+pub const SET_SLOTS_MAX: usize = 64;
+/// S-3: how long an undecided set is watched before anybody may abort it.
+pub const SET_STANDSTILL_MS: u64 = 60_000;
 /// Members of a cluster, over all its shards.
 pub const MEMBERS_MAX: usize = 64;
 

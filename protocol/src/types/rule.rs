@@ -139,6 +139,14 @@ pub enum Rule {
     R5,
     #[strum(serialize = "R-6")]
     R6,
+    #[strum(serialize = "S-1")]
+    S1,
+    #[strum(serialize = "S-2")]
+    S2,
+    #[strum(serialize = "S-4")]
+    S4,
+    #[strum(serialize = "S-5")]
+    S5,
 }
 
 impl Rule {

@@ -3,6 +3,7 @@
 mod bound;
 mod ended;
 pub mod evidence;
+mod set;
 
 pub use bound::named_inventory;
 
@@ -126,6 +127,7 @@ pub fn judge_extended(
     if edge(Actor::Verdict, record.phase, next.phase) != Some(Edge::Verdict) {
         return Err(refuse(Rule::H1, "this decision is not allowed in the operation's current phase"));
     }
+    set::keep_held(record, &extension, &mut next)?;
     if !next.can_store(&extension) {
         return Err(cannot_store());
     }

@@ -158,11 +158,11 @@ fn change(content: &Content<'_>) -> Change {
     Change::of((rows, &first.table.columns), old)
 }
 
-fn approval(terms: &CheckTerms, digest: Digest) -> Option<&Approval> {
+pub(crate) fn approval(terms: &CheckTerms, digest: Digest) -> Option<&Approval> {
     terms.approvals.iter().filter(|approval| approval.digest == digest).min()
 }
 
-fn unapproved(terms: &CheckTerms) -> Finding {
+pub(crate) fn unapproved(terms: &CheckTerms) -> Finding {
     let message = match terms.approvals.iter().min() {
         None if terms.approvals_unread => {
             "approval: the operator has not been able to list PublicationApprovals; \

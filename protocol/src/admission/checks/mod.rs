@@ -12,6 +12,7 @@ mod unmeasured;
 pub use columns::{Change, Column};
 pub use content::{ContentAnswer, ContentAsk, MemberContent, Subject, TableContent};
 pub use judge::{Audit, audit, recheck};
+pub(crate) use judge::{approval, unapproved};
 pub use queries::{Job, Measured, Measurement, Query, Reading, Scan, Source, Unmeasured};
 
 use crate::record::{Approval, CheckKind, CheckOutcome, CheckResult};
@@ -81,7 +82,7 @@ pub enum ApprovalNeed {
 }
 
 impl ApprovalNeed {
-    fn applies(self, results: &[CheckResult]) -> bool {
+    pub(crate) fn applies(self, results: &[CheckResult]) -> bool {
         match self {
             Self::Never => false,
             Self::OnWarning => results.iter().any(|check| check.result == CheckOutcome::Warned),
@@ -106,11 +107,13 @@ pub struct CheckTerms {
     pub approvals_unread: bool,
     /// The results of the last queries that an [`Audit`] asked for.
     pub measured: Option<Measured>,
+    /// The candidate is bound to its content version even without checks, because its set may need an approval.
+    pub bound: bool,
 }
 
 impl CheckTerms {
     /// Whether there is anything to judge. If not, the publication causes no query for it.
     pub fn apply(&self) -> bool {
-        !self.list.is_empty() || self.approval == ApprovalNeed::Always
+        self.bound || !self.list.is_empty() || self.approval == ApprovalNeed::Always
     }
 }

@@ -1,6 +1,6 @@
 //! The last decision of a pass: what becomes of the object, also when the record could not be read.
 
-use super::{End, ObjectState, Report, Requeue, RetryStatus, WaitedFor};
+use super::{Driver, End, Met, ObjectState, Report, Requeue, RetryStatus, WaitedFor};
 use crate::admission::checks::Audit;
 use crate::record::Extension;
 use crate::types::code::ErrorCode;
@@ -27,6 +27,8 @@ pub struct Conclusion {
     pub waited_for: Option<WaitedFor>,
     /// G-4: what the status must say about retries from now on.
     pub retry: RetryStatus,
+    /// S-3: the sets that the pass waits for, or has aborted.
+    pub met: Met,
 }
 
 impl Conclusion {
@@ -40,6 +42,7 @@ impl Conclusion {
             release_pending: false,
             waited_for: None,
             retry: object.retry.clone(),
+            met: Met::default(),
         };
         conclusion.let_undispatched_go(object);
         conclusion.keep_blocked(object);
@@ -106,6 +109,15 @@ impl Conclusion {
             None => format!("{DEADLINE_PASSED}; create a new object"),
         });
         self.report.findings = vec![Rule::Api.blocks(ErrorCode::AdmissionDeadline, message)];
+    }
+}
+
+impl Driver {
+    /// Adds what the pass has found beside its report and its record.
+    pub(crate) fn tell(&self, conclusion: &mut Conclusion) {
+        conclusion.move_writes = self.move_writes();
+        conclusion.audit = self.audit().cloned().map(Box::new);
+        conclusion.met.clone_from(&self.met);
     }
 }
 

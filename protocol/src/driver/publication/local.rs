@@ -9,7 +9,6 @@ use crate::types::phase::{Actor, Edge, edge};
 impl Driver {
     /// Writes the next record of the same operation, in the same phase or along an edge that queues nothing. If the write is
     /// verified, the orders are sent and [`Self::sent_local`] gets their outcomes.
-    #[allow(dead_code)]
     pub(super) fn swap_local(
         &mut self,
         from: &Slot,
@@ -18,6 +17,11 @@ impl Driver {
         orders: Vec<LocalOrder>,
         tick: &Tick,
     ) -> Next {
+        if let Some(next) =
+            self.gate_before_writing((from, &record, &extension), (&After::Local, &orders), tick)
+        {
+            return next;
+        }
         let (was, is) = (from.record.phase, record.phase);
         let allowed = (was == is && was.keeps_evidence()) || edge(Actor::Own, was, is) == Some(Edge::Advance);
         let Some(server) = self.server.clone().filter(|_| allowed) else { return self.halt() };

@@ -15,11 +15,14 @@ mod distribution;
 mod drop_retry;
 mod explain;
 mod first_look;
+mod guest;
 mod last_check;
 mod local;
+mod meeting;
 mod object;
 mod observe;
 mod overdue;
+mod part;
 mod prepare;
 mod queue_check;
 mod refused;
@@ -32,15 +35,20 @@ mod swap;
 mod tracker;
 
 pub use again::troubled;
-pub(crate) use authority_read::lost_authority;
+pub(crate) use authority_read::{judge as read_record, lost_authority};
 pub use call::{Call, Input, Tick};
 pub(crate) use call::{Next, Reply};
 pub use conclusion::Conclusion;
 pub use drop_retry::{AcceptedRetry, RetryStatus};
+pub use meeting::Met;
 pub use object::{ObjectState, WaitedFor};
+#[cfg(test)]
+pub(crate) use part::gates;
+pub(crate) use part::{Gate, Stage};
 pub use report::{End, Held, Memory, Report, Requeue};
 pub use retries::Retries;
 pub use review::{Review, Standing, admission_ask, review, review_with, where_retained};
+pub(crate) use swap::unwritten;
 pub use tracker::Tracker;
 
 use crate::admission::Terms;
@@ -89,6 +97,8 @@ pub struct Driver {
     memory: Memory,
     retries: Retries,
     moves: retention::Moves,
+    part: part::Part,
+    met: Met,
     state: State,
     /// The server to write to and to read exactly: one that answered in this pass.
     server: Option<ServerUuid>,
@@ -140,6 +150,8 @@ impl Driver {
             memory,
             retries: Retries::default(),
             moves: retention::Moves::default(),
+            part: part::Part::default(),
+            met: Met::default(),
             state: State::Start,
             server: None,
             facades: Vec::new(),
@@ -221,6 +233,9 @@ impl Driver {
         }
         match (state, input) {
             (State::Start, Input::Begin) => self.read_slot(State::ReadingSlot),
+            (State::Stopped(gate, pending), Input::Begin) => self.go_on(gate, *pending, tick),
+            (State::Meeting(step), input) => self.met_set(*step, input, tick),
+            (State::AdmittingGuest, Input::Members(answer)) => self.guest_read(&answer, tick),
             (State::ReadingSlot, Input::Slot(read)) => self.slot_read(&read, tick),
             (State::Admitting(slot), Input::Members(answer)) if is_replicated(&answer) => {
                 self.locate_database(slot, answer)
@@ -303,6 +318,7 @@ impl Driver {
                 self.server = Some(found.server.clone());
                 self.facades.clone_from(&found.facades);
                 self.extension.clone_from(&found.extension);
+                self.note_known(found.slot.as_ref());
                 self.forget_settled_refusal(found.slot.as_ref());
                 Ok(found)
             }

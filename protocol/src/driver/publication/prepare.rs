@@ -28,6 +28,9 @@ impl Driver {
         if let Some(next) = self.first_move(slot.as_ref(), missing.as_ref(), tick) {
             return next;
         }
+        if let Some(next) = self.first_in_set(slot.as_ref(), missing.as_ref(), tick) {
+            return next;
+        }
         let own = slot.as_ref().is_some_and(|s| s.record.operation == self.intent.operation);
         match slot {
             Some(slot) if own => self.own_slot(slot, missing, tick),
@@ -76,6 +79,9 @@ impl Driver {
         if slot.record.phase.is_final() {
             return self.may_take(Some(slot), missing, tick);
         }
+        if self.extension.set.is_some() {
+            return self.meet_set(slot, missing, tick);
+        }
         let owner = slot.record.payload.owner.clone();
         // B-5: nothing is taken over while a member's view of the slot is missing.
         if let (Phase::Prepared, Some(finding), None) = (slot.record.phase, &missing, self.expired()) {
@@ -97,7 +103,7 @@ impl Driver {
         if gone == Some(true) { self.may_take(Some(slot), None, tick) } else { self.held(&slot, tick) }
     }
 
-    fn held(&mut self, slot: &Slot, tick: &Tick) -> Next {
+    pub(super) fn held(&mut self, slot: &Slot, tick: &Tick) -> Next {
         if let Some(expired) = self.expired() {
             return self.finish(End::Failed, vec![expired], Requeue::Never);
         }
@@ -135,6 +141,9 @@ impl Driver {
                 return self.finish(End::Failed, vec![finding], Requeue::Never);
             }
             return self.wait_outside(vec![finding], tick);
+        }
+        if self.is_guest() {
+            return self.admit_guest(slot, tick);
         }
         self.admit_where_retained(slot.as_ref());
         self.state = State::Admitting(slot);
@@ -223,18 +232,16 @@ impl Driver {
 
     /// Nothing stands against the operation any more.
     pub(super) fn prepare(&mut self, slot: Option<Slot>, bound: Admitted, tick: &Tick) -> Next {
+        if let Some(next) = self.gate_before_taking(slot.as_ref(), &bound) {
+            return next;
+        }
         if let Some(next) = self.stage(slot.as_ref()) {
             return next;
         }
         let format = record_format(&self.facades);
-        let (record, extension) = match self.intent.prepare(
-            slot.as_ref(),
-            &self.extension,
-            bound,
-            format,
-            tick.now,
-            &tick.random,
-        ) {
+        let prepared =
+            self.intent.prepare(slot.as_ref(), &self.extension, bound, format, tick.now, &tick.random);
+        let (record, extension) = match prepared.and_then(|prepared| self.enlisted(prepared)) {
             Ok(prepared) => prepared,
             Err(finding) => return self.give_up(finding, tick),
         };
@@ -256,6 +263,9 @@ impl Driver {
     /// PREPARED is ours, just written or found.
     pub(super) fn prepared(&mut self, slot: Slot, tick: &Tick) -> Next {
         self.converged = true;
+        if let Some(next) = self.gate_before_checking(&slot) {
+            return next;
+        }
         if self.intent.deleted {
             return self.release(&slot, None, tick);
         }
@@ -265,7 +275,7 @@ impl Driver {
         if self.intent.suspended || tick.stopping {
             return self.held_back(tick);
         }
-        if self.intent.witnessed == Some((self.intent.root, slot.version)) {
+        if self.intent.witnessed == Some((self.intent.root, slot.version)) || !self.shows_version() {
             return self.check_queue(slot, None);
         }
         let shown = Call::Witness(self.intent.root, slot.version).into();

@@ -42,6 +42,15 @@ impl Driver {
         self.moves.written
     }
 
+    pub(super) fn is_upkeep(&self) -> bool {
+        self.moves.upkeep.is_some()
+    }
+
+    /// the table was admitted under its retired name.
+    pub(super) fn is_staging(&self) -> bool {
+        self.moves.candidate.is_some()
+    }
+
     /// Whether the pass goes on with this record: its own, or the move that it has been working on.
     pub(super) fn follows(&self, record: &Record) -> bool {
         let seen = self.seen_slot.as_ref().map(|slot| &slot.record);
@@ -56,6 +65,11 @@ impl Driver {
         missing: Option<&Finding>,
         tick: &Tick,
     ) -> Option<Next> {
+        if let Some(slot) =
+            slot.filter(|slot| self.is_upkeep() && slot.record.is_held_by_set(&self.extension))
+        {
+            return Some(self.meet_set(slot.clone(), missing.cloned(), tick));
+        }
         if self.moves.upkeep.is_some() {
             return Some(self.keep_up(slot, missing, None, tick));
         }

@@ -26,12 +26,19 @@ pub struct Retries {
     pub(super) witness_failures: u32,
     /// G-4: the epoch of a failed cleanup statement whose retry somebody requested. Set from the status before each pass.
     pub(super) requested_epoch: Option<u64>,
+    /// S-3: an undecided attempt of a set, and when this process first read it (monotonic).
+    pub(super) watched: Option<(crate::types::identity::FenceToken, u64)>,
 }
 
 impl Retries {
     /// The object's status cannot be written, so it cannot publish and other objects should not wait for it.
     pub fn status_is_unwritable(&self) -> bool {
         self.witness_failures >= WITNESS_FAILURES_MAX
+    }
+
+    /// A write that takes a record for a set, and lands late, belongs to an attempt that cannot commit (S-3, S-5).
+    pub(crate) fn for_a_set(self) -> Self {
+        Self { unanswered_prepare: None, ..self }
     }
 
     /// For the model checker, which has no admission deadlines and no pauses.

@@ -29,6 +29,12 @@ pub(super) enum State {
     /// the members are read before a move takes the slot.
     Moving(Box<PlannedMove>),
     LocatingForMove(Box<PlannedMove>, MembersAnswer),
+    /// S: until the set's coordinator opens the gate.
+    Stopped(super::Gate, Box<super::part::Pending>),
+    /// S-3, S-5.
+    Meeting(Box<super::meeting::Meeting>),
+    /// U-3.
+    AdmittingGuest,
     /// C-11.
     AskingOwner(Slot),
     Swapping(PendingCas, After),

@@ -48,6 +48,9 @@ impl Driver {
         after: After,
         tick: &Tick,
     ) -> Next {
+        if let Some(next) = self.gate_before_writing((from, &record, &extension), (&after, &[]), tick) {
+            return next;
+        }
         let dispatches = after == After::Dispatch;
         let actor = if after == After::Prepared { Actor::Taker } else { Actor::Own };
         // In RETIRE_DISPATCHING and DROP_DISPATCHING the same phase is a new epoch, or evidence that came late.
@@ -106,22 +109,12 @@ impl Driver {
     fn swap_judged(&mut self, result: CasResult, local: Vec<LocalPermit>, after: After, tick: &Tick) -> Next {
         let (slot, permit) = match result {
             CasResult::Verified(slot, permit) => (*slot, permit),
-            CasResult::Conflict => {
-                let finding = Rule::C5.waits(
-                    ErrorCode::CasConflict,
-                    "another reconcile changed the Keeper record first; retrying",
-                );
-                return self.give_up(finding, tick);
+            failed => {
+                return match unwritten(&failed) {
+                    Some(finding) => self.give_up(finding, tick),
+                    None => self.halt(),
+                };
             }
-            CasResult::Refused => {
-                let message = "ClickHouse refused the write to the control table; check the grants and settings of the operator's user";
-                return self.give_up(Rule::C4.blocks(ErrorCode::AccessDenied, message), tick);
-            }
-            CasResult::OutcomeUnknown => {
-                let message = "the Keeper write got no response; the operator will re-read the record";
-                return self.give_up(Rule::C7.waits(ErrorCode::CasOutcomeUnknown, message), tick);
-            }
-            CasResult::OneShotViolation => return self.halt(),
         };
         if slot.record.is_move() {
             self.moves.written += 1;
@@ -130,6 +123,7 @@ impl Driver {
             self.history.push(Look::written(tick.now.wall_ms, slot.version, slot.record.phase, self.class));
         }
         self.seen_slot = Some(slot.clone());
+        self.note_known(Some(&slot));
         // From here on the record tells what they were.
         (self.target, self.candidate) = (None, None);
         match (after, permit) {
@@ -192,4 +186,21 @@ impl Driver {
             },
         }
     }
+}
+
+/// C-5: why a write was not verified; none = it was, or C-4 is broken.
+pub(crate) fn unwritten(result: &CasResult) -> Option<Finding> {
+    Some(match result {
+        CasResult::Conflict => Rule::C5
+            .waits(ErrorCode::CasConflict, "another reconcile changed the Keeper record first; retrying"),
+        CasResult::Refused => {
+            let message = "ClickHouse refused the write to the control table; check the grants and settings of the operator's user";
+            Rule::C4.blocks(ErrorCode::AccessDenied, message)
+        }
+        CasResult::OutcomeUnknown => {
+            let message = "the Keeper write got no response; the operator will re-read the record";
+            Rule::C7.waits(ErrorCode::CasOutcomeUnknown, message)
+        }
+        CasResult::Verified(..) | CasResult::OneShotViolation => return None,
+    })
 }

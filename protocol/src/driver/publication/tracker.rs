@@ -24,6 +24,8 @@ pub struct Tracker {
     history: Option<(Digest, Vec<Look>)>,
     /// When a pass last read the record and found that an older object goes first (monotonic).
     behind_ms: Option<u64>,
+    /// U-3: the publication has been found to run as a set, with guests.
+    pub(in crate::driver) set: Option<crate::driver::set::SetTracker>,
 }
 
 impl Tracker {

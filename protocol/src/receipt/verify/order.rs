@@ -1,7 +1,7 @@
 //! Orders that the transition table does not have, and times that cannot follow each other.
 
 use super::Flaws;
-use crate::receipt::{Document, Look};
+use crate::receipt::{Document, ExtendedDocument, Look};
 use crate::types::identity::Action;
 use crate::types::phase::{Actor, Phase, edge};
 use std::collections::BTreeSet;
@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 /// Clocks of two operators may differ; more than this is no clock.
 const CLOCK_SKEW_MS_MAX: u64 = 300_000;
 
-pub(super) fn check(document: &Document, flaws: &mut Flaws) {
+pub(super) fn check(document: &ExtendedDocument, flaws: &mut Flaws) {
     times(document, flaws);
     let Some(last) = document.history.last() else {
         flaws.unless(false, "HistoryMissing", || "the receipt has no history".into());
@@ -27,7 +27,8 @@ pub(super) fn check(document: &Document, flaws: &mut Flaws) {
     let earlier = 0..pairs().rposition(|(from, to)| may_begin_again(from, to)).unwrap_or(0);
     for (at, (from, to)) in pairs().enumerate() {
         let decided = earlier.contains(&at) || !document.account.verdicts.is_empty();
-        flaws.unless(can_follow(decided, from, to), "ImpossibleOrder", || {
+        let in_set = document.extension.set.is_some() && can_follow_in_set(from, to);
+        flaws.unless(in_set || can_follow(decided, from, to), "ImpossibleOrder", || {
             format!(
                 "{} (version {}) cannot follow {} (version {}) (H)",
                 to.phase, to.version, from.phase, from.version
@@ -46,6 +47,12 @@ fn may_begin_again(from: &Look, to: &Look) -> bool {
     };
     let again = Look { version: from.version.saturating_add(steps), phase: Phase::Prepared, ..from.clone() };
     can_follow(true, &again, to)
+}
+
+/// S-2: the commit writes PREPARED again, and so does taking back a statement that was not sent.
+fn can_follow_in_set(from: &Look, to: &Look) -> bool {
+    let again = Look { version: from.version.saturating_add(1), phase: Phase::Prepared, ..from.clone() };
+    matches!(from.phase, Phase::Prepared | Phase::Dispatching) && can_follow(true, &again, to)
 }
 
 /// H: whether the table leads from one version to the other in as many steps as there are versions between.

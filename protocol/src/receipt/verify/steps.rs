@@ -154,7 +154,8 @@ fn verdicts(account: &Account, flaws: &mut Flaws) {
     });
     let contradicted = (account.decided("Committed") && account.phase != Phase::Completed)
         || (account.decided("NotApplied") && !matches!(account.phase, Phase::Abandoned | Phase::Released));
-    flaws.unless(!contradicted, "VerdictContradicted", || {
+    // S-2: a set ends the record only after its second decision.
+    flaws.unless(!contradicted || !account.phase.is_final(), "VerdictContradicted", || {
         format!("phase {} does not match the verdict (J-2)", account.phase)
     });
     let cleared = account.dispatches.iter().any(|d| d.cleared);

@@ -1,0 +1,328 @@
+//! S: a driver's part in a set. It stops at each gate until the set's coordinator opens it.
+//!
+//! A stopped driver ends its run like a finished one, and [`Driver::gate`] tells the two apart. The next [`super::Input::Begin`]
+//! continues it.
+
+use super::{After, Call, Driver, End, Next, Report, Requeue, State, Tick};
+use crate::admission::Admitted;
+use crate::authority::PendingCas;
+use crate::authority::local::LocalOrder;
+use crate::driver::intent::check_size;
+use crate::record::{Extension, Membership, Record, SetEnding, Slot};
+use crate::sql::parse::TableName;
+use crate::types::canonical::Digest;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::phase::Phase;
+use crate::types::rule::Rule;
+use std::collections::BTreeSet;
+
+/// Where a table waits for the others of its set.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) enum Gate {
+    /// admitted under its retired name. Next is the move to the candidate name.
+    Staging,
+    /// S-1: admitted and checked. Next it takes the record.
+    Admitted,
+    /// S-1: it holds the record. Next is the last check.
+    Taken,
+    /// S-2: the last check holds. Next is the dispatch.
+    Checked,
+    /// S-4: every replica serves the new table. Next is the cleanup.
+    Published,
+    /// S-4: every replica serves the old table again. Next it ends as abandoned.
+    Reverted,
+    /// S-5: next it frees the set's first record.
+    Last,
+}
+
+/// The gates that a write of a set's record has to pass, in order.
+pub(crate) fn gates(from: Phase, to: Phase, is_first: bool) -> impl Iterator<Item = Gate> {
+    let needed = [
+        (Gate::Checked, from == Phase::Prepared),
+        (Gate::Published, !from.is_cleanup() && (to.is_cleanup() || to == Phase::Completed)),
+        (Gate::Reverted, to == Phase::Abandoned),
+        (Gate::Last, is_first && to.is_final()),
+    ];
+    needed.into_iter().filter_map(|(gate, applies)| applies.then_some(gate))
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(crate) enum Stage {
+    /// No coordinator runs this driver.
+    #[default]
+    Alone,
+    /// It may become part of a new attempt. Only one table of a set `shows` its record's version (C-14).
+    Joining { guest: bool, shows: bool },
+    /// It continues the record with this fence, whose set has committed.
+    Committed(Digest, Option<SetEnding>),
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(super) struct Part {
+    pub(super) stage: Stage,
+    open: BTreeSet<Gate>,
+    /// What the record will say of the set, and all of the set's tables.
+    joins: Option<Box<(Membership, Vec<TableName>)>>,
+    /// The record as it was last read or written.
+    known: Option<Box<(Slot, Extension)>>,
+    /// The pass over the set is ending.
+    dismissed: bool,
+    /// A driver that ran alone has found work for a coordinator.
+    pub(super) needs_set: bool,
+}
+
+/// What a driver was about to do when it stopped.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) enum Pending {
+    Take(Option<Slot>, Admitted),
+    Check(Slot),
+    Write(Write),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) struct Write {
+    pub(super) from: Slot,
+    pub(super) record: Record,
+    pub(super) extension: Extension,
+    pub(super) after: After,
+    pub(super) orders: Vec<LocalOrder>,
+}
+
+impl Driver {
+    pub(crate) fn in_set(mut self, stage: Stage) -> Self {
+        if matches!(stage, Stage::Committed(..)) {
+            self.part.open.insert(Gate::Taken);
+        }
+        self.part.stage = stage;
+        self
+    }
+
+    /// U-3: the tables whose records must be held while this one is published. Known once it has passed its checks.
+    pub(crate) fn guests(&self) -> Vec<TableName> {
+        self.terms.guests.clone()
+    }
+
+    pub(crate) fn needs_set(&self) -> bool {
+        self.part.needs_set
+    }
+
+    pub(crate) fn gate(&self) -> Option<Gate> {
+        if let State::Stopped(gate, _) = &self.state { Some(*gate) } else { None }
+    }
+
+    pub(crate) fn known(&self) -> Option<&(Slot, Extension)> {
+        self.part.known.as_deref()
+    }
+
+    pub(crate) fn open_gate(&mut self) {
+        self.part.open.extend(self.gate());
+    }
+
+    /// Opens [`Gate::Admitted`].
+    pub(crate) fn join(&mut self, membership: Membership, tables: Vec<TableName>) {
+        self.part.joins = Some(Box::new((membership, tables)));
+        self.open_gate();
+    }
+
+    /// The next run ends the pass instead of passing the gate.
+    pub(crate) fn dismiss(&mut self) {
+        self.part.dismissed = true;
+    }
+
+    /// The set has committed with this driver's record.
+    pub(crate) fn committed(&mut self) {
+        if let Some((slot, _)) = self.known() {
+            self.part.stage = Stage::Committed(slot.record.fence_digest(), None);
+        }
+    }
+
+    /// The coordinator has stored a decision in the version that this driver is about to replace.
+    pub(crate) fn decided(&mut self, slot: &Slot, extension: &Extension) {
+        if let State::Stopped(_, pending) = &mut self.state
+            && let Pending::Write(write) = pending.as_mut()
+            && write.from.version + 1 == slot.version
+        {
+            write.from = slot.clone();
+            write.extension.set.clone_from(&extension.set);
+            self.extension = extension.clone();
+            self.seen_slot = Some(slot.clone());
+            self.note_known(Some(slot));
+        }
+    }
+
+    pub(super) fn is_committed_to_set(&self) -> bool {
+        matches!(self.part.stage, Stage::Committed(..))
+    }
+
+    pub(super) fn is_guest(&self) -> bool {
+        matches!(self.part.stage, Stage::Joining { guest: true, .. })
+    }
+
+    /// C-14.
+    pub(super) fn shows_version(&self) -> bool {
+        matches!(self.part.stage, Stage::Alone | Stage::Joining { shows: true, .. })
+    }
+
+    /// `slot` was read or written together with the driver's present extension.
+    pub(super) fn note_known(&mut self, slot: Option<&Slot>) {
+        if self.part.stage != Stage::Alone {
+            self.part.known = slot.map(|slot| Box::new((slot.clone(), self.extension.clone())));
+        }
+    }
+
+    /// What a set makes of the first read of the record.
+    pub(super) fn first_in_set(
+        &mut self,
+        slot: Option<&Slot>,
+        missing: Option<&Finding>,
+        tick: &Tick,
+    ) -> Option<Next> {
+        let own = slot
+            .filter(|slot| slot.record.operation == self.intent.operation && self.extension.set.is_some());
+        match (&self.part.stage, own) {
+            (Stage::Committed(fence, _), Some(slot))
+                if slot.record.fence_digest() == *fence && !slot.record.phase.is_final() =>
+            {
+                None
+            }
+            (Stage::Committed(..), _) => Some(self.finish(End::Waiting, vec![], Requeue::Now)),
+            (Stage::Alone, Some(_)) => Some(self.leave_to_set()),
+            // Another process is working on the same set.
+            (Stage::Joining { .. }, Some(slot)) if !slot.record.phase.is_final() => {
+                Some(self.meet_set(slot.clone(), missing.cloned(), tick))
+            }
+            _ => None,
+        }
+    }
+
+    pub(super) fn leave_to_set(&mut self) -> Next {
+        self.part.needs_set = true;
+        let again =
+            self.memory.backoff(super::BACKOFF_DOUBLINGS_MAX, &crate::types::identity::Random([0; 32]));
+        self.finish(End::Waiting, vec![], Requeue::AfterMs(again))
+    }
+
+    fn stop(&mut self, gate: Gate, pending: Pending) -> Next {
+        self.state = State::Stopped(gate, Box::new(pending));
+        Call::Finish(Box::new(Report::of_nothing(End::Waiting, vec![]))).into()
+    }
+
+    /// S-1: the table has passed admission and its checks.
+    pub(super) fn gate_before_taking(&mut self, slot: Option<&Slot>, bound: &Admitted) -> Option<Next> {
+        if self.part.stage == Stage::Alone {
+            return (!self.guests().is_empty()).then(|| self.leave_to_set());
+        }
+        let gate = if self.is_staging() { Gate::Staging } else { Gate::Admitted };
+        (!self.part.open.contains(&gate))
+            .then(|| self.stop(gate, Pending::Take(slot.cloned(), bound.clone())))
+    }
+
+    /// Adds the membership to the record that takes the slot.
+    pub(super) fn enlisted(&self, prepared: (Record, Extension)) -> Result<(Record, Extension), Finding> {
+        let Some((membership, tables)) = self.part.joins.as_deref() else { return Ok(prepared) };
+        let (mut record, mut extension) = prepared;
+        if membership.guest {
+            record.payload.owner.created_ms = 0;
+        }
+        extension.set = Some(Box::new(membership.at_most(tables)));
+        if !record.can_store(&extension) {
+            let message = "the operator has not yet upgraded the control table's binding row, which a set needs; retrying";
+            return Err(Rule::O2.waits(ErrorCode::AuthorityUnavailable, message));
+        }
+        check_size(&record, &extension)?;
+        extension.set = Some(Box::new(membership.clone()));
+        Ok((record, extension))
+    }
+
+    pub(super) fn gate_before_checking(&mut self, slot: &Slot) -> Option<Next> {
+        let waits = self.extension.set.is_some() && !self.part.open.contains(&Gate::Taken);
+        waits.then(|| self.stop(Gate::Taken, Pending::Check(slot.clone())))
+    }
+
+    /// Every write of a driver's own record comes through here. None = it is made as it is.
+    pub(super) fn gate_before_writing(
+        &mut self,
+        (from, record, extension): (&Slot, &Record, &Extension),
+        (after, orders): (&After, &[LocalOrder]),
+        tick: &Tick,
+    ) -> Option<Next> {
+        let is_first = extension.set.as_ref().filter(|_| *after != After::Prepared)?.first.is_none();
+        if from.record.ruled().is_some() {
+            return Some(self.finish(End::Waiting, vec![], Requeue::Now));
+        }
+        if record.phase == Phase::Released {
+            return Some(self.keep_held(from, after.clone(), tick));
+        }
+        let gate =
+            gates(from.record.phase, record.phase, is_first).find(|gate| !self.part.open.contains(gate))?;
+        let (from, record, extension) = (from.clone(), record.clone(), extension.clone());
+        let write = Write { from, record, extension, after: after.clone(), orders: orders.to_vec() };
+        Some(self.stop(gate, Pending::Write(write)))
+    }
+
+    /// S-2: in place of a release. Before the commit, the coordinator aborts when this driver has ended.
+    fn keep_held(&mut self, from: &Slot, after: After, tick: &Tick) -> Next {
+        match after {
+            // C-12, N-6: the statement is known not to have been sent, so the table waits for a new dispatch.
+            after if from.record.phase == Phase::Dispatching => {
+                let mut record = Record { phase: Phase::Prepared, epoch: 0, ..from.record.clone() };
+                record.payload.dispatches.clear();
+                record.payload.updated_ms = tick.now.wall_ms;
+                let Some(server) = self.server.clone() else { return self.halt() };
+                let (cas, mutation) =
+                    PendingCas::swap(from, record, self.extension.clone(), None, server.clone(), tick.now);
+                self.state = State::Swapping(cas, after);
+                Call::Mutate(server, mutation).into()
+            }
+            After::Released(Some(why)) if self.is_committed_to_set() => {
+                self.give_up(unpublishable(why), tick)
+            }
+            After::Released(why) => self.released(why, tick),
+            _ => self.halt(),
+        }
+    }
+
+    /// Continues a stopped driver.
+    pub(super) fn go_on(&mut self, gate: Gate, pending: Pending, tick: &Tick) -> Next {
+        match pending {
+            Pending::Write(write) if self.part.dismissed && gate == Gate::Published => {
+                self.keep_receipt(&write, tick)
+            }
+            _ if self.part.dismissed => self.finish(End::Waiting, vec![], Requeue::Never),
+            Pending::Take(slot, bound) => self.prepare(slot, bound, tick),
+            Pending::Check(slot) => self.prepared(slot, tick),
+            Pending::Write(Write { from, record, extension, after: After::Local, orders }) => {
+                self.swap_local(&from, record, extension, orders, tick)
+            }
+            Pending::Write(write) => {
+                self.swap_extended(&write.from, write.record, write.extension, write.after, tick)
+            }
+        }
+    }
+
+    /// D-6: the queue result would have been stored with the first step of the cleanup, which may now be days away.
+    fn keep_receipt(&mut self, write: &Write, tick: &Tick) -> Next {
+        let Write { from, record: next, .. } = write;
+        let published = next.payload.dispatches.first().filter(|first| first.is_accounted());
+        let Some(published) = published.filter(|known| from.record.last_dispatch() != Some(known)) else {
+            return self.finish(End::Waiting, vec![], Requeue::Never);
+        };
+        let mut record = Record { phase: Phase::InProgress, ..from.record.clone() };
+        record.payload.dispatches = vec![published.clone()];
+        record.payload.updated_ms = tick.now.wall_ms;
+        self.swap(from, record, After::Stored, tick)
+    }
+}
+
+/// S-4: the last check fails for a table of a committed set. Only replication catches up by itself.
+fn unpublishable(why: Finding) -> Finding {
+    if why.code == ErrorCode::CandidateNotConverged {
+        return why;
+    }
+    let message = format!(
+        "{}; the set has committed, so undo that change or revert the set with a Revert verdict",
+        why.message
+    );
+    Rule::S4.blocks(why.code, message)
+}

@@ -1,0 +1,245 @@
+//! One pass over a set: the coordinator, each table's driver, and what they have found. Pure.
+
+use super::approval::Demand;
+use super::coordinator::{Coordinator, Role, Run};
+use super::standing::{Change, View, ended};
+use super::{SetTracker, intents};
+use crate::admission::Terms;
+use crate::authority::read::AuthorityRead;
+use crate::authority::{CasResult, Mutation, Now, PendingCas};
+use crate::driver::intent::{Intent, invariant};
+use crate::driver::{Driver, Report, Stage, Tick, Tracker, read_record, unwritten};
+use crate::record::{Extension, Membership, SetEnding, Slot};
+use crate::sql::parse::TableName;
+use crate::types::canonical::Digest;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::ServerUuid;
+use crate::types::limits::SET_SLOTS_MAX;
+use crate::types::phase::Phase;
+use crate::types::rule::Rule;
+
+/// One table. The list is in the order of the coordinator's, and begins with those that the object asks for.
+pub(super) struct Table {
+    pub(super) name: TableName,
+    pub(super) intent: Intent,
+    pub(super) terms: Terms,
+    pub(super) tracker: Tracker,
+    pub(super) driver: Option<Driver>,
+    pub(super) report: Option<Report>,
+    /// The newest version of the record that the pass has read or written.
+    pub(super) known: Option<(Slot, Extension)>,
+    /// The phase in which the coordinator has left the record, if it has freed it.
+    pub(super) freed: Option<Phase>,
+    /// Why the coordinator could not read or write the record.
+    pub(super) trouble: Option<Finding>,
+}
+
+pub(super) struct Pass {
+    pub(super) set: Digest,
+    pub(super) coordinator: Coordinator,
+    pub(super) tables: Vec<Table>,
+    /// The surroundings of a table that no object asks for.
+    like: Intent,
+    pub(super) tracker: SetTracker,
+    pub(super) demand: Demand,
+    pub(super) approval_digest: Option<Digest>,
+    /// What stands against the set as a whole.
+    pub(super) finding: Option<Finding>,
+    /// Verified writes of the coordinator.
+    pub(super) writes: usize,
+    server: Option<ServerUuid>,
+}
+
+impl Pass {
+    pub(super) fn new(set: Digest, like: Intent, tracker: SetTracker) -> Self {
+        Self {
+            set,
+            coordinator: Coordinator::new(set),
+            tables: Vec::new(),
+            like,
+            tracker,
+            demand: Demand::default(),
+            approval_digest: None,
+            finding: None,
+            writes: 0,
+            server: None,
+        }
+    }
+
+    /// Adds a table that the object asks to publish.
+    pub(super) fn ask(&mut self, intent: Intent, terms: Terms) -> &mut Table {
+        let name = TableName { database: intent.names.database.clone(), table: intent.names.target.clone() };
+        self.coordinator.enlist(&name, intent.key(), Role::Published);
+        let at = self.table(&name);
+        let table = &mut self.tables[at];
+        (table.intent, table.terms) = (Intent { behind: None, ..intent }, terms);
+        table
+    }
+
+    /// The position of a table, which is added if it is new.
+    pub(super) fn table(&mut self, name: &TableName) -> usize {
+        let at = self.coordinator.position(name);
+        self.catch_up();
+        at
+    }
+
+    /// Adds the tables that the coordinator has found in the records.
+    pub(super) fn catch_up(&mut self) {
+        for added in self.coordinator.tables.iter().skip(self.tables.len()) {
+            self.tables.push(Table {
+                name: added.name.clone(),
+                intent: intents::about(&self.like, &added.name),
+                terms: Terms::default(),
+                tracker: self.tracker.tables.remove(&added.name).unwrap_or_default(),
+                driver: None,
+                report: None,
+                known: None,
+                freed: None,
+                trouble: None,
+            });
+        }
+    }
+
+    pub(super) fn role(&self, at: usize) -> Role {
+        self.coordinator.tables[at].role
+    }
+
+    pub(super) fn read(&mut self, at: usize, read: &AuthorityRead, now: Now) {
+        let table = &mut self.tables[at];
+        let since = table.tracker.memory.stale_since.unwrap_or(now.boot_ms);
+        match read_record(&table.intent, read, now.boot_ms.saturating_sub(since)) {
+            Ok(found) => {
+                table.tracker.memory.stale_since = None;
+                self.server = Some(found.server);
+                self.coordinator.tables[at].is_read = true;
+                self.learn(at, found.slot.map(|slot| (slot, found.extension)));
+            }
+            Err(finding) => {
+                let lasts = finding.is_about(Rule::C13) || finding.code == ErrorCode::AuthorityLost;
+                table.tracker.memory.stale_since = lasts.then_some(since);
+                table.trouble = Some(finding);
+                self.coordinator.fail();
+            }
+        }
+    }
+
+    fn learn(&mut self, at: usize, found: Option<(Slot, Extension)>) {
+        let (table, Some((slot, extension))) = (&mut self.tables[at], found) else { return };
+        if self.coordinator.learn(at, View::of(&slot, &extension), ended(&slot, table.intent.operation)) {
+            table.known = Some((slot, extension));
+        }
+    }
+
+    pub(super) fn admit(&mut self, at: usize) {
+        let stage = Stage::Joining { guest: self.role(at) == Role::Guest, shows: at == 0 };
+        let table = &mut self.tables[at];
+        table.start(table.intent.clone(), table.terms.clone(), stage);
+    }
+
+    pub(super) fn resume(&mut self, at: usize, ending: Option<SetEnding>) {
+        let table = &mut self.tables[at];
+        let Some((slot, extension)) = &table.known else { return self.refuse(invariant()) };
+        let (intent, terms) =
+            (intents::recorded(&table.intent, &slot.record), intents::recorded_terms(extension));
+        let stage = Stage::Committed(slot.record.fence_digest(), ending);
+        table.start(intent, terms, stage);
+    }
+
+    pub(super) fn join(&mut self, at: usize, membership: Membership) {
+        let enlisted = self.coordinator.tables.iter().filter(|table| table.role != Role::Named);
+        let names = enlisted.map(|table| table.name.clone()).collect();
+        if let Some(driver) = &mut self.tables[at].driver {
+            driver.join(membership, names);
+        }
+    }
+
+    /// A table's driver has stopped at a gate, or ended with this report.
+    pub(super) fn ran(&mut self, at: usize, report: Report) {
+        let table = &mut self.tables[at];
+        let Some(driver) = &table.driver else { return };
+        let (gate, known) = (driver.gate(), driver.known().cloned());
+        if gate.is_none() {
+            table.tracker.retries.clone_from(driver.retries());
+            table.report = Some(report);
+        }
+        self.coordinator.tables[at].run = gate.map_or(Run::Ended, Run::At);
+        self.learn(at, known);
+    }
+
+    /// Every table that the object asks for has passed admission and its checks.
+    pub(super) fn approve(&mut self, tick: &Tick) {
+        let drivers =
+            self.tables.iter().filter_map(|table| Some((table.intent.operation, table.driver.as_ref()?)));
+        let results: Vec<_> = drivers
+            .clone()
+            .filter_map(|(operation, driver)| Some((operation, &driver.audit()?.checked)))
+            .collect();
+        let needed = self.demand.judge(&results);
+        let guests: Vec<TableName> = drivers.flat_map(|(_, driver)| driver.guests()).collect();
+        self.approval_digest = needed.as_ref().map(|needed| needed.digest);
+        match needed.map(|needed| needed.given).transpose() {
+            Ok(approval) => self.coordinator.approve(approval),
+            Err(finding) => return self.refuse(finding),
+        }
+        for name in &guests {
+            let at = self.table(name);
+            if self.role(at) == Role::Named {
+                let intent = intents::guest(&self.like, self.set, name, &tick.random);
+                self.coordinator.enlist(name, intent.key(), Role::Guest);
+                self.tables[at].intent = intent;
+            }
+        }
+        let slots = self.coordinator.tables.iter().filter(|table| table.role != Role::Named).count();
+        if slots > SET_SLOTS_MAX {
+            let message = format!(
+                "references: {slots} tables would have to be held together, {SET_SLOTS_MAX} allowed; publish fewer tables at once, or remove references"
+            );
+            self.refuse(Rule::S1.blocks(ErrorCode::SpecInvalid, message));
+        }
+    }
+
+    fn refuse(&mut self, finding: Finding) {
+        self.finding = Some(finding);
+        self.coordinator.fail();
+    }
+
+    /// The CAS over the version that the coordinator has judged.
+    pub(super) fn write(&mut self, at: usize, change: &Change, now: Now) -> Option<(PendingCas, Mutation)> {
+        let Some(((slot, extension), server)) = self.tables[at].known.as_ref().zip(self.server.clone())
+        else {
+            self.refuse(invariant());
+            return None;
+        };
+        let (record, extension) = change.apply(slot, extension, now);
+        Some(PendingCas::swap(slot, record, extension, None, server, now))
+    }
+
+    pub(super) fn written(&mut self, at: usize, change: &Change, extension: Extension, result: CasResult) {
+        let slot = match result {
+            CasResult::Verified(slot, _) => *slot,
+            failed => {
+                self.tables[at].trouble = Some(unwritten(&failed).unwrap_or_else(invariant));
+                return self.coordinator.fail();
+            }
+        };
+        self.writes += 1;
+        match (change, &mut self.tables[at]) {
+            (Change::Release | Change::Free(_), table) => table.freed = Some(slot.record.phase),
+            (_, Table { driver: Some(driver), .. }) => driver.decided(&slot, &extension),
+            _ => {}
+        }
+        if matches!(change, Change::Commit(_)) {
+            self.tables.iter_mut().filter_map(|table| table.driver.as_mut()).for_each(Driver::committed);
+        }
+        self.learn(at, Some((slot, extension)));
+    }
+}
+
+impl Table {
+    fn start(&mut self, intent: Intent, terms: Terms, stage: Stage) {
+        let retries = std::mem::take(&mut self.tracker.retries).for_a_set();
+        let driver = Driver::new(intent, self.tracker.memory.clone()).with_retries(retries);
+        self.driver = Some(driver.with_terms(terms).in_set(stage));
+    }
+}

@@ -1,0 +1,137 @@
+//! S-2, S-5: what the first record says about another record of a set, and the writes that only a set's decisions make.
+
+use crate::authority::Now;
+use crate::record::{Commit, Ending, Extension, Membership, Record, SetEnding, Slot};
+use crate::types::canonical::Digest;
+use crate::types::phase::Phase;
+
+/// What the decisions need to know of one version of a record.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct View {
+    pub(crate) version: u64,
+    /// [`Record::fence_digest`].
+    pub(crate) fence: Digest,
+    pub(crate) phase: Phase,
+    pub(crate) set: Option<Membership>,
+    /// [`Record::ruled`].
+    pub(crate) ruled: Option<Phase>,
+}
+
+impl View {
+    pub(crate) fn of(slot: &Slot, extension: &Extension) -> Self {
+        Self {
+            version: slot.version,
+            fence: slot.record.fence_digest(),
+            phase: slot.record.phase,
+            set: extension.set.as_deref().cloned(),
+            ruled: slot.record.ruled(),
+        }
+    }
+}
+
+/// How an operation has ended for good, as far as this record tells.
+pub(super) fn ended(slot: &Slot, operation: Digest) -> Option<Ending> {
+    let history = slot.record.recent_with_self(slot.version);
+    let last = history.iter().rev().find(|recent| recent.operation == operation);
+    last.map(|recent| recent.ending).filter(|ending| *ending != Ending::Released)
+}
+
+/// Where the attempt stands that took a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Standing<'a> {
+    /// One of the two reads is out of date.
+    Stale,
+    Undecided,
+    /// It will never commit, or it is over. Anybody may release the record.
+    Aborted,
+    Committed(&'a Commit),
+}
+
+/// `first` is a read of the set's first record, which may be `member` itself.
+pub(crate) fn standing<'a>(member: &View, first: Option<&'a View>) -> Standing<'a> {
+    let (Some(first), Some(membership)) = (first, &member.set) else { return Standing::Stale };
+    if let Some(taken) = &membership.first {
+        if first.version < taken.version || (first.version == taken.version && first.fence != taken.fence) {
+            return Standing::Stale;
+        }
+        // S-5: a committed set frees its first record last, so this one was left by an abort.
+        if first.fence != taken.fence {
+            return Standing::Aborted;
+        }
+    }
+    match first.set.as_ref().and_then(|set| set.commit.as_ref()) {
+        Some(commit) if commit.slots.iter().any(|slot| slot.fence == member.fence) => {
+            Standing::Committed(commit)
+        }
+        None if !first.phase.is_final() => Standing::Undecided,
+        _ => Standing::Aborted,
+    }
+}
+
+/// What somebody who wants a set's record may do about the set.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Clearing {
+    /// S-5: release this record.
+    Release,
+    /// S-3: release the first record.
+    Abort,
+}
+
+/// None = wait. `stood_still`: the attempt has been watched for long enough.
+pub(crate) fn clearing(member: &View, first: Option<&View>, stood_still: bool) -> Option<Clearing> {
+    match standing(member, first) {
+        Standing::Aborted if member.phase == Phase::Prepared => Some(Clearing::Release),
+        Standing::Undecided if stood_still => Some(Clearing::Abort),
+        _ => None,
+    }
+}
+
+/// A write that sends nothing, and that no table's driver makes.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) enum Change {
+    /// Frees a record of an attempt that did not commit. On an undecided first record this is the abort (S-2).
+    Release,
+    /// S-2.
+    Commit(Commit),
+    /// S-4.
+    Decide(SetEnding),
+    /// After the second decision, frees a record for which no statement is left to send.
+    Free(SetEnding),
+}
+
+impl Change {
+    /// The record's phase and membership afterwards.
+    pub(crate) fn of(&self, view: &View) -> (Phase, Option<Membership>) {
+        let mut set = view.set.clone();
+        let phase = match (self, &mut set) {
+            (Self::Release, _) => Phase::Released,
+            (Self::Free(_), _) => view.ruled.unwrap_or(Phase::Released),
+            (Self::Commit(commit), Some(set)) => {
+                set.commit = Some(commit.clone());
+                view.phase
+            }
+            (Self::Decide(ending), Some(Membership { commit: Some(commit), .. })) => {
+                commit.ending = Some(ending.clone());
+                view.phase
+            }
+            (Self::Commit(_) | Self::Decide(_), _) => view.phase,
+        };
+        (phase, set)
+    }
+
+    /// The next version of the record.
+    pub(crate) fn apply(&self, slot: &Slot, extension: &Extension, now: Now) -> (Record, Extension) {
+        let (phase, set) = self.of(&View::of(slot, extension));
+        let mut record = Record { phase, ..slot.record.clone() };
+        record.payload.updated_ms = now.wall_ms;
+        if phase.is_final() {
+            record.payload.error = None;
+        }
+        if let Self::Free(SetEnding::Revert(verdict)) = self
+            && !record.is_guest()
+        {
+            record.note_once(verdict, now.wall_ms);
+        }
+        (record, Extension { set: set.map(Box::new), ..extension.clone() })
+    }
+}

@@ -1,0 +1,346 @@
+//! Three targets in the world, and processes that publish them.
+
+use crate::support::build::{self, DEADLINES};
+use crate::support::contents::table;
+use crate::support::ports::Worker;
+use crate::support::world::{Fault, Inner, Watch, World};
+use futures::task::noop_waker;
+use publication_protocol::activity::ActivityAnswer;
+use publication_protocol::adjudicate::SlotName;
+use publication_protocol::admission::Terms;
+use publication_protocol::admission::checks::{ContentAnswer, ContentAsk, MemberContent};
+use publication_protocol::authority::Mutation;
+use publication_protocol::driver::set::{SetConclusion, SetTracker, reconcile};
+use publication_protocol::driver::upkeep::{self, Remembered, Upkeep};
+use publication_protocol::driver::{Conclusion, End, ObjectState, Requeue, Tracker};
+use publication_protocol::identity::Names;
+use publication_protocol::intent::Intent;
+use publication_protocol::phase::Phase;
+use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk};
+use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
+use publication_protocol::publisher::{self, Ports, Request};
+use publication_protocol::receipt::{ExtendedDocument, Scene, SetReceipt, of_extended, verify_extended};
+use publication_protocol::record::{Extension, Record, VersionedRow};
+use publication_protocol::sqltext::{Ddl, Statement};
+use std::collections::BTreeSet;
+use std::task::{Context, Poll};
+
+pub const TARGETS: [&str; 3] = ["a", "b", "c"];
+
+/// What the three targets are at first. A candidate's generation is ten times its suffix more.
+pub const OLD: [u64; 3] = [1, 2, 3];
+pub const NEW: [u64; 3] = [11, 12, 13];
+
+/// Judges every statement: none is sent twice, and the old table of a set goes only when every table is published.
+#[derive(Default)]
+struct Judge {
+    published: BTreeSet<String>,
+}
+
+impl Watch for Judge {
+    fn fault(&mut self, _: u32, _: &'static str, _: usize) -> Option<Fault> {
+        None
+    }
+    fn gone(&self, uid: &str) -> bool {
+        uid.starts_with("gone")
+    }
+    fn row(&mut self, _: &mut Inner, row: &VersionedRow) {
+        Record::decode_extended(&row.row).expect("every record can be read");
+    }
+    fn acknowledged(&mut self, _: u32, _: &Mutation) {}
+    fn sent(&mut self, _: &mut Inner, _: &str) {}
+    fn queued(&mut self, inner: &mut Inner, _: &str, statement: &Statement) {
+        match &statement.ddl {
+            Ddl::Exchange { candidate, .. } => {
+                assert!(self.published.insert(candidate.table.clone()), "{candidate:?} twice")
+            }
+            Ddl::Rename { from, to }
+                if to.table.contains("__retired_") && from.table.ends_with("__pub_1") =>
+            {
+                let rows =
+                    inner.others.values().flatten().filter_map(|row| Record::decode_extended(&row.row).ok());
+                let together = rows.filter(|(record, extension)| {
+                    extension.set.is_some() && record.payload.names.candidate.ends_with("__pub_1")
+                });
+                for (record, _) in together {
+                    let (names, old) = (&record.payload.names, record.payload.predecessor.as_ref());
+                    let serves_old = |tables: &std::collections::BTreeMap<String, u64>| {
+                        tables.get(&names.target).map(|now| build::generation(*now)).as_ref() == old
+                    };
+                    assert!(
+                        !inner.members.iter().any(|m| serves_old(&m.tables)),
+                        "{from:?} went before {names:?}"
+                    );
+                }
+            }
+            _ => {}
+        }
+    }
+    fn runs(&mut self, _: &mut Inner, _: u32, _: &str, _: &Ddl) {}
+}
+
+/// Two replicas with the three targets, and the candidates with suffix 1.
+pub fn world() -> World {
+    let world = World::new(2, false);
+    let mut inner = world.lock();
+    inner.watch = Some(Box::new(Judge::default()));
+    inner.members.iter_mut().for_each(|member| member.tables.clear());
+    inner.others = TARGETS.map(|target| (intent("", target, 1).key().to_string(), Vec::new())).into();
+    drop(inner);
+    for (target, old) in TARGETS.into_iter().zip(OLD) {
+        put(&world, target, Some(old));
+        put(&world, &format!("{target}__pub_1"), Some(old + 10));
+    }
+    world
+}
+
+pub fn put(world: &World, name: &str, generation: Option<u64>) {
+    for member in &mut world.lock().members {
+        member.tables.remove(name);
+        member.tables.extend(generation.map(|generation| (name.to_owned(), generation)));
+    }
+}
+
+/// What each target is, on every replica; 0 = absent.
+pub fn live(world: &World) -> [u64; 3] {
+    TARGETS.map(|target| {
+        let each = world.at(target);
+        assert_eq!(each[0], each[1], "{target}");
+        each[0].unwrap_or(0)
+    })
+}
+
+pub fn record(world: &World, target: &str) -> Option<(Record, Extension)> {
+    let row = world.lock().others[&intent("", target, 1).key().to_string()].last().cloned()?;
+    Some(Record::decode_extended(&row.row).expect("a record"))
+}
+
+pub fn phases(world: &World) -> [Option<Phase>; 3] {
+    TARGETS.map(|target| record(world, target).map(|(record, _)| record.phase))
+}
+
+/// The targets in the order in which a set takes their records.
+pub fn by_key() -> [&'static str; 3] {
+    let mut all = TARGETS;
+    all.sort_by_key(|target| intent("", target, 1).key());
+    all
+}
+
+pub fn intent(uid: &str, target: &str, suffix: u64) -> Intent {
+    build::intent_of(
+        uid,
+        Names::new("c", "db", target, &format!("{target}__pub_{suffix}")).expect("valid names"),
+    )
+}
+
+pub fn slot_name(target: &str) -> SlotName {
+    SlotName { target: target.into(), ..crate::support::verdicts::slot_name() }
+}
+
+/// Polls until the future ends; none = a fault has killed its worker.
+pub fn finish<T>(future: impl Future<Output = T>) -> Option<T> {
+    match std::pin::pin!(future).poll(&mut Context::from_waker(&noop_waker())) {
+        Poll::Ready(output) => Some(output),
+        Poll::Pending => None,
+    }
+}
+
+/// The world's catalog, with a content version that is the table's generation.
+struct Reader(Worker);
+
+impl Catalog for Reader {
+    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
+        self.0.members(ask).await
+    }
+    async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
+        self.0.preflight(ask).await
+    }
+    async fn activity(&self) -> ActivityAnswer {
+        self.0.activity().await
+    }
+    async fn contents(&self, ask: &ContentAsk) -> ContentAnswer {
+        let mut answer = ContentAnswer::default();
+        for member in &self.0.world.lock().members {
+            let of =
+                |name: &str| member.tables.get(name).map(|uuid| table(*uuid, 10, &[("id", "UInt64", "")]));
+            let mut content = MemberContent::default();
+            (content.table, content.target) = (of(&ask.table).unwrap_or_default(), of(&ask.target));
+            content.keeper_path = "/candidate".into();
+            content.version =
+                member.tables.get(&format!("version of {}", ask.table)).unwrap_or(&0).to_string();
+            answer.members.push((build::server(member.number), content));
+        }
+        answer
+    }
+}
+
+/// An object, and the process that reconciles it.
+pub struct Set {
+    pub tables: Vec<(Intent, Terms)>,
+    pub tracker: SetTracker,
+    pub alone: Tracker,
+    pub receipts: Vec<Option<ExtendedDocument>>,
+    pub stopping: bool,
+}
+
+impl Set {
+    pub fn new(uid: &str, targets: &[&str], suffix: u64) -> Self {
+        let tables: Vec<_> =
+            targets.iter().map(|target| (intent(uid, target, suffix), Terms::default())).collect();
+        let receipts = vec![None; tables.len()];
+        Self { tables, tracker: SetTracker::default(), alone: Tracker::default(), receipts, stopping: false }
+    }
+
+    fn requests<'a>(&self, world: &World, object: &'a ObjectState) -> Vec<Request<'a>> {
+        let mut witnessed = world.lock().witnesses.get(&self.tables[0].0.owner.uid).copied();
+        let request = |(intent, terms): &(Intent, Terms)| Request {
+            object,
+            intent: Intent { witnessed: witnessed.take(), ..intent.clone() },
+            terms: terms.clone(),
+            inputs_digest: String::new(),
+        };
+        self.tables.iter().map(request).collect()
+    }
+
+    pub async fn reconcile(&mut self, worker: Worker) -> SetConclusion {
+        let worker = Worker { uid: self.tables[0].0.owner.uid.clone(), ..worker };
+        let catalog = Reader(worker.clone());
+        let ports = Ports {
+            control: &worker,
+            catalog: &catalog,
+            ddl: &worker,
+            owners: &worker,
+            environment: &worker,
+        };
+        let (object, stopping) = (ObjectState::default(), self.stopping);
+        let hold = || stopping.then_some(publication_protocol::driver::Held::Stopping);
+        let requests = self.requests(&worker.world, &object);
+        let conclusion = reconcile(requests, &mut self.tracker, &ports, hold, |_, _| {}).await;
+        conclusion
+            .tables
+            .iter()
+            .enumerate()
+            .for_each(|(at, table)| self.keep_receipt(&worker.world, at, table));
+        conclusion
+    }
+
+    /// Each receipt must hold.
+    fn keep_receipt(&mut self, world: &World, at: usize, table: &Conclusion) {
+        if let Some(scene) = Scene::of_report(&table.report, "p/c".into(), "0", world.lock().now.wall_ms) {
+            let receipt = of_extended(scene, &table.extension, self.receipts[at].as_ref());
+            assert_eq!(verify_extended(&receipt), [], "{}", receipt.to_json());
+            self.receipts[at] = Some(receipt);
+        }
+    }
+
+    pub fn receipt(&self) -> SetReceipt {
+        SetReceipt::of(self.receipts.iter().flatten().cloned().collect())
+    }
+
+    /// None = the process died, and has forgotten everything.
+    pub fn pass(&mut self, world: &World) -> Option<SetConclusion> {
+        // No port call follows a crash: the other tables' futures die with the process.
+        let calls = world.lock().faults.iter().find(|(_, fault)| fault.is_crash()).map(|(at, _)| *at);
+        if let Some(crash) = calls {
+            world.lock().faults.extend((crash + 1..crash + 10).map(|at| (at, Fault::CrashBefore)));
+        }
+        let conclusion = finish(self.reconcile(Worker::new(world)));
+        if conclusion.is_none() {
+            world.lock().faults.clear();
+            self.tracker = SetTracker::default();
+        }
+        conclusion
+    }
+
+    /// Passes with their pauses, until the set has ended or is blocked.
+    pub fn run(&mut self, world: &World) -> SetConclusion {
+        for _ in 0..100 {
+            let conclusion = self.pass(world);
+            world.arrivals();
+            match conclusion {
+                Some(conclusion) if conclusion.set.report.end != End::Waiting => return conclusion,
+                Some(conclusion) => wait(world, conclusion.set.report.requeue),
+                None => {}
+            }
+        }
+        panic!(
+            "the set keeps waiting: {:?}",
+            self.pass(world).map(|conclusion| conclusion.set.report.findings)
+        );
+    }
+
+    /// A pass of the first table as a ClusterPublication.
+    pub fn pass_alone(&mut self, world: &World) -> Option<Conclusion> {
+        let worker = Worker { uid: self.tables[0].0.owner.uid.clone(), ..Worker::new(world) };
+        let catalog = Reader(worker.clone());
+        let ports = Ports {
+            control: &worker,
+            catalog: &catalog,
+            ddl: &worker,
+            owners: &worker,
+            environment: &worker,
+        };
+        let object = ObjectState::default();
+        let request = self.requests(world, &object).remove(0);
+        let conclusion = finish(publisher::reconcile(request, &mut self.alone, &ports, || None, |_| {}));
+        match &conclusion {
+            Some(conclusion) => self.keep_receipt(world, 0, conclusion),
+            None => self.alone = Tracker::default(),
+        }
+        conclusion
+    }
+}
+
+pub fn wait(world: &World, requeue: Requeue) {
+    match requeue {
+        Requeue::AfterMs(ms) => world.advance(ms),
+        Requeue::Now => world.advance(1),
+        Requeue::Never => panic!("an unfinished pass must say when to look again"),
+    }
+}
+
+/// Kills the process of a new set at the first port call after which `reached` holds.
+pub fn killed_when(uid: &str, reached: impl Fn(&World) -> bool) -> (World, Set) {
+    let at_call = |call: u32| {
+        let (world, mut set) = (world(), Set::new(uid, &TARGETS, 1));
+        world.lock().faults.insert(call, Fault::CrashAfter);
+        assert!(set.pass(&world).is_none(), "the state is never reached");
+        reached(&world).then_some((world, set))
+    };
+    (0..).find_map(at_call).expect("an endless range")
+}
+
+pub fn all_prepared(world: &World) -> bool {
+    phases(world) == [Some(Phase::Prepared); 3]
+}
+
+pub fn committed(world: &World) -> bool {
+    record(world, by_key()[0]).and_then(|(_, extension)| extension.set?.commit).is_some()
+}
+
+/// The upkeep of one target, until it has nothing to do for the next hour.
+pub fn keep_up(world: &World, target: &str) {
+    let (worker, mut remembered) = (Worker::new(world), Remembered::default());
+    let catalog = Reader(worker.clone());
+    let ports =
+        Ports { control: &worker, catalog: &catalog, ddl: &worker, owners: &worker, environment: &worker };
+    let until_ms = world.lock().now.wall_ms + 3_600_000;
+    while world.lock().now.wall_ms < until_ms {
+        let upkeep = Upkeep::new(Vec::new());
+        let request = upkeep::Request {
+            slot: slot_name(target),
+            owner: build::owner(),
+            deadlines: DEADLINES,
+            retry: false,
+            upkeep,
+        };
+        match finish(upkeep::pass(request, &mut remembered, &ports, || false))
+            .expect("no fault")
+            .report
+            .requeue
+        {
+            Requeue::Never => return,
+            requeue => wait(world, requeue),
+        }
+    }
+}
