@@ -33,6 +33,7 @@ fn every_rule_of_the_protocol_has_one_line() {
         ("O", 2),
         ("P", 7),
         ("R", 7),
+        ("S", 6),
     ];
     let mut wanted: BTreeSet<String> = ["E", "F", "H", "api"].map(str::to_owned).into();
     wanted.extend(sections.iter().flat_map(|(s, count)| (1..=*count).map(move |n| format!("{s}-{n}"))));

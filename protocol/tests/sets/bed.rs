@@ -35,6 +35,7 @@ pub const NEW: [u64; 3] = [11, 12, 13];
 #[derive(Default)]
 struct Judge {
     published: BTreeSet<String>,
+    gone: bool,
 }
 
 impl Watch for Judge {
@@ -42,7 +43,7 @@ impl Watch for Judge {
         None
     }
     fn gone(&self, uid: &str) -> bool {
-        uid.starts_with("gone")
+        self.gone && uid == "gone"
     }
     fn row(&mut self, _: &mut Inner, row: &VersionedRow) {
         Record::decode_extended(&row.row).expect("every record can be read");
@@ -57,8 +58,11 @@ impl Watch for Judge {
             Ddl::Rename { from, to }
                 if to.table.contains("__retired_") && from.table.ends_with("__pub_1") =>
             {
-                let rows =
-                    inner.others.values().flatten().filter_map(|row| Record::decode_extended(&row.row).ok());
+                let rows = inner
+                    .others
+                    .values()
+                    .filter_map(|rows| rows.last())
+                    .filter_map(|row| Record::decode_extended(&row.row).ok());
                 let together = rows.filter(|(record, extension)| {
                     extension.set.is_some() && record.payload.names.candidate.ends_with("__pub_1")
                 });
@@ -168,6 +172,8 @@ impl Catalog for Reader {
             content.keeper_path = "/candidate".into();
             content.version =
                 member.tables.get(&format!("version of {}", ask.table)).unwrap_or(&0).to_string();
+            let named = ask.words.iter().filter(|word| **word != ask.target);
+            content.other_tables = named.filter_map(|word| member.tables.get(word)).sum::<u64>().to_string();
             answer.members.push((build::server(member.number), content));
         }
         answer
@@ -299,15 +305,24 @@ pub fn wait(world: &World, requeue: Requeue) {
     }
 }
 
-/// Kills the process of a new set at the first port call after which `reached` holds.
+/// Kills the process of the set as soon as `reached` holds.
+pub fn kill_when(world: &World, set: &mut Set, reached: impl Fn(&World) -> bool) {
+    let mut pass = Box::pin(set.reconcile(Worker::yielding(world)));
+    while !reached(world) {
+        assert!(finish(pass.as_mut()).is_none(), "the state is never reached");
+    }
+    drop(pass);
+    set.tracker = SetTracker::default();
+}
+
+/// A set of the three targets, killed. If its UID is `gone`, its object is deleted by force too.
 pub fn killed_when(uid: &str, reached: impl Fn(&World) -> bool) -> (World, Set) {
-    let at_call = |call: u32| {
-        let (world, mut set) = (world(), Set::new(uid, &TARGETS, 1));
-        world.lock().faults.insert(call, Fault::CrashAfter);
-        assert!(set.pass(&world).is_none(), "the state is never reached");
-        reached(&world).then_some((world, set))
-    };
-    (0..).find_map(at_call).expect("an endless range")
+    let (world, mut set) = (world(), Set::new(uid, &TARGETS, 1));
+    kill_when(&world, &mut set, reached);
+    if uid == "gone" {
+        world.lock().watch = Some(Box::new(Judge { gone: true, ..Judge::default() }));
+    }
+    (world, set)
 }
 
 pub fn all_prepared(world: &World) -> bool {

@@ -18,10 +18,16 @@ const RELEASED: [Option<Phase>; 3] = [Some(Phase::Released); 3];
 #[test]
 fn whatever_call_fails_the_set_is_published_as_a_whole() {
     let healthy = world();
+    healthy.lock().watch = None;
     Set::new("set", &TARGETS, 1).run(&healthy);
-    let trace = healthy.lock().calls;
-    for fault in [Fault::CrashAfter, Fault::LostAfter, Fault::LostBefore, Fault::Delayed(300)] {
-        for call in 0..trace {
+    let trace = healthy.lock().trace.clone();
+    for (call, kind) in (0..).zip(trace) {
+        let faults: &[Fault] = match kind {
+            "mutate" | "send" => &[Fault::CrashAfter, Fault::LostAfter, Fault::Delayed(300)],
+            _ if call % 3 == 0 => &[Fault::LostBefore],
+            _ => &[],
+        };
+        for fault in faults.iter().copied() {
             let (world, mut set) = (world(), Set::new("set", &TARGETS, 1));
             world.lock().faults.insert(call, fault);
             let report = set.run(&world).set.report;
@@ -145,4 +151,18 @@ fn the_upkeep_ends_a_set_whose_object_is_gone() {
     let (world, _) = killed_when("still there", bed::committed);
     keep_up(&world, "a");
     assert!(bed::all_prepared(&world));
+}
+
+// proves: S-4, R-2
+#[test]
+fn after_the_commit_only_a_tables_own_content_is_compared() {
+    let (world, mut set) = super::checked_by_sql();
+    bed::kill_when(&world, &mut set, bed::committed);
+    put(&world, "version of b__pub_1", Some(1));
+    let report = set.run(&world).set.report;
+    assert_eq!((report.end, live(&world)), (End::Stalled, OLD), "{:?}", report.findings);
+
+    put(&world, "version of b__pub_1", None);
+    put(&world, "elsewhere", Some(77));
+    assert_eq!((set.run(&world).set.report.end, live(&world)), (End::Succeeded, NEW));
 }

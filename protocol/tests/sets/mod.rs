@@ -7,7 +7,7 @@ mod others;
 
 use crate::support::world::{Execution, World};
 use bed::{NEW, OLD, Set, TARGETS, by_key, live, phases, put, record, world};
-use publication_protocol::admission::checks::ApprovalNeed;
+use publication_protocol::admission::checks::{ApprovalNeed, Check, Measured, Test};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::End;
 use publication_protocol::phase::Phase;
@@ -132,6 +132,24 @@ fn the_first_record_is_freed_last() {
     assert_eq!((set.run(&world).set.report.end, phases(&world)), (End::Succeeded, COMPLETED), "{first}");
 }
 
+/// A set whose table `b` has passed an SQL check that reads another table.
+fn checked_by_sql() -> (World, Set) {
+    let (world, mut set) = (world(), Set::new("set", &TARGETS, 1));
+    put(&world, "elsewhere", Some(70));
+    let checks = &mut set.tables[1].1.checks;
+    checks.list = vec![Check::new("joins".into(), Test::Sql("SELECT 1 FROM elsewhere".into()), false)];
+    checks.sql_user = Some("checker".into());
+    let conclusion = set.pass(&world).unwrap();
+    assert_eq!(
+        (conclusion.set.report.findings[0].code, world.counts().mutations),
+        (ErrorCode::ChecksRunning, 0)
+    );
+    let mut measured = Measured::new(conclusion.tables[1].audit.as_ref().unwrap().binding());
+    measured.by_check.insert("joins".into(), Ok(vec![(10, 0)]));
+    set.tables[1].1.checks.measured = Some(measured);
+    (world, set)
+}
+
 fn approved() -> (World, Set) {
     let (world, mut set) = (world(), Set::new("set", &TARGETS, 1));
     set.tables[1].1.checks.approval = ApprovalNeed::Always;
@@ -208,7 +226,10 @@ pub fn receipts() -> Vec<ExtendedDocument> {
     let (world, mut hosting) = (world(), Set::new("host", &[first], 1));
     hosting.tables[0].1.guests = vec![guest(last)];
     hosting.pass_alone(&world);
-    let mut all = [approved().1.receipt().tables, hosting.receipt().tables].concat();
+    let (world, mut checked) = checked_by_sql();
+    checked.run(&world);
+    let mut all =
+        [approved().1.receipt().tables, checked.receipt().tables, hosting.receipt().tables].concat();
     let mut reverted = all.last().unwrap().clone();
     let verdict =
         serde_json::json!({"uid": "u", "decision": "NotApplied", "evidence": reverted.digest, "atMs": 1});

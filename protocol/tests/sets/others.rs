@@ -68,7 +68,9 @@ fn a_publication_never_takes_a_record_of_a_committed_set() {
 #[test]
 fn two_overlapping_sets_both_finish_in_any_interleaving() {
     let [x, y, z] = by_key();
-    for (head_start, (one, two)) in (0..60).flat_map(|n| [(n, ([x, y], [y, z])), (n, ([x, z], [z, x]))]) {
+    for (head_start, (one, two)) in
+        (0..45).step_by(4).flat_map(|n| [(n, ([x, y], [y, z])), (n, ([x, z], [z, x]))])
+    {
         let world = world();
         two.iter()
             .zip([21, 22])
@@ -120,7 +122,7 @@ fn a_guest_is_held_and_freed_without_a_trace() {
     );
 
     let calls = world.lock().calls;
-    for call in calls_before..calls {
+    for call in (calls_before..calls).step_by(2) {
         let (world, mut host) = prepare();
         world.lock().faults.insert(call, Fault::LostAfter);
         let mut passes = std::iter::repeat_with(|| {

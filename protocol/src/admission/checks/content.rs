@@ -149,6 +149,8 @@ pub(super) struct Group<'a> {
 /// A complete answer in which each group agrees.
 pub(super) struct Content<'a> {
     pub(super) binding: Digest,
+    /// The same without the other tables that SQL checks name.
+    pub(super) own: Digest,
     pub(super) inventory: &'a Inventory,
     pub(super) groups: Vec<Group<'a>>,
     /// Every member has the same definitions (B-7), so the first one's count for all.
@@ -173,11 +175,12 @@ impl<'a> Content<'a> {
             .bytes(subject.inventory.digest().bytes())
             .bytes(subject.desired.digest().bytes())
             .maybe(subject.predecessor.map(|old| old.digest().to_string()).as_deref());
+        let mut own = binding.clone();
         let mut groups: Vec<Group<'a>> = Vec::new();
         for member in &subject.inventory.members {
             let found = answer.members.iter().find(|(server, _)| *server == member.server_uuid);
             let (_, content) = found.ok_or_else(|| unread(&subject.inventory.name_of(member)))?;
-            binding = bind(binding, content);
+            (binding, own) = (bind(binding, content).text(&content.other_tables), bind(own, content));
             let shares = |group: &&mut Group<'_>| group.first.1.keeper_path == content.keeper_path;
             match groups.iter_mut().find(shares).filter(|_| !content.keeper_path.is_empty()) {
                 Some(group) if group.first.1.content_version() != content.content_version() => {
@@ -191,7 +194,7 @@ impl<'a> Content<'a> {
             }
         }
         let first = groups.first().ok_or_else(|| unread("the cluster"))?.first.1;
-        Ok(Self { binding: binding.digest(), inventory: subject.inventory, groups, first })
+        Ok(Self { binding: binding.digest(), own: own.digest(), inventory: subject.inventory, groups, first })
     }
 
     /// The sum over the groups.
@@ -208,5 +211,4 @@ fn bind(binding: Canonical, content: &MemberContent) -> Canonical {
         .text(version)
         .number(rows)
         .maybe(content.target.as_ref().map(|target| target.uuid.as_str()))
-        .text(&content.other_tables)
 }

@@ -51,13 +51,16 @@ pub fn audit(subject: &Subject<'_>, terms: &CheckTerms, answer: &ContentAnswer) 
     let ask = ContentAsk::new(subject.names(), terms);
     let measured = terms.measured.as_ref().filter(|measured| measured.binding == content.binding);
     let mut audit = Audit {
-        checked: Checked { binding: content.binding, results: Vec::new(), approval: None },
+        checked: Checked { binding: content.binding, own: None, results: Vec::new(), approval: None },
         not_run: BTreeMap::new(),
         change: change(&content),
         jobs: Vec::new(),
         approval_digest: None,
         findings: Vec::new(),
     };
+    if terms.bound && !ask.words.is_empty() {
+        audit.checked.own = Some(content.own);
+    }
     for check in &terms.list {
         let planned = Planned { check, content: &content, ask: &ask, cluster: &subject.names().cluster };
         let measurement = measured.and_then(|measured| measured.by_check.get(&check.name));
@@ -185,12 +188,16 @@ pub fn recheck(
     terms: &CheckTerms,
     answer: &ContentAnswer,
 ) -> Revalidation {
-    let binding = match Content::of(&Subject::prepared(record), answer) {
-        Ok(content) => content.binding,
+    let (binding, own) = match Content::of(&Subject::prepared(record), answer) {
+        Ok(content) => (content.binding, content.own),
         Err(finding) if finding.is_about(Rule::R2) => return Revalidation::Changed(finding),
         Err(finding) => return Revalidation::Unreadable(finding),
     };
-    let Some(checked) = checked.filter(|checked| checked.binding == binding) else {
+    // S-4: a committed set goes on without its checks, and may itself have replaced the other tables that they read.
+    let holds = |checked: &&Checked| {
+        checked.binding == binding || (terms.list.is_empty() && checked.own == Some(own))
+    };
+    let Some(checked) = checked.filter(holds) else {
         let message = "checks: the tables changed after they were checked; checking again";
         return Revalidation::Changed(Rule::R2.waits(ErrorCode::ChecksRunning, message));
     };

@@ -107,7 +107,7 @@ pub struct CheckTerms {
     pub approvals_unread: bool,
     /// The results of the last queries that an [`Audit`] asked for.
     pub measured: Option<Measured>,
-    /// The candidate is bound to its content version even without checks, because its set may need an approval.
+    /// S: the table is one of a set, and is bound to its content version even without checks of its own.
     pub bound: bool,
 }
 

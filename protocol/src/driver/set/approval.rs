@@ -37,7 +37,7 @@ impl Demand {
         let terms = tables.first().map(|first| (**first).clone()).unwrap_or_default();
         let needs: Vec<_> = tables.iter_mut().map(|table| std::mem::take(&mut table.approval)).collect();
         let may_be_needed = needs.iter().any(|need| *need != ApprovalNeed::Never);
-        tables.iter_mut().for_each(|table| table.bound |= may_be_needed);
+        tables.iter_mut().for_each(|table| table.bound = may_be_needed || !table.list.is_empty());
         Self { needs, terms }
     }
 

@@ -1,6 +1,7 @@
 //! What a table's driver is asked for when no object says it: after the commit (S-4), and for a guest (U-3).
 
 use crate::admission::Terms;
+use crate::admission::checks::CheckTerms;
 use crate::driver::intent::Intent;
 use crate::record::{Extension, Owner, Record};
 use crate::sql::parse::TableName;
@@ -43,6 +44,7 @@ pub(super) fn recorded_terms(extension: &Extension) -> Terms {
         allow_empty_shards: true,
         unreplicated_targets: true,
         retention: extension.retention.clone(),
+        checks: CheckTerms { bound: extension.checked.is_some(), ..CheckTerms::default() },
         ..Terms::default()
     }
 }

@@ -118,7 +118,7 @@ where
 
 /// U-3: runs one pass for a publication that has guests. It keeps its own approval.
 pub(super) async fn reconcile_alone<C, K, D, O, E>(
-    request: Request<'_>,
+    mut request: Request<'_>,
     tracker: &mut Tracker,
     ports: &Ports<'_, C, K, D, O, E>,
     hold: impl Fn() -> Option<Held>,
@@ -131,6 +131,7 @@ where
     O: Owners,
     E: Environment,
 {
+    request.terms.checks.bound = request.terms.checks.apply();
     let names = &request.intent.names;
     let name = TableName { database: names.database.clone(), table: names.target.clone() };
     let mut set = tracker.set.take().unwrap_or_default();
