@@ -91,7 +91,7 @@ fn nibble(digit: u8) -> Option<u8> {
 
 /// Hashes fields one by one, each behind its length, under a versioned domain: no two different
 /// sequences of fields give the same bytes.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Canonical(Sha256);
 
 impl Canonical {

@@ -275,7 +275,10 @@ impl Driver {
         if self.intent.suspended || tick.stopping {
             return self.held_back(tick);
         }
-        if !self.shows_version() || self.intent.witnessed == Some((self.intent.root, slot.version)) {
+        if !self.shows_version() {
+            return self.check_queue(slot, None);
+        }
+        if self.intent.witnessed == Some((self.intent.root, slot.version)) {
             return self.check_queue(slot, None);
         }
         let shown = Call::Witness(self.intent.root, slot.version).into();
