@@ -145,7 +145,7 @@ fn checked_by_sql() -> (World, Set) {
         (ErrorCode::ChecksRunning, 0)
     );
     let mut measured = Measured::new(conclusion.tables[1].audit.as_ref().unwrap().binding());
-    measured.by_check.insert("joins".into(), Ok(vec![(10, 0)]));
+    measured.by_check.insert("joins".into(), Ok(vec![(10, 0); 2]));
     set.tables[1].1.checks.measured = Some(measured);
     (world, set)
 }
