@@ -5,4 +5,5 @@ resources:
   - clusterpublications.yaml
   - publicationapprovals.yaml
   - publicationclusters.yaml
+  - publicationsets.yaml
   - publicationverdicts.yaml

@@ -73,6 +73,7 @@ fn names_scope_and_subresources() {
         ("ClusterPublication", "cpub"),
         ("PublicationVerdict", "pubv"),
         ("PublicationApproval", "puba"),
+        ("PublicationSet", "pubs"),
     ];
     assert_eq!(names, expected.map(|(kind, short)| (kind.to_owned(), short.to_owned())));
 }
@@ -165,6 +166,8 @@ fn conditions_are_maps_by_type_and_members_by_endpoint() {
             "PublicationApproval.status.conditions by type",
             "PublicationCluster.spec.members by endpoint",
             "PublicationCluster.status.conditions by type",
+            "PublicationSet.status.conditions by type",
+            "PublicationSet.status.tables[].conditions by type",
             "PublicationVerdict.status.conditions by type",
         ]
     );
@@ -205,6 +208,7 @@ fn printer_columns() {
             "Target, Phase, Outcome, Replicas, Reason, Age, Classification (wide), Operation (wide), Entry (wide), Error (wide)",
             "Decision, Database, Target, Applied, Refused, Age, Operation (wide)",
             "Publication, Status, Age, Digest (wide)",
+            "Outcome, Tables, Reason, Age, Error (wide)",
         ]
     );
 }

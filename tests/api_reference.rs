@@ -69,12 +69,16 @@ fn is_immutable(schema: &Value) -> bool {
     rules(schema).any(|rule| rule["rule"] == "self == oldSelf")
 }
 
-/// A row for each field below `schema`, and a line for each of its rules, whose messages name the field.
-fn fields(path: &str, schema: &Value, rows: &mut String, told: &mut String) {
+fn list_rules(schema: &Value, told: &mut String) {
     for rule in rules(schema) {
         let [message, rule] = ["message", "rule"].map(|key| rule[key].as_str().unwrap());
         writeln!(told, "- {message}\n  `{rule}`").unwrap();
     }
+}
+
+/// A row for each field below `schema`, and a line for each of its rules, whose messages name the field.
+fn fields(path: &str, schema: &Value, rows: &mut String, told: &mut String) {
+    list_rules(schema, told);
     let Some(properties) = schema["properties"].as_object().filter(|_| !is_foreign(schema)) else { return };
     let required =
         |name: &str| schema["required"].as_array().is_some_and(|all| all.iter().any(|r| r == name));
@@ -92,6 +96,8 @@ fn fields(path: &str, schema: &Value, rows: &mut String, told: &mut String) {
         let cells = [type_of(field), notes.join(", "), text].map(|cell| cell.replace('|', "\\|"));
         writeln!(rows, "| `{path}` | {} |", cells.join(" | ")).unwrap();
         match field["type"].as_str() {
+            // The tables of a set repeat the fields of a ClusterPublication, as their description says.
+            Some("array") if path == "tables" => list_rules(field, told),
             Some("array") => fields(&format!("{path}[]."), &field["items"], rows, told),
             _ => fields(&format!("{path}."), field, rows, told),
         }

@@ -109,6 +109,7 @@ fn the_types_keep_every_field_of_every_good_object() {
             Some("PublicationCluster") => round_trip::<PublicationCluster>(&object),
             Some("ClusterPublication") => round_trip::<ClusterPublication>(&object),
             Some("PublicationApproval") => round_trip::<api::PublicationApproval>(&object),
+            Some("PublicationSet") => round_trip::<api::ExtendedSet>(&object),
             Some("PublicationVerdict") => round_trip::<PublicationVerdict>(&object),
             other => panic!("{}: kind {other:?}", fixture.name),
         };

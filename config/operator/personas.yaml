@@ -11,7 +11,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals]
+    resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals, publicationsets]
     verbs: [get, list, watch]
 ---
 # Bind it in the namespaces that publish. An object's spec is immutable, so there is nothing to update.
@@ -26,7 +26,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications]
+    resources: [clusterpublications, publicationsets]
     verbs: [create, delete, get, list, watch]
 ---
 # Bind it in the namespaces of PublicationClusters.
@@ -44,7 +44,7 @@ rules:
     resources: [publicationclusters]
     verbs: [create, delete, get, list, patch, update, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationverdicts, publicationapprovals]
+    resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets]
     verbs: [get, list, watch]
 ---
 # A verdict ends a fail-closed publication: give it to few, in the namespaces of PublicationClusters. So it is part of no
@@ -79,5 +79,5 @@ rules:
     resources: [publicationapprovals]
     verbs: [create, delete, get, list, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications]
+    resources: [clusterpublications, publicationsets]
     verbs: [get, list, watch]

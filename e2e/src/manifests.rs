@@ -71,6 +71,24 @@ impl Publication {
     }
 }
 
+/// A PublicationSet of these tables, in the namespace of the first. Fields of the set itself go into its `spec` afterwards.
+pub fn set(name: &str, tables: &[Publication]) -> Value {
+    let table = |publication: &Publication| {
+        let mut spec = publication.manifest()["spec"].take();
+        spec.as_object_mut().map(|spec| spec.remove("clusterRef"));
+        spec
+    };
+    json!({
+        "apiVersion": format!("{GROUP}/v1alpha1"),
+        "kind": "PublicationSet",
+        "metadata": {"name": name, "namespace": tables.first().map(|table| &table.namespace)},
+        "spec": {
+            "clusterRef": {"name": CLUSTER_OBJECT, "namespace": PLATFORM},
+            "tables": tables.iter().map(table).collect::<Value>(),
+        },
+    })
+}
+
 /// Merges objects by key and lists by index. Any other value replaces what was there.
 pub fn merge(into: &mut Value, added: &Value) {
     match (into, added) {

@@ -142,9 +142,13 @@ async fn upgrade_rollback_and_removal_keep_the_objects() {
 async fn rights(control_plane: &ControlPlane) -> Vec<String> {
     let mut found = Vec::new();
     for user in ["view", "edit", "admin"] {
-        for kind in
-            ["clusterpublications", "publicationapprovals", "publicationclusters", "publicationverdicts"]
-        {
+        for kind in [
+            "clusterpublications",
+            "publicationapprovals",
+            "publicationclusters",
+            "publicationsets",
+            "publicationverdicts",
+        ] {
             for verb in ["get", "create", "patch", "delete"] {
                 if control_plane.may(user, verb, kind, "team").await.unwrap() {
                     found.push(format!("{user}: {verb} {kind}"));
@@ -166,11 +170,19 @@ async fn personas_are_part_of_kubernetes_roles_and_verdicts_of_none() {
         control_plane.kubectl(["create", "rolebinding", role, "-n", "team", &bound, &user]).await.unwrap();
     }
     let read = |user: &str| {
-        let kinds =
-            ["clusterpublications", "publicationapprovals", "publicationclusters", "publicationverdicts"];
+        let kinds = [
+            "clusterpublications",
+            "publicationapprovals",
+            "publicationclusters",
+            "publicationsets",
+            "publicationverdicts",
+        ];
         kinds.map(|kind| format!("{user}: get {kind}")).to_vec()
     };
-    let publish = |user: &str| ["create", "delete"].map(|verb| format!("{user}: {verb} clusterpublications"));
+    let publish = |user: &str| {
+        let both = |kind| ["create", "delete"].map(|verb| format!("{user}: {verb} {kind}"));
+        [both("clusterpublications"), both("publicationsets")].concat()
+    };
     let own = ["create", "patch", "delete"].map(|verb| format!("admin: {verb} publicationclusters"));
     let mut wanted = [read("view"), read("edit"), read("admin")].concat();
     wanted.extend(publish("edit").into_iter().chain(publish("admin")).chain(own));

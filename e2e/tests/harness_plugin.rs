@@ -31,8 +31,13 @@ impl Bed {
         let control_plane = ControlPlane::start(work.path()).await.unwrap();
         let crds = paths::root().join("crds").display().to_string();
         control_plane.kubectl(["apply", "--server-side", "-k", &crds]).await.unwrap();
-        let kinds =
-            ["clusterpublications", "publicationapprovals", "publicationclusters", "publicationverdicts"];
+        let kinds = [
+            "clusterpublications",
+            "publicationapprovals",
+            "publicationclusters",
+            "publicationsets",
+            "publicationverdicts",
+        ];
         for name in kinds.map(|kind| format!("crd/{kind}.{GROUP}")) {
             control_plane
                 .kubectl(["wait", "--for=condition=Established", &name, "--timeout=60s"])
@@ -164,7 +169,7 @@ async fn runs(bed: &Bed) {
         (
             &["status", "nobody", "-n", SPACE],
             3,
-            "there is no ClusterPublication shop/nobody. Use -n to choose the namespace",
+            "there is no ClusterPublication shop/nobody, and no such PublicationSet. Use -n to choose the namespace",
         ),
         (&["status", NAME, "--context", "other"], 3, "other"),
         (&["plan", "-f", &manifest], 1, "REFERENCE_NOT_FOUND"),

@@ -73,8 +73,13 @@ async fn it_holds_this_version_and_runs_as_nobody() {
         format!("publication-operator {}", env!("CARGO_PKG_VERSION"))
     );
     let printed = run(&["crds"]).await;
-    for name in ["clusterpublications", "publicationapprovals", "publicationclusters", "publicationverdicts"]
-    {
+    for name in [
+        "clusterpublications",
+        "publicationapprovals",
+        "publicationclusters",
+        "publicationsets",
+        "publicationverdicts",
+    ] {
         let file = std::fs::read_to_string(paths::root().join(format!("crds/{name}.yaml"))).unwrap();
         let text = file.split_once('\n').unwrap().1;
         assert!(printed.contains(text), "crds/{name}.yaml in {printed}");

@@ -18,6 +18,23 @@ data:
       end
     end
     return hs
+  resource.customizations.health.clickhouse.dpone.dev_PublicationSet: |
+    hs = {status = "Progressing", message = "waits for the operator"}
+    if obj.status == nil or obj.status.observedGeneration ~= obj.metadata.generation then
+      return hs
+    end
+    -- Without an outcome it runs or waits. Blocked needs a person, or other tables, like Failed.
+    local health = {Succeeded = "Healthy", Failed = "Degraded", Blocked = "Degraded"}
+    hs.status = health[obj.status.outcome] or "Progressing"
+    if obj.status.error ~= nil and obj.status.error.code == "APPROVAL_REQUIRED" then
+      hs.status = "Suspended"
+    end
+    for _, condition in ipairs(obj.status.conditions or {}) do
+      if condition.type == "Ready" then
+        hs.message = condition.reason .. ": " .. condition.message
+      end
+    end
+    return hs
   resource.customizations.health.clickhouse.dpone.dev_PublicationCluster: |
     hs = {status = "Progressing", message = "waits for the operator"}
     if obj.status == nil or obj.status.observedGeneration ~= obj.metadata.generation then

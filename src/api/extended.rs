@@ -19,6 +19,8 @@ use std::sync::LazyLock;
 pub type ExtendedPublication = Extended<ClusterPublication>;
 /// A PublicationCluster with all of its fields.
 pub type ExtendedCluster = Extended<PublicationCluster>;
+/// A PublicationSet with all of its fields.
+pub type ExtendedSet = Extended<super::PublicationSet>;
 
 /// A kind whose spec has more fields than its released struct.
 pub trait Extensible: Resource + Serialize + DeserializeOwned {

@@ -1,7 +1,7 @@
-//! The Kubernetes API: four kinds, split by who writes them.
+//! The Kubernetes API. Its kinds are split by who writes them.
 //!
-//! `PublicationCluster` is the platform's, `ClusterPublication` the author's, `PublicationVerdict` the
-//! adjudicator's, `PublicationApproval` the approver's.
+//! `PublicationCluster` is the platform's, `ClusterPublication` and `PublicationSet` the author's,
+//! `PublicationVerdict` the adjudicator's, `PublicationApproval` the approver's.
 //! Doc comments here become the descriptions in the CRDs, so they speak to those people.
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
@@ -13,14 +13,18 @@ mod lifecycle;
 pub mod manifests;
 pub mod reason;
 mod schema;
+mod set_schema;
+pub(crate) mod set_tables;
 pub mod v1alpha1;
 pub mod vocabulary;
 
 pub(crate) use extended::Decode;
-pub use extended::{Extended, ExtendedCluster, ExtendedPublication, Extensible};
+pub use extended::{Extended, ExtendedCluster, ExtendedPublication, ExtendedSet, Extensible};
 pub(crate) use lifecycle::phase_name;
 pub use reason::{Reason, Word};
 pub(crate) use schema::spec_schema;
+pub(crate) use set_schema::set_spec_schema;
+pub(crate) use set_tables::table_of_set;
 pub use v1alpha1::*;
 pub use vocabulary::{ConditionType, Phase, StatementResult};
 
@@ -57,6 +61,7 @@ pub fn crds() -> Result<Vec<CustomResourceDefinition>, serde_json::Error> {
         schema::extended_crd::<ClusterPublication>()?,
         schema::extended_crd::<PublicationVerdict>()?,
         PublicationApproval::crd(),
+        set_schema::crd()?,
     ]
     .into_iter()
     .map(without_nullable)

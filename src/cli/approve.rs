@@ -5,9 +5,13 @@ use super::Failure;
 use super::access::{Access, stated};
 use super::audit::AuditView;
 use super::inspect::runtime;
+use super::named::{self, Named};
 use super::output::{Format, could_not_tell, for_people, put, screen, tell};
+use super::status::set::SetView;
+use super::status::watch::{Followed, Shown};
 use crate::api::{ClusterPublication, PublicationApproval, PublicationApprovalSpec, PublicationRef};
 use clap::Args as ClapArgs;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::api::PostParams;
 use kube::{Api, Client, Resource, ResourceExt};
 use serde::Serialize;
@@ -21,9 +25,9 @@ const DIGEST_CHARS: usize = 12;
 /// Arguments.
 #[derive(Debug, ClapArgs)]
 pub(super) struct Args {
-    /// Name of the ClusterPublication.
+    /// Name of the ClusterPublication or PublicationSet. Write set/NAME if both have this name.
     name: String,
-    /// Namespace of the ClusterPublication. Defaults to the namespace of the kubeconfig context.
+    /// Namespace of the object. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long)]
     namespace: Option<String>,
     /// Why you approve. Stored in the PublicationApproval.
@@ -49,6 +53,9 @@ struct Answer {
     publication: String,
     #[serde(flatten)]
     audit: AuditView,
+    /// As `status` shows it, if it is a set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    set: Option<SetView>,
     /// Name of the PublicationApproval; none = not approved.
     approval: Option<String>,
 }
@@ -71,24 +78,30 @@ async fn approve(args: &Args) -> Result<Result<(), String>, Failure> {
     let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
     let client = Client::try_from(config)?;
     let publication = format!("{namespace}/{}", args.name);
-    let found = Api::<ClusterPublication>::namespaced(client.clone(), &namespace).get_opt(&args.name).await?;
-    let object = found.ok_or_else(|| {
-        format!("there is no ClusterPublication {publication}. Use -n to choose the namespace")
+    let found = named::find(&client, &namespace, &args.name).await?.ok_or_else(|| {
+        format!("there is no ClusterPublication {publication}, and no such PublicationSet. Use -n to choose the namespace")
     })?;
+    let (object, set) = match found {
+        Named::Publication(object) => (*object, None),
+        Named::Set(set) => (set.as_whole().into_released(), Some(set.shown())),
+    };
     let audit = AuditView::of(object.status.as_ref());
     let table = args.output == Format::Table;
     if table {
         let spec = &object.spec;
         let title =
             format!("{publication}: {0}.{1} becomes {0}.{2}\n", spec.database, spec.candidate, spec.target);
-        put(&for_people(&screen(&(title + &audit.screen()))))?;
+        let review = set.as_ref().map_or_else(|| title + &audit.screen(), |set| set.title() + &set.review());
+        put(&for_people(&screen(&review)))?;
     }
     let outcome = match consented(args, &object, &audit)? {
         Ok(digest) => create(&client, &object, digest, args.reason.clone()).await?,
         Err(why) => Err(why),
     };
     if !table {
-        tell(&Answer { publication, audit, approval: outcome.clone().ok() }, args.output, |_| String::new())?;
+        tell(&Answer { publication, audit, set, approval: outcome.clone().ok() }, args.output, |_| {
+            String::new()
+        })?;
     } else if let Ok(name) = &outcome {
         put(&for_people(&format!(
             "\nApproved with publicationapproval/{name}. The operator publishes the table if it has not changed:\n  \
@@ -117,7 +130,8 @@ fn consented(
             Err("there is no terminal to confirm on. Pass the digest that you reviewed with --digest, or use --yes".to_owned())
         }
         None => {
-            put("\nPublish this table? Type yes to approve: ")?;
+            let what = if object.is_of_set() { "these tables" } else { "this table" };
+            put(&format!("\nPublish {what}? Type yes to approve: "))?;
             let mut typed = String::new();
             std::io::stdin().lock().read_line(&mut typed)?;
             if typed.trim() == "yes" { Ok(digest) } else { Err("you did not type yes".to_owned()) }
@@ -146,12 +160,14 @@ async fn create(
     let name =
         format!("{}-{}", start(&own, NAME_CHARS_MAX).trim_end_matches('.'), start(&digest, DIGEST_CHARS));
     let spec = PublicationApprovalSpec {
-        publication_ref: PublicationRef { name: own },
+        publication_ref: PublicationRef { kind: object.is_of_set().then(|| object.stored_kind()), name: own },
         approval_digest: digest,
         reason,
     };
     let mut approval = PublicationApproval::new(&name, spec);
-    approval.metadata.owner_references = object.owner_ref(&()).map(|owner| vec![owner]);
+    let (kind, uid) = (object.stored_kind().to_string(), object.stored_ref().uid.unwrap_or_default());
+    approval.metadata.owner_references =
+        object.owner_ref(&()).map(|owner| vec![OwnerReference { kind, uid, ..owner }]);
     let api: Api<PublicationApproval> = Api::namespaced(client.clone(), &namespace);
     match api.create(&PostParams::default(), &approval).await {
         Ok(_) => Ok(Ok(name)),

@@ -23,7 +23,7 @@ pub(super) struct AuditView {
 }
 
 /// A released report with the audit's keys beside its own.
-#[derive(Debug, Serialize)]
+#[derive(Debug, PartialEq, Serialize)]
 pub(super) struct Audited<T> {
     #[serde(flatten)]
     pub(super) report: T,

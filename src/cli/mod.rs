@@ -15,6 +15,7 @@ mod init;
 pub mod inspect;
 mod installer;
 mod label;
+mod named;
 pub mod note;
 pub mod output;
 pub mod pages;

@@ -133,6 +133,7 @@ fn columns(names: &[String]) -> Result<Vec<String>, String> {
 /// the approval, if it names this publication and is not being deleted. Only its spec counts.
 pub(crate) fn approval_of(object: &ExtendedPublication, approval: &PublicationApproval) -> Option<Approval> {
     let names_it = approval.metadata.namespace == object.metadata.namespace
+        && approval.spec.publication_ref.kind.unwrap_or_default() == object.stored_kind()
         && Some(&approval.spec.publication_ref.name) == object.metadata.name.as_ref();
     if !names_it || approval.metadata.deletion_timestamp.is_some() {
         return None;

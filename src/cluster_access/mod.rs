@@ -4,9 +4,11 @@
 pub(crate) mod checks;
 pub(crate) mod credentials;
 pub(crate) mod examination;
+pub(crate) mod owner;
 #[cfg(test)]
 mod released_tests;
 pub(crate) mod retention;
+pub(crate) mod set;
 pub(crate) mod status;
 pub(crate) mod terms;
 

@@ -101,6 +101,25 @@ fn publications() {
 }
 
 #[test]
+fn sets() {
+    let table = json!({"database": "db", "target": TARGET, "candidate": CANDIDATE, "rows": {"exact": 10}});
+    let spec = json!({"clusterRef": {"name": "analytics"}, "tables": [table]});
+    let unapproved = Finding::wait(ErrorCode::ApprovalRequired, "R-4", "approval: waiting for a person");
+    let missing = Finding::block(ErrorCode::CandidateInvalid, "B-7", "the candidate is missing");
+    for (name, report) in [
+        ("set-blocked", found(End::Stalled, missing)),
+        ("set-runs", held(Phase::InProgress, End::Waiting, MemberState::Pending)),
+        ("set-succeeded", held(Phase::Completed, End::Succeeded, MemberState::Committed)),
+        ("set-waits-for-approval", found(End::Waiting, unapproved)),
+    ] {
+        let (set, facts, now) =
+            (typed("PublicationSet", &spec), [Facts::of(&report)], Time(AT.parse().unwrap()));
+        let status = super::publication::set::status::project(&set, &facts[0], &facts, None, &now);
+        keep(name, "PublicationSet", &spec, status);
+    }
+}
+
+#[test]
 fn clusters() {
     let spec = |suspend: bool| {
         json!({

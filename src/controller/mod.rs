@@ -10,13 +10,16 @@ mod log;
 mod per_object;
 mod publication;
 mod queues;
+mod running;
+mod set_cache;
+mod sets;
 mod shared;
 #[cfg(test)]
 mod status_size_tests;
 mod upkeep;
 mod verdict;
 
-use crate::api::{ExtendedCluster, ExtendedPublication, ExtendedVerdict, PublicationApproval};
+use crate::api::{ExtendedCluster, ExtendedPublication, ExtendedSet, ExtendedVerdict, PublicationApproval};
 use crate::environment::now;
 use crate::kubernetes::crds;
 use crate::kubernetes::leader::{Candidacy, Candidate, Term};
@@ -32,24 +35,20 @@ use futures::future::{self, BoxFuture};
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use k8s_openapi::api::core::v1::Namespace;
 use kube::runtime::Controller;
-use kube::runtime::controller::{self, Action, Config};
+use kube::runtime::controller::Config;
 use kube::runtime::reflector::store::Writer;
 use kube::runtime::reflector::{self, ObjectRef, Store};
 use kube::{Api, Client, ResourceExt};
 use publication::expiry;
+use running::{CONCURRENCY, PUBLICATIONS, caught, retry, told};
 use shared::{Caches, Shared, StopFlag, Wakeups};
 use std::collections::HashMap;
-use std::error::Error;
 use std::net::SocketAddr;
-use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 /// Passes that go on when leadership is lost: they begin nothing new. Their end is of no account to the next leader.
 const DRAIN_AFTER_LOSS: Duration = Duration::from_secs(30);
-/// Objects of one kind reconciled at once; publications of all clusters together, each of which has its own bound.
-const CONCURRENCY: u16 = 8;
-const PUBLICATIONS: u16 = 256;
 /// The API server gives a request up after a minute. A pass that waited on would keep its place, and whoever waits for it.
 const ANSWER_WITHIN: Duration = Duration::from_secs(75);
 /// How soon an API server that was away at the start is asked again.
@@ -94,9 +93,10 @@ pub struct Settings {
 pub async fn run(settings: Settings) -> Result<(), RunError> {
     let client = Client::try_from(answering(settings.kubernetes, ANSWER_WITHIN))?;
     let listener = health::bind(settings.listen).await?;
-    let ready = Arc::new(health::Readiness::new(4));
-    let publications = reflector::store();
-    let metrics = Arc::new(Metrics::new(Census::new(publications.0.clone(), Arc::clone(&ready))));
+    let ready = Arc::new(health::Readiness::new(5));
+    let (publications, sets) = (reflector::store(), reflector::store());
+    let census = Census::new(publications.0.clone(), Arc::clone(&ready)).with_sets(sets.0.clone());
+    let metrics = Arc::new(Metrics::new(census));
     tokio::spawn(health::serve(listener, Arc::clone(&ready), Arc::clone(&metrics)));
     let signal = shutdown_signal().boxed().shared();
     let kube_uid = tokio::select! {
@@ -113,7 +113,7 @@ pub async fn run(settings: Settings) -> Result<(), RunError> {
     let Some(candidacy) = settings.candidacy else {
         let term = Term::unlimited();
         metrics.lead(true);
-        let parts = Parts { client, scope, kube_uid, publications, metrics, ready, term };
+        let parts = Parts { client, scope, kube_uid, publications, sets, metrics, ready, term };
         work(parts, signal).await;
         return Ok(());
     };
@@ -128,7 +128,8 @@ pub async fn run(settings: Settings) -> Result<(), RunError> {
     let held = candidate.keep();
     let (lost, term) = (held.lost.clone(), Arc::clone(&held.term));
     let stop = future::select(signal, lost.clone()).map(drop).boxed().shared();
-    let parts = Parts { client, scope, kube_uid, publications, metrics: Arc::clone(&metrics), ready, term };
+    let parts =
+        Parts { client, scope, kube_uid, publications, sets, metrics: Arc::clone(&metrics), ready, term };
     let overdue = async {
         lost.clone().await;
         tracing::error!("leadership was lost; this process starts no new work and will exit");
@@ -175,6 +176,7 @@ struct Parts {
     kube_uid: String,
     /// Of which the metrics tell.
     publications: (Store<ExtendedPublication>, Writer<ExtendedPublication>),
+    sets: (Store<ExtendedSet>, Writer<ExtendedSet>),
     metrics: Arc<Metrics>,
     ready: Arc<health::Readiness>,
     term: Arc<Term>,
@@ -182,7 +184,7 @@ struct Parts {
 
 /// The controllers, until `stop` comes to pass and what is under way has ended.
 async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
-    let Parts { client, scope, kube_uid, publications, metrics, ready, term } = parts;
+    let Parts { client, scope, kube_uid, publications, sets, metrics, ready, term } = parts;
     let (publications, publication_writer) = publications;
     let (clusters, cluster_writer) = reflector::store();
     // A second watch of the few clusters: publications wait for what its status says. They read what woke them.
@@ -197,6 +199,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         caches: Caches {
             clusters: watched,
             publications: publications.clone(),
+            sets: set_cache::SetCache::new(sets.0, &client),
             approvals: approvals.clone(),
             approvals_ready: Arc::new(health::Readiness::new(1)),
             undecodable: Undecodable::new(&client),
@@ -260,6 +263,9 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         (signal.clone(), signal.clone(), signal)
     };
     let for_upkeep = upkeep::run(Arc::clone(&shared), stop_clusters.clone());
+    let (cluster_changed, changed_clusters) = futures::channel::mpsc::unbounded();
+    let wakes = (woken.sets, changed_clusters);
+    let for_sets = sets::run(Arc::clone(&of_publications), sets.1, wakes, stop_clusters.clone());
     let config = Config::default().concurrency(CONCURRENCY);
     let for_clusters = Controller::for_stream(cluster_stream, clusters)
         .with_config(config.clone())
@@ -284,6 +290,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
             let ttl = (cluster.uid(), expiry::ttl(&cluster));
             let mut known = ttls.lock().unwrap_or_else(PoisonError::into_inner);
             let new = known.insert(ObjectRef::from_obj(&cluster), ttl.clone()) != Some(ttl);
+            let _ = cluster_changed.unbounded_send((ObjectRef::from_obj(&cluster), new));
             users_of(&users, &cluster, new)
         })
         .reconcile_on(woken.publications)
@@ -318,17 +325,8 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         )
         .for_each(told);
     tracing::info!(namespaces = %scope, "running");
-    futures::join!(for_upkeep, for_clusters, for_publications, for_approvals, for_verdicts);
+    futures::join!(for_upkeep, for_clusters, for_publications, for_sets, for_approvals, for_verdicts);
     tracing::info!("stopped");
-}
-
-/// A defect that one object brings to light must not end the process, and with it every team's publications. What the pass
-/// wrote is in the record, which decides.
-async fn caught(pass: impl Future<Output = kube::Result<Action>>) -> kube::Result<Action> {
-    AssertUnwindSafe(pass).catch_unwind().await.unwrap_or_else(|_| {
-        tracing::error!("a reconcile panicked; report this as a bug, with the log lines above");
-        Ok(Action::requeue(Duration::from_secs(60)))
-    })
 }
 
 /// Unfinished publications that name a cluster; with `finished`, the others as well: how long they are kept has changed.
@@ -339,19 +337,6 @@ fn users_of(
 ) -> Vec<ObjectRef<ExtendedPublication>> {
     let concerns = |p: &&Arc<ExtendedPublication>| p.is_of(cluster) && (finished || !p.is_finished());
     publications.state().iter().filter(concerns).map(|p| ObjectRef::from_obj(p.as_ref())).collect()
-}
-
-/// An API write failed: the pass is repeated; whatever it did is in the record. The pass itself has told it.
-fn retry(object: &impl ResourceExt, error: &kube::Error, shared: &Shared) -> Action {
-    Action::requeue(shared.refused.again_after(object, error))
-}
-
-/// What is wrong has been told: by the pass, with the operation that it was about, or by the watch. That an object which is
-/// to be looked at again has gone is nothing wrong.
-async fn told<T, E>(_: Result<T, controller::Error<kube::Error, E>>)
-where
-    E: Error + 'static,
-{
 }
 
 async fn shutdown_signal() {

@@ -2,7 +2,8 @@
 
 use super::claims::Claims;
 use super::queues::Queues;
-use crate::api::{ExtendedCluster, ExtendedPublication, PublicationApproval};
+use super::set_cache::SetCache;
+use crate::api::{ExtendedCluster, ExtendedPublication, ExtendedSet, PublicationApproval, table_of_set};
 use crate::environment::now;
 use crate::kubernetes::leader::Term;
 use crate::kubernetes::refused::Refused;
@@ -58,6 +59,7 @@ impl Shared {
 pub(crate) struct Caches {
     pub(crate) clusters: Store<ExtendedCluster>,
     pub(crate) publications: Store<ExtendedPublication>,
+    pub(crate) sets: SetCache,
     pub(crate) approvals: Store<PublicationApproval>,
     /// Not part of `ready`: a role that may not list approvals must stop only the publications that need one.
     pub(crate) approvals_ready: Arc<Readiness>,
@@ -72,6 +74,13 @@ pub(crate) struct Caches {
 }
 
 impl Caches {
+    /// Every ClusterPublication, and every table of a PublicationSet as a publication.
+    pub(crate) fn tables(&self) -> Vec<Arc<ExtendedPublication>> {
+        let mut all = self.publications.state();
+        all.extend(self.sets.all().iter().flat_map(|viewed| viewed.tables.iter().cloned()));
+        all
+    }
+
     /// When to retry because a cache has no first list yet, or lacks our last write. If that lasts, a CRD or a permission is
     /// missing, and there may be thousands of objects to retry.
     pub(crate) fn retry(&self) -> Action {
@@ -109,6 +118,7 @@ pub(crate) struct Wakeups {
     after_verdict: UnboundedSender<ObjectRef<ExtendedPublication>>,
     clusters: UnboundedSender<ObjectRef<ExtendedCluster>>,
     approvals: UnboundedSender<ObjectRef<PublicationApproval>>,
+    sets: UnboundedSender<WokenSet>,
 }
 
 /// The receiving ends of [`Wakeups`].
@@ -117,24 +127,35 @@ pub(crate) struct Woken {
     pub(crate) after_verdict: UnboundedReceiver<ObjectRef<ExtendedPublication>>,
     pub(crate) clusters: UnboundedReceiver<ObjectRef<ExtendedCluster>>,
     pub(crate) approvals: UnboundedReceiver<ObjectRef<PublicationApproval>>,
+    pub(crate) sets: UnboundedReceiver<WokenSet>,
+}
+
+/// A set to reconcile.
+#[derive(Debug)]
+pub(crate) struct WokenSet {
+    pub(crate) set: ObjectRef<ExtendedSet>,
+    /// G-4: the UID of its table that a verdict concerns.
+    pub(crate) verdict_on: Option<String>,
 }
 
 impl Wakeups {
     pub(crate) fn channels() -> (Self, Woken) {
         let (publications, after_verdict, clusters) = (unbounded(), unbounded(), unbounded());
-        let approvals = unbounded();
+        let (approvals, sets) = (unbounded(), unbounded());
         (
             Self {
                 publications: publications.0,
                 after_verdict: after_verdict.0,
                 clusters: clusters.0,
                 approvals: approvals.0,
+                sets: sets.0,
             },
             Woken {
                 publications: publications.1,
                 after_verdict: after_verdict.1,
                 clusters: clusters.1,
                 approvals: approvals.1,
+                sets: sets.1,
             },
         )
     }
@@ -144,12 +165,27 @@ impl Wakeups {
     }
 
     pub(crate) fn publication_named(&self, object: ObjectRef<ExtendedPublication>) {
-        let _ = self.publications.unbounded_send(object);
+        if !self.set_of(&object, false) {
+            let _ = self.publications.unbounded_send(object);
+        }
+    }
+
+    /// If the object is a table of a set, wakes that set.
+    fn set_of(&self, table: &ObjectRef<ExtendedPublication>, after_verdict: bool) -> bool {
+        let Some(uid) = table.extra.uid.as_ref().filter(|uid| table_of_set(uid).is_some()) else {
+            return false;
+        };
+        let set = ObjectRef::new(&table.name).within(table.namespace.as_deref().unwrap_or_default());
+        let _ = self.sets.unbounded_send(WokenSet { set, verdict_on: after_verdict.then(|| uid.clone()) });
+        true
     }
 
     /// G-4: a verdict that concerns this publication took effect.
     pub(crate) fn after_verdict(&self, object: &ExtendedPublication) {
-        let _ = self.after_verdict.unbounded_send(ObjectRef::from_obj(object));
+        let object = ObjectRef::from_obj(object);
+        if !self.set_of(&object, true) {
+            let _ = self.after_verdict.unbounded_send(object);
+        }
     }
 
     pub(crate) fn approval(&self, object: &PublicationApproval) {

@@ -131,7 +131,13 @@ mod tests {
     fn without_crds_every_kind_is_missing() {
         assert_eq!(
             missing_from(&Value::Null),
-            ["PublicationCluster", "ClusterPublication", "PublicationVerdict", "PublicationApproval"]
+            [
+                "PublicationCluster",
+                "ClusterPublication",
+                "PublicationVerdict",
+                "PublicationApproval",
+                "PublicationSet"
+            ]
         );
     }
 }

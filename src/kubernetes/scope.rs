@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-/// Each namespace costs four watches, and each watch a connection.
+/// Each namespace costs a watch for each kind, and each watch a connection.
 pub const NAMESPACES_MAX: usize = 64;
 /// Longest name of a namespace.
 const NAME_BYTES_MAX: usize = 63;

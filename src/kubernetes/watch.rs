@@ -37,17 +37,35 @@ impl Pruned for ExtendedPublication {
             return;
         }
         self.metadata.annotations = None;
-        self.status = self.status.take().map(|status| ClusterPublicationStatus {
-            outcome: status.outcome,
-            phase: status.phase,
-            classification: status.classification,
-            operation_id: status.operation_id,
-            facade_root: status.facade_root,
-            authority_version: status.authority_version,
-            completion_time: status.completion_time,
-            approval_digest: status.approval_digest,
-            ..ClusterPublicationStatus::default()
-        });
+        self.status = self.status.take().map(ending);
+    }
+}
+
+impl Pruned for crate::api::ExtendedSet {
+    fn prune(&mut self) {
+        if !self.is_finished() {
+            return;
+        }
+        self.metadata.annotations = None;
+        let Some(status) = &mut self.status else { return };
+        status.conditions = Vec::new();
+        status.tables.iter_mut().for_each(|row| row.status = ending(std::mem::take(&mut row.status)));
+    }
+}
+
+fn ending(status: ClusterPublicationStatus) -> ClusterPublicationStatus {
+    ClusterPublicationStatus {
+        outcome: status.outcome,
+        phase: status.phase,
+        classification: status.classification,
+        operation_id: status.operation_id,
+        facade_root: status.facade_root,
+        authority_version: status.authority_version,
+        completion_time: status.completion_time,
+        approval_digest: status.approval_digest,
+        // the object is not removed while it lists a retained table.
+        retained: status.retained,
+        ..ClusterPublicationStatus::default()
     }
 }
 

@@ -19,13 +19,15 @@ impl Witness {
     /// `None` for other kinds, and for a publication whose status shows no Keeper record.
     pub(super) fn of(json: &Value) -> Option<Self> {
         let (metadata, reference, status) = (&json["metadata"], &json["spec"]["clusterRef"], &json["status"]);
-        status.get("authorityVersion")?;
+        // A set shows a witness in the row of each table.
+        let rows = status["tables"].as_array().into_iter().flatten();
+        let shown = std::iter::once(status).chain(rows).find(|row| row.get("authorityVersion").is_some())?;
         let namespace = metadata["namespace"].as_str()?;
         Some(Self {
             name: format!("{namespace}/{}", metadata["name"].as_str()?),
             cluster: ObjectRef::new(reference["name"].as_str()?)
                 .within(reference["namespace"].as_str().unwrap_or(namespace)),
-            root: RootId::try_from(status["facadeRoot"].as_str()?.to_owned()).ok()?,
+            root: RootId::try_from(shown["facadeRoot"].as_str()?.to_owned()).ok()?,
             finished: matches!(status["outcome"].as_str(), Some("Succeeded" | "Failed")),
         })
     }

@@ -37,6 +37,14 @@ impl Version {
         Self { last: Arc::new(Mutex::new(last)), written: Arc::clone(written) }
     }
 
+    /// Not even a newer label is written over.
+    pub(crate) fn exactly(version: Option<String>, written: &Arc<Written>) -> Self {
+        Self {
+            last: Arc::new(Mutex::new(Last { version, content: Value::Null })),
+            written: Arc::clone(written),
+        }
+    }
+
     fn lock(&self) -> MutexGuard<'_, Last> {
         self.last.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -129,6 +137,10 @@ pub(crate) trait Guarded: Resource<Scope = NamespaceResourceScope, DynamicType =
 }
 
 impl Guarded for ExtendedPublication {
+    const FINALIZER: &'static str = FINALIZER;
+}
+
+impl Guarded for crate::api::ExtendedSet {
     const FINALIZER: &'static str = FINALIZER;
 }
 

@@ -2,7 +2,7 @@
 //! just started says the same, and nothing is left of an object that is gone.
 
 use super::health::Readiness;
-use crate::api::{ConditionType, ExtendedPublication, Outcome, Phase, Reason, Word};
+use crate::api::{ConditionType, ExtendedPublication, ExtendedSet, Outcome, Phase, Reason, Word};
 use kube::runtime::reflector::Store;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelSet};
@@ -22,6 +22,8 @@ pub(crate) const OTHER: &str = "Other";
 /// Counts the objects in the cache, once it has its first list.
 pub(crate) struct Census {
     publications: Store<ExtendedPublication>,
+    /// Each counts as one object.
+    sets: Store<ExtendedSet>,
     ready: Arc<Readiness>,
 }
 
@@ -53,7 +55,11 @@ struct Counts {
 
 impl Census {
     pub(crate) fn new(publications: Store<ExtendedPublication>, ready: Arc<Readiness>) -> Self {
-        Self { publications, ready }
+        Self { publications, sets: kube::runtime::reflector::store().0, ready }
+    }
+
+    pub(crate) fn with_sets(self, sets: Store<ExtendedSet>) -> Self {
+        Self { sets, ..self }
     }
 }
 
@@ -137,10 +143,14 @@ fn known(words: &BTreeSet<&'static str>, text: Option<&str>) -> &'static str {
 impl Collector for Census {
     fn encode(&self, mut encoder: DescriptorEncoder) -> Result<(), fmt::Error> {
         // An empty cache would say that there are none.
-        let objects = if self.ready.is_ready() { self.publications.state() } else { Vec::new() };
+        let mut objects = Vec::new();
+        if self.ready.is_ready() {
+            objects = self.publications.state();
+            objects.extend(self.sets.state().iter().map(|set| Arc::new(set.as_whole())));
+        }
         let counts = Counts::of(objects.iter().map(AsRef::as_ref));
         let states = counts.states.iter().map(|(labels, count)| (labels.clone(), *count));
-        let help = "ClusterPublications, by the state in their status.";
+        let help = "ClusterPublications and PublicationSets, by the state in their status.";
         gauges(&mut encoder, ("publication_objects", help, None), states)?;
         let waiting = || counts.waiting.iter();
         let counted = waiting().map(|(cause, waiting)| (cause.clone(), waiting.count));

@@ -32,7 +32,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: A person's approval of a ClusterPublication. It has no effect once the candidate, the live table's identity or a check result has changed.
+        description: A person's approval of a ClusterPublication or a PublicationSet. It has no effect once the candidate, the live table's identity or a check result has changed.
         properties:
           spec:
             description: The approval of one publication, as its status showed it. Immutable.
@@ -46,10 +46,16 @@ spec:
                 - message: 'approvalDigest: must be 64 lower-case hexadecimal digits: copy it from the publication''s status'
                   rule: self.matches('^[0-9a-f]{64}$')
               publicationRef:
-                description: The ClusterPublication, in the same namespace.
+                description: The ClusterPublication or PublicationSet, in the same namespace.
                 properties:
+                  kind:
+                    description: 'Kind of the object: `ClusterPublication` (the default) or `PublicationSet`.'
+                    enum:
+                    - ClusterPublication
+                    - PublicationSet
+                    type: string
                   name:
-                    description: Name of the ClusterPublication.
+                    description: Name of the object.
                     maxLength: 253
                     minLength: 1
                     pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$

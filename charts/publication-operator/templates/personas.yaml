@@ -12,7 +12,7 @@ metadata:
     {{- end }}
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals]
+    resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals, publicationsets]
     verbs: [get, list, watch]
 ---
 # Bind it in the namespaces that publish. An object's spec is immutable, so there is nothing to update.
@@ -27,7 +27,7 @@ metadata:
     {{- end }}
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications]
+    resources: [clusterpublications, publicationsets]
     verbs: [create, delete, get, list, watch]
 ---
 # Bind it in the namespaces of PublicationClusters.
@@ -45,7 +45,7 @@ rules:
     resources: [publicationclusters]
     verbs: [create, delete, get, list, patch, update, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationverdicts, publicationapprovals]
+    resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets]
     verbs: [get, list, watch]
 ---
 # A verdict ends a fail-closed publication: give it to few, in the namespaces of PublicationClusters. So it is part of no
@@ -76,6 +76,6 @@ rules:
     resources: [publicationapprovals]
     verbs: [create, delete, get, list, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications]
+    resources: [clusterpublications, publicationsets]
     verbs: [get, list, watch]
 {{- end }}

@@ -29,7 +29,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals]
+    resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals, publicationsets]
     verbs: [get, list, watch]
 
 ---
@@ -48,7 +48,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications]
+    resources: [clusterpublications, publicationsets]
     verbs: [create, delete, get, list, watch]
 
 ---
@@ -70,7 +70,7 @@ rules:
     resources: [publicationclusters]
     verbs: [create, delete, get, list, patch, update, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationverdicts, publicationapprovals]
+    resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets]
     verbs: [get, list, watch]
 
 ---
@@ -113,7 +113,7 @@ rules:
     resources: [publicationapprovals]
     verbs: [create, delete, get, list, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications]
+    resources: [clusterpublications, publicationsets]
     verbs: [get, list, watch]
 
 ---
@@ -130,18 +130,18 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters, clusterpublications, publicationverdicts, publicationapprovals]
+    resources: [publicationclusters, clusterpublications, publicationverdicts, publicationapprovals, publicationsets]
     verbs: [list, watch]
   # What a watch does not show yet, and finalizers. Specs are never written.
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters, clusterpublications]
+    resources: [publicationclusters, clusterpublications, publicationsets]
     verbs: [get, patch]
   # Finished ones, after history.publicationTTLSeconds.
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications]
+    resources: [clusterpublications, publicationsets]
     verbs: [delete]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status, publicationapprovals/status]
+    resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status, publicationapprovals/status, publicationsets/status]
     verbs: [patch]
   - apiGroups: [events.k8s.io]
     resources: [events]

@@ -71,7 +71,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals]
+    resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals, publicationsets]
     verbs: [get, list, watch]
 
 ---
@@ -89,7 +89,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications]
+    resources: [clusterpublications, publicationsets]
     verbs: [create, delete, get, list, watch]
 
 ---
@@ -110,7 +110,7 @@ rules:
     resources: [publicationclusters]
     verbs: [create, delete, get, list, patch, update, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationverdicts, publicationapprovals]
+    resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets]
     verbs: [get, list, watch]
 
 ---
@@ -153,7 +153,7 @@ rules:
     resources: [publicationapprovals]
     verbs: [create, delete, get, list, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications]
+    resources: [clusterpublications, publicationsets]
     verbs: [get, list, watch]
 
 ---

@@ -68,18 +68,18 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters, clusterpublications, publicationverdicts, publicationapprovals]
+    resources: [publicationclusters, clusterpublications, publicationverdicts, publicationapprovals, publicationsets]
     verbs: [list, watch]
   # What a watch does not show yet, and finalizers. Specs are never written.
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters, clusterpublications]
+    resources: [publicationclusters, clusterpublications, publicationsets]
     verbs: [get, patch]
   # Finished ones, after history.publicationTTLSeconds.
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications]
+    resources: [clusterpublications, publicationsets]
     verbs: [delete]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status, publicationapprovals/status]
+    resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status, publicationapprovals/status, publicationsets/status]
     verbs: [patch]
   - apiGroups: [events.k8s.io]
     resources: [events]

@@ -65,20 +65,25 @@ pub fn publication(target: &str, number: usize) -> Publication {
 
 /// From the request that creates the object to the status that says Succeeded.
 pub async fn publish(env: &Environment, publication: &Publication) -> Result<Duration> {
+    succeed(env, Kind::Publication, &publication.name, publication.manifest()).await
+}
+
+/// The same for any kind that has an outcome.
+pub async fn succeed(env: &Environment, kind: Kind, name: &str, manifest: Value) -> Result<Duration> {
     let api = &env.control_plane;
-    let mut states = api.watch(Kind::Publication, SPACE, &publication.name).await?;
+    let mut states = api.watch(kind, SPACE, name).await?;
     let begun = Instant::now();
-    api.create(Kind::Publication, SPACE, publication.manifest()).await?;
+    api.create(kind, SPACE, manifest).await?;
     let ended = async {
         while let Some(object) = states.next().await {
             let object: Value = object?;
             match object["status"]["outcome"].as_str() {
                 Some("Succeeded") => return Ok(begun.elapsed()),
-                Some(_) => return Err(Error::other(&publication.name, &object["status"])),
+                Some(_) => return Err(Error::other(name, &object["status"])),
                 None => {}
             }
         }
-        Err(Error::other(&publication.name, "the watch ended"))
+        Err(Error::other(name, "the watch ended"))
     };
-    tokio::time::timeout(ENDS_WITHIN, ended).await.context(publication.name.clone())?
+    tokio::time::timeout(ENDS_WITHIN, ended).await.context(name.to_owned())?
 }

@@ -9,6 +9,7 @@ mod crowd;
 mod figures;
 mod hand;
 mod idle;
+mod sets;
 
 use figures::Figure;
 use futures::FutureExt;
@@ -18,12 +19,13 @@ use publication_e2e::{Error, Result};
 #[tokio::main]
 async fn main() -> Result<()> {
     let chosen = std::env::var("BENCH").ok().filter(|part| !part.is_empty());
-    let parts: [(&str, LocalBoxFuture<'_, Result<Vec<Figure>>>); 7] = [
+    let parts: [(&str, LocalBoxFuture<'_, Result<Vec<Figure>>>); _] = [
         ("short", hand::short_queue().boxed_local()),
         ("long", hand::long_queue().boxed_local()),
         ("members", hand::eight_members().boxed_local()),
         ("tables", hand::many_tables().boxed_local()),
         ("crowd", crowd::measure().boxed_local()),
+        ("sets", sets::measure().boxed_local()),
         ("idle", idle::measure().boxed_local()),
         ("checks", checks::measure().boxed_local()),
     ];

@@ -28,6 +28,7 @@ pub enum Kind {
     Cluster,
     Verdict,
     Approval,
+    Set,
 }
 
 impl Kind {
@@ -37,6 +38,7 @@ impl Kind {
             Self::Cluster => ("PublicationCluster", "publicationclusters"),
             Self::Verdict => ("PublicationVerdict", "publicationverdicts"),
             Self::Approval => ("PublicationApproval", "publicationapprovals"),
+            Self::Set => ("PublicationSet", "publicationsets"),
         };
         ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(GROUP, VERSION, kind), plural)
     }
@@ -91,16 +93,21 @@ impl ControlPlane {
 
     /// Takes every publication away, whatever the operator holds it for: left standing, it would be looked at for ever.
     pub async fn forget_publications(&self) -> Result<()> {
+        self.forget(Kind::Publication).await?;
+        self.forget(Kind::Set).await
+    }
+
+    async fn forget(&self, kind: Kind) -> Result<()> {
         let what = "forget publications";
         let unless_gone = |result: kube::Result<()>| match result {
             Err(kube::Error::Api(status)) if status.is_not_found() => Ok(()),
             other => other.context(what),
         };
         let free = Patch::Merge(serde_json::json!({"metadata": {"finalizers": null}}));
-        let all: Api<DynamicObject> = Api::all_with(self.client(), &Kind::Publication.resource());
+        let all: Api<DynamicObject> = Api::all_with(self.client(), &kind.resource());
         for object in all.list(&ListParams::default()).await.context(what)? {
             let (namespace, name) = (object.namespace().unwrap_or_default(), object.name_any());
-            let api = self.api(Kind::Publication, &namespace);
+            let api = self.api(kind, &namespace);
             // In this order: to what is being deleted no finalizer can be added.
             unless_gone(api.delete(&name, &DeleteParams::default()).await.map(|_| ()))?;
             unless_gone(api.patch(&name, &PatchParams::default(), &free).await.map(|_| ()))?;

@@ -53,6 +53,7 @@ fn api(s: &Stage, object: &DynamicObject) -> Result<Api<DynamicObject>> {
         Some("PublicationCluster") => Kind::Cluster,
         Some("PublicationVerdict") => Kind::Verdict,
         Some("PublicationApproval") => Kind::Approval,
+        Some("PublicationSet") => Kind::Set,
         other => return Err(Error::other("fixture", format!("{other:?}"))),
     };
     Ok(s.env.control_plane.api(kind, FIXTURES))
@@ -292,6 +293,7 @@ async fn rights_of_the_operator(s: &mut Stage) -> Result<()> {
         ("patch", GROUP, "publicationverdicts", false),
         ("create", GROUP, "publicationapprovals", false),
         ("patch", GROUP, "publicationapprovals", false),
+        ("create", GROUP, "publicationsets", false),
         ("escalate", "rbac.authorization.k8s.io", "clusterroles", false),
     ];
     let reviews: Api<SelfSubjectAccessReview> = Api::all(client.clone());

@@ -20,7 +20,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
 ];
 
 /// The kubeconfig of somebody who has only this role in the authors' namespace.
-async fn person(s: &Stage, role: &str) -> Result<PathBuf> {
+pub async fn person(s: &Stage, role: &str) -> Result<PathBuf> {
     let (plane, name) = (&s.env.control_plane, format!("{}-{role}", s.database));
     plane.kubectl(["create", "serviceaccount", &name, "-n", SPACE]).await?;
     let (role, account) = (format!("--clusterrole={role}"), format!("--serviceaccount={SPACE}:{name}"));

@@ -49,6 +49,7 @@ mod retention;
 mod rollback;
 mod scenarios;
 mod selection;
+mod setkind;
 mod shapes;
 mod shard_faults;
 mod shard_layouts;
@@ -93,6 +94,7 @@ fn main() {
         busy::CASES,
         checks::CASES,
         approval::CASES,
+        setkind::CASES,
         profiles::CASES,
         late::CASES,
         refusals::CASES,

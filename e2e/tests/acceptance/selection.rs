@@ -89,6 +89,7 @@ const FULL_ONLY: &[&str] = &[
     "replicated_initiator_lags",
     "replicated_log_trimmed",
     "retire_arrives_late",
+    "setkind_after_an_upgrade_and_on_a_deleted_cluster",
     "shards_of_one_replica",
     "shards_partial_swap_and_verdict",
     "shards_replica_held",

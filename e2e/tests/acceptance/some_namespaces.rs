@@ -20,8 +20,13 @@ pub const CASES: &[(&str, usize, Case)] = &[
 ];
 
 const GRACE: Duration = Duration::from_secs(15);
-const KINDS: [&str; 4] =
-    ["clusterpublications", "publicationapprovals", "publicationclusters", "publicationverdicts"];
+const KINDS: [&str; 5] = [
+    "clusterpublications",
+    "publicationapprovals",
+    "publicationclusters",
+    "publicationsets",
+    "publicationverdicts",
+];
 
 fn user_of(installed: &Installed) -> String {
     format!("system:serviceaccount:{}:{}", installed.namespace, installed.service_account)

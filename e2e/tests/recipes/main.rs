@@ -66,7 +66,7 @@ fn main() -> ExitCode {
 }
 
 /// Each file of examples/gitops/fixtures with what Argo CD and Flux make of it.
-const STATES: [(&str, &str, &str); 15] = [
+const STATES: [(&str, &str, &str); 19] = [
     ("cluster-blocked", "Degraded", "Failed"),
     ("cluster-ready", "Healthy", "Current"),
     ("cluster-suspended", "Suspended", "Current"),
@@ -79,6 +79,10 @@ const STATES: [(&str, &str, &str); 15] = [
     ("publication-waits-for-another", "Progressing", "InProgress"),
     ("publication-waits-for-approval", "Suspended", "InProgress"),
     ("publication-waits-for-rows", "Progressing", "InProgress"),
+    ("set-blocked", "Degraded", "Failed"),
+    ("set-runs", "Progressing", "InProgress"),
+    ("set-succeeded", "Healthy", "Current"),
+    ("set-waits-for-approval", "Suspended", "InProgress"),
     ("verdict-applied", "Healthy", "Current"),
     ("verdict-refused", "Degraded", "Failed"),
     ("verdict-waits", "Progressing", "InProgress"),

@@ -1,6 +1,7 @@
 //! The dbt package, installed with `dbt deps` into a copy of the project `dbt-package/`.
 
 use crate::{Bed, Case, SOON, SPACE, case};
+use publication_e2e::kubernetes::Kind;
 use publication_e2e::{Options, Result, paths};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -50,7 +51,15 @@ impl<'a> Project<'a> {
             .collect();
         for manifest in &manifests {
             let name = manifest["metadata"]["name"].as_str().unwrap();
-            self.bed.env.wait_outcome(NAMESPACE, name, "Succeeded", SOON).await?;
+            if manifest["kind"] == "PublicationSet" {
+                let ended = |set: &Value| set["status"]["outcome"].as_str().map(str::to_owned);
+                assert_eq!(
+                    self.bed.env.wait_for(Kind::Set, NAMESPACE, name, SOON, "ended", ended).await?,
+                    "Succeeded"
+                );
+            } else {
+                self.bed.env.wait_outcome(NAMESPACE, name, "Succeeded", SOON).await?;
+            }
         }
         Ok(manifests)
     }
@@ -106,6 +115,19 @@ async fn dbt_package_publishes_only_what_passed_its_tests(bed: &Bed) -> Result<(
     assert_eq!(cluster.counts(SPACE, "sales_view").await?, [5, 5]);
     let view = cluster.sql(1, "SHOW CREATE TABLE shop.sales_view").await?;
     assert!(!view.contains("__pub_"), "{view}");
+
+    stage(bed, 7, 7).await?;
+    let manifests = project.publish("--select path:models/chain --vars '{publication_set: nightly}'").await?;
+    let [set] = manifests.as_slice() else { panic!("{manifests:?}") };
+    let tables = set["spec"]["tables"].as_array().unwrap();
+    assert_eq!(Vec::from_iter(tables.iter().map(|table| &table["target"])), ["copied", "sales", "totals"]);
+    assert_eq!(
+        json!([set["spec"]["approval"], set["spec"]["admissionDeadlineSeconds"]]),
+        json!(["OnWarning", 600])
+    );
+    assert!(set["spec"]["retain"].is_object() && tables[1]["checks"].is_array(), "{set}");
+    assert_eq!(cluster.counts(SPACE, "sales").await?, [7, 7]);
+    assert_eq!(cluster.sql(1, "SELECT id FROM shop.copied").await?.trim(), "7");
     Ok(())
 }
 

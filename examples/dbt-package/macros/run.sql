@@ -13,6 +13,7 @@
       'Tests would read the live table instead of the candidate. Add this macro to your project: '
       ~ '{' ~ '% macro ref() %}{{ return(publication.publication_ref(varargs, kwargs)) }}{' ~ '% endmacro %}') %}
   {%- endif -%}
+  {% do publication.publication_check_set() %}
   {% do publication.publication_refuse_old_rows(model) %}
   {%- set entry = {'reads': whole, 'created': [], 'manifest': none, 'first': load_cached_relation(this) is none} -%}
   {% do publication.publication_built().update({model.unique_id: entry}) %}
@@ -137,6 +138,54 @@
   {%- if built and failed -%}
     {% do log('Nothing is published, because these did not pass: ' ~ failed | join(', '), info=true) %}
   {%- endif -%}
-  {%- for manifest in manifests %}{% do print(manifest) %}{% endfor -%}
+  {%- if manifests and var('publication_set', none) -%}
+    {% do print(publication.publication_set(manifests)) %}
+  {%- else -%}
+    {%- for manifest in manifests %}{% do print(manifest) %}{% endfor -%}
+  {%- endif -%}
   {{ return('') }}
+{% endmacro %}
+
+{#- Fails before a model is built, so that a run which cannot become one set leaves no candidate. -#}
+{% macro publication_check_set() %}
+  {%- set name = var('publication_set', none) -%}
+  {%- if not name %}{{ return('') }}{% endif -%}
+  {%- if name is not string or not modules.re.fullmatch('[a-z0-9][-a-z0-9]*', name) -%}
+    {% do exceptions.raise_compiler_error('publication_set must be a name of lower-case letters, digits and -, such as nightly') %}
+  {%- endif -%}
+  {%- set models = [] -%}
+  {%- for id in selected_resources if id in graph.nodes and graph.nodes[id].config.materialized == 'publication' -%}
+    {% do models.append(id) %}
+  {%- endfor -%}
+  {%- if models | length > 32 -%}
+    {% do exceptions.raise_compiler_error(
+      'This run publishes ' ~ models | length ~ ' models, and a set has at most 32. Select fewer, or unset publication_set.') %}
+  {%- endif -%}
+{% endmacro %}
+
+{#- The models' manifests as one PublicationSet, with the strictest approval, the longest retention and the earliest deadline. -#}
+{% macro publication_set(manifests) %}
+  {%- set specs = [] -%}
+  {%- for manifest in manifests %}{% do specs.append(fromyaml(manifest).spec) %}{% endfor -%}
+  {%- set own = {'clusterRef': [], 'invocationId': [], 'approval': [], 'retain': [], 'admissionDeadlineSeconds': []} -%}
+  {%- for spec in specs -%}
+    {%- for field, values in own.items() if field in spec %}{% do values.append(spec.pop(field)) %}{% endfor -%}
+  {%- endfor -%}
+  {%- set suffix = var('publication', run_started_at.strftime('%Y%m%d%H%M%S')) -%}
+  {%- set name = (var('publication_set') ~ '-' ~ suffix) | lower | replace('_', '-') -%}
+  {#- Threads finish in any order. -#}
+  {%- set spec = {'clusterRef': own.clusterRef[0], 'invocationId': 'dbt:' ~ name, 'tables': specs | sort(attribute='database,target')} -%}
+  {#- A misspelt value comes last, so that the API server refuses it. -#}
+  {%- set levels = ['None', 'OnWarning', 'Required'] -%}
+  {%- for level in levels + (own.approval | reject('in', levels) | list) if level in own.approval -%}
+    {% do spec.update(approval=level) %}
+  {%- endfor -%}
+  {%- if own.retain %}{% do spec.update(retain=own.retain | max(attribute='seconds')) %}{% endif -%}
+  {%- if own.admissionDeadlineSeconds %}{% do spec.update(admissionDeadlineSeconds=own.admissionDeadlineSeconds | min) %}{% endif -%}
+  {{ return('---\n' ~ toyaml({
+    'apiVersion': 'clickhouse.dpone.dev/v1alpha1',
+    'kind': 'PublicationSet',
+    'metadata': {'name': name, 'namespace': var('publication_namespace')},
+    'spec': spec,
+  })) }}
 {% endmacro %}

@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
     namespaced,
     status = "PublicationApprovalStatus",
     derive = "PartialEq",
-    doc = "A person's approval of a ClusterPublication. It has no effect once the candidate, the live table's identity or a check result has changed.",
+    doc = "A person's approval of a ClusterPublication or a PublicationSet. It has no effect once the candidate, the live table's identity or a check result has changed.",
     printcolumn(name = "Publication", type_ = "string", json_path = ".spec.publicationRef.name"),
     printcolumn(
         name = "Status",
@@ -36,7 +36,7 @@ use serde::{Deserialize, Serialize};
 #[x_kube(validation = rules::immutable("spec", "create a new PublicationApproval with the changed values"))]
 #[non_exhaustive]
 pub struct PublicationApprovalSpec {
-    /// The ClusterPublication, in the same namespace.
+    /// The ClusterPublication or PublicationSet, in the same namespace.
     pub publication_ref: PublicationRef,
     /// The publication's `status.approvalDigest` at the time when you reviewed it.
     #[schemars(length(min = 1, max = 128))]
@@ -48,14 +48,28 @@ pub struct PublicationApprovalSpec {
     pub reason: Option<String>,
 }
 
-/// A ClusterPublication in the same namespace.
+/// A ClusterPublication or a PublicationSet in the same namespace.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct PublicationRef {
-    /// Name of the ClusterPublication.
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kind: Option<PublicationKind>,
+    /// Name of the object.
     #[schemars(length(min = 1, max = 253), regex(pattern = OBJECT_NAME))]
     pub name: String,
+}
+
+/// Kind of the object: `ClusterPublication` (the default) or `PublicationSet`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::Display)]
+#[non_exhaustive]
+pub enum PublicationKind {
+    /// One table.
+    #[default]
+    ClusterPublication,
+    /// Several tables.
+    PublicationSet,
 }
 
 /// Whether the approval matches its publication.

@@ -1,4 +1,4 @@
-//! Version `v1alpha1` of the four kinds.
+//! Version `v1alpha1` of all kinds.
 
 mod access;
 mod additions;
@@ -11,12 +11,15 @@ mod publication;
 mod publication_status;
 mod retention;
 mod rules;
+mod set;
 mod verdict;
 mod verdict_additions;
 
 pub use access::{AccessRule, DatabasePattern, NamespaceFrom, NamespacePolicy};
 pub use additions::{AcceptAdditions, AccessAdditions, ClusterAdditions, PublicationAdditions, RowAdditions};
-pub use approval::{PublicationApproval, PublicationApprovalSpec, PublicationApprovalStatus, PublicationRef};
+pub use approval::{
+    PublicationApproval, PublicationApprovalSpec, PublicationApprovalStatus, PublicationKind, PublicationRef,
+};
 pub use checks::{
     ApprovalPolicy, ChangeStatus, Check, CheckLimits, CheckSeverity, CheckStatus, CheckUser, SchemaCheck,
 };
@@ -33,5 +36,8 @@ pub use publication_status::{
 };
 pub(crate) use retention::RETAIN_SECONDS_MAX;
 pub use retention::{Restore, Retain, RetainedStatus};
+pub use set::{
+    PublicationSet, PublicationSetSpec, PublicationSetStatus, SetAdditions, SetTable, SetTableStatus,
+};
 pub use verdict::{Decision, PublicationVerdict, PublicationVerdictSpec, PublicationVerdictStatus};
 pub use verdict_additions::{AddedDecision, ExtendedVerdict, VerdictAdditions};

@@ -9,17 +9,15 @@ use crate::cli::inspect::{At, Cluster, Found, find};
 use crate::cli::submit::Stop;
 use crate::cluster_access::retention::retained;
 use crate::environment::kube_now;
-use kube::api::ListParams;
-use kube::{Api, Client, ResourceExt};
+use kube::{Client, ResourceExt};
 use publication_protocol::record::Ending;
 use std::collections::BTreeSet;
 
 pub(super) async fn history(which: &Which) -> Result<History, Stop> {
     let config = which.access.config().await?;
     let namespace = stated(which.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
-    let api: Api<ClusterPublication> =
-        Api::namespaced(Client::try_from(config).map_err(Failure::from)?, &namespace);
-    let mut objects = api.list(&ListParams::default()).await?.items;
+    let client = Client::try_from(config).map_err(Failure::from)?;
+    let mut objects = crate::cli::named::all(&client, &namespace).await?;
     objects.retain(|object| which.matches(&table_of(object), &namespace));
     let table = which.table(&objects, &namespace)?;
     if which.live {
@@ -28,7 +26,7 @@ pub(super) async fn history(which: &Which) -> Result<History, Stop> {
     History::of_status(table, &objects, &kube_now()).map_err(Stop::Refused)
 }
 
-fn table_of(object: &ClusterPublication) -> Table {
+pub(super) fn table_of(object: &ClusterPublication) -> Table {
     let (spec, own) = (&object.spec, object.namespace().unwrap_or_default());
     let cluster = qualified(&spec.cluster_ref, &own);
     Table { cluster, database: spec.database.clone(), target: spec.target.clone() }

@@ -3,6 +3,7 @@
 mod gather;
 mod report;
 pub(super) mod rollback;
+mod set;
 
 use super::access::Access;
 use super::output::{Format, tell};
@@ -15,7 +16,7 @@ use std::process::ExitCode;
 #[derive(Debug, ClapArgs)]
 #[group(skip)]
 struct Which {
-    /// The target, as TABLE or DATABASE.TABLE.
+    /// The target, as TABLE or DATABASE.TABLE. `rollback` also takes set/NAME, for all tables of a PublicationSet.
     target: String,
     /// Database of the target. Needed only if the namespace's publications do not tell.
     #[arg(long, value_name = "NAME")]

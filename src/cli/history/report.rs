@@ -1,6 +1,7 @@
 //! What `history` prints, and which table `rollback` restores. Pure.
 
 use crate::api::{ClusterPublication, ClusterPublicationStatus, ClusterRef, Outcome, Phase, RetainedStatus};
+use crate::cli::named;
 use crate::cli::output::columns;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
@@ -83,6 +84,16 @@ fn published(objects: &[ClusterPublication]) -> Vec<(&ClusterPublication, &Clust
     all
 }
 
+/// The object that has published another table than `status` shows, if that is the live one.
+pub(super) fn replaced_since(
+    status: &ClusterPublicationStatus,
+    objects: &[ClusterPublication],
+) -> Option<String> {
+    let (object, last) = published(objects).pop()?;
+    let uuid = |status: &ClusterPublicationStatus| status.desired.as_ref().map(|table| table.uuid.clone());
+    (uuid(last) != uuid(status)).then(|| named::shown(object))
+}
+
 impl History {
     pub(super) fn of_status(
         table: Table,
@@ -124,7 +135,7 @@ impl History {
             Generation {
                 state,
                 table: table.to_owned(),
-                published_by: found.map(|(object, _)| object.name_any()),
+                published_by: found.map(|(object, _)| named::shown(object)),
                 published_at: found.and_then(|(_, status)| status.dispatch_time.clone()),
                 replaced_by: None,
                 until: None,
@@ -149,6 +160,14 @@ impl History {
     pub(super) fn restorable(&self, to: Option<&str>) -> Result<(String, String), String> {
         let name = self.table.name();
         let list = format!("`publication-operator history {name}` lists the retained tables");
+        let live = self.generations.first().and_then(|live| live.published_by.as_ref());
+        if let (None, Some(set)) = (to, live.filter(|by| named::set_name(by).is_some())) {
+            return Err(format!(
+                "{name} was published together with the other tables of {set}. Restore all of them with \
+                 `publication-operator rollback {set}`, or only this one with --to {}",
+                short(self.last.as_deref().unwrap_or_default())
+            ));
+        }
         let wanted = to.or(self.last.as_deref()).unwrap_or("none");
         let mut found = (self.generations.iter())
             .filter_map(|kept| Some((kept, kept.replaced_by.as_ref().filter(|id| id.starts_with(wanted))?)));

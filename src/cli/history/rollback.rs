@@ -12,16 +12,16 @@ use std::time::Duration;
 #[derive(Debug, ClapArgs)]
 pub(in crate::cli) struct Args {
     #[command(flatten)]
-    which: Which,
+    pub(super) which: Which,
     /// Restore the table that this operation replaced: an id from `history`, or its beginning. Defaults to the last publication.
     #[arg(long, value_name = "OPERATION", value_parser = operation)]
-    to: Option<String>,
+    pub(super) to: Option<String>,
     /// How long the table that the rollback replaces is kept, such as 7d. Defaults to the platform's default, or a day.
     #[arg(long, value_name = "DURATION", value_parser = retention)]
-    retain: Option<Duration>,
+    pub(super) retain: Option<Duration>,
     /// Id of this run. A repeat with the same id resumes its rollback instead of undoing it.
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
-    invocation_id: Option<String>,
+    pub(super) invocation_id: Option<String>,
     /// Fail the rollback if the operator has not swapped the tables this long after it was created.
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     deadline: Option<Duration>,
@@ -42,19 +42,12 @@ fn operation(text: &str) -> Result<String, String> {
 pub(in crate::cli) fn main(args: &Args) -> ExitCode {
     submit::run(async {
         let which = &args.which;
+        if let Some(set) = crate::cli::named::set_name(&which.target).filter(|_| which.database.is_none()) {
+            return super::set::rollback(args, set).await;
+        }
         let history = gather::history(which).await?;
         let table = &history.table;
-        let options = Options {
-            cluster: table.cluster_ref(),
-            database: table.database.clone(),
-            namespace: which.namespace.clone(),
-            output: which.output,
-            invocation_id: args.invocation_id.clone(),
-            name: None,
-            deadline: args.deadline,
-            timeout: args.timeout,
-            access: which.access.clone(),
-        };
+        let options = args.options(table.cluster_ref(), table.database.clone());
         // The table is restored as it is, however many rows it has.
         let mut fields = json!({"rows": {"min": 0, "allowEmptyShards": true}});
         if let Some(retain) = args.retain {
@@ -67,12 +60,32 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
         }
         let (operation, restored) = history.restorable(args.to.as_deref()).map_err(Stop::Refused)?;
         note(&format!("Rolling {} back to {restored}.", table.name()));
-        // Shorter than a retired name, so it fits wherever that does.
-        let candidate = format!("{}{CANDIDATE_INFIX}back_{:012x}", table.target, rand::random::<u64>() >> 16);
+        let candidate = candidate(&table.target);
         let object =
             submission.create(json!({"candidate": candidate, "restore": {"operationId": operation}})).await?;
         submission.follow(&object).await
     })
+}
+
+impl Args {
+    pub(super) fn options(&self, cluster: crate::api::ClusterRef, database: String) -> Options {
+        Options {
+            cluster,
+            database,
+            namespace: self.which.namespace.clone(),
+            output: self.which.output,
+            invocation_id: self.invocation_id.clone(),
+            name: None,
+            deadline: self.deadline,
+            timeout: self.timeout,
+            access: self.which.access.clone(),
+        }
+    }
+}
+
+/// A fresh candidate name. It is shorter than a retired name, so it fits wherever that does.
+pub(super) fn candidate(target: &str) -> String {
+    format!("{target}{CANDIDATE_INFIX}back_{:012x}", rand::random::<u64>() >> 16)
 }
 
 fn retention(text: &str) -> Result<Duration, String> {

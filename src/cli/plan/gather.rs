@@ -53,7 +53,9 @@ pub(super) async fn gather(
             return (seen, Retention::default());
         }
     };
-    live(client, &mut object, &mut seen).await;
+    if !object.is_of_set() {
+        live(client, &mut object, &mut seen).await;
+    }
     let blocked = object.status.as_ref().filter(|status| status.outcome == Some(Outcome::Blocked));
     seen.stopped = blocked.and_then(|status| status.error.clone());
     if let Some((cluster, terms)) = cluster(client, &object, &mut seen).await {
@@ -288,9 +290,7 @@ fn orphan(intent: &Intent, shown: &Review) -> Option<Owner> {
 }
 
 async fn gone(client: &Client, owner: &Owner) -> Option<bool> {
-    let api: Api<ExtendedPublication> = Api::namespaced(client.clone(), &owner.namespace);
-    let found = api.get_opt(&owner.name).await.ok()?;
-    Some(found.and_then(|o| o.uid()).as_deref() != Some(owner.uid.as_str()))
+    Some(cluster_access::owner::find(client, owner).await.ok()?.is_none())
 }
 
 fn suspended(cluster: &ExtendedCluster) -> Option<Note> {
@@ -310,7 +310,7 @@ fn not_ready(cluster: &ExtendedCluster) -> Option<Note> {
     Some(plain(if is_true(conditions, ConditionType::Stalled) { Level::Wait } else { Level::Warn }, &message))
 }
 
-fn unread(what: &str, why: &str) -> Note {
+pub(super) fn unread(what: &str, why: &str) -> Note {
     Note {
         remedy: Some(CHECK_KUBECONFIG.to_owned()),
         ..plain(Level::Unknown, &format!("cannot read {what}: {why}"))
@@ -323,7 +323,7 @@ fn plain(level: Level, message: &str) -> Note {
 }
 
 /// Kubernetes' own words; they quote nothing but what was asked for.
-fn said(error: &kube::Error) -> String {
+pub(super) fn said(error: &kube::Error) -> String {
     match error {
         kube::Error::Api(status) => status.message.clone(),
         _ => causes(error),

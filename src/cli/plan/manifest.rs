@@ -60,7 +60,7 @@ pub fn parse_extended(text: &str) -> Result<ExtendedPublication, Vec<Finding>> {
 }
 
 /// The path of the first field that the schema lacks, at any depth.
-fn unknown_field(path: &str, value: &Value, schema: &Value) -> Option<String> {
+pub(super) fn unknown_field(path: &str, value: &Value, schema: &Value) -> Option<String> {
     match (value, schema["properties"].as_object()) {
         (Value::Object(fields), Some(known)) => fields.iter().find_map(|(name, field)| {
             let path = format!("{path}.{name}");
@@ -109,6 +109,6 @@ pub fn check(object: &ClusterPublication) -> Vec<Finding> {
     names.into_iter().chain(rows(object).err()).chain(invocation(object).err()).chain(deadline).collect()
 }
 
-fn invalid(message: String) -> Finding {
+pub(super) fn invalid(message: String) -> Finding {
     Rule::Api.blocks(ErrorCode::SpecInvalid, message)
 }

@@ -8,11 +8,13 @@ pub mod manifest;
 pub mod report;
 mod retention;
 pub mod screen;
+mod set;
 mod shards;
 
 use super::access::{Access, stated};
 use super::audit::{AuditView, Audited};
 use super::output::{Format, could_not_tell, tell};
+use crate::api::ExtendedPublication;
 use assemble::{assemble_sharded, unreadable};
 use clap::{Args as ClapArgs, ValueHint};
 use kube::Client;
@@ -24,7 +26,7 @@ use std::process::ExitCode;
 /// Arguments.
 #[derive(Debug, ClapArgs)]
 pub struct Args {
-    /// File with a ClusterPublication; `-` reads standard input.
+    /// File with a ClusterPublication or a PublicationSet; `-` reads standard input.
     #[arg(short, long, value_hint = ValueHint::FilePath)]
     filename: PathBuf,
     /// Namespace to use if the manifest has none. Defaults to the namespace of the kubeconfig context.
@@ -42,24 +44,29 @@ pub struct Args {
 
 /// Prints the report; the exit code says admissible (0), blocked (1), waiting (2), could not tell (3).
 pub(super) fn main(args: &Args) -> ExitCode {
-    let told = report(args).and_then(|report| {
-        tell(&report, args.output, |shown| {
-            shown.audit.within(&screen::sharded_table(&shown.report.report, &shown.report.shards), "Findings")
-        })?;
-        Ok(report.report.report.verdict.exit_code())
-    });
-    told.map_or_else(|error| could_not_tell(&error), ExitCode::from)
+    told(args).map_or_else(|error| could_not_tell(&error), ExitCode::from)
 }
 
-fn report(args: &Args) -> Result<Audited<ShardedReport>, Box<dyn std::error::Error>> {
+fn told(args: &Args) -> Result<u8, Box<dyn std::error::Error>> {
     let text = read(&args.filename).map_err(|e| format!("{}: {e}", shown(&args.filename)))?;
-    let mut audit = AuditView::default();
-    let mut object = match manifest::parse_extended(&text) {
+    let sets = set::documents(&text);
+    if !sets.is_empty() {
+        return set::main(args, &sets, &text);
+    }
+    let report = report(args, &text)?;
+    tell(&report, args.output, |shown| {
+        shown.audit.within(&screen::sharded_table(&shown.report.report, &shown.report.shards), "Findings")
+    })?;
+    Ok(report.report.report.verdict.exit_code())
+}
+
+fn report(args: &Args, text: &str) -> Result<Audited<ShardedReport>, Box<dyn std::error::Error>> {
+    let mut object = match manifest::parse_extended(text) {
         Ok(object) => object,
         Err(findings) => {
             return Ok(Audited {
                 report: assemble_sharded(unreadable(shown(&args.filename), &findings)),
-                audit,
+                audit: AuditView::default(),
             });
         }
     };
@@ -70,14 +77,24 @@ fn report(args: &Args) -> Result<Audited<ShardedReport>, Box<dyn std::error::Err
         object.metadata.namespace =
             given.or_else(|| config.as_ref().ok().map(|c| c.default_namespace.clone()));
         let client = config.and_then(|config| Ok(Client::try_from(config)?)).map_err(|why| why.to_string());
-        let checked = (!args.skip_checks).then_some(&mut audit);
-        let (seen, retention) =
-            gather::gather(client.as_ref().map_err(String::as_str), object, checked).await;
-        let keeping = retention::Keeping::of(&seen, &retention);
-        let mut report = assemble_sharded(seen);
-        keeping.restate(&mut report.report.statements);
-        Audited { report, audit }
+        // What a file says of it is of the object that it was exported from.
+        object.metadata.uid = None;
+        planned(client.as_ref().map_err(String::as_str), object, args.skip_checks).await
     }))
+}
+
+/// The plan of a publication, or of one table of a set.
+async fn planned(
+    client: Result<&Client, &str>,
+    object: ExtendedPublication,
+    skip_checks: bool,
+) -> Audited<ShardedReport> {
+    let mut audit = AuditView::default();
+    let (seen, retention) = gather::gather(client, object, (!skip_checks).then_some(&mut audit)).await;
+    let keeping = retention::Keeping::of(&seen, &retention);
+    let mut report = assemble_sharded(seen);
+    keeping.restate(&mut report.report.statements);
+    Audited { report, audit }
 }
 
 fn shown(path: &Path) -> String {

@@ -64,7 +64,7 @@ pub(super) fn sharded_table(report: &Report, shards: &Shards) -> String {
     out
 }
 
-fn closing(verdict: Verdict) -> String {
+pub(super) fn closing(verdict: Verdict) -> String {
     let text = match verdict {
         Verdict::Admissible => "Admissible: nothing blocks this publication.",
         Verdict::Done => "Done already: this publication has finished and would not run again.",

@@ -1,37 +1,56 @@
 //! Finds a receipt: through the publication's object, or by what is written on it when the object is gone.
 
 use super::Args;
-use crate::api::ClusterPublication;
+use crate::api::{ClusterPublication, table_of_set};
 use crate::cli::access::stated;
 use crate::cli::inspect::Failure;
+use crate::cli::named::{self, Named};
 use crate::receipts::{label, name, publication_annotation, receipt_in};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
 use publication_protocol::canonical::Digest;
-use publication_protocol::receipt::ExtendedDocument;
+use publication_protocol::receipt::{ExtendedDocument, SetReceipt};
 
-pub(super) async fn receipt(args: &Args) -> Result<ExtendedDocument, Failure> {
+pub(super) enum Receipt {
+    Publication(Box<ExtendedDocument>),
+    Set(SetReceipt),
+}
+
+pub(super) async fn receipt(args: &Args) -> Result<Receipt, Failure> {
     let config = args.access.config().await?;
     let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
     let client = Client::try_from(config)?;
     let beside = args.platform_namespace.as_deref();
+    let one = |document| Receipt::Publication(Box::new(document));
     if let Ok(operation) = Digest::try_from(args.name.clone()) {
-        return of_operation(&client, beside.unwrap_or(&namespace), operation).await;
+        return of_operation(&client, beside.unwrap_or(&namespace), operation).await.map(one);
     }
-    let objects: Api<ClusterPublication> = Api::namespaced(client.clone(), &namespace);
-    match objects.get_opt(&args.name).await? {
-        Some(object) => {
-            let shown = object.status.as_ref().and_then(|status| status.operation_id.clone());
-            let operation = shown.and_then(|id| Digest::try_from(id).ok());
-            let operation = operation.ok_or_else(|| {
-                format!("{namespace}/{} has no status.operationId yet, so it has no receipt", args.name)
-            })?;
-            let platform = object.spec.cluster_ref.namespace_or(&namespace);
-            of_operation(&client, beside.unwrap_or(platform), operation).await
+    match named::find(&client, &namespace, &args.name).await? {
+        Some(Named::Publication(object)) => of_object(&client, beside, &object).await.map(one),
+        Some(Named::Set(set)) => {
+            let mut tables = Vec::new();
+            for (table, object) in set.spec.tables.iter().zip(set.tables()) {
+                let found = of_object(&client, beside, &object).await;
+                tables.push(found.map_err(|error| format!("{}: {error}", table.name()))?);
+            }
+            Ok(Receipt::Set(SetReceipt::of(tables)))
         }
-        None => of_nobody(&client, beside.unwrap_or(&namespace), &format!("{namespace}/{}", args.name)).await,
+        None => of_nobody(&client, beside.unwrap_or(&namespace), (&namespace, &args.name)).await,
     }
+}
+
+async fn of_object(
+    client: &Client,
+    beside: Option<&str>,
+    object: &ClusterPublication,
+) -> Result<ExtendedDocument, Failure> {
+    let namespace = object.namespace().unwrap_or_default();
+    let shown = object.status.as_ref().and_then(|status| status.operation_id.clone());
+    let operation = shown.and_then(|id| Digest::try_from(id).ok()).ok_or_else(|| {
+        format!("{namespace}/{} has no status.operationId yet, so it has no receipt", object.name_any())
+    })?;
+    of_operation(client, beside.unwrap_or(object.spec.cluster_ref.namespace_or(&namespace)), operation).await
 }
 
 async fn of_operation(
@@ -54,21 +73,36 @@ async fn of_operation(
     Ok(receipt)
 }
 
-/// The newest receipt that bears the publication's name.
-async fn of_nobody(client: &Client, platform: &str, publication: &str) -> Result<ExtendedDocument, Failure> {
+/// The newest receipt that bears the publication's name. If that is of a set, the receipts of all its tables.
+async fn of_nobody(
+    client: &Client,
+    platform: &str,
+    (namespace, name): (&str, &str),
+) -> Result<Receipt, Failure> {
+    let set_name = named::set_name(name);
+    let publication = &format!("{namespace}/{}", set_name.unwrap_or(name));
+    let set_of =
+        |receipt: &ExtendedDocument| table_of_set(&receipt.account.owner.uid).map(|(set, _)| set.to_owned());
     let maps: Api<ConfigMap> = Api::namespaced(client.clone(), platform);
     let receipts = maps.list(&ListParams::default().labels(&format!("{}=receipt", label()))).await?;
     let annotation = publication_annotation();
-    let own = receipts
+    let own: Vec<_> = receipts
         .items
         .iter()
         .filter(|map| map.annotations().get(&annotation).is_some_and(|of| of == publication))
-        .filter_map(receipt_in);
-    own.max_by_key(|receipt| receipt.account.updated_ms).ok_or_else(|| {
+        .filter_map(receipt_in)
+        .filter(|receipt| set_name.is_none() || set_of(receipt).is_some())
+        .collect();
+    let newest = own.iter().max_by_key(|receipt| receipt.account.updated_ms).ok_or_else(|| {
         format!(
             "there is no ClusterPublication {publication}, and no receipt for it in namespace {platform}. Use -n for its namespace, \
              and --platform-namespace for the namespace of its PublicationCluster"
         )
-        .into()
+    })?;
+    Ok(match set_of(newest) {
+        None => Receipt::Publication(Box::new(newest.clone())),
+        set => {
+            Receipt::Set(SetReceipt::of(own.into_iter().filter(|receipt| set_of(receipt) == set).collect()))
+        }
     })
 }

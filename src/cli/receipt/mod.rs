@@ -4,13 +4,14 @@ mod find;
 mod live;
 pub mod report;
 pub mod screen;
+mod set;
 
 use super::access::Access;
 use super::audit::AuditView;
 use super::inspect::{Failure, runtime};
 use super::output::{Format, could_not_tell, tell};
 use clap::{Args as ClapArgs, ValueHint};
-use publication_protocol::receipt::{ExtendedDocument, verify_extended};
+use publication_protocol::receipt::{ExtendedDocument, SetReceipt, verify_extended};
 use report::{Report, Verdict};
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -19,12 +20,12 @@ use std::process::ExitCode;
 /// Arguments of `receipt`.
 #[derive(Debug, ClapArgs)]
 pub struct Args {
-    /// Name of the ClusterPublication, or an operation id (64 hex digits).
+    /// Name of the ClusterPublication or PublicationSet, or an operation id (64 hex digits). Write set/NAME if both kinds have this name.
     name: String,
-    /// Namespace of the ClusterPublication. Defaults to the namespace of the kubeconfig context.
+    /// Namespace of the object. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long)]
     namespace: Option<String>,
-    /// Namespace of the PublicationCluster, which holds the receipts. Use it when the ClusterPublication was deleted.
+    /// Namespace of the PublicationCluster, which holds the receipts. Use it when the object was deleted.
     #[arg(long)]
     platform_namespace: Option<String>,
     /// Output format. `json` prints the document that verify-receipt reads.
@@ -54,7 +55,10 @@ pub struct VerifyArgs {
 /// Prints the receipt.
 pub(super) fn main(args: &Args) -> ExitCode {
     let told = runtime().and_then(|runtime| {
-        let document = runtime.block_on(find::receipt(args))?;
+        let document = match runtime.block_on(find::receipt(args))? {
+            find::Receipt::Publication(document) => document,
+            find::Receipt::Set(receipt) => return tell(&receipt, args.output, set::document),
+        };
         tell(&document, args.output, |receipt| {
             AuditView::of_record(receipt.extension.checked.as_deref())
                 .within(&screen::document(receipt), "Statements")
@@ -65,7 +69,11 @@ pub(super) fn main(args: &Args) -> ExitCode {
 
 /// Says whether it holds; the exit code is the answer.
 pub(super) fn verify_main(args: &VerifyArgs) -> ExitCode {
-    let told = judged(args).and_then(|report| {
+    let told = read(&args.file).and_then(|text| {
+        if SetReceipt::is_set(&text) {
+            return set::verify(&text, args);
+        }
+        let report = judged(args, &text)?;
         tell(&report, args.output, screen::report)?;
         Ok(report.verdict)
     });
@@ -75,9 +83,8 @@ pub(super) fn verify_main(args: &VerifyArgs) -> ExitCode {
     }
 }
 
-fn judged(args: &VerifyArgs) -> Result<Report, Failure> {
-    let text = read(&args.file)?;
-    let document = match ExtendedDocument::parse(&text) {
+fn judged(args: &VerifyArgs, text: &str) -> Result<Report, Failure> {
+    let document = match ExtendedDocument::parse(text) {
         Ok(document) => document,
         Err(flaw) => return Ok(Report::unreadable(&flaw)),
     };

@@ -79,7 +79,7 @@ impl Report {
     }
 }
 
-fn told(document: &Document) -> Told {
+pub(super) fn told(document: &Document) -> Told {
     let account = &document.account;
     Told {
         target: format!("{}.{}", account.names.database, account.names.target),
@@ -90,7 +90,7 @@ fn told(document: &Document) -> Told {
     }
 }
 
-fn findings<'a>(flaws: impl IntoIterator<Item = &'a Flaw>) -> Vec<Finding> {
+pub(super) fn findings<'a>(flaws: impl IntoIterator<Item = &'a Flaw>) -> Vec<Finding> {
     let one = |flaw: &Flaw| Finding { name: flaw.name, message: flaw.message.clone() };
     flaws.into_iter().map(one).collect()
 }

@@ -3,24 +3,26 @@
 pub mod changes;
 pub mod live;
 pub mod screen;
+pub(super) mod set;
 pub mod view;
 pub(super) mod watch;
 
 use super::access::{Access, stated};
 use super::audit::{AuditView, Audited};
+use super::named::{self, Named};
 use super::output::{COULD_NOT_TELL, Format, could_not_tell, tell};
-use crate::api::{ClusterPublication, Outcome};
+use crate::api::Outcome;
 use clap::Args as ClapArgs;
-use kube::{Api, Client};
+use kube::{Api, Client, ResourceExt};
 use std::process::ExitCode;
-use view::View;
+use watch::{Followed, Shown};
 
 /// Arguments.
 #[derive(Debug, ClapArgs)]
 pub struct Args {
-    /// Name of the ClusterPublication.
+    /// Name of the ClusterPublication or PublicationSet. Write set/NAME if both have this name.
     name: String,
-    /// Namespace of the ClusterPublication. Defaults to the namespace of the kubeconfig context.
+    /// Namespace of the object. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long)]
     namespace: Option<String>,
     /// Output format.
@@ -51,20 +53,37 @@ pub(super) fn main(args: &Args) -> ExitCode {
 async fn show(args: &Args) -> Result<Option<Outcome>, Failure> {
     let config = args.access.config().await?;
     let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
-    let api: Api<ClusterPublication> = Api::namespaced(Client::try_from(config)?, &namespace);
+    let client = Client::try_from(config)?;
     let missing = || {
         Failure::from(format!(
-            "there is no ClusterPublication {namespace}/{}. Use -n to choose the namespace",
+            "there is no ClusterPublication {namespace}/{}, and no such PublicationSet. Use -n to choose the namespace",
             args.name
         ))
     };
-    let object = api.get_opt(&args.name).await?.ok_or_else(missing)?;
-    let view = View::of(&object);
-    if args.watch {
-        let following = watch::Following { name: &args.name, output: args.output, as_a_task: false };
-        return watch::follow(following, api, view, missing, std::future::pending()).await;
+    let at = (&client, namespace.as_str());
+    match named::find(&client, &namespace, &args.name).await?.ok_or_else(missing)? {
+        Named::Publication(object) if args.watch => watched(args, at, object.as_ref(), missing).await,
+        Named::Set(set) if args.watch => watched(args, at, set.as_ref(), missing).await,
+        Named::Publication(object) => {
+            let shown = Audited { report: object.shown(), audit: AuditView::of(object.status.as_ref()) };
+            tell(&shown, args.output, |shown| shown.audit.within(&shown.report.screen(), "Conditions"))?;
+            Ok(shown.report.outcome)
+        }
+        Named::Set(set) => {
+            let shown = set.shown();
+            tell(&shown, args.output, Shown::screen)?;
+            Ok(shown.whole().outcome)
+        }
     }
-    let shown = Audited { report: &view, audit: AuditView::of(object.status.as_ref()) };
-    tell(&shown, args.output, |shown| shown.audit.within(&screen::table(shown.report), "Conditions"))?;
-    Ok(view.outcome)
+}
+
+async fn watched<K: Followed>(
+    args: &Args,
+    (client, namespace): (&Client, &str),
+    object: &K,
+    missing: impl Fn() -> Failure,
+) -> Result<Option<Outcome>, Failure> {
+    let following = watch::Following { name: &object.name_any(), output: args.output, as_a_task: false };
+    let api = Api::<K>::namespaced(client.clone(), namespace);
+    watch::follow(following, api, object.shown(), missing, std::future::pending()).await
 }

@@ -125,7 +125,7 @@ pub(super) fn stuck(view: &View) -> Option<(&str, &str)> {
     Some((cause, &said.message))
 }
 
-fn condition_rows(view: &View) -> Vec<[String; 4]> {
+pub(super) fn condition_rows(view: &View) -> Vec<[String; 4]> {
     let heading = ["TYPE", "STATUS", "REASON", "MESSAGE"];
     let above = stuck(view).map(|(_, message)| message);
     let row = |c: &ConditionView| {

@@ -9,13 +9,60 @@ use crate::api::{ClusterPublication, Outcome};
 use crate::cli::colour::draws;
 use crate::cli::output::{Format, for_people, put, render, screen as lines};
 use futures::StreamExt;
-use kube::Api;
+use kube::core::NamespaceResourceScope;
 use kube::runtime::WatchStreamExt;
 use kube::runtime::watcher::{Error, watch_object};
+use kube::{Api, Resource};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use std::time::{Duration, Instant};
 
 /// Between two pictures of a terminal on which nothing changed but the time.
 const TICK: Duration = Duration::from_secs(1);
+
+/// A kind that can be followed to its outcome.
+pub(in crate::cli) trait Followed:
+    Resource<DynamicType = (), Scope = NamespaceResourceScope>
+    + Clone
+    + DeserializeOwned
+    + std::fmt::Debug
+    + Send
+    + 'static
+{
+    type Shown: Shown;
+
+    fn shown(&self) -> Self::Shown;
+}
+
+/// What is shown of such an object.
+pub(in crate::cli) trait Shown: Serialize + PartialEq {
+    /// The outcome, and what the lines of a watch tell.
+    fn whole(&self) -> &View;
+    fn title(&self) -> String;
+    fn screen(&self) -> String;
+}
+
+impl Followed for ClusterPublication {
+    type Shown = View;
+
+    fn shown(&self) -> View {
+        View::of(self)
+    }
+}
+
+impl Shown for View {
+    fn whole(&self) -> &View {
+        self
+    }
+
+    fn title(&self) -> String {
+        screen::title(self)
+    }
+
+    fn screen(&self) -> String {
+        screen::table(self)
+    }
+}
 
 /// What to follow, and for whom.
 #[derive(Clone, Copy)]
@@ -27,22 +74,22 @@ pub(in crate::cli) struct Following<'a> {
 }
 
 /// What it looked like so far.
-struct Watch<'a> {
+struct Watch<'a, S> {
     args: Following<'a>,
     /// Drawn over itself.
     live: bool,
     begun: Instant,
-    shown: Option<View>,
+    shown: Option<S>,
     happened: Vec<String>,
     /// Lines stand above the end's status.
     lined: bool,
 }
 
 /// Until it has Succeeded or Failed, `stop` is ready, or nobody reads any more.
-pub(in crate::cli) async fn follow(
+pub(in crate::cli) async fn follow<K: Followed>(
     args: Following<'_>,
-    api: Api<ClusterPublication>,
-    first: View,
+    api: Api<K>,
+    first: K::Shown,
     missing: impl Fn() -> Failure,
     stop: impl Future<Output = ()>,
 ) -> Result<Option<Outcome>, Failure> {
@@ -59,7 +106,7 @@ pub(in crate::cli) async fn follow(
             found = changes.next() => match found {
                 Some(Ok(found)) => {
                     silent = false;
-                    read = watch.next(View::of(&found.ok_or_else(&missing)?))?;
+                    read = watch.next(found.ok_or_else(&missing)?.shown())?;
                 }
                 // It asks for a new list by itself.
                 Some(Err(Error::WatchError(_))) => {}
@@ -76,7 +123,7 @@ pub(in crate::cli) async fn follow(
         }
     }
     watch.end()?;
-    Ok(watch.shown.and_then(|view| view.outcome))
+    Ok(watch.shown.and_then(|view| view.whole().outcome))
 }
 
 /// A refusal stays one; a server that is gone comes back.
@@ -89,14 +136,14 @@ fn passes(error: &Error) -> bool {
     !matches!(cause, kube::Error::Api(status) if matches!(status.code, 401 | 403 | 404))
 }
 
-impl Watch<'_> {
+impl<S: Shown> Watch<'_, S> {
     fn is_final(&self) -> bool {
         let ends = |view: &View| view.is_final() || (self.args.as_a_task && view.outcome.is_some());
-        self.shown.as_ref().is_some_and(ends)
+        self.shown.as_ref().map(S::whole).is_some_and(ends)
     }
 
     /// Says whether anybody reads.
-    fn next(&mut self, view: View) -> Result<bool, Failure> {
+    fn next(&mut self, view: S) -> Result<bool, Failure> {
         if self.shown.as_ref() == Some(&view) {
             return Ok(true);
         }
@@ -106,15 +153,15 @@ impl Watch<'_> {
             if self.args.as_a_task {
                 return Ok(true);
             }
-            let text = render(now, self.args.output, screen::table)?;
+            let text = render(now, self.args.output, S::screen)?;
             let apart = if self.args.output == Format::Yaml { "---\n" } else { "" };
             return Ok(put(&format!("{apart}{text}"))?);
         }
         // What ended before anybody watched has no history.
-        let new = if before.is_none() && now.is_final() {
+        let new = if before.is_none() && now.whole().is_final() {
             None
         } else {
-            change(self.begun.elapsed(), before.as_ref(), now)
+            change(self.begun.elapsed(), before.as_ref().map(S::whole), now.whole())
         };
         // The picture has the error itself.
         let told = new.map(|new| lines(&if self.live { new.row } else { new.row + &new.notes }));
@@ -123,14 +170,14 @@ impl Watch<'_> {
             return self.draw(false);
         }
         let first = told.is_some() && !self.lined;
-        let intro = if first { format!("{}{}", screen::title(now), heading()) } else { String::new() };
+        let intro = if first { format!("{}{}", now.title(), heading()) } else { String::new() };
         self.lined |= first;
         Ok(put(&for_people(&(lines(&intro) + &told.unwrap_or_default())))?)
     }
 
     fn draw(&self, silent: bool) -> Result<bool, Failure> {
         let Some(now) = &self.shown else { return Ok(true) };
-        let status = render(now, Format::Table, screen::table)?;
+        let status = render(now, Format::Table, S::screen)?;
         let after = seconds(Duration::from_secs(self.begun.elapsed().as_secs()));
         let last = if silent {
             format!("the API server is not responding; watching for {after}")
@@ -143,7 +190,7 @@ impl Watch<'_> {
     /// The whole status stays.
     fn end(&self) -> Result<(), Failure> {
         let Some(now) = &self.shown else { return Ok(()) };
-        let status = render(now, self.args.output, screen::table)?;
+        let status = render(now, self.args.output, S::screen)?;
         if self.args.output != Format::Table {
             if self.args.as_a_task {
                 put(&status)?;

@@ -6,16 +6,16 @@ pub(super) use options::{Options, cluster, duration};
 
 use super::access::stated;
 use super::output::{COULD_NOT_TELL, causes, screen};
-use super::status::view::View;
-use super::status::watch::{Following, follow};
+use super::status::watch::{Followed, Following, follow};
 use super::{Failure, called};
 use crate::api::{self, ClusterPublication, Outcome};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
-use kube::{Api, Client, Resource, ResourceExt};
+use kube::{Api, Client, ResourceExt};
 use publication_protocol::canonical::Canonical;
 use serde_json::{Value, json};
 use std::io::Write;
+use std::marker::PhantomData;
 use std::process::ExitCode;
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
@@ -78,7 +78,8 @@ pub(super) fn note(text: &str) {
 }
 
 /// One request for a publication. While it exists, SIGINT and SIGTERM end only the calls that wait for them.
-pub(super) struct Submission<'a> {
+pub(super) struct Submission<'a, K = ClusterPublication> {
+    kind: PhantomData<K>,
     options: &'a Options,
     client: Client,
     namespace: String,
@@ -96,15 +97,22 @@ impl<'a> Submission<'a> {
         fields: Value,
         more: &[&str],
     ) -> Result<Self, Stop> {
+        let mut spec = fields;
+        spec["database"] = json!(options.database);
+        spec["target"] = json!(target);
+        Self::of_spec(options, spec, more).await
+    }
+}
+
+impl<'a, K: Followed> Submission<'a, K> {
+    /// The same for any kind. `options` give the cluster, the invocation id and the deadline.
+    pub(super) async fn of_spec(options: &'a Options, mut spec: Value, more: &[&str]) -> Result<Self, Stop> {
         let mut config = options.access.config().await?;
         // A hidden resend could be refused after the first request was stored, and `create` would then report no object.
         config.default_retry = false;
         let namespace =
             stated(options.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
-        let mut spec = fields;
         spec["clusterRef"] = json!(options.cluster);
-        spec["database"] = json!(options.database);
-        spec["target"] = json!(target);
         if let Some(id) = &options.invocation_id {
             spec["invocationId"] = json!(id);
         }
@@ -116,7 +124,7 @@ impl<'a> Submission<'a> {
         let name = options.name.clone().unwrap_or_else(|| name_of(&spec));
         let client = Client::try_from(config).map_err(Failure::from)?;
         let interrupt = interrupt().map_err(Failure::from)?.shared();
-        Ok(Self { options, client, namespace, name, spec, digest, interrupt })
+        Ok(Self { kind: PhantomData, options, client, namespace, name, spec, digest, interrupt })
     }
 
     pub(super) fn client(&self) -> &Client {
@@ -140,10 +148,10 @@ impl<'a> Submission<'a> {
     }
 
     /// The object that an earlier run of the same command created.
-    pub(super) async fn earlier(&self) -> Result<Option<ClusterPublication>, Stop> {
+    pub(super) async fn earlier(&self) -> Result<Option<K>, Stop> {
         let found = self.unless_interrupted(self.existing()).await?;
         if found.is_some() {
-            note(&format!("Resuming ClusterPublication {}.", self.shown()));
+            note(&format!("Resuming {}.", self.shown()));
         }
         Ok(found)
     }
@@ -158,7 +166,7 @@ impl<'a> Submission<'a> {
 
     /// Creates the object with these further spec fields, or returns the one that another run has just created.
     /// After [`Stop::Refused`] no object has these fields. After [`Stop::Unknown`] one may.
-    pub(super) async fn create(&self, fields: Value) -> Result<ClusterPublication, Stop> {
+    pub(super) async fn create(&self, fields: Value) -> Result<K, Stop> {
         let mut doubt = None;
         for attempt in 0..CREATE_ATTEMPTS {
             tokio::time::sleep(Duration::from_secs(attempt.into())).await;
@@ -170,14 +178,11 @@ impl<'a> Submission<'a> {
             }
         }
         let why = doubt.unwrap_or_default();
-        Err(Stop::Unknown(format!(
-            "cannot tell whether ClusterPublication {} was created: {why}",
-            self.shown()
-        )))
+        Err(Stop::Unknown(format!("cannot tell whether {} was created: {why}", self.shown())))
     }
 
     /// Shows the object until it has an outcome, and gives the exit code.
-    pub(super) async fn follow(&self, object: &ClusterPublication) -> Result<u8, Stop> {
+    pub(super) async fn follow(&self, object: &K) -> Result<u8, Stop> {
         let timeout = async {
             match self.options.timeout {
                 Some(timeout) => tokio::time::sleep(timeout).await,
@@ -191,8 +196,8 @@ impl<'a> Submission<'a> {
             }
         };
         let following = Following { name: &self.name, output: self.options.output, as_a_task: true };
-        let missing = || Failure::from(format!("ClusterPublication {} was deleted", self.shown()));
-        let outcome = follow(following, self.api(), View::of(object), missing, stop).await?;
+        let missing = || Failure::from(format!("{} was deleted", self.shown()));
+        let outcome = follow(following, self.api(), object.shown(), missing, stop).await?;
         let watch = format!("publication-operator status {} -n {} --watch", self.name, self.namespace);
         Ok(match outcome {
             Some(Outcome::Succeeded) => 0,
@@ -210,7 +215,7 @@ impl<'a> Submission<'a> {
         })
     }
 
-    async fn create_once(&self, fields: Value) -> Result<ClusterPublication, Stop> {
+    async fn create_once(&self, fields: Value) -> Result<K, Stop> {
         match self.client.request(self.post(fields, "")?).await {
             Ok(object) => Ok(object),
             Err(error) if is_taken(&error) => self.existing().await?.ok_or_else(|| error.into()),
@@ -218,11 +223,11 @@ impl<'a> Submission<'a> {
         }
     }
 
-    async fn existing(&self) -> Result<Option<ClusterPublication>, Stop> {
+    async fn existing(&self) -> Result<Option<K>, Stop> {
         match self.api().get_opt(&self.name).await? {
             Some(object) if object.annotations().get(REQUEST_ANNOTATION) != Some(&self.digest) => {
                 Err(Stop::Refused(format!(
-                    "ClusterPublication {} exists, and was created with another query or other options. \
+                    "{} exists, and was created with another query or other options. \
                      Repeat the earlier command, use a new --invocation-id or --name, or delete that object",
                     self.shown()
                 )))
@@ -239,23 +244,23 @@ impl<'a> Submission<'a> {
         }
         let object = json!({
             "apiVersion": format!("{}/{}", api::GROUP, api::VERSION),
-            "kind": "ClusterPublication",
+            "kind": K::kind(&()),
             "metadata": {"name": self.name, "annotations": {REQUEST_ANNOTATION: self.digest}},
             "spec": spec,
         });
-        let path = ClusterPublication::url_path(&(), Some(&self.namespace));
+        let path = K::url_path(&(), Some(&self.namespace));
         http::Request::post(format!("{path}?fieldValidation=Strict{parameters}"))
             .header(http::header::CONTENT_TYPE, "application/json")
             .body(object.to_string().into_bytes())
             .map_err(|_| Stop::Refused(format!("{:?} is not the name of a namespace", self.namespace)))
     }
 
-    fn api(&self) -> Api<ClusterPublication> {
+    fn api(&self) -> Api<K> {
         Api::namespaced(self.client.clone(), &self.namespace)
     }
 
     fn shown(&self) -> String {
-        format!("{}/{}", self.namespace, self.name)
+        format!("{} {}/{}", K::kind(&()), self.namespace, self.name)
     }
 }
 

@@ -4,7 +4,7 @@
 pub(crate) mod reconcile;
 
 use super::shared::Shared;
-use crate::api::{ExtendedPublication, PublicationApproval};
+use crate::api::{ExtendedPublication, PublicationApproval, PublicationKind, PublicationRef};
 use crate::cluster_access::checks::approval_of;
 use kube::runtime::reflector::ObjectRef;
 use publication_protocol::record::Approval;
@@ -12,8 +12,16 @@ use std::sync::Arc;
 
 /// The publication that an approval names, from the cache.
 fn publication_of(approval: &PublicationApproval, shared: &Shared) -> Option<Arc<ExtendedPublication>> {
-    let reference = ObjectRef::new(&approval.spec.publication_ref.name);
-    shared.caches.publications.get(&reference.within(approval.metadata.namespace.as_deref()?))
+    let (namespace, PublicationRef { kind, name }) =
+        (approval.metadata.namespace.as_deref()?, &approval.spec.publication_ref);
+    match kind.unwrap_or_default() {
+        PublicationKind::ClusterPublication => {
+            shared.caches.publications.get(&ObjectRef::new(name).within(namespace))
+        }
+        PublicationKind::PublicationSet => {
+            Some(Arc::new(shared.caches.sets.get(namespace, name)?.as_whole()))
+        }
+    }
 }
 
 /// The approvals that name a publication, stale ones included.

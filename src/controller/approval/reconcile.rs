@@ -22,7 +22,11 @@ pub(crate) async fn reconcile(
     let publication = publication_of(&approval, &shared);
     let is_behind = caches.written.is_ahead_of(approval.as_ref())
         || publication.as_ref().is_some_and(|object| caches.written.is_ahead_of(object.as_ref()));
-    if !caches.ready.is_ready() || is_behind {
+    let set = caches.sets.get(&approval.namespace().unwrap_or_default(), &approval.spec.publication_ref.name);
+    if !caches.ready.is_ready()
+        || is_behind
+        || set.is_some_and(|set| caches.written.is_ahead_of(set.as_ref()))
+    {
         return Ok(caches.retry());
     }
     let shown = publication.map(|object| object.status.clone().unwrap_or_default());
@@ -52,7 +56,8 @@ fn project(
     match publication.map(|status| (status, &status.approval_digest)) {
         None if is_true(&old, KIND) => c.keep(KIND),
         None => {
-            let message = format!("publicationRef: there is no ClusterPublication {name} in this namespace");
+            let kind = approval.spec.publication_ref.kind.unwrap_or_default();
+            let message = format!("publicationRef: there is no {kind} {name} in this namespace");
             c.set(KIND, false, ErrorCode::ReferenceNotFound, &message);
         }
         Some((_, Some(digest))) if *digest == approval.spec.approval_digest => {

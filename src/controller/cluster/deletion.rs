@@ -52,7 +52,7 @@ fn release_claims(cluster: &Resolved<'_>, ctx: &Context) -> bool {
     for publication in cluster.publications.iter().filter(|p| p.holds_slot()) {
         shared.claims.give_back(&publication.uid().unwrap_or_default());
     }
-    shared.claims.keep(|| shared.caches.publications.state().iter().filter_map(|p| p.uid()).collect());
+    shared.claims.keep(|| shared.caches.tables().iter().filter_map(|p| p.uid()).collect());
     shared.claims.let_go(&cluster.uid)
 }
 

@@ -44,6 +44,8 @@ impl InUse {
             })
             .collect();
         users.sort();
+        // The tables of a set have one name.
+        users.dedup();
         Self { users, deleted: cluster.metadata.deletion_timestamp.is_some() }
     }
 

@@ -4,18 +4,20 @@ use super::Context;
 use super::observe::Replicas;
 use super::resolve::Resolved;
 use super::status::{Examined, Observed, project};
-use crate::api::ExtendedPublication;
+use crate::api::{Decode, ExtendedPublication, ExtendedSet};
 use crate::clickhouse::catalog::probe::{ServerProbe, probe};
 use crate::clickhouse::{Authority, BootstrapOutcome, Connection, DistributedDdl, MemberCatalog};
 use crate::cluster_access;
 use crate::cluster_access::examination::{control_is_replicated, facade_facts};
 use crate::controller::publication::reconcile::end_lost;
+use crate::controller::set_cache::is_forbidden;
 use crate::environment::{System, now};
 use crate::kubernetes::listed::Listed;
 use crate::kubernetes::writes::apply_status_over;
 use crate::telemetry::metered::{Cas, Dispatched, Metered};
-use kube::ResourceExt;
 use kube::api::ListParams;
+use kube::core::NamespaceResourceScope;
+use kube::{Resource, ResourceExt};
 use publication_protocol::database::LogEntries;
 use publication_protocol::driver::bootstrap::{
     ClusterPort, CreateOutcome, Progress, Publication, TableSearch, TablesFound, pass,
@@ -173,14 +175,31 @@ impl ClusterPort for Port<'_> {
 impl Port<'_> {
     /// The cluster's publications, from the API server. `None` if a request fails or an object does not decode.
     async fn list(&self) -> Option<Vec<ExtendedPublication>> {
+        let mut found = self.list_as(|object: ExtendedPublication| vec![object]).await.ok()??;
+        match self.list_as(|set: ExtendedSet| set.tables()).await {
+            // An operator that may not list sets has not run any.
+            Err(error) if is_forbidden(&error) && self.ctx.shared.caches.sets.store.is_empty() => {}
+            tables => found.extend(tables.ok()??),
+        }
+        Some(found)
+    }
+
+    async fn list_as<K>(
+        &self,
+        publications: impl Fn(K) -> Vec<ExtendedPublication>,
+    ) -> kube::Result<Option<Vec<ExtendedPublication>>>
+    where
+        K: Decode + Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + std::fmt::Debug,
+    {
         let shared = &self.ctx.shared;
         let mut found = Vec::new();
-        for api in shared.scope.apis::<Listed<ExtendedPublication>>(&shared.client) {
+        for api in shared.scope.apis::<Listed<K>>(&shared.client) {
             let mut params = ListParams::default().limit(PAGE_SIZE);
             loop {
-                let page = api.list(&params).await.ok()?;
+                let page = api.list(&params).await?;
                 for listed in page.items {
-                    found.extend(Some(listed.object?).filter(|object| object.is_of(self.cluster.object)));
+                    let Some(object) = listed.object else { return Ok(None) };
+                    found.extend(publications(object).into_iter().filter(|p| p.is_of(self.cluster.object)));
                 }
                 match page.metadata.continue_.filter(|token| !token.is_empty()) {
                     Some(token) => params = params.continue_token(&token),
@@ -188,7 +207,7 @@ impl Port<'_> {
                 }
             }
         }
-        Some(found)
+        Ok(Some(found))
     }
 }
 

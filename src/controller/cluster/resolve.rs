@@ -40,9 +40,10 @@ impl<'a> Resolved<'a> {
         if !caches.ready.is_ready() || caches.written.is_ahead_of(object) {
             return None;
         }
-        let mut publications = caches.publications.state();
+        let mut publications = caches.tables();
         publications.retain(|publication| publication.is_of(object));
         let mut undecodable = caches.undecodable.witnesses();
+        undecodable.extend(caches.sets.undecodable.witnesses());
         undecodable.retain(|witness| witness.cluster == ObjectRef::from_obj(object));
         let roots = publications.iter().filter_map(|publication| publication.witnessed_root());
         let status = object.status.as_ref();

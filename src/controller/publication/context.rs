@@ -11,6 +11,7 @@ use crate::controller::shared::Shared;
 use kube::runtime::events::{Recorder, Reporter};
 use kube::runtime::reflector::ObjectRef;
 use publication_protocol::driver::Tracker;
+use publication_protocol::driver::set::SetTracker;
 use std::sync::Arc;
 
 /// What one reconcile of a publication leaves to the next.
@@ -26,6 +27,8 @@ pub(crate) struct Context {
     pub(crate) shared: Arc<Shared>,
     pub(super) recorder: Recorder,
     pub(super) remembered: PerObject<Remembered>,
+    /// What one reconcile of a set leaves to the next, by the UID of its first table.
+    pub(super) set_trackers: PerObject<SetTracker>,
     /// G-4: a verdict took effect, and no reconcile has begun since.
     pub(super) new_verdict: PerObject<bool>,
     pub(super) pending_releases: Arc<PendingReleases>,
@@ -41,6 +44,7 @@ impl Context {
         Self {
             recorder: Recorder::new(shared.client.clone(), Reporter::from("publication-operator")),
             remembered: PerObject::default(),
+            set_trackers: PerObject::default(),
             new_verdict: PerObject::default(),
             pending_releases: Arc::new(PendingReleases::new(shared.wake.clone())),
             just_ended: JustEnded::default(),
@@ -53,9 +57,12 @@ impl Context {
 
     /// G-4: a verdict that concerns this object took effect.
     pub(crate) fn verdict_took_effect(&self, object: &ObjectRef<ExtendedPublication>) {
-        if let Some(uid) = &object.extra.uid {
-            self.new_verdict.set(uid, true);
-        }
+        object.extra.uid.iter().for_each(|uid| self.verdict_concerns(uid));
+    }
+
+    /// The same by UID.
+    pub(crate) fn verdict_concerns(&self, uid: &str) {
+        self.new_verdict.set(uid, true);
     }
 
     pub(super) fn status_is_unwritable(&self, object: &ExtendedPublication) -> bool {

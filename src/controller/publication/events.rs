@@ -6,7 +6,6 @@ use crate::api::phase_name;
 use crate::api::{ClusterPublication, ClusterPublicationStatus, Outcome};
 use crate::kubernetes::conditions::cut;
 use crate::kubernetes::findings::{is_said, told};
-use kube::Resource;
 use kube::runtime::events::{Event, EventType};
 use publication_protocol::driver::{End, Report};
 use publication_protocol::phase::Phase;
@@ -22,7 +21,7 @@ pub(crate) async fn publish(
     report: &Report,
     tell_news: bool,
 ) {
-    let reference = object.object_ref(&());
+    let reference = object.stored_ref();
     for event in of_pass(old, report, tell_news) {
         if let Err(error) = ctx.recorder.publish(&event, &reference).await {
             tracing::debug!(error = %error, "the operator could not create an event");

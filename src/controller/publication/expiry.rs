@@ -2,7 +2,7 @@
 //! deletes it: its manifest in Git would make it anew, as the newest of its target, and its candidate is still there.
 
 use super::Context;
-use crate::api::{ClusterPublication, Outcome, PublicationCluster};
+use crate::api::{ClusterPublication, Outcome, PublicationCluster, PublicationSet};
 use kube::api::{DeleteParams, Preconditions};
 use kube::runtime::controller::Action;
 use kube::{Api, ResourceExt};
@@ -63,14 +63,20 @@ pub(crate) async fn settle(object: &ClusterPublication, ctx: &Context) -> kube::
 
 async fn remove(object: &ClusterPublication, ctx: &Context, namespace: &str) -> kube::Result<Action> {
     // The UID makes it fail on a successor of the same name.
-    let preconditions = Some(Preconditions { uid: object.uid(), resource_version: None });
+    let preconditions = Some(Preconditions { uid: object.stored_ref().uid, resource_version: None });
     let params = DeleteParams { preconditions, ..DeleteParams::default() };
-    let api: Api<ClusterPublication> = Api::namespaced(ctx.shared.client.clone(), namespace);
-    match api.delete(&object.name_any(), &params).await {
+    let (client, name) = (ctx.shared.client.clone(), object.name_any());
+    let deleted = match object.is_of_set() {
+        true => Api::<PublicationSet>::namespaced(client, namespace).delete(&name, &params).await.map(drop),
+        false => {
+            Api::<ClusterPublication>::namespaced(client, namespace).delete(&name, &params).await.map(drop)
+        }
+    };
+    match deleted {
         // Gone already, or another object by now.
         Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(Action::await_change()),
         Err(error) => Err(error),
-        Ok(_) => Ok(Action::await_change()),
+        Ok(()) => Ok(Action::await_change()),
     }
 }
 

@@ -1,4 +1,5 @@
-//! The controller of `ClusterPublication`. Start reading at `reconcile`.
+//! The controller of `ClusterPublication`. Start reading at `reconcile`. `set` takes the tables of a `PublicationSet` through
+//! the same steps.
 
 mod check_runs;
 mod context;
@@ -15,6 +16,7 @@ mod reprobe;
 mod resolve;
 mod retention;
 mod scheduling;
+pub(crate) mod set;
 pub(crate) mod status;
 
 pub(crate) use context::Context;

@@ -7,7 +7,7 @@ use crate::controller::claims::Claims;
 use crate::kubernetes::scope::Scope;
 use crate::kubernetes::writes::{Version, apply_status_over};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use kube::{Api, Client, ResourceExt};
+use kube::{Client, ResourceExt};
 use publication_protocol::identity::RootId;
 use publication_protocol::ports::Owners;
 use publication_protocol::record::Owner;
@@ -47,20 +47,23 @@ impl Owners for ObjectOwners {
     }
 
     async fn owner_gone(&self, owner: &Owner) -> Option<bool> {
-        // Where nobody looks nothing is known to be gone.
-        if !self.scope.holds(&owner.namespace) {
-            return None;
-        }
-        let api: Api<ExtendedPublication> = Api::namespaced(self.client.clone(), &owner.namespace);
-        match api.get_opt(&owner.name).await {
-            Ok(found) => {
-                let found = found.filter(|object| object.uid().as_deref() == Some(owner.uid.as_str()));
-                found.iter().for_each(|object| self.pending_releases.found(object));
-                Some(found.is_none())
-            }
-            Err(_) => None,
-        }
+        is_gone(owner, (&self.client, &self.scope), &self.pending_releases).await
     }
+}
+
+/// C-11; none = not known. An owner that has ended is asked to release its slot.
+pub(super) async fn is_gone(
+    owner: &Owner,
+    (client, scope): (&Client, &Scope),
+    pending_releases: &PendingReleases,
+) -> Option<bool> {
+    // Where nobody looks nothing is known to be gone.
+    if !scope.holds(&owner.namespace) {
+        return None;
+    }
+    let found = crate::cluster_access::owner::find(client, owner).await.ok()?;
+    found.iter().for_each(|object| pending_releases.found(object));
+    Some(found.is_none())
 }
 
 #[cfg(test)]

@@ -51,6 +51,18 @@ async fn attempt(
     }
     let connection = Arc::new(connect(&ctx.shared.client, &operation.cluster).await?.reusing_connections());
     let conclusion = drive(input, ctx, operation, Arc::clone(&connection), remembered).await;
+    start_checks(input, ctx, operation, connection, &conclusion);
+    Ok(conclusion)
+}
+
+/// starts the queries that the pass asked for.
+pub(super) fn start_checks(
+    input: &Input,
+    ctx: &Context,
+    operation: &Operation,
+    connection: Arc<Connection>,
+    conclusion: &Conclusion,
+) {
     if let Some(audit) = conclusion.audit.as_ref().filter(|audit| !audit.is_passed()) {
         let runner = Runner {
             client: ctx.shared.client.clone(),
@@ -61,7 +73,15 @@ async fn attempt(
         };
         ctx.check_runs.start((&input.object, input.state.requested_at.clone()), audit, runner, &ctx.shared);
     }
-    Ok(conclusion)
+}
+
+pub(super) fn request<'a>(input: &'a Input, operation: &Operation) -> Request<'a> {
+    Request {
+        terms: operation.terms.clone(),
+        object: &input.state,
+        intent: operation.intent.clone(),
+        inputs_digest: input.digest(&operation.cluster),
+    }
 }
 
 async fn drive(
@@ -82,12 +102,7 @@ async fn drive(
         owners: &owners(input, ctx, operation),
         environment: &System,
     };
-    let request = Request {
-        terms: operation.terms.clone(),
-        object: &input.state,
-        intent: operation.intent.clone(),
-        inputs_digest: input.digest(&operation.cluster),
-    };
+    let request = request(input, operation);
     let conclusion =
         reconcile(request, &mut remembered.tracker, &ports, || hold(input, ctx), log::phase).await;
 
@@ -100,7 +115,7 @@ async fn drive(
 }
 
 /// Why nothing new may be dispatched now. The platform may suspend the cluster while the pass runs.
-fn hold(input: &Input, ctx: &Context) -> Option<Held> {
+pub(super) fn hold(input: &Input, ctx: &Context) -> Option<Held> {
     if ctx.shared.stop.is_set() {
         return Some(Held::Stopping);
     }

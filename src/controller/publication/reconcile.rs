@@ -51,27 +51,31 @@ async fn by_stage(object: Arc<ExtendedPublication>, ctx: &Context) -> kube::Resu
             set_finalizer(&ctx.shared.client, input.object.as_ref(), Finalizer::Add, &input.version).await?;
             Ok(Action::await_change())
         }
-        Stage::Active => {
-            match ctx.limiter.try_acquire(input.cluster.clone(), ObjectRef::from_obj(input.object.as_ref())) {
-                Some(permit) => {
-                    let action = advance(&input, ctx).await;
-                    if let Some(next) = ctx.limiter.release(&input.cluster, permit) {
-                        ctx.shared.wake.publication_named(next);
-                    }
-                    action
-                }
-                None => {
-                    ctx.put_off_ms.set(&input.uid, now().wall_ms);
-                    Ok(Action::requeue(LIMIT_RETRY))
-                }
-            }
-        }
+        Stage::Active => within_limit(&input, ctx, advance(&input, ctx)).await,
         Stage::Finished | Stage::Leaving => {
             ctx.just_ended.forget(&input.object);
             let_go(&input, ctx).await?;
             expiry::settle(&input.object, ctx).await
         }
     }
+}
+
+/// Does the work if the cluster has a free place, and else puts it off.
+pub(super) async fn within_limit(
+    input: &Input,
+    ctx: &Context,
+    work: impl Future<Output = kube::Result<Action>>,
+) -> kube::Result<Action> {
+    let object = ObjectRef::from_obj(input.object.as_ref());
+    let Some(permit) = ctx.limiter.try_acquire(input.cluster.clone(), object) else {
+        ctx.put_off_ms.set(&input.uid, now().wall_ms);
+        return Ok(Action::requeue(LIMIT_RETRY));
+    };
+    let action = work.await;
+    if let Some(next) = ctx.limiter.release(&input.cluster, permit) {
+        ctx.shared.wake.publication_named(next);
+    }
+    action
 }
 
 async fn advance(input: &Input, ctx: &Context) -> kube::Result<Action> {
@@ -105,6 +109,9 @@ pub(crate) async fn end_lost(
     ctx: &Context,
     finding: Finding,
 ) -> kube::Result<()> {
+    if object.is_of_set() {
+        return super::set::end_lost(object, ctx, finding).await;
+    }
     let input = Input::new(Arc::clone(object), &ctx.shared.caches.written, now().wall_ms);
     let conclusion = Conclusion::of(&input.state, Report::of_nothing(End::Failed, vec![finding]));
     report::write(&input, ctx, None, &conclusion).await?;
@@ -116,7 +123,7 @@ pub(crate) async fn end_lost(
 
 /// Whether the platform listed the operation on the PublicationCluster. The record stays, and a verdict can still end it.
 /// Under a new root the operation has another id than the status shows, so either id counts.
-fn is_given_up(input: &Input, ctx: &Context, resolved: &Resolved) -> bool {
+pub(super) fn is_given_up(input: &Input, ctx: &Context, resolved: &Resolved) -> bool {
     let ids =
         [resolved.intent().map(|intent| intent.operation.to_string()), input.status.operation_id.clone()];
     let cluster = ctx.shared.caches.clusters.get(&input.cluster);
@@ -144,7 +151,7 @@ async fn let_go(input: &Input, ctx: &Context) -> kube::Result<Action> {
 }
 
 /// A blocked object is reconciled rarely, but not later than its deadline.
-fn next_look(requeue: Requeue, deadline_in_ms: Option<u64>) -> Action {
+pub(super) fn next_look(requeue: Requeue, deadline_in_ms: Option<u64>) -> Action {
     match requeue {
         Requeue::Now => Action::requeue(Duration::from_millis(50)),
         Requeue::AfterMs(ms) => {

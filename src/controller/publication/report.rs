@@ -16,26 +16,28 @@ pub(super) async fn report(
     resolved: &Resolved,
     conclusion: &Conclusion,
 ) -> kube::Result<()> {
-    let end = conclusion.report.end;
-    let still_pending = conclusion.release_pending && input.release_pending;
-    // Waiting for the cluster's next examination says nothing about what blocked the object.
-    let still_blocked =
-        resolved.cluster_unexamined && end == End::Waiting && input.status.outcome == Some(Outcome::Blocked);
-    if end == End::Gone || still_pending || still_blocked {
+    if is_no_news(input, resolved, conclusion) {
         return Ok(());
     }
     write(input, ctx, resolved.intent(), conclusion).await
 }
 
-/// Writes the status if it says something new.
-pub(super) async fn write(
+pub(super) fn is_no_news(input: &Input, resolved: &Resolved, conclusion: &Conclusion) -> bool {
+    let end = conclusion.report.end;
+    let still_pending = conclusion.release_pending && input.release_pending;
+    // Waiting for the cluster's next examination says nothing about what blocked the object.
+    let still_blocked =
+        resolved.cluster_unexamined && end == End::Waiting && input.status.outcome == Some(Outcome::Blocked);
+    end == End::Gone || still_pending || still_blocked
+}
+
+pub(super) fn facts<'a>(
     input: &Input,
-    ctx: &Context,
     intent: Option<&Intent>,
-    conclusion: &Conclusion,
-) -> kube::Result<()> {
-    let (object, old, report) = (input.object.as_ref(), &input.status, &conclusion.report);
-    let facts = status::Facts {
+    conclusion: &'a Conclusion,
+) -> status::Facts<'a> {
+    let (object, report) = (&input.object, &conclusion.report);
+    status::Facts {
         generation: object.metadata.generation,
         deleted: input.state.deleted,
         release_pending: conclusion.release_pending,
@@ -47,8 +49,18 @@ pub(super) async fn write(
         extension: &conclusion.extension,
         audit: conclusion.audit.as_deref(),
         report,
-    };
-    let new = status::project(old, &facts, &kube_now());
+    }
+}
+
+/// Writes the status if it says something new.
+pub(super) async fn write(
+    input: &Input,
+    ctx: &Context,
+    intent: Option<&Intent>,
+    conclusion: &Conclusion,
+) -> kube::Result<()> {
+    let (object, old, report) = (input.object.as_ref(), &input.status, &conclusion.report);
+    let new = status::project(old, &facts(input, intent, conclusion), &kube_now());
     let mut written = Ok(());
     if new != *old {
         // The receipt comes first, so that an object that shows an outcome has one.

@@ -88,7 +88,10 @@ fn operation(
     mut terms: Terms,
 ) -> Result<Operation, Finding> {
     let object = &input.object;
-    not_going(object, &cluster)?;
+    // A table of a set has started when any has.
+    if !input.state.holds_slot {
+        not_going(object, &cluster)?;
+    }
     let root = cluster_access::root(&cluster)?;
     let intent = cluster_access::intent(&ctx.shared.kube_uid, object, &cluster, root, input.begun_ms)?;
     log::identify(object, &intent.operation.to_string());

@@ -3,7 +3,7 @@
 //! A process lists the records once. After that it reads a record only when that is due, or when a publication has changed it.
 
 use super::manages;
-use crate::api::{ClusterPublication, ExtendedCluster, REQUESTED_AT_ANNOTATION};
+use crate::api::{ExtendedCluster, REQUESTED_AT_ANNOTATION};
 use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog, records};
 use crate::cluster_access::credentials::{connect, deadlines};
 use crate::controller::agenda::{Look, Says, Target};
@@ -13,7 +13,7 @@ use crate::kubernetes::findings::joined;
 use crate::kubernetes::room::Room;
 use crate::telemetry::metered::{Cas, Metered};
 use futures::StreamExt;
-use kube::{Api, ResourceExt};
+use kube::ResourceExt;
 use publication_protocol::adjudicate::SlotName;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::upkeep::{self, Outcome, Remembered, Request, Upkeep};
@@ -199,7 +199,7 @@ async fn pass(
         shared.halt();
     }
     if outcome.writes > 0 && outcome.report.end == End::Succeeded {
-        let publications = shared.caches.publications.state();
+        let publications = shared.caches.tables();
         let waiting = publications.iter().filter(|p| p.is_of(cluster) && !p.is_finished());
         waiting
             .filter(|p| (&p.spec.database, &p.spec.target) == (&target.0, &target.1))
@@ -216,7 +216,7 @@ fn request(
     retry: bool,
 ) -> Request {
     let (database, target) = target.clone();
-    let publications = shared.caches.publications.state();
+    let publications = shared.caches.tables();
     let wanted = (publications.iter())
         .filter(|p| p.additions().restore.is_some() && p.is_of(cluster) && !p.is_finished())
         .filter(|p| p.spec.database == database && p.spec.target == target)
@@ -270,8 +270,6 @@ impl Owners for OtherOwners<'_> {
         if !self.0.scope.holds(&owner.namespace) {
             return None;
         }
-        let api: Api<ClusterPublication> = Api::namespaced(self.0.client.clone(), &owner.namespace);
-        let found = api.get_opt(&owner.name).await.ok()?;
-        Some(found.and_then(|object| object.uid()).as_ref() != Some(&owner.uid))
+        Some(crate::cluster_access::owner::find(&self.0.client, owner).await.ok()?.is_none())
     }
 }

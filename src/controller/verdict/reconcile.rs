@@ -190,7 +190,7 @@ fn last_write(outcome: &Outcome) -> Cas {
 /// Whoever the verdict concerns looks at the record again now: its own operation, and those that wait for the slot, are
 /// fenced out of a name, or see another inventory.
 fn wake(object: &PublicationVerdict, ctx: &Context) {
-    for publication in ctx.shared.caches.publications.state().iter().filter(|p| concerns(object, p)) {
+    for publication in ctx.shared.caches.tables().iter().filter(|p| concerns(object, p)) {
         ctx.shared.wake.after_verdict(publication);
     }
 }

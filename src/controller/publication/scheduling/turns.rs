@@ -42,6 +42,12 @@ pub(crate) fn behind(ctx: &Context, object: &ExtendedPublication) -> Option<Stri
     let put_off_ms = |object: &ExtendedPublication| ctx.put_off_ms.get(&object.uid().unwrap_or_default());
     let line = Line { is_new: &is_new, put_off_ms: &put_off_ms, returns };
     let mut others = ctx.shared.caches.publications.state();
+    // A set that cannot go as a whole holds up no table.
+    let sets = ctx.shared.caches.sets.all();
+    let in_line = sets.iter().filter(|viewed| {
+        line.has(&viewed.whole) && viewed.whole.status.as_ref().is_none_or(|status| status.error.is_none())
+    });
+    others.extend(in_line.flat_map(|viewed| viewed.tables.iter().cloned()));
     others.retain(|other| !ctx.status_is_unwritable(other));
     first_before(object, &others, &ctx.just_ended, &line)
 }
@@ -102,7 +108,7 @@ pub(crate) fn wake_next(object: &ExtendedPublication, ctx: &Context) {
     ctx.just_ended.lock().extend(object.uid());
     let waiting =
         |o: &Arc<ExtendedPublication>| o.uid() != object.uid() && !o.is_finished() && o.has_target_of(object);
-    for other in ctx.shared.caches.publications.state().iter().filter(|o| waiting(o)) {
+    for other in ctx.shared.caches.tables().iter().filter(|o| waiting(o)) {
         ctx.shared.wake.publication(other);
     }
 }

@@ -1,0 +1,109 @@
+//! `rollback set/NAME`: creates the PublicationSet that restores every table which a set replaced, and follows it.
+
+use super::gather;
+use super::report::History;
+use super::rollback::{Args, candidate};
+use crate::api::{ClusterPublication, ExtendedSet, Outcome};
+use crate::cli::access::stated;
+use crate::cli::submit::{Stop, Submission, note};
+use crate::cli::{Failure, named};
+use crate::environment::kube_now;
+use kube::{Api, Client, ResourceExt};
+use publication_protocol::canonical::Canonical;
+use serde_json::{Value, json};
+
+const NAME_PREFIX_MAX: usize = 40;
+
+pub(super) async fn rollback(args: &Args, name: &str) -> Result<u8, Stop> {
+    let which = &args.which;
+    if args.to.is_some() || which.live || which.cluster.is_some() {
+        return Err(Stop::Refused("--to, --live and --cluster are for one table, not for a set".to_owned()));
+    }
+    let config = which.access.config().await?;
+    let namespace = stated(which.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
+    let client = Client::try_from(config).map_err(Failure::from)?;
+    let found = Api::<ExtendedSet>::namespaced(client.clone(), &namespace).get_opt(name).await?;
+    let missing = || format!("there is no PublicationSet {namespace}/{name}. Use -n to choose the namespace");
+    let set = found.ok_or_else(|| Stop::Refused(missing()))?;
+
+    // The same for a repeat, which then resumes the rollback.
+    let run = Canonical::new("set-rollback")
+        .text(&set.uid().unwrap_or_default())
+        .maybe(args.invocation_id.as_deref());
+    let prefix: String = name.chars().take(NAME_PREFIX_MAX).collect();
+    let mut options = args.options(set.spec.cluster_ref.clone(), String::new());
+    options.name = Some(format!("{}-back-{}", prefix.trim_end_matches(['-', '.']), run.digest().short()));
+    let spec = args.retain.map_or_else(|| json!({}), |kept| json!({"retain": {"seconds": kept.as_secs()}}));
+    let submission = Submission::<ExtendedSet>::of_spec(&options, spec, &["rollback", name]).await?;
+    if let Some(earlier) = submission.earlier().await? {
+        return submission.follow(&earlier).await;
+    }
+    let tables = restoring(&set, &named::all(&client, &namespace).await?).map_err(Stop::Refused)?;
+    note(&format!("Rolling back the {} tables of set/{name}.", tables.len()));
+    submission.follow(&submission.create(json!({ "tables": tables })).await?).await
+}
+
+/// The `tables` of the rollback. `objects` are the publications of the namespace.
+fn restoring(set: &ExtendedSet, objects: &[ClusterPublication]) -> Result<Vec<Value>, String> {
+    if set.status.as_ref().and_then(|status| status.outcome) != Some(Outcome::Succeeded) {
+        return Err(format!("set/{} has not succeeded, so there is nothing to roll back", set.name_any()));
+    }
+    let one = |object: &ClusterPublication| {
+        let (table, status) = (gather::table_of(object), object.status.clone().unwrap_or_default());
+        let name = table.name();
+        let own: Vec<_> = objects.iter().filter(|other| gather::table_of(other) == table).cloned().collect();
+        if let Some(later) = super::report::replaced_since(&status, &own) {
+            return Err(format!("{later} has published {name} since. Roll that back first"));
+        }
+        let operation = status.operation_id.unwrap_or_default();
+        if !status.retained.iter().any(|kept| kept.operation_id == operation) {
+            return Err(format!(
+                "{name} was new, or the set did not retain its old table, so no table is rolled back"
+            ));
+        }
+        History::of_status(table, &own, &kube_now())?.restorable(Some(&operation))?;
+        Ok(json!({
+            "database": object.spec.database, "target": object.spec.target, "candidate": candidate(&object.spec.target),
+            "rows": {"min": 0, "allowEmptyShards": true}, "restore": {"operationId": operation},
+        }))
+    };
+    set.tables().iter().map(|table| one(table)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::ExtendedPublication;
+    use crate::api::set_tables::tests::set;
+
+    fn row(target: &str, operation: &str, version: u32, retains: bool) -> Value {
+        let kept =
+            json!({"operationId": operation, "table": "t", "uuid": "old", "until": "2999-01-01T00:00:00Z"});
+        json!({
+            "database": "shop", "target": target, "outcome": "Succeeded", "phase": "Completed", "operationId": operation,
+            "authorityVersion": version, "desired": {"uuid": operation, "digest": ""}, "retained": Vec::from_iter(retains.then_some(kept)),
+        })
+    }
+
+    fn ended(rows: [Value; 2]) -> ExtendedSet {
+        set(&json!({}), &json!({"outcome": "Succeeded", "tables": rows}))
+    }
+
+    fn views(sets: &[&ExtendedSet]) -> Vec<ClusterPublication> {
+        sets.iter().flat_map(|set| set.tables()).map(ExtendedPublication::into_released).collect()
+    }
+
+    // proves: R-6
+    #[test]
+    fn a_set_is_rolled_back_whole_or_not_at_all() {
+        let whole = ended([row("orders", "a", 1, true), row("items", "b", 1, true)]);
+        let tables = restoring(&whole, &views(&[&whole])).unwrap();
+        assert_eq!([&tables[0]["restore"]["operationId"], &tables[1]["restore"]["operationId"]], ["a", "b"]);
+
+        let half = ended([row("orders", "a", 1, true), row("items", "b", 1, false)]);
+        assert!(restoring(&half, &views(&[&half])).unwrap_err().starts_with("shop.items was new, or"));
+        let later = ended([row("orders", "c", 2, true), row("items", "d", 2, true)]);
+        let refused = restoring(&whole, &views(&[&whole, &later])).unwrap_err();
+        assert!(refused.starts_with("set/nightly has published shop.orders since"), "{refused}");
+    }
+}

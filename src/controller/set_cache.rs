@@ -1,0 +1,81 @@
+//! The watched PublicationSets, and their tables as publications.
+
+use crate::api::{ExtendedPublication, ExtendedSet};
+use crate::kubernetes::listed::Listed;
+use crate::kubernetes::scope::Scope;
+use crate::kubernetes::undecodable::Undecodable;
+use kube::api::ListParams;
+use kube::runtime::reflector::{ObjectRef, Store};
+use kube::{Client, ResourceExt};
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+/// How long the first list may take before the operator asks whether it is forbidden.
+const ASK_AFTER: Duration = Duration::from_secs(2);
+
+/// A set, and the views that were made of it.
+pub(crate) struct Viewed {
+    pub(crate) set: Arc<ExtendedSet>,
+    /// See [`ExtendedSet::as_whole`].
+    pub(crate) whole: ExtendedPublication,
+    pub(crate) tables: Vec<Arc<ExtendedPublication>>,
+}
+
+pub(crate) struct SetCache {
+    pub(crate) store: Store<ExtendedSet>,
+    /// The sets that are missing from the store because they do not decode.
+    pub(crate) undecodable: Undecodable,
+    /// By UID. Every reconcile of a publication asks for all tables.
+    viewed: Mutex<HashMap<String, Arc<Viewed>>>,
+}
+
+impl SetCache {
+    pub(crate) fn new(store: Store<ExtendedSet>, client: &Client) -> Self {
+        Self { store, undecodable: Undecodable::new(client), viewed: Mutex::default() }
+    }
+
+    /// Every set in the store, with its tables.
+    pub(crate) fn all(&self) -> Vec<Arc<Viewed>> {
+        let mut known = self.viewed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut before = std::mem::take(&mut *known);
+        for set in self.store.state() {
+            let uid = set.uid().unwrap_or_default();
+            let same = before.remove(&uid).filter(|viewed| Arc::ptr_eq(&viewed.set, &set));
+            let new = move || {
+                Arc::new(Viewed {
+                    whole: set.as_whole(),
+                    tables: set.tables().into_iter().map(Arc::new).collect(),
+                    set,
+                })
+            };
+            known.insert(uid, same.unwrap_or_else(new));
+        }
+        known.values().cloned().collect()
+    }
+
+    pub(crate) fn get(&self, namespace: &str, name: &str) -> Option<Arc<ExtendedSet>> {
+        self.store.get(&ObjectRef::new(name).within(namespace))
+    }
+}
+
+/// Whether the operator's role lacks the right, as after an upgrade that left the role as it was.
+pub(crate) fn is_forbidden(error: &kube::Error) -> bool {
+    matches!(error, kube::Error::Api(status) if matches!(status.code, 403 | 404))
+}
+
+/// Returns if the operator may not list sets. Everything else then goes on without them; until then it waits for their list,
+/// because an unfinished set must keep its cluster.
+pub(crate) async fn until_forbidden(client: &Client, scope: &Scope) {
+    loop {
+        tokio::time::sleep(ASK_AFTER).await;
+        for api in scope.apis::<Listed<ExtendedSet>>(client) {
+            if api.list(&ListParams::default().limit(1)).await.is_err_and(|error| is_forbidden(&error)) {
+                tracing::warn!(
+                    "the operator may not list PublicationSets, so they wait; see docs/operations/upgrade.md"
+                );
+                return;
+            }
+        }
+    }
+}

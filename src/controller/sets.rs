@@ -1,0 +1,74 @@
+//! Runs the controller of `PublicationSet`, whose reconcile is in `publication/set/`.
+
+use super::publication::{Context, set};
+use super::running::{PUBLICATIONS, caught, retry, told};
+use super::set_cache::until_forbidden;
+use super::shared::WokenSet;
+use crate::api::{ExtendedCluster, ExtendedSet};
+use crate::kubernetes::watch::{changes, intent_hash};
+use futures::channel::mpsc::UnboundedReceiver;
+use futures::future::{self, BoxFuture};
+use futures::{StreamExt, stream};
+use kube::runtime::Controller;
+use kube::runtime::controller::Config;
+use kube::runtime::reflector::ObjectRef;
+use kube::runtime::reflector::store::Writer;
+use std::sync::Arc;
+use tokio::sync::Notify;
+
+/// A cluster that has changed, and whether that concerns its finished sets too.
+type ChangedCluster = (ObjectRef<ExtendedCluster>, bool);
+
+/// Runs until `stop` comes to pass and what is under way has ended.
+pub(super) async fn run(
+    ctx: Arc<Context>,
+    writer: Writer<ExtendedSet>,
+    (woken, clusters): (UnboundedReceiver<WokenSet>, UnboundedReceiver<ChangedCluster>),
+    stop: future::Shared<BoxFuture<'static, ()>>,
+) {
+    let shared = Arc::clone(&ctx.shared);
+    let cache = &shared.caches.sets;
+    let (is_listed, known) = (Arc::new(Notify::new()), Arc::new(shared.caches.ready.caches()));
+    let listed = {
+        let (is_listed, known) = (Arc::clone(&is_listed), Arc::clone(&known));
+        move || {
+            known();
+            is_listed.notify_one();
+        }
+    };
+    let at = (&shared.client, &shared.scope);
+    let sets =
+        changes(at, writer, cache.undecodable.clone(), listed, |set: &ExtendedSet| intent_hash(set, None));
+    let woken = woken.map({
+        let ctx = Arc::clone(&ctx);
+        move |WokenSet { set, verdict_on }| {
+            verdict_on.iter().for_each(|table| ctx.verdict_concerns(table));
+            set
+        }
+    });
+    let store = cache.store.clone();
+    let users = clusters.flat_map(move |(cluster, finished)| {
+        let mut users = store.state();
+        users.retain(|set| (finished || !set.is_finished()) && set.as_whole().cluster_ref() == cluster);
+        stream::iter(users).map(|set| ObjectRef::from_obj(set.as_ref()))
+    });
+    let controller = Controller::for_stream(sets, cache.store.clone())
+        .with_config(Config::default().concurrency(PUBLICATIONS))
+        .reconcile_on(woken)
+        .reconcile_on(users)
+        .graceful_shutdown_on(stop.clone())
+        .run(
+            |object, ctx| caught(set::reconcile(object, ctx)),
+            |object, error, ctx| retry(object.as_ref(), error, &ctx.shared),
+            ctx,
+        )
+        .for_each(told);
+    let without_sets = async {
+        tokio::select! {
+            () = until_forbidden(&shared.client, &shared.scope) => known(),
+            () = is_listed.notified() => {}
+            () = stop => {}
+        }
+    };
+    futures::join!(controller, without_sets);
+}
