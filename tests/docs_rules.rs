@@ -32,6 +32,7 @@ fn every_rule_of_the_protocol_has_one_line() {
         ("N", 8),
         ("O", 2),
         ("P", 7),
+        ("Q", 5),
         ("R", 7),
         ("S", 6),
     ];

@@ -29,6 +29,7 @@ pub mod driver;
 mod model;
 mod released;
 
+pub use driver::repair;
 pub use observation::database;
 pub use released::*;
 pub use strategy::planned_statements;

@@ -164,7 +164,12 @@ fn every_receipt_is_of_the_published_schema_and_uses_all_of_it() {
     for document in receipts()
         .into_iter()
         .map(Into::into)
-        .chain([crate::check_gate::approved_receipt(), sharded, replicated.sealed()])
+        .chain([
+            crate::check_gate::approved_receipt(),
+            crate::repair::receipt_of_a_repair(),
+            sharded,
+            replicated.sealed(),
+        ])
         .chain(crate::sets::receipts())
     {
         let value: Value = serde_json::from_str(&document.to_json()).unwrap();
@@ -211,6 +216,7 @@ fn every_finding_is_on_the_page() {
         include_str!("../src/receipt/verify.rs"),
         include_str!("../src/receipt/verify/members.rs"),
         include_str!("../src/receipt/verify/order.rs"),
+        include_str!("../src/receipt/verify/repair.rs"),
         include_str!("../src/receipt/verify/steps.rs"),
     ];
     let mut names = BTreeSet::new();

@@ -37,6 +37,8 @@ mod receipt_live;
 mod receipt_schema;
 mod receipt_tampered;
 mod refusals;
+mod repair;
+mod repair_verdicts;
 mod requested;
 mod retention;
 mod retries;

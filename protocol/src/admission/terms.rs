@@ -18,4 +18,6 @@ pub struct Terms {
     pub checks: CheckTerms,
     /// U-3: other tables whose records are held while this one is published.
     pub guests: Vec<crate::sql::parse::TableName>,
+    /// `recovery: Automatic`.
+    pub automatic_repair: bool,
 }

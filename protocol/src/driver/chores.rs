@@ -1,4 +1,4 @@
-//! what the operator has to do for a target although no publication asks for it, and when.
+//! what the operator has to do for a target although no publication asks for it, and when.
 
 use crate::record::{Destination, Extension, Record, Retained};
 use crate::types::limits::{RETAINED_MAX, SET_STANDSTILL_MS, STAGED_GRACE_MS};
@@ -9,6 +9,8 @@ use crate::types::limits::{RETAINED_MAX, SET_STANDSTILL_MS, STAGED_GRACE_MS};
 pub struct Upkeep {
     /// The candidate names of the target's unfinished rollbacks.
     pub wanted: Vec<String>,
+    /// `recovery: Automatic`.
+    pub automatic_repair: bool,
     /// How long a generation may keep a candidate name that nobody is known to want. Another operator may be using it.
     pub(crate) grace_ms: u64,
 }
@@ -23,15 +25,24 @@ pub(crate) enum Chore {
 impl Upkeep {
     /// `wanted` are the candidate names of the target's unfinished rollbacks.
     pub fn new(wanted: Vec<String>) -> Self {
-        Self { wanted, grace_ms: STAGED_GRACE_MS }
+        Self { wanted, automatic_repair: false, grace_ms: STAGED_GRACE_MS }
     }
 
-    /// When the next thing is due, by the wall clock. None if the target retains nothing.
+    /// When the next thing is due, by the wall clock. None if there is nothing to do.
     pub fn due_ms(&self, record: &Record, extension: &Extension) -> Option<u64> {
         if record.is_held_by_set(extension) {
             return Some(record.payload.updated_ms.saturating_add(SET_STANDSTILL_MS));
         }
+        if self.carries_on(record, extension) || has_fences(record) {
+            return Some(0);
+        }
         self.next_chore(record, extension, &[]).map(|(due_ms, _)| due_ms)
+    }
+
+    /// whether this is a publication that goes on without its object.
+    pub(crate) fn carries_on(&self, record: &Record, extension: &Extension) -> bool {
+        let is_open = record.phase.keeps_evidence() && record.epoch > 0 && !record.is_move();
+        is_open && (self.automatic_repair || extension.repair.is_some())
     }
 
     pub(crate) fn next_chore(
@@ -56,4 +67,9 @@ impl Upkeep {
         let expiries = generations.iter().map(|kept| expiry(kept.until_ms, kept));
         expiries.chain(given_up).filter(is_open).min_by_key(|(due_ms, _)| *due_ms)
     }
+}
+
+/// whether the record has fenced names that can be cleared in time.
+pub(crate) fn has_fences(record: &Record) -> bool {
+    record.phase.is_final() && !record.fences().is_empty()
 }

@@ -11,6 +11,7 @@ pub(crate) mod ports;
 mod publication;
 pub mod publisher;
 pub(crate) mod receipt;
+pub mod repair;
 pub mod set;
 pub mod upkeep;
 pub mod verdict;

@@ -1,18 +1,24 @@
-//! one pass over a target that no publication asks for. It expires what is due and finishes moves, from the record alone.
+//! one pass over a target that no publication asks for. It expires what is due, finishes moves and repairs, and
+//! clears fenced names, from the record alone.
 
 pub use super::chores::Upkeep;
 
 use crate::admission::preflight::Accepted;
 use crate::driver::intent::Intent;
-use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
+use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners, Processes};
 use crate::driver::publisher::{Ports, drive};
 use crate::driver::set::{SetTracker, carry};
-use crate::driver::verdict::SlotName;
-use crate::driver::{Driver, End, Memory, Report, Requeue, Retries};
-use crate::record::Owner;
+use crate::driver::verdict::{self, SlotName, Waits};
+use crate::driver::{Driver, End, Memory, Progress, Report, Requeue, Retries};
+use crate::record::{Extension, Owner, Slot};
 use crate::types::canonical::Canonical;
 use crate::types::identity::{Names, RowExpectation};
 use crate::types::limits::Deadlines;
+
+/// a `NameCleared` verdict that waits for the same deadline looks more often than this, and so is not made stale.
+const CLEAR_AFTER_MS: u64 = 20_000;
+/// How soon a fence that could not be cleared is looked at again.
+const CLEAR_AGAIN_MS: u64 = 60_000;
 
 /// What [`pass`] is asked to do.
 #[derive(Debug, Clone)]
@@ -35,6 +41,7 @@ pub struct Remembered {
     memory: Memory,
     retries: Retries,
     set: SetTracker,
+    waits: Waits,
 }
 
 /// The result of [`pass`].
@@ -45,6 +52,10 @@ pub struct Outcome {
     pub report: Report,
     /// Verified writes of the record.
     pub writes: usize,
+    /// The record, if the pass advanced a publication or cleared a fence. Its receipt is outdated then.
+    pub written: Option<(Slot, Extension)>,
+    /// Q: whether a repair began or ended in this pass.
+    pub repair: Progress,
 }
 
 /// An intent that names the slot, and an operation that no record has.
@@ -82,23 +93,47 @@ pub async fn pass<C, K, D, O, E>(
 ) -> Outcome
 where
     C: ControlTable,
-    K: Catalog,
+    K: Catalog + Processes,
     D: Ddl,
     O: Owners,
     E: Environment,
 {
     let Request { slot, owner, deadlines, retry, upkeep } = request;
     let intent = Intent { changed: retry, ..intent(&slot, owner, deadlines) };
-    let Remembered { memory, retries, set } = std::mem::take(remembered);
+    let Remembered { memory, retries, set, waits } = std::mem::take(remembered);
     let mut driver = Driver::new(intent.clone(), memory).with_retries(retries).with_upkeep(upkeep);
-    let report = drive(&mut driver, ports, &stopping, |_| {}).await;
-    *remembered = Remembered { memory: report.memory.clone(), retries: driver.retries().clone(), set };
+    let mut report = drive(&mut driver, ports, &stopping, |_| {}).await;
+    *remembered = Remembered { memory: report.memory.clone(), retries: driver.retries().clone(), set, waits };
     if let Some(membership) = driver.extension().set.as_ref().filter(|_| driver.needs_set()) {
         let carried = Box::pin(carry((membership.id, intent), &mut remembered.set, ports, stopping)).await;
         // When the set has ended, the next pass looks at what the target retains.
         let ended = Report { requeue: Requeue::Now, ..Report::of_nothing(End::Succeeded, vec![]) };
         let report = if carried.set.is_final() { ended } else { carried.set.report };
-        return Outcome { report, writes: carried.writes };
+        return Outcome { report, writes: carried.writes, written: None, repair: carried.set.repair };
     }
-    Outcome { report, writes: driver.move_writes() }
+    let advanced = report.slot.clone().filter(|_| !report.passed.is_empty());
+    let mut written = advanced.map(|slot| (slot, driver.extension().clone()));
+    let mut writes = driver.move_writes() + report.passed.len();
+    if report.slot.as_ref().is_some_and(|slot| slot.record.phase.is_final()) {
+        // The publication has ended, and may have left a table to expire or a name to clear.
+        (report.end, report.findings, report.requeue) = (End::Succeeded, Vec::new(), Requeue::Now);
+    }
+    if let Some(record) = driver.fenced_record().filter(|_| report.end != End::Halted) {
+        let now = ports.environment.now();
+        let waits = &mut remembered.waits;
+        waits.note(record, now);
+        let due_ms = waits.over_at_ms(record, deadlines).unwrap_or(u64::MAX).saturating_add(CLEAR_AFTER_MS);
+        let mut again = Requeue::AfterMs(due_ms.checked_sub(now.boot_ms).unwrap_or(CLEAR_AGAIN_MS).max(1));
+        if due_ms <= now.boot_ms && !stopping() {
+            let Ports { control, catalog, ddl, environment, .. } = *ports;
+            let ports = verdict::Ports { control, catalog, ddl, processes: catalog, environment };
+            match verdict::clear_fence(&slot, deadlines, waits, &ports).await {
+                Ok(None) => {}
+                Ok(cleared) => (written, writes, again) = (cleared, writes + 1, Requeue::Now),
+                Err(_) => report.end = End::Halted,
+            }
+        }
+        report.requeue = report.requeue.min(again);
+    }
+    Outcome { report, writes, written, repair: driver.repair_progress() }
 }

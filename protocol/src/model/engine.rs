@@ -35,6 +35,8 @@ pub(crate) enum CallData {
     Witness(u64),
     OwnerGone(String),
     Send(Origin, u32),
+    /// Statements of a repair.
+    Local(Vec<u32>),
     Finish(Ended),
 }
 
@@ -72,6 +74,7 @@ pub(crate) struct Engine {
     pub(crate) sharded: bool,
     pub(crate) replicated: bool,
     pub(crate) retains: Option<super::retention::Retains>,
+    pub(crate) repair: super::repair::Known,
     pub(crate) drivers: Interner<Driver>,
     pub(crate) retries: Interner<Retries>,
     pub(crate) calls: Interner<CallData>,
@@ -94,6 +97,7 @@ impl Engine {
             sharded,
             replicated,
             retains: None,
+            repair: super::repair::Known::new(config.repairs),
             drivers: Interner::new(),
             retries: Interner::new(),
             calls: Interner::new(),
@@ -142,6 +146,7 @@ impl Engine {
         let call = match call {
             Next::Call(call) => self.data(call, origin)?,
             Next::Database(ask) => CallData::Database(ask),
+            Next::SendLocal(permits) => self.repair.call(&permits)?,
             other => return Err(format!("a call that the model does not have: {other:?}")),
         };
         let result = (self.drivers.id(next), self.calls.id(call));

@@ -110,7 +110,8 @@ impl Explorer<'_> {
                 let id = self.parents.len() as u32;
                 new.insert(id);
                 self.parents.push(parent);
-                self.goals.push(ended(state) && super::retention::is_settled(&mut self.engine, state));
+                let ended = ended(state) && super::repair::is_settled(&mut self.engine, state);
+                self.goals.push(ended && super::retention::is_settled(&mut self.engine, state));
                 self.successes.push(succeeded(state));
                 let free = self.is_free(state);
                 self.free.push(free);

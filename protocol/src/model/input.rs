@@ -52,6 +52,8 @@ pub(crate) enum InputKey {
     Witnessed(bool),
     OwnerGone(Option<bool>),
     Sent(u32, Sent),
+    /// The answers to a repair's statements only word a report.
+    SentLocal,
 }
 
 /// Time and randomness of a step.
@@ -76,6 +78,7 @@ impl Tick {
 pub(crate) fn real(engine: &mut Engine, key: &InputKey) -> Result<Reply, String> {
     Ok(Reply::Input(match key {
         InputKey::Database(answer) => return Ok(Reply::Database((**answer).clone())),
+        InputKey::SentLocal => return Ok(Reply::SentLocal(Vec::new())),
         InputKey::Begin => Input::Begin,
         InputKey::Slot(rows, bound) => Input::Slot(slot(engine, rows, *bound)?),
         InputKey::Members(call, found) => match &*engine.calls.get(*call) {

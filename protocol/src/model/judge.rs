@@ -38,6 +38,7 @@ pub(crate) fn apply(
     let id = engine.rows.id(VersionedRow { row: row.clone(), version });
     judge_row(engine, state, id)?;
     retention::judge_listing(engine, state, id)?;
+    super::repair::judge_row(engine, state, id)?;
     state.slot.push(id);
     if state.slot.len() > 2 {
         state.slot.remove(0);
@@ -128,7 +129,7 @@ fn judge_row(engine: &mut Engine, state: &mut State, row: u32) -> Judged<()> {
 fn was_sent(engine: &Engine, state: &State, is: impl Fn(&Stmt) -> bool) -> bool {
     let on_its_way = state.network.iter().filter_map(|held| match held {
         Held::Statement(stmt) => Some(*stmt),
-        Held::Mutation(_) => None,
+        Held::Mutation(_) | Held::Local(_) => None,
     });
     let ordered = state.workers.iter().filter_map(|worker| match &worker.stage {
         Stage::Busy(busy) => match &*engine.calls.get(busy.call) {
@@ -147,10 +148,10 @@ fn was_sent(engine: &Engine, state: &State, is: impl Fn(&Stmt) -> bool) -> bool 
 }
 
 /// G-1..G-3: nothing of the predecessor is touched before all is proved and stored.
-fn judge_cleanup(engine: &Engine, state: &State, op: usize, next: &Record) -> Judged<()> {
+fn judge_cleanup(engine: &mut Engine, state: &State, op: usize, next: &Record) -> Judged<()> {
     let Some(last) = next.last_dispatch() else { return Err("H: an epoch without a dispatch".into()) };
     let published = next.payload.dispatches.first().is_some_and(|d| d.receipt.is_some());
-    if !published {
+    if !published && !super::repair::stored(engine, state).is_some_and(|repair| repair.is_finished()) {
         return Err("G-1: cleanup without a stored receipt of the publication".into());
     }
     if !state.residue && !served(engine, state, op) {
@@ -227,7 +228,8 @@ pub(crate) fn run(engine: &mut Engine, state: &mut State, member: usize, stmt: u
         Ddl::CreateIfNotExists { .. } => 0,
     };
     tables.sort();
-    state.members[member].tables = engine.tables.id(tables);
+    let tables = engine.tables.id(tables);
+    super::repair::changed(engine, state, member, tables)?;
     Ok(code)
 }
 
@@ -245,7 +247,10 @@ fn judge_swap(state: &State, stmt: &Stmt, target: u8, candidate: u8) -> Judged<(
     not_settled(state, stmt)?;
     let op = &state.operations[usize::from(stmt.op)];
     let bound = (op.predecessor.unwrap_or(0), op.desired.unwrap_or(0));
-    if (target, candidate) == bound || (state.residue && (candidate, target) == bound) {
+    if stmt.action == Action::Bootstrap
+        || (target, candidate) == bound
+        || (state.residue && (candidate, target) == bound)
+    {
         return Ok(());
     }
     Err(format!("an EXCHANGE hit generations {target} and {candidate}"))

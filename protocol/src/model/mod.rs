@@ -12,6 +12,8 @@ mod judge;
 mod next;
 mod person;
 mod real;
+mod repair;
+mod repair_configs;
 mod retention;
 mod sets;
 mod state;

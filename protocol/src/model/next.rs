@@ -68,7 +68,7 @@ impl Steps<'_> {
         label: Label,
         step: impl FnOnce(&mut Engine, &mut State) -> Result<(), String>,
     ) {
-        if may && self.state.faults > 0 {
+        if may && self.state.faults > 0 && super::repair::allows_faults(self.engine, self.state) {
             self.unfair(label, |engine, next| {
                 next.faults -= 1;
                 step(engine, next)
@@ -126,6 +126,7 @@ pub(crate) fn successors(engine: &mut Engine, config: &Config, state: &State) ->
         });
     }
     person::steps(&mut steps);
+    super::repair::steps(&mut steps);
     for op in 0..state.operations.len() {
         if config.deletion && !state.operations[op].deleted && super::retention::may_be_deleted(config, op) {
             steps.unfair(Label("the object is deleted:", op, 0), |_, next| {
@@ -318,6 +319,7 @@ fn network_steps(steps: &mut Steps<'_>) {
                     }
                 });
             }
+            Held::Local(id) => super::repair::arrive(steps, at, id),
             Held::Statement(stmt) => steps.fair(label, |engine, next| {
                 next.network.remove(at);
                 enqueue(engine, next, stmt)

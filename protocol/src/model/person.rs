@@ -235,9 +235,9 @@ fn decide(steps: &mut Steps<'_>, op: usize, decision: &Decision, late: bool) {
     if late { worker::after_wait(steps, None, label, step) } else { steps.person(label, step) }
 }
 
-fn afresh(engine: &mut Engine, state: &State, late: bool) -> Option<Afresh> {
+pub(super) fn afresh(engine: &mut Engine, state: &State, late: bool) -> Option<Afresh> {
     let row = engine.rows.get(state.row()?);
-    let record = (*engine.record(state.row()?).ok()?).clone();
+    let (record, extension) = Record::decode_extended(&row.row).ok()?;
     let slot = Slot { version: row.version, record };
     let names = &slot.record.payload.names;
     let name = SlotName {
@@ -248,7 +248,7 @@ fn afresh(engine: &mut Engine, state: &State, late: bool) -> Option<Afresh> {
         declared_internal_replication: false,
     };
     let found: Vec<Option<u32>> = state.members.iter().map(|m| m.up.then_some(m.tables)).collect();
-    let members = super::input::members(engine, &ask(&name, &slot.record), &found).ok()?;
+    let members = super::input::members(engine, &ask(&name, &slot.record, &extension), &found).ok()?;
     let rows = scanned(engine, state, &evidence::tokens(&slot.record));
     let inventory = inventory(&name.cluster, false, &members);
     Some(Afresh { slot, rows: Some(rows), members, inventory, running: Some(false), deadlines_past: late })

@@ -3,7 +3,7 @@
 use crate::admission;
 use crate::authority::Now;
 use crate::canonical::{Canonical, Digest};
-use crate::generation::{GenerationIdentity, TableFact};
+use crate::generation::{GenerationIdentity, NotAGeneration, TableFact};
 use crate::identity::{
     Invocation, Names, Random, RootId, RowExpectation, ServerUuid, TableUuid, operation_id, plan_digest,
 };
@@ -146,6 +146,9 @@ pub(crate) fn plain(n: u8) -> u8 {
 }
 
 pub(crate) fn fact(shape: Shape, n: Option<u8>, at: usize) -> TableFact {
+    if n == Some(super::repair::GUARD) {
+        return TableFact::Other(NotAGeneration::Engine(crate::sql::local::GUARD_ENGINE.into()));
+    }
     match n.and_then(|n| shape.generation(n, at)) {
         Some(identity) => TableFact::Generation {
             identity,

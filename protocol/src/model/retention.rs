@@ -32,13 +32,13 @@ pub(super) fn equip(engine: &Engine, intent: Intent, new: impl FnOnce(Intent) ->
     let op = engine.intents.iter().position(|known| known.operation == intent.operation);
     let driver = new(intent);
     let retention = match (engine.retains, op) {
-        (None, _) => return driver,
-        (_, Some(UPKEEP)) => return driver.with_upkeep(Upkeep { wanted: Vec::new(), grace_ms: 0 }),
+        (None, _) => Retention::default(),
+        (_, Some(UPKEEP)) => return driver.with_upkeep(Upkeep { grace_ms: 0, ..Upkeep::new(Vec::new()) }),
         (_, Some(ROLLBACK)) => Retention::asked(None, Some(engine.intents[0].operation)),
         (Some(Retains::Briefly), _) => Retention { seconds: Some(0), ..Retention::default() },
         (Some(Retains::ForLong), _) => Retention::asked(Some(86_400), None),
     };
-    driver.with_terms(Terms { retention, ..Terms::default() })
+    driver.with_terms(Terms { retention, automatic_repair: engine.repair.is_automatic(), ..Terms::default() })
 }
 
 /// The state after operation 0 has published without a fault.

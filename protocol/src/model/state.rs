@@ -10,6 +10,8 @@ pub(crate) struct Member {
     pub(crate) up: bool,
     /// It rebuilds its replica of a `Replicated` database.
     pub(crate) recovering: bool,
+    /// Its tables before its last changes, where [`super::repair`] lets a power failure take those back.
+    pub(crate) unsynced: Vec<u32>,
 }
 
 /// An entry of the DDL queue. Its number is its place; it stays here when retention has removed it.
@@ -26,6 +28,8 @@ pub(crate) enum Held {
     /// A pending `Mutate` call.
     Mutation(u32),
     Statement(u32),
+    /// A statement of a repair.
+    Local(u32),
 }
 
 /// How the last pass of a worker ended.
@@ -159,6 +163,7 @@ pub(crate) struct Config {
     pub(crate) retains: Option<super::retention::Retains>,
     /// The upkeep also joins a rollback that is in the middle of a pass and holds the slot.
     pub(crate) eager_upkeep: bool,
+    pub(crate) repairs: super::repair::Repairs,
 }
 
 impl State {
@@ -182,7 +187,10 @@ impl State {
         let operation =
             Operation { witness: None, deleted: false, predecessor: None, desired: None, settled: false };
         let state = Self {
-            members: vec![Member { tables, up: true, recovering: false }; config.members],
+            members: vec![
+                Member { tables, up: true, recovering: false, unsynced: Vec::new() };
+                config.members
+            ],
             slot: Vec::new(),
             queue: Vec::new(),
             network: Vec::new(),

@@ -84,13 +84,14 @@ fn begin(engine: &mut Engine, state: &mut State, at: usize) -> Done {
     Ok(())
 }
 
-/// A pause after a failed cleanup statement only delays the next one, so every pass begins when it is over.
+/// A pause after a failed statement only delays the next one, so every pass begins when it is over.
 fn after_cleanup_pause(engine: &mut Engine, state: &State) -> Result<Option<(u64, u64)>, String> {
     let Some(row) = state.row() else { return Ok(None) };
     let record = engine.record(row)?;
     let ended =
         record.last_dispatch().is_some_and(|last| last.action != Action::Publish && last.is_accounted());
-    Ok((ended && record.phase.is_cleanup()).then(|| (engine.rows.get(row).version, 0)))
+    let pauses = (ended && record.phase.is_cleanup()) || super::repair::pauses(engine, state, record.phase);
+    Ok(pauses.then(|| (engine.rows.get(row).version, 0)))
 }
 
 /// Hands an answer to the driver and takes its next call. Preflight facts never change here, and
@@ -145,7 +146,7 @@ fn give(engine: &mut Engine, state: &mut State, at: usize, input: InputKey) -> D
         busy.expired = false;
     }
     match &*next {
-        CallData::Send(..) if !busy.applied => {
+        CallData::Send(..) | CallData::Local(_) if !busy.applied => {
             return Err("C-6, C-7: a permit without an own CAS that took effect and was acknowledged".into());
         }
         CallData::Finish(ended) => {
@@ -211,6 +212,7 @@ fn pending(steps: &mut Steps<'_>, at: usize, busy: &Busy) {
             steps.fair(Label("asks for the owner: worker", at, 0), |e, s| read_on(e, s, at, call));
         }
         CallData::Send(_, stmt) => effects::send(steps, at, busy, *stmt),
+        CallData::Local(all) => super::repair::send(steps, at, busy, all),
         CallData::Preflight(_) | CallData::Backlog | CallData::Finish(_) => {}
     }
 }

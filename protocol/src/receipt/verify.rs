@@ -3,6 +3,7 @@
 
 mod members;
 mod order;
+mod repair;
 mod steps;
 
 use super::{Document, ExtendedDocument};
@@ -54,7 +55,8 @@ pub fn verify_extended(document: &ExtendedDocument) -> Vec<Flaw> {
     seals(document, &mut flaws);
     bound(document, &mut flaws);
     tables(document, &mut flaws);
-    steps::check(&document.account, document.extension.retention.seconds.is_some(), &mut flaws);
+    steps::check(&document.account, &document.extension, &mut flaws);
+    repair::check(document, &mut flaws);
     order::check(document, &mut flaws);
     members::check(document, &mut flaws);
     flaws.0

@@ -156,6 +156,7 @@ impl Record {
         record.check(row, extension.retention.moves.is_some())?;
         record.check_retention(&extension)?;
         record.check_set(&extension)?;
+        record.check_repair(&extension)?;
         // C: canonical JSON. What another writer spells differently may hold what this one would drop.
         if record.payload_text(&extension) != row.payload {
             return Err(RecordError::Malformed("payload (not canonical)"));

@@ -1,6 +1,7 @@
 //! G-3: what a dispatch does to which table. A dispatch whose names do not fit its action has no effect, and a record
 //! that contains one is malformed.
 
+use super::repair::is_fresh_name;
 use super::retention::{is_candidate_name, is_retired_name};
 use super::{Dispatch, Record};
 use crate::types::identity::{Action, Names, RETIRED_INFIX};
@@ -42,7 +43,9 @@ impl Record {
                 (from == names.candidate && to == names.target).then_some(Effect::Publish)
             }
             (Action::Retire, Some(to)) => {
-                let moves_old_table = from == names.candidate || retired.is_some();
+                // `check_repair` allows only the last of a repair's names.
+                let repaired = is_fresh_name(&names.target, from);
+                let moves_old_table = from == names.candidate || retired.is_some() || repaired;
                 // a move may also give the table a rollback's candidate name, from which nothing is ever dropped.
                 let is_aside =
                     has_retired_form(names, to) || (self.is_move() && is_candidate_name(names, to));

@@ -1,6 +1,6 @@
 //! O-1: what a record in format 2 holds beside its [`super::Payload`], whose fields are fixed by release 0.1.0.
 
-use super::{Checked, Membership, Payload, Retention};
+use super::{Checked, Membership, Payload, Repair, Retention};
 use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::{Inventory, Member};
@@ -35,6 +35,9 @@ pub struct Extension {
     /// S: the set that this operation belongs to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub set: Option<Box<Membership>>,
+    /// Q: the repair of this operation's swap.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repair: Option<Box<Repair>>,
 }
 
 /// The two tables of an operation on one member.

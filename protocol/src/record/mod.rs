@@ -5,6 +5,7 @@ mod checked;
 mod codec;
 pub(crate) mod effect;
 mod extension;
+pub(crate) mod repair;
 mod retention;
 mod set;
 mod size;
@@ -25,6 +26,7 @@ use serde::{Deserialize, Serialize};
 pub use checked::{Approval, CheckKind, CheckOutcome, CheckResult, Checked};
 pub use codec::{RecordError, SCHEMA_VERSION};
 pub use extension::{Extension, MemberTables, Retained};
+pub use repair::{Direction, Orderer, Repair, RepairAction, RepairStep};
 pub use retention::{Destination, Move, Retention};
 pub use set::{Commit, Membership, SetEnding, TakenSlot};
 

@@ -4,6 +4,7 @@
 //! record in phase COMMITTED and publishes nothing. Its old table is the generation, and its candidate name is the name that the
 //! generation has. The cleanup of section G does the rest.
 
+use super::repair::is_fresh_name;
 use super::{Ending, Extension, Record, RecordError, Retained};
 use crate::observation::generation::GenerationIdentity;
 use crate::types::canonical::Digest;
@@ -135,6 +136,12 @@ impl Record {
                 until_ms: retired_ms.saturating_add(seconds.saturating_mul(1_000)),
                 identities: extension.tables(&self.payload).into_iter().map(|t| t.predecessor).collect(),
             }));
+        } else if let Some(repair) = extension.repair.as_deref().filter(|repair| repair.is_reverted()) {
+            // a rollback that was reverted leaves its table under the repair's last name.
+            let restored = all.iter_mut().find(|kept| Some(kept.operation) == *restores);
+            if let Some((kept, home)) = restored.zip(repair.home()) {
+                home.clone_into(&mut kept.name);
+            }
         }
         all
     }
@@ -189,5 +196,7 @@ pub(super) fn is_candidate_name(names: &Names, name: &str) -> bool {
 
 /// Whether a retained generation of this target can have the name.
 pub(super) fn is_generation_name(names: &Names, name: &str) -> bool {
-    is_retired_name(&names.target, name) || is_candidate_name(names, name)
+    is_retired_name(&names.target, name)
+        || is_candidate_name(names, name)
+        || is_fresh_name(&names.target, name)
 }

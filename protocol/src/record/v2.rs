@@ -5,7 +5,7 @@
 
 use super::{
     Checked, Dispatch, ErrorNote, Extension, Fence, MemberTables, Owner, Payload, Recent, RecordError,
-    Retention, VerdictNote,
+    Repair, Retention, VerdictNote,
 };
 use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::GenerationIdentity;
@@ -70,6 +70,8 @@ pub(super) struct Stored {
     checked: Option<Box<Checked>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     set: Option<Box<super::Membership>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    repair: Option<Box<Repair>>,
     #[serde(flatten)]
     unknown: UnknownFields,
 }
@@ -162,6 +164,7 @@ impl Stored {
             receipt: payload.receipt,
             checked: extension.checked.clone(),
             set: extension.set.clone(),
+            repair: extension.repair.clone(),
             unknown: UnknownFields::new(),
         }
     }
@@ -202,6 +205,7 @@ impl TryFrom<Stored> for (Payload, Extension) {
             retention: stored.retention,
             checked: stored.checked,
             set: stored.set,
+            repair: stored.repair,
         };
         let payload = Payload {
             schema: stored.schema,

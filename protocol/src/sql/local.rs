@@ -2,6 +2,9 @@
 
 use super::parse::TableName;
 
+/// The engine of a guard, which stores nothing.
+pub(crate) const GUARD_ENGINE: &str = "Null";
+
 /// A statement for one server.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 #[non_exhaustive]
@@ -10,4 +13,8 @@ pub enum Local {
     Rename(Vec<(TableName, TableName)>),
     /// `EXCHANGE TABLES first AND second`
     Exchange(TableName, TableName),
+    /// `CREATE TABLE guard (…) ENGINE = Null`. A RENAME that begins with a guard runs at most once, and not after its DROP.
+    CreateGuard(TableName),
+    /// `DROP TABLE IF EXISTS guard`
+    DropGuard(TableName),
 }

@@ -5,6 +5,7 @@
 pub(crate) mod decision;
 pub(crate) mod dispatches;
 pub(crate) mod exchange;
+pub(crate) mod repair;
 
 use crate::authority::Now;
 use crate::observation::members::MembersAnswer;

@@ -22,6 +22,14 @@ pub const STALLED_REOBSERVE_MS: u64 = 600_000;
 pub const CLEANUP_EPOCHS_MAX: u64 = 8;
 /// F-3: a cleanup step that failed on a member is sent again after this, doubled each time: all epochs last ten minutes.
 pub const RETIRE_AGAIN_MS: u64 = 5_000;
+/// how often one order tries to change a target.
+pub const REPAIR_ATTEMPTS_MAX: usize = 3;
+/// the pause before the second attempt. The third follows after four times as long.
+pub(crate) const REPAIR_AGAIN_MS: u64 = 5_000;
+/// repair steps that a record can hold, over all orders.
+pub const REPAIR_STEPS_MAX: usize = 24;
+/// the longest time between two looks at an operation that is being repaired, or would be automatically.
+pub const REPAIR_REOBSERVE_MS: u64 = 10_000;
 /// C-9: the size limit of a record in format 1, and of the binding row.
 pub const RECORD_BYTES_MAX: usize = 65_536;
 /// C-9: the size limit of a record in format 2. The statement that writes it must fit ClickHouse's default

@@ -147,6 +147,14 @@ pub enum Rule {
     S4,
     #[strum(serialize = "S-5")]
     S5,
+    #[strum(serialize = "Q-1")]
+    Q1,
+    #[strum(serialize = "Q-2")]
+    Q2,
+    #[strum(serialize = "Q-3")]
+    Q3,
+    #[strum(serialize = "Q-4")]
+    Q4,
 }
 
 impl Rule {

@@ -25,7 +25,7 @@ pub(super) fn ended(afresh: &Afresh, extension: &Extension, to: Phase) -> Result
     if to == Phase::Abandoned && nothing_moved(afresh, extension, &next) {
         return Ok(next);
     }
-    names_are_gone(afresh)?;
+    names_are_gone(afresh, extension)?;
     nothing_unfinished(afresh, |_| true)?;
     if !afresh.deadlines_past {
         let message = "the last statement could still arrive; waiting for its deadline to pass";
@@ -67,23 +67,24 @@ fn absorb_receipts(next: &mut Record, afresh: &Afresh) {
     fold_older(&mut next.payload.dispatches, 2);
 }
 
-/// The exception of J-2: one entry, terminal on every member, everything pending: nothing can be late.
+/// The exception of J-2: one entry, terminal on every member, everything pending, no repair: nothing can be late.
 fn nothing_moved(afresh: &Afresh, extension: &Extension, absorbed: &Record) -> bool {
     let record = &afresh.slot.record;
     let accounted = absorbed.last_dispatch().is_some_and(Dispatch::is_accounted);
     let (states, drift) = observe_extended(record, extension, &afresh.members);
     record.phase.is_dispatched()
+        && extension.repair.is_none()
         && accounted
         && drift.is_none()
         && states.values().all(|state| *state == MemberState::Pending)
 }
 
 /// J-2 (m): the candidate's name and every retired name are absent on every member.
-fn names_are_gone(afresh: &Afresh) -> Result<(), Finding> {
+fn names_are_gone(afresh: &Afresh, extension: &Extension) -> Result<(), Finding> {
     let record = &afresh.slot.record;
     let target = &record.payload.names.target;
     for answer in &afresh.members.members {
-        for name in record.all_names().iter().filter(|name| *name != target) {
+        for name in record.names_with(extension).iter().filter(|name| *name != target) {
             if !matches!(answer.tables.get(name), None | Some(TableFact::Absent)) {
                 let member = record.payload.inventory.name_of_server(&answer.server_uuid);
                 let message = format!(

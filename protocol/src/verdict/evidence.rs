@@ -5,6 +5,7 @@ use crate::observation::generation::TableFact;
 use crate::observation::inventory::ClusterRow;
 use crate::observation::members::{MemberAnswer, MembersAnswer};
 use crate::observation::queue::{HostResult, QueueRow, host_result};
+use crate::record::repair::is_fresh_name;
 use crate::record::{Record, Slot, VersionedRow};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::CorrelationToken;
@@ -59,7 +60,12 @@ pub fn digest(slot: &Slot, queue: Digest, answer: &MembersAnswer) -> Digest {
     digest = digest.number(answers.len() as u64);
     for member in answers {
         digest = place(digest, member);
-        for name in record.all_names() {
+        // whoever reads the evidence asks for the names of a repair too.
+        let is_repairs = |(name, fact): &(&String, &TableFact)| {
+            **fact != TableFact::Absent && is_fresh_name(&record.payload.names.target, name)
+        };
+        let repairs = member.tables.iter().filter(is_repairs).map(|(name, _)| name.clone());
+        for name in record.all_names().into_iter().chain(repairs) {
             digest = digest.text(&name).text(&fact_text(&member.tables, &name));
         }
     }

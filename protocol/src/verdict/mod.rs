@@ -3,6 +3,7 @@
 mod bound;
 mod ended;
 pub mod evidence;
+pub(crate) mod repair;
 mod set;
 
 pub use bound::named_inventory;
@@ -101,18 +102,7 @@ pub fn judge_extended(
     now: Now,
 ) -> Result<(Record, Extension), Finding> {
     let record = &afresh.slot.record;
-    if record.operation != verdict.operation {
-        return Err(over(record, verdict.operation));
-    }
-    if afresh.digest() != verdict.evidence {
-        // A verdict is immutable and its refusal final: trouble that passes must not cost it.
-        if afresh.rows.is_none() || !afresh.members.failures.is_empty() {
-            let message = "some replicas or the DDL queue could not be read; retrying";
-            return Err(Rule::J1.waits(ErrorCode::VerdictStale, message));
-        }
-        let message = "the evidence has changed since the verdict was written; run `inspect` again and create a new verdict";
-        return Err(Rule::J1.blocks(ErrorCode::VerdictStale, message));
-    }
+    is_current(verdict.operation, verdict.evidence, afresh)?;
     let mut extension = extension.clone();
     let mut next = match &verdict.decision {
         Decision::Committed | Decision::NotApplied if record.phase == Phase::Prepared => {
@@ -131,17 +121,37 @@ pub fn judge_extended(
     if !next.can_store(&extension) {
         return Err(cannot_store());
     }
+    Ok((noted(next, &verdict.uid, verdict.decision.as_str(), verdict.evidence, now), extension))
+}
+
+/// J-1: the verdict names the operation in the record, and the evidence as it is.
+fn is_current(operation: Digest, evidence: Digest, afresh: &Afresh) -> Result<(), Finding> {
+    let record = &afresh.slot.record;
+    if record.operation != operation {
+        return Err(over(record, operation));
+    }
+    if afresh.digest() != evidence {
+        // A verdict is immutable and its refusal final: trouble that passes must not cost it.
+        if afresh.rows.is_none() || !afresh.members.failures.is_empty() {
+            let message = "some replicas or the DDL queue could not be read; retrying";
+            return Err(Rule::J1.waits(ErrorCode::VerdictStale, message));
+        }
+        let message = "the evidence has changed since the verdict was written; run `inspect` again and create a new verdict";
+        return Err(Rule::J1.blocks(ErrorCode::VerdictStale, message));
+    }
+    Ok(())
+}
+
+/// The record with the note of a verdict that takes effect.
+fn noted(mut next: Record, uid: &str, decision: &str, evidence: Digest, now: Now) -> Record {
     next.payload.updated_ms = now.wall_ms;
     next.payload.error = None;
-    next.payload.verdicts.push(VerdictNote {
-        uid: verdict.uid.clone(),
-        decision: verdict.decision.as_str().to_owned(),
-        evidence: verdict.evidence,
-        at_ms: now.wall_ms,
-    });
+    let note =
+        VerdictNote { uid: uid.to_owned(), decision: decision.to_owned(), evidence, at_ms: now.wall_ms };
+    next.payload.verdicts.push(note);
     let surplus = next.payload.verdicts.len().saturating_sub(VERDICTS_MAX);
     next.payload.verdicts.drain(..surplus);
-    Ok((next, extension))
+    next
 }
 
 fn cannot_store() -> Finding {

@@ -16,7 +16,7 @@ use publication_protocol::driver::{Conclusion, End, ObjectState, Requeue, Tracke
 use publication_protocol::identity::Names;
 use publication_protocol::intent::Intent;
 use publication_protocol::phase::Phase;
-use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk};
+use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk, Processes};
 use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::publisher::{self, Ports, Request};
 use publication_protocol::receipt::{ExtendedDocument, Scene, SetReceipt, of_extended, verify_extended};
@@ -151,6 +151,12 @@ pub fn finish<T>(future: impl Future<Output = T>) -> Option<T> {
 
 /// The world's catalog, with a content version that is the table's generation.
 struct Reader(Worker);
+
+impl Processes for Reader {
+    async fn running(&self, query_ids: &[String]) -> Option<bool> {
+        self.0.running(query_ids).await
+    }
+}
 
 impl Catalog for Reader {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {

@@ -162,7 +162,7 @@ impl Inner {
 }
 
 /// Code (60 no table, 57 exists, 0 done) and the generation that a drop removed.
-fn execute_on(tables: &mut BTreeMap<String, u64>, ddl: &Ddl) -> (u32, Option<u64>) {
+pub fn execute_on(tables: &mut BTreeMap<String, u64>, ddl: &Ddl) -> (u32, Option<u64>) {
     match ddl {
         Ddl::Exchange { target, candidate } => {
             match (tables.get(&target.table).copied(), tables.get(&candidate.table).copied()) {

@@ -7,6 +7,7 @@ pub mod ddl_queue;
 pub mod facts;
 pub mod ports;
 pub mod proof;
+pub mod repair;
 pub mod run;
 pub mod shards;
 pub mod stepper;

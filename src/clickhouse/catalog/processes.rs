@@ -29,3 +29,9 @@ impl Processes for MemberProcesses {
         Some(answers.iter().flat_map(|(_, rows)| rows).any(|row| row.running > 0))
     }
 }
+
+impl Processes for super::MemberCatalog {
+    async fn running(&self, query_ids: &[String]) -> Option<bool> {
+        MemberProcesses::new(Arc::clone(&self.connection)).running(query_ids).await
+    }
+}

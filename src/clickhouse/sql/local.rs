@@ -12,6 +12,8 @@ pub(crate) fn statement(statement: &Local) -> Option<Sql> {
             format!("RENAME TABLE {}", pairs.collect::<Vec<_>>().join(", "))
         }
         Local::Exchange(first, second) => format!("EXCHANGE TABLES {} AND {}", table(first), table(second)),
+        Local::CreateGuard(guard) => format!("CREATE TABLE {} (guard UInt8) ENGINE = Null", table(guard)),
+        Local::DropGuard(guard) => format!("DROP TABLE IF EXISTS {}", table(guard)),
         _ => return None,
     }))
 }

@@ -13,6 +13,7 @@ impl Driver {
     /// [`super::Call::Members`] that it was just given.
     pub fn needs_activity(&self) -> bool {
         matches!(self.state, State::Admitting(_) | State::Revalidating(_))
+            || matches!(&self.state, State::CheckingNewTable(check) if check.needs_activity())
     }
 
     /// Takes the answer that [`Self::needs_activity`] asked for.

@@ -3,6 +3,7 @@
 use super::{BACKOFF_DOUBLINGS_MAX, BACKOFF_FIRST_MS, End, Memory, Requeue};
 use crate::authority::Now;
 use crate::observation::inventory::Member;
+use crate::record::repair::is_fresh_name;
 use crate::record::{Dispatch, Record};
 use crate::strategy::exchange::replica::MemberState;
 use crate::types::code::ErrorCode;
@@ -51,7 +52,7 @@ pub(super) fn cleanup_pause(
     };
     let (names, members) = (&record.payload.names, &record.payload.inventory.members);
     let bears = |member: &&Member| match states.get(&member.server_uuid) {
-        Some(MemberState::Committed) => *from == names.candidate,
+        Some(MemberState::Committed) => *from == names.candidate || is_fresh_name(&names.target, from),
         Some(MemberState::Retired(name)) => name == from,
         _ => false,
     };

@@ -31,6 +31,7 @@ impl Driver {
         match state {
             State::Checking(slot, bound) => self.judge_checks(slot, bound, answer, tick),
             State::Rechecking(slot) => self.judge_checks_again(slot, answer, tick),
+            State::CheckingNewTable(check) => self.new_contents_read(check, answer, tick),
             _ => self.halt(),
         }
     }

@@ -1,6 +1,6 @@
 //! The last decision of a pass: what becomes of the object, also when the record could not be read.
 
-use super::{Driver, End, Met, ObjectState, Report, Requeue, RetryStatus, WaitedFor};
+use super::{Driver, End, Met, ObjectState, Progress, Report, Requeue, RetryStatus, WaitedFor};
 use crate::admission::checks::Audit;
 use crate::record::Extension;
 use crate::types::code::ErrorCode;
@@ -19,6 +19,8 @@ pub struct Conclusion {
     pub extension: Extension,
     /// verified writes that renamed a retained table. [`Report::passed`] does not have them.
     pub move_writes: usize,
+    /// Q: whether a repair began or ended in this pass.
+    pub repair: Progress,
     /// the checks and the approval, if the pass got as far as judging them.
     pub audit: Option<Box<Audit>>,
     /// C-10: the deadline ended the object before the record could be read. A PREPARED slot may still have to be released.
@@ -38,6 +40,7 @@ impl Conclusion {
             report,
             extension: Extension::default(),
             move_writes: 0,
+            repair: Progress::default(),
             audit: None,
             release_pending: false,
             waited_for: None,
@@ -117,6 +120,7 @@ impl Driver {
     pub(crate) fn tell(&self, conclusion: &mut Conclusion) {
         conclusion.move_writes = self.move_writes();
         conclusion.audit = self.audit().cloned().map(Box::new);
+        conclusion.repair = self.repair_progress();
         conclusion.met.clone_from(&self.met);
     }
 }

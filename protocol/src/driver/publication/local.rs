@@ -34,6 +34,7 @@ impl Driver {
     pub(super) fn sent_local(&mut self, state: State, outcomes: &[LocalOutcome], tick: &Tick) -> Next {
         match state {
             State::SendingLocal(slot) if !outcomes.contains(&LocalOutcome::OneShotViolation) => {
+                self.note_repair_answers(outcomes);
                 self.observe(slot, tick)
             }
             _ => self.halt(),

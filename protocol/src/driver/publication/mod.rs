@@ -21,11 +21,14 @@ mod local;
 mod meeting;
 mod object;
 mod observe;
+mod orphan;
 mod overdue;
 mod part;
 mod prepare;
 mod queue_check;
 mod refused;
+mod repair;
+mod repair_check;
 mod report;
 mod retention;
 mod retries;
@@ -45,6 +48,8 @@ pub use object::{ObjectState, WaitedFor};
 #[cfg(test)]
 pub(crate) use part::gates;
 pub(crate) use part::{Gate, Stage};
+pub use repair::Progress;
+pub(super) use repair_check::places;
 pub use report::{End, Held, Memory, Report, Requeue};
 pub use retries::Retries;
 pub use review::{Review, Standing, admission_ask, review, review_with, where_retained};
@@ -99,6 +104,7 @@ pub struct Driver {
     moves: retention::Moves,
     part: part::Part,
     met: Met,
+    repair_progress: Progress,
     state: State,
     /// The server to write to and to read exactly: one that answered in this pass.
     server: Option<ServerUuid>,
@@ -152,6 +158,7 @@ impl Driver {
             moves: retention::Moves::default(),
             part: part::Part::default(),
             met: Met::default(),
+            repair_progress: Progress::default(),
             state: State::Start,
             server: None,
             facades: Vec::new(),
@@ -264,6 +271,9 @@ impl Driver {
             }
             (State::Revalidating(slot), Input::Members(answer)) => self.revalidated(slot, &answer, tick),
             (State::RevalidatingSlot(slot), Input::Slot(read)) => self.revalidated_slot(&slot, &read, tick),
+            (State::CheckingNewTable(check), Input::Members(answer)) => {
+                self.new_table_read(check, &answer, tick)
+            }
             (State::Sending(slot), Input::Sent(outcome)) => self.sent(&slot, outcome, tick),
             (State::LookingBack(slot), Input::Members(answer)) => self.looked_back(&slot, &answer),
             (State::Rereading, Input::Slot(read)) => self.slot_reread(&read, tick),
@@ -290,7 +300,8 @@ impl Driver {
         self.warnings.clear();
         self.converged = false;
         self.passed.clear();
-        self.moves.written = 0;
+        (self.moves.written, self.moves.fenced) = (0, None);
+        self.repair_progress = Progress::default();
         self.history.clear();
         self.looked_at_version = None;
         self.server_versions.clear();
@@ -377,6 +388,7 @@ impl Driver {
 
     fn finished(&mut self, end: End, findings: Vec<Finding>, requeue: Requeue) -> Call {
         self.state = State::Done;
+        let requeue = self.hurried(end, requeue);
         let findings = self.told_of_move(findings);
         let own = self.seen_slot.take().filter(|s| s.record.operation == self.intent.operation);
         Call::Finish(Box::new(Report {

@@ -3,7 +3,6 @@
 use super::again::cleanup_pause;
 use super::explain::explain;
 use super::overdue::Ended;
-use super::prepare::abandoned;
 use super::{
     After, BACKOFF_DOUBLINGS_MAX, Call, DISPATCHES_PER_PASS_MAX, Driver, End, Next,
     OBSERVATIONS_PER_PASS_MAX, POLL_DOUBLINGS_MAX, POLLS_OFTEN_MAX, Requeue, State, Tick,
@@ -72,7 +71,7 @@ impl Driver {
     }
 
     fn read_members(&mut self, slot: Slot, queues: BTreeMap<u64, QueueView>) -> Next {
-        let mut ask = self.ask(Scope::Each, slot.record.all_names());
+        let mut ask = self.ask(Scope::Each, slot.record.names_with(&self.extension));
         ask.health_of = Some(slot.record.payload.names.target.clone());
         self.state = State::ObservingMembers(slot, queues);
         Call::Members(ask).into()
@@ -113,7 +112,8 @@ impl Driver {
         let sent = slot.record.last_dispatch().map_or(today, |last| today.of_sent(last.timeout_ms));
         let seen_for = self.memory.seen.map_or(0, |(_, since)| self.looked_at.saturating_sub(since));
         let allowance = Allowance {
-            visibility_over: seen_for > sent.visibility_wait_ms(),
+            visibility_over: seen_for > sent.visibility_wait_ms()
+                || self.skips_cleanup_wait(&slot.record, seen_for, tick),
             retry_failed_drop: self.retry_is_requested(&slot),
             suspended: self.intent.suspended
                 || tick.stopping
@@ -137,11 +137,15 @@ impl Driver {
         let at = if decided.class.is_transient() { findings.len() } else { 0 };
         findings.splice(at..at, explain(&slot.record, decided.class, &evidence));
         findings.extend(strategy.cleanup_findings(&slot.record, decided.class, answer));
+        let repairing = self.repairing(&slot.record, (&decided, &evidence, answer), seen_for, tick);
         let taken_back = self.without_refused(&slot, decided.class, &evidence, allowance, tick);
         self.states = evidence.states;
         self.queues = evidence.queues;
         if let Some(next) = taken_back {
             return self.confirm_refusal(slot, next);
+        }
+        if let Some(found) = repairing {
+            return self.repair(slot, found, (allowance, seen_for), tick);
         }
         match decided.decision {
             Decision::Store(next) => self.swap(&slot, *next, After::Stored, tick),
@@ -168,7 +172,7 @@ impl Driver {
     fn final_phase(&mut self, phase: Phase) -> Next {
         match phase {
             Phase::Completed => self.finish(End::Succeeded, vec![], Requeue::Never),
-            _ => self.finish(End::Failed, vec![abandoned()], Requeue::Never),
+            _ => self.finish(End::Failed, vec![self.abandoned()], Requeue::Never),
         }
     }
 

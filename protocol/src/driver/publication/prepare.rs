@@ -51,7 +51,7 @@ impl Driver {
                 self.state = State::LookingBack(slot);
                 Call::Members(ask).into()
             }
-            Phase::Abandoned => self.finish(End::Failed, vec![abandoned()], Requeue::Never),
+            Phase::Abandoned => self.finish(End::Failed, vec![self.abandoned()], Requeue::Never),
             Phase::Released => {
                 self.converged = false;
                 self.may_take(Some(slot), missing, tick)

@@ -8,7 +8,7 @@ use super::{After, Call, Driver, End, Next, Requeue, State, Tick};
 use crate::admission::{inventory, retention};
 use crate::authority::PendingCas;
 use crate::authority::control_table::bound_to;
-use crate::driver::chores::{Chore, Upkeep};
+use crate::driver::chores::{Chore, Upkeep, has_fences};
 use crate::driver::moves::PlannedMove;
 use crate::observation::database::{DatabaseAnswer, DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::members::{MembersAnswer, Scope};
@@ -30,6 +30,8 @@ pub(super) struct Moves {
     refusal: Option<Finding>,
     /// Verified writes of moves. They are not phases of the publication.
     pub(super) written: usize,
+    /// the final record that the upkeep read last, if it has fenced names.
+    pub(super) fenced: Option<Box<Record>>,
 }
 
 impl Driver {
@@ -49,6 +51,10 @@ impl Driver {
     /// the table was admitted under its retired name.
     pub(super) fn is_staging(&self) -> bool {
         self.moves.candidate.is_some()
+    }
+
+    pub(crate) fn fenced_record(&self) -> Option<&Record> {
+        self.moves.fenced.as_deref()
     }
 
     /// Whether the pass goes on with this record: its own, or the move that it has been working on.
@@ -109,7 +115,9 @@ impl Driver {
         gone: Option<bool>,
         tick: &Tick,
     ) -> Option<Next> {
-        self.moves.upkeep.is_some().then(|| self.keep_up(Some(slot), None, Some(gone == Some(true)), tick))
+        // two passes may work on one repair, so an owner that cannot be looked up does not hold it up.
+        let gone = gone.unwrap_or(self.extension.repair.is_some());
+        self.moves.upkeep.is_some().then(|| self.keep_up(Some(slot), None, Some(gone), tick))
     }
 
     /// `owner_gone` is none until the owner of a PREPARED slot has been asked for.
@@ -120,6 +128,13 @@ impl Driver {
         owner_gone: Option<bool>,
         tick: &Tick,
     ) -> Next {
+        let record = slot.map(|slot| &slot.record);
+        self.moves.fenced = record.filter(|record| has_fences(record)).cloned().map(Box::new);
+        if let Some((slot, upkeep)) = slot.zip(self.moves.upkeep.clone())
+            && let Some(next) = self.carry_on(&upkeep, slot, owner_gone, tick)
+        {
+            return next;
+        }
         let next = slot.zip(self.moves.upkeep.as_ref());
         let next = next.and_then(|(slot, upkeep)| {
             Some((slot, upkeep.next_chore(&slot.record, &self.extension, &self.moves.refused)?))

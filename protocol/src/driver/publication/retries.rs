@@ -4,6 +4,8 @@ use crate::authority::refusal::Refusal;
 use crate::record::{Extension, Record};
 use crate::types::canonical::Digest;
 use crate::types::finding::Finding;
+use crate::types::identity::ServerUuid;
+use std::collections::BTreeMap;
 
 type Written = (Record, Extension);
 
@@ -28,6 +30,10 @@ pub struct Retries {
     pub(super) requested_epoch: Option<u64>,
     /// S-3: an undecided attempt of a set, and when this process first read it (monotonic).
     pub(super) watched: Option<(crate::types::identity::FenceToken, u64)>,
+    /// the server of each statement that a repair is sending.
+    pub(super) repair_servers: Vec<ServerUuid>,
+    /// the last error code with which each server answered a repair.
+    pub(super) repair_errors: BTreeMap<ServerUuid, u32>,
 }
 
 impl Retries {

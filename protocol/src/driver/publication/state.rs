@@ -1,6 +1,6 @@
 //! Where a pass is: the call that it waits for, with what it needs when the result comes.
 
-use super::{After, distribution, overdue};
+use super::{After, distribution, overdue, repair_check};
 use crate::admission::Admitted;
 use crate::authority::PendingCas;
 use crate::driver::moves::PlannedMove;
@@ -49,6 +49,8 @@ pub(super) enum State {
     Revalidating(Slot),
     Rechecking(Slot),
     RevalidatingSlot(Slot),
+    ///
+    CheckingNewTable(Box<repair_check::Checking>),
     Sending(Slot),
     SendingLocal(Slot),
     /// H-2: a last look at what the finished operation published.

@@ -11,7 +11,7 @@ use crate::strategy::exchange::classify::Classification;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
-use crate::types::phase::{Actor, Edge, edge};
+use crate::types::phase::{Actor, Edge, Phase, edge};
 use crate::types::rule::Rule;
 
 /// What a verified CAS leads to.
@@ -31,6 +31,8 @@ pub(super) enum After {
     Released(Option<Finding>),
     /// N-6: a dispatch that the initiator refused was released.
     Refused,
+    /// the proof of a repair was stored.
+    Repaired,
 }
 
 impl Driver {
@@ -52,7 +54,12 @@ impl Driver {
             return next;
         }
         let dispatches = after == After::Dispatch;
-        let actor = if after == After::Prepared { Actor::Taker } else { Actor::Own };
+        let actor = match after {
+            After::Prepared => Actor::Taker,
+            // only a verdict orders a revert, and this is its end.
+            After::Repaired if record.phase == Phase::Abandoned => Actor::Verdict,
+            _ => Actor::Own,
+        };
         // In RETIRE_DISPATCHING and DROP_DISPATCHING the same phase is a new epoch, or evidence that came late.
         let kept = !dispatches && from.record.phase == record.phase && record.phase.keeps_evidence();
         let allowed = if kept { Some(Edge::Advance) } else { edge(actor, from.record.phase, record.phase) };
@@ -101,6 +108,7 @@ impl Driver {
         let extension = cas.extension().clone();
         let (result, local) = cas.after_read_permitting(read);
         if matches!(result, CasResult::Verified(..)) {
+            self.note_repair_progress(&extension);
             self.extension = extension;
         }
         self.swap_judged(result, local, after, tick)
@@ -152,6 +160,7 @@ impl Driver {
                     None => self.finish(End::Waiting, vec![], Requeue::Now),
                 }
             }
+            (After::Repaired, None) => self.repaired(slot, tick),
             (After::Refused, None) => self.refusal_released(),
             // the next pass takes the table away from the candidate name, and only then ends the rollback.
             (After::Released(_), None) if self.gives_up() && self.staged(&slot).is_some() => {

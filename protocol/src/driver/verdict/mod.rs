@@ -2,13 +2,19 @@
 //! so it works when the publication object is gone; it can neither dispatch nor yield a permit.
 
 mod binding;
+mod outcome;
+mod repair;
+mod waits;
 
 pub use binding::{ClusterAfresh, ClusterName, look_at_cluster, pass_over_cluster};
+pub use repair::{differences, pass_repair};
+pub(super) use waits::clear_fence;
+pub use waits::{OPERATOR_UID, Waits};
 
 use crate::admission::{inventory, read_failures};
+use crate::authority::Now;
 use crate::authority::control_table::is_of_root;
 use crate::authority::read::AuthorityRead;
-use crate::authority::{CasResult, MutationAnswer, Now, PendingCas};
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
 use crate::driver::{Memory, Requeue};
 use crate::observation::database::LogEntries;
@@ -22,6 +28,7 @@ use crate::types::limits::Deadlines;
 use crate::types::rule::Rule;
 use crate::verdict::evidence;
 use crate::verdict::{Afresh, Decision, Verdict, judge_extended};
+use outcome::{access_denied, already_applied, no_record, store, undecided};
 
 /// A slot by name, as a verdict or `inspect` names it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -144,7 +151,7 @@ where
         None => ports.ddl.scan(&name.cluster, &tokens).await.ok(),
     };
     let running = running(record, ports.processes).await;
-    let members = ports.catalog.members(&ask(name, record)).await;
+    let members = ports.catalog.members(&ask(name, record, &extension)).await;
     if agreed(name.root, &ports.control.read_all(&key).await)?.is_none_or(|(again, _)| again != slot) {
         return Err(Rule::F.waits(
             ErrorCode::CasConflict,
@@ -196,14 +203,33 @@ where
     P: Processes,
     E: Environment,
 {
+    pass_after(name, verdict, deadlines, memory, &Waits::default(), ports).await
+}
+
+/// The same, in a process that has served these waits already.
+pub async fn pass_after<C, K, D, P, E>(
+    name: &SlotName,
+    verdict: &Verdict,
+    deadlines: Deadlines,
+    memory: &mut Memory,
+    waits: &Waits,
+    ports: &Ports<'_, C, K, D, P, E>,
+) -> (Outcome, Extension)
+where
+    C: ControlTable,
+    K: Catalog,
+    D: Ddl,
+    P: Processes,
+    E: Environment,
+{
+    let begun = ports.environment.now();
     let outcome = match look_extended(name, deadlines, memory, ports).await {
-        Ok(Some((afresh, mut extension))) => {
+        Ok(Some((mut afresh, mut extension))) => {
+            afresh.deadlines_past |= waits.are_over(&afresh.slot.record, deadlines, begun);
             let outcome = apply(name, verdict, afresh, &mut extension, memory, ports).await;
             return (outcome, extension);
         }
-        Ok(None) => {
-            Outcome::Refused(Rule::J1.blocks(ErrorCode::VerdictStale, "this target has no Keeper record"))
-        }
+        Ok(None) => no_record(),
         Err(finding) => wait(finding, memory),
     };
     (outcome, Extension::default())
@@ -222,12 +248,8 @@ where
     P: Processes,
     E: Environment,
 {
-    let noted = |slot: &Slot| slot.record.payload.verdicts.iter().any(|note| note.uid == verdict.uid);
-    if noted(&afresh.slot) {
-        return Outcome::Applied(Box::new(afresh.slot));
-    }
-    if afresh.slot.record.payload.earlier_verdicts.contains(&verdict.uid) {
-        return Outcome::AppliedEarlier;
+    if let Some(outcome) = already_applied(&afresh.slot, &verdict.uid) {
+        return outcome;
     }
     let now = ports.environment.now();
     match judge_extended(verdict, &afresh, extension, now) {
@@ -242,54 +264,8 @@ where
             extension.clone_from(&next);
             store(&afresh, record, next, now, memory, ports).await
         }
-        Err(finding) if finding.severity == crate::types::finding::Severity::Wait => wait(finding, memory),
-        Err(finding) => Outcome::Refused(finding),
+        Err(finding) => undecided(finding, memory),
     }
-}
-
-async fn store<C, K, D, P, E>(
-    afresh: &Afresh,
-    record: Record,
-    extension: Extension,
-    now: Now,
-    memory: &mut Memory,
-    ports: &Ports<'_, C, K, D, P, E>,
-) -> Outcome
-where
-    C: ControlTable,
-    P: Processes,
-{
-    let Some(server) = afresh.members.members.first().map(|m| m.server_uuid.clone()) else {
-        return wait(Rule::B2.waits(ErrorCode::EndpointUnavailable, "no replica responded"), memory);
-    };
-    let (cas, mutation) = PendingCas::swap(&afresh.slot, record, extension, None, server.clone(), now);
-    let answer: MutationAnswer = ports.control.mutate(&server, &mutation).await;
-    let result = match cas.after_answer(answer) {
-        Some(result) => result,
-        None => {
-            let (server, key) = cas.exact_read();
-            cas.after_read(ports.control.read_exact(&server, &key).await)
-        }
-    };
-    match result {
-        CasResult::Verified(slot, _) => Outcome::Applied(slot),
-        CasResult::OneShotViolation => Outcome::Halted,
-        CasResult::Refused => wait(access_denied(), memory),
-        // The record tells: the verdict is noted there, or its evidence is stale now.
-        CasResult::Conflict => {
-            wait(Rule::C5.waits(ErrorCode::CasConflict, "the Keeper record has changed; retrying"), memory)
-        }
-        CasResult::OutcomeUnknown => {
-            let message = "the Keeper write got no response; the operator will re-read the record";
-            wait(Rule::C7.waits(ErrorCode::CasOutcomeUnknown, message), memory)
-        }
-    }
-}
-
-/// Nothing was written; whoever grants the right need not decide anew.
-fn access_denied() -> Finding {
-    let message = "ClickHouse refused the write to the control table; check the grants and settings of the operator's user";
-    Rule::C4.waits(ErrorCode::AccessDenied, message)
 }
 
 /// B-6, C-13: every member must answer, from the facade of this root, and answer the same.
@@ -330,8 +306,8 @@ async fn running<P: Processes>(record: &Record, processes: &P) -> Option<bool> {
     if ids.is_empty() { Some(false) } else { processes.running(&ids).await }
 }
 
-pub(crate) fn ask(name: &SlotName, record: &Record) -> MembersAsk {
-    let mut names = record.all_names();
+pub(crate) fn ask(name: &SlotName, record: &Record, extension: &Extension) -> MembersAsk {
+    let mut names = record.names_with(extension);
     names.extend(record.fences().into_iter().map(|fence| fence.name));
     names.sort();
     names.dedup();
@@ -348,12 +324,8 @@ pub(crate) fn ask(name: &SlotName, record: &Record) -> MembersAsk {
 /// D-5: by this observer's monotonic clock, from its first read of this version. Every dispatch of the operation counts
 /// (J-2), on a final slot those that fence a name (J-3), each by the timeout that it was sent under.
 fn deadlines_past(record: &Record, today: Deadlines, memory: &Memory, now: Now) -> bool {
-    let sent: Vec<Option<u64>> = if record.phase.is_final() {
-        record.fences().iter().map(|fence| fence.timeout_ms).collect()
-    } else {
-        record.payload.dispatches.iter().map(|dispatch| dispatch.timeout_ms).collect()
-    };
-    let waits = sent.into_iter().map(|timeout_ms| today.of_sent(timeout_ms).visibility_wait_ms());
+    let sent = waits::awaited(record).into_iter().map(|(_, timeout_ms)| timeout_ms);
+    let waits = sent.map(|timeout_ms| today.of_sent(timeout_ms).visibility_wait_ms());
     let wait_ms = waits.max().unwrap_or_else(|| today.visibility_wait_ms());
     memory.seen.is_some_and(|(_, since)| now.boot_ms.saturating_sub(since) > wait_ms)
 }

@@ -50,7 +50,10 @@ pub(super) fn check(document: &ExtendedDocument, flaws: &mut Flaws) {
             "COMPLETED needs the new table, and no old table, on every replica (G-5)".into()
         });
     }
-    classification(document, observed, &states, flaws);
+    // after a repair, the swap's queue result decides nothing.
+    if document.extension.repair.is_none() {
+        classification(document, observed, &states, flaws);
+    }
 }
 
 fn fits(document: &ExtendedDocument, member: &SeenMember, state: &MemberState) -> bool {

@@ -26,7 +26,10 @@ pub(super) fn check(document: &ExtendedDocument, flaws: &mut Flaws) {
     // H-3: the history tells of every attempt, the account only of the last one's verdicts.
     let earlier = 0..pairs().rposition(|(from, to)| may_begin_again(from, to)).unwrap_or(0);
     for (at, (from, to)) in pairs().enumerate() {
-        let decided = earlier.contains(&at) || !document.account.verdicts.is_empty();
+        // a set's verdict may be noted in another record.
+        let decided = earlier.contains(&at)
+            || !document.account.verdicts.is_empty()
+            || document.extension.repair.as_ref().is_some_and(|repair| repair.is_reverted());
         let in_set = document.extension.set.is_some() && can_follow_in_set(from, to);
         flaws.unless(in_set || can_follow(decided, from, to), "ImpossibleOrder", || {
             format!(

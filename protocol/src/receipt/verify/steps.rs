@@ -2,13 +2,14 @@
 
 use super::Flaws;
 use crate::receipt::{Account, Sent};
+use crate::record::{Extension, Repair};
 use crate::types::identity::{Action, ServerUuid};
 use crate::types::limits::CLEANUP_EPOCHS_MAX;
 use crate::types::phase::Phase;
 use std::collections::BTreeSet;
 
-/// `keeps`: the old table is retained.
-pub(super) fn check(account: &Account, keeps: bool, flaws: &mut Flaws) {
+pub(super) fn check(account: &Account, extension: &Extension, flaws: &mut Flaws) {
+    let (keeps, repair) = (extension.retention.seconds.is_some(), extension.repair.as_deref());
     epochs(account, flaws);
     phase(account, flaws);
     unique(account, keeps, flaws);
@@ -16,9 +17,9 @@ pub(super) fn check(account: &Account, keeps: bool, flaws: &mut Flaws) {
     flaws.unless(!(keeps && dropped), "ActionOrder", || {
         "the old table was to be retained, but a DROP is listed (R-5)".into()
     });
-    names(account, flaws);
-    results(account, flaws);
-    verdicts(account, flaws);
+    names(account, extension.aside(&account.names), flaws);
+    results(account, repair.is_some_and(Repair::is_finished), flaws);
+    verdicts(account, repair.is_some_and(Repair::is_reverted), flaws);
 }
 
 fn epochs(account: &Account, flaws: &mut Flaws) {
@@ -82,8 +83,8 @@ fn retires(account: &Account) -> impl Iterator<Item = &Sent> {
     account.dispatches.iter().filter(|d| d.action == Action::Retire)
 }
 
-/// D-3, G-3: what each statement moves, and where to.
-fn names(account: &Account, flaws: &mut Flaws) {
+/// D-3, G-3: what each statement moves, and where to. The cleanup begins at the name `aside`.
+fn names(account: &Account, aside: &str, flaws: &mut Flaws) {
     let names = &account.names;
     let retired_prefix = format!("{}{}", names.target, crate::types::identity::RETIRED_INFIX);
     for (at, sent) in account.dispatches.iter().enumerate() {
@@ -93,7 +94,7 @@ fn names(account: &Account, flaws: &mut Flaws) {
         let fits = match (sent.action, &sent.to) {
             (Action::Publish, Some(to)) => sent.from == names.candidate && *to == names.target,
             (Action::Retire, Some(to)) => {
-                (sent.from == names.candidate || given(&sent.from)) && to.starts_with(&retired_prefix)
+                (sent.from == aside || given(&sent.from)) && to.starts_with(&retired_prefix)
             }
             (Action::Drop, None) => given(&sent.from),
             _ => false,
@@ -109,7 +110,7 @@ fn names(account: &Account, flaws: &mut Flaws) {
 }
 
 /// D-6, G-1, G-3: a step is taken only over the stored result of the one before it.
-fn results(account: &Account, flaws: &mut Flaws) {
+fn results(account: &Account, repaired: bool, flaws: &mut Flaws) {
     let rebound = account.may_have_decided("Rebound");
     let members: BTreeSet<&ServerUuid> = account.members.iter().map(|m| &m.server_uuid).collect();
     for sent in &account.dispatches {
@@ -127,7 +128,7 @@ fn results(account: &Account, flaws: &mut Flaws) {
             || format!("the result of epoch {} does not cover every replica (E-1, D-6)", sent.epoch),
         );
     }
-    let published = account.dispatches.first().is_some_and(|d| d.result.is_some());
+    let published = repaired || account.dispatches.first().is_some_and(|d| d.result.is_some());
     let needs = account.epoch > 1
         || account.phase == Phase::Committed
         || (account.phase == Phase::Completed && !account.may_have_decided("Committed"));
@@ -143,12 +144,12 @@ fn results(account: &Account, flaws: &mut Flaws) {
     }
 }
 
-/// J: an end by a person needs the person's verdict, and a verdict is one of five.
-fn verdicts(account: &Account, flaws: &mut Flaws) {
-    let known = ["Committed", "NotApplied", "NameCleared", "Rebound", "Rebaselined"];
+/// J: an end by a person needs the person's verdict, or the revert that one ordered.
+fn verdicts(account: &Account, reverted: bool, flaws: &mut Flaws) {
+    let known = ["Committed", "NotApplied", "NameCleared", "Rebound", "Rebaselined", "Finish", "Revert"];
     let all_known = account.verdicts.iter().all(|v| known.contains(&v.decision.as_str()));
     flaws.unless(all_known, "VerdictUnknown", || "a verdict has an unknown decision (J)".into());
-    let abandoned = account.phase == Phase::Abandoned;
+    let abandoned = account.phase == Phase::Abandoned && !reverted;
     flaws.unless(!abandoned || account.may_have_decided("NotApplied"), "VerdictMissing", || {
         "phase ABANDONED needs a NotApplied verdict (J-2)".into()
     });

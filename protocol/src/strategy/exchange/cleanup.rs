@@ -35,6 +35,10 @@ pub(super) struct Cleanup<'a> {
     /// The record as it is stored.
     pub(super) record: &'a Record,
     pub(super) destination: &'a Destination,
+    /// The name of the old table on a `Committed` replica: the candidate name, or the last name of a repair.
+    pub(super) aside: &'a str,
+    /// the last statement is the swap, and a repair has proved that it can do nothing any more.
+    pub(super) repaired: bool,
     /// The same record with the receipts that the DDL queue shows now.
     pub(super) absorbed: &'a Record,
     pub(super) evidence: &'a Evidence,
@@ -49,7 +53,7 @@ impl Cleanup<'_> {
             return Ok(CleanupStep::Complete);
         }
         let keeps = *self.destination != Destination::Dropped;
-        let kept = keeps.then(|| keep::next(self.absorbed, self.evidence, self.destination));
+        let kept = keeps.then(|| keep::next(self.absorbed, self.aside, self.evidence, self.destination));
         if matches!(kept, Some(CleanupStep::Complete)) {
             return Ok(CleanupStep::Complete);
         }
@@ -78,7 +82,7 @@ impl Cleanup<'_> {
     fn retire_or_drop(&self) -> Option<CleanupStep> {
         let states = self.evidence.states.values();
         if states.clone().any(|state| *state == MemberState::Committed) {
-            return Some(CleanupStep::Retire(self.record.payload.names.candidate.clone()));
+            return Some(CleanupStep::Retire(self.aside.to_owned()));
         }
         let in_use: Vec<&str> = states
             .filter_map(
@@ -109,7 +113,7 @@ impl Cleanup<'_> {
         let Some(last) = self.absorbed.last_dispatch() else {
             return if self.record.is_move() { Ok(()) } else { Err(Classification::Cleanup) };
         };
-        if last.is_accounted() {
+        if last.is_accounted() || self.repaired {
             return Ok(());
         }
         match self.evidence.queues.get(&last.epoch) {

@@ -9,10 +9,15 @@ use crate::types::identity::Action;
 /// The next RENAME, or the end. `absorbed` has every receipt that the DDL queue shows.
 ///
 /// The final name is never the source of a RENAME of this operation, so no late statement can move the table again.
-pub(super) fn next(absorbed: &Record, evidence: &Evidence, destination: &Destination) -> CleanupStep {
+pub(super) fn next(
+    absorbed: &Record,
+    aside: &str,
+    evidence: &Evidence,
+    destination: &Destination,
+) -> CleanupStep {
     let in_use: Vec<&str> = (evidence.states.values())
         .filter_map(|state| match state {
-            MemberState::Committed => Some(absorbed.payload.names.candidate.as_str()),
+            MemberState::Committed => Some(aside),
             MemberState::Retired(name) => Some(name.as_str()),
             _ => None,
         })

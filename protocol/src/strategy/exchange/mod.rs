@@ -67,7 +67,7 @@ impl Strategy for Exchange {
         now: Now,
         random: &Random,
     ) -> Step {
-        step::step_to(record, &extension.retention.destination(), evidence, allowance, now, random)
+        step::step_with(record, extension, evidence, allowance, now, random)
     }
 
     fn cleanup_findings(

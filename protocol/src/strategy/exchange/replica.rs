@@ -3,7 +3,7 @@
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, MemberView};
 use crate::observation::members::MembersAnswer;
-use crate::record::{Extension, MemberTables, Record};
+use crate::record::{Extension, MemberTables, Record, Repair};
 use crate::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 
@@ -101,6 +101,35 @@ fn state_against(record: &Record, own: &MemberTables, tables: &BTreeMap<String, 
     }
 }
 
+/// the names of a repair count as the candidate name. A member has at most one of them, and during cleanup the last.
+fn state_in_repair(
+    record: &Record,
+    repair: &Repair,
+    own: &MemberTables,
+    tables: &BTreeMap<String, TableFact>,
+) -> MemberState {
+    let candidate = record.payload.names.candidate.as_str();
+    let names = || [candidate].into_iter().chain(repair.fresh_names());
+    if !record.phase.is_final() && names().any(|name| !tables.contains_key(name)) {
+        return MemberState::Unobserved;
+    }
+    let borne = |name| Some((name, tables.get(name).filter(|fact| **fact != TableFact::Absent)?));
+    let mut borne = names().filter_map(borne);
+    let Some((name, fact)) = borne.next() else { return state_against(record, own, tables) };
+    let mut renamed = tables.clone();
+    renamed.insert(candidate.to_owned(), fact.clone());
+    let is_alone = borne.next().is_none() && (record.epoch == 1 || Some(name) == repair.home());
+    match state_against(record, own, &renamed) {
+        MemberState::Unknown(wrong) if wrong.name == candidate => {
+            MemberState::Unknown(Mismatch { name: name.to_owned(), ..wrong })
+        }
+        MemberState::Pending | MemberState::Committed if !is_alone => {
+            MemberState::Unknown(Mismatch { name: name.to_owned(), found: Found::Misplaced })
+        }
+        state => state,
+    }
+}
+
 /// The name to look at first: a foreign table weighs more than a misplaced one.
 fn mismatch(record: &Record, own: &MemberTables, tables: &BTreeMap<String, TableFact>) -> Mismatch {
     let known: Vec<&GenerationIdentity> =
@@ -159,7 +188,10 @@ pub fn observe_extended(
         }
         if let Some(state) = states.get_mut(&member.server_uuid) {
             let own = extension.tables_of(&record.payload, &member.server_uuid);
-            *state = state_against(record, &own, &member.tables);
+            *state = match &extension.repair {
+                Some(repair) => state_in_repair(record, repair, &own, &member.tables),
+                None => state_against(record, &own, &member.tables),
+            };
         }
     }
     (states, drift)

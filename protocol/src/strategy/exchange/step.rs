@@ -2,7 +2,7 @@
 
 use crate::authority::Now;
 use crate::observation::queue::QueueDoubt;
-use crate::record::{Destination, Dispatch, ErrorNote, Record};
+use crate::record::{Destination, Dispatch, ErrorNote, Extension, Record, Repair};
 use crate::strategy::decision::{Allowance, Decision, Evidence, Step};
 use crate::strategy::dispatches::{absorb, with_dispatch};
 use crate::strategy::exchange::classify::{Classification, QueueSummary, classify};
@@ -13,13 +13,13 @@ use crate::types::phase::{Actor, Edge, Phase, edge};
 
 /// Decides on a record after PREPARED (PREPARED itself is admission's, see [`crate::admission`]).
 pub fn step(record: &Record, evidence: &Evidence, allowance: Allowance, now: Now, random: &Random) -> Step {
-    step_to(record, &Destination::Dropped, evidence, allowance, now, random)
+    step_with(record, &Extension::default(), evidence, allowance, now, random)
 }
 
-/// Like [`step`], for a cleanup that takes the old table to `destination`.
-pub(super) fn step_to(
+/// Like [`step`], for a record that may retain its old table, or was repaired.
+pub(super) fn step_with(
     record: &Record,
-    destination: &Destination,
+    extension: &Extension,
     evidence: &Evidence,
     allowance: Allowance,
     now: Now,
@@ -27,9 +27,13 @@ pub(super) fn step_to(
 ) -> Step {
     let absorbed = absorb(record, evidence);
     let states: Vec<&MemberState> = evidence.states.values().collect();
-    let queue = summary(&absorbed, evidence);
+    // the proof of a repair takes the place of the swap's queue result.
+    let repaired = record.epoch == 1 && extension.repair.as_deref().is_some_and(Repair::is_finished);
+    let queue = if repaired { QueueSummary::TerminalSuccess } else { summary(&absorbed, evidence) };
+    let (destination, aside) = (&extension.retention.destination(), extension.aside(&record.payload.names));
     let class = classify(record.phase, &states, queue, evidence.drift.is_some());
-    let mut planner = Planner { record, destination, absorbed, evidence, allowance, now, random };
+    let mut planner =
+        Planner { record, destination, aside, repaired, absorbed, evidence, allowance, now, random };
     match class {
         Classification::Nothing => Step { class, decision: Decision::Done },
         Classification::Committed => planner.committed(),
@@ -53,6 +57,8 @@ fn summary(absorbed: &Record, evidence: &Evidence) -> QueueSummary {
 struct Planner<'a> {
     record: &'a Record,
     destination: &'a Destination,
+    aside: &'a str,
+    repaired: bool,
     absorbed: Record,
     evidence: &'a Evidence,
     allowance: Allowance,
@@ -122,20 +128,23 @@ impl Planner<'_> {
 
     /// The record for the next cleanup step, or why no step may be taken now.
     fn next_cleanup(&mut self) -> Result<Decision, Classification> {
-        let Self { record, destination, evidence, allowance, .. } = *self;
-        Ok(match (Cleanup { record, destination, absorbed: &self.absorbed, evidence, allowance }).next()? {
-            CleanupStep::Complete => self.store(Phase::Completed),
-            CleanupStep::Retire(from) => {
-                let to = record.payload.names.retired(self.random);
-                self.dispatch(Phase::RetireDispatching, (Action::Retire, from, Some(to)))
-            }
-            CleanupStep::Gather { from, to } => {
-                self.dispatch(Phase::RetireDispatching, (Action::Retire, from, Some(to)))
-            }
-            CleanupStep::Drop(retired) => {
-                self.dispatch(Phase::DropDispatching, (Action::Drop, retired.as_str().to_owned(), None))
-            }
-        })
+        let Self { record, destination, aside, repaired, evidence, allowance, .. } = *self;
+        let absorbed = &self.absorbed;
+        Ok(
+            match (Cleanup { record, destination, aside, repaired, absorbed, evidence, allowance }).next()? {
+                CleanupStep::Complete => self.store(Phase::Completed),
+                CleanupStep::Retire(from) => {
+                    let to = record.payload.names.retired(self.random);
+                    self.dispatch(Phase::RetireDispatching, (Action::Retire, from, Some(to)))
+                }
+                CleanupStep::Gather { from, to } => {
+                    self.dispatch(Phase::RetireDispatching, (Action::Retire, from, Some(to)))
+                }
+                CleanupStep::Drop(retired) => {
+                    self.dispatch(Phase::DropDispatching, (Action::Drop, retired.as_str().to_owned(), None))
+                }
+            },
+        )
     }
 
     fn dispatch(&self, phase: Phase, dispatch: (Action, String, Option<String>)) -> Decision {

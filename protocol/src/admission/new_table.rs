@@ -1,0 +1,84 @@
+//! the checks of D-1, for a new table that is the target on some members and has another name on the rest.
+//!
+//! The members are read once for each name. The answers are put together as they would be if nothing had been renamed.
+
+use super::Terms;
+use super::checks::{CheckTerms, ContentAnswer, ContentAsk};
+use super::revalidation::{Revalidation, revalidate_with};
+use crate::observation::generation::TableFact;
+use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
+use crate::record::{Extension, Record};
+use crate::types::identity::{Names, ServerUuid};
+
+/// Members that have the two tables under the same names.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Place {
+    /// The new table's name.
+    pub(crate) new: String,
+    /// The name of the old table, or one that is absent if there is none.
+    pub(crate) old: String,
+    pub(crate) servers: Vec<ServerUuid>,
+}
+
+impl Place {
+    /// Groups the members, given as their server and the names of the new and the old table.
+    pub(crate) fn all<'a>(members: impl Iterator<Item = (&'a ServerUuid, &'a str, &'a str)>) -> Vec<Self> {
+        let mut places: Vec<Self> = Vec::new();
+        for (server, new, old) in members {
+            match places.iter_mut().find(|place| place.new == new && place.old == old) {
+                Some(place) => place.servers.push(server.clone()),
+                None => places.push(Self { new: new.into(), old: old.into(), servers: vec![server.clone()] }),
+            }
+        }
+        places
+    }
+
+    pub(crate) fn ask(&self, names: &Names) -> MembersAsk {
+        MembersAsk {
+            scope: Scope::Each,
+            cluster: names.cluster.clone(),
+            database: names.database.clone(),
+            names: vec![self.old.clone(), self.new.clone()],
+            health_of: Some(self.new.clone()),
+            count_of: Some(self.new.clone()),
+        }
+    }
+
+    /// Adds what this place's members answered to [`Self::ask`].
+    pub(crate) fn collect(&self, names: &Names, answer: &MembersAnswer, all: &mut MembersAnswer) {
+        let renamed = |member: &MemberAnswer| {
+            let fact = |(name, of): (&String, &String)| -> Option<(String, TableFact)> {
+                Some((name.clone(), member.tables.get(of)?.clone()))
+            };
+            let pairs = [(&names.target, &self.old), (&names.candidate, &self.new)];
+            MemberAnswer { tables: pairs.into_iter().filter_map(fact).collect(), ..member.clone() }
+        };
+        let own = answer.members.iter().filter(|member| self.servers.contains(&member.server_uuid));
+        all.members.extend(own.map(renamed));
+        if all.failures.is_empty() {
+            all.failures.clone_from(&answer.failures);
+        }
+    }
+
+    pub(crate) fn content_ask(&self, names: &Names, checks: &CheckTerms) -> ContentAsk {
+        ContentAsk { table: self.new.clone(), target: self.old.clone(), ..ContentAsk::new(names, checks) }
+    }
+
+    /// Adds what this place's members answered to [`Self::content_ask`]. The others may have failed for lack of the name.
+    pub(crate) fn collect_contents(&self, answer: &ContentAnswer, all: &mut ContentAnswer) {
+        all.members
+            .extend(answer.members.iter().filter(|(server, _)| self.servers.contains(server)).cloned());
+    }
+}
+
+/// Convergence and `rows`. What admission accepted about the old table is not asked again, so the record alone is enough.
+pub(crate) fn judge(
+    record: &Record,
+    extension: &Extension,
+    declared_internal_replication: bool,
+    terms: &Terms,
+    collected: &MembersAnswer,
+) -> Revalidation {
+    let terms = Terms { unreplicated_targets: true, ..terms.clone() };
+    revalidate_with(record, extension, declared_internal_replication, &terms, collected)
+}

@@ -1,0 +1,72 @@
+//! one pass over a `Finish` or `Revert` verdict, and what a person should know before giving one.
+
+use super::{Outcome, Ports, SlotName, already_applied, look_extended, no_record, store, undecided, wait};
+use crate::admission::revalidation::Revalidation;
+use crate::admission::{Terms, activity, new_table};
+use crate::driver::Memory;
+use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
+use crate::driver::publication::places;
+use crate::observation::members::MembersAnswer;
+use crate::record::Extension;
+use crate::types::finding::{Finding, Severity};
+use crate::types::limits::Deadlines;
+use crate::verdict::Afresh;
+use crate::verdict::repair::{RepairVerdict, held, judge};
+
+/// Like [`super::pass_extended`]. [`Outcome::Applied`] means that the direction is stored, not that the repair is done.
+pub async fn pass_repair<C, K, D, P, E>(
+    name: &SlotName,
+    verdict: &RepairVerdict,
+    deadlines: Deadlines,
+    memory: &mut Memory,
+    ports: &Ports<'_, C, K, D, P, E>,
+) -> (Outcome, Extension)
+where
+    C: ControlTable,
+    K: Catalog,
+    D: Ddl,
+    P: Processes,
+    E: Environment,
+{
+    let (afresh, extension) = match look_extended(name, deadlines, memory, ports).await {
+        Ok(Some(found)) => found,
+        Ok(None) => return (no_record(), Extension::default()),
+        Err(finding) => return (wait(finding, memory), Extension::default()),
+    };
+    if let Some(outcome) = already_applied(&afresh.slot, &verdict.uid) {
+        return (outcome, extension);
+    }
+    let now = ports.environment.now();
+    match judge(verdict, &afresh, &extension, now) {
+        Ok((record, next)) => (store(&afresh, record, next.clone(), now, memory, ports).await, next),
+        Err(finding) => (undecided(finding, memory), extension),
+    }
+}
+
+/// the writers of the new table, and where it misses convergence or `rows`. A `Finish` verdict accepts all of that.
+///
+/// Empty if every member serves the new table already, or if a verdict would be refused anyway.
+pub async fn differences<K: Catalog>(
+    name: &SlotName,
+    afresh: &Afresh,
+    extension: &Extension,
+    catalog: &K,
+) -> Vec<Finding> {
+    let record = &afresh.slot.record;
+    let held = held(afresh, extension).unwrap_or_default();
+    if held.iter().all(|holding| holding.serves_new) {
+        return Vec::new();
+    }
+    let names = &record.payload.names;
+    let mut findings = activity::judge(names, &record.payload.inventory, &catalog.activity().await);
+    findings.retain(|finding| finding.severity != Severity::Warn);
+    let mut all = MembersAnswer::default();
+    for place in places(names, &held) {
+        place.collect(names, &catalog.members(&place.ask(names)).await, &mut all);
+    }
+    match new_table::judge(record, extension, name.declared_internal_replication, &Terms::default(), &all) {
+        Revalidation::Holds => {}
+        Revalidation::Changed(finding) | Revalidation::Unreadable(finding) => findings.push(finding),
+    }
+    findings
+}

@@ -1,0 +1,140 @@
+//! the verdicts `Finish` and `Revert`. They store a direction; a pass over the operation then sends the statements.
+
+use super::{Afresh, is_current, noted};
+use crate::authority::Now;
+use crate::observation::inventory::Member;
+use crate::observation::queue::QueueView;
+use crate::record::{Direction, Extension, Orderer, Record};
+use crate::sql::local::Local;
+use crate::sql::parse::{Ddl, Statement};
+use crate::strategy::repair::{Holding, holdings, order, refuse, rehearse};
+use crate::strategy::{self, planned_statements};
+use crate::types::canonical::Digest;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::Action;
+use crate::types::rule::Rule;
+use std::collections::BTreeMap;
+
+/// A verdict that orders a repair.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct RepairVerdict {
+    /// UID of the object.
+    pub uid: String,
+    /// The operation that it names.
+    pub operation: Digest,
+    /// What was decided.
+    pub direction: Direction,
+    /// The evidence that the person saw.
+    pub evidence: Digest,
+}
+
+impl RepairVerdict {
+    /// From the object.
+    pub fn new(uid: String, operation: Digest, direction: Direction, evidence: Digest) -> Self {
+        Self { uid, operation, direction, evidence }
+    }
+}
+
+/// What a verdict on this evidence leads to, if nothing fails.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Plan {
+    /// The statements of the repair, with the names that they will have. Each member's are in order.
+    pub statements: Vec<(Member, Local)>,
+    /// The statements that follow a `Finish`. The retired name ends in `<random>`.
+    pub cleanup: Vec<(Action, Statement)>,
+    /// Where a `Revert` leaves the new table.
+    pub kept_as: Option<String>,
+}
+
+/// What a verdict with this direction and this evidence would do.
+///
+/// # Errors
+/// Why it would be refused, or would wait.
+pub fn plan(afresh: &Afresh, extension: &Extension, direction: Direction) -> Result<Plan, Finding> {
+    ordered(afresh, extension, direction, Now { boot_ms: 0, wall_ms: 0 }).map(|(.., plan)| plan)
+}
+
+/// J-1, Q-1: the record to store.
+///
+/// # Errors
+/// Why the verdict is refused. A `Wait` finding may pass by itself.
+pub(crate) fn judge(
+    verdict: &RepairVerdict,
+    afresh: &Afresh,
+    extension: &Extension,
+    now: Now,
+) -> Result<(Record, Extension), Finding> {
+    is_current(verdict.operation, verdict.evidence, afresh)?;
+    let (record, extension, _) = ordered(afresh, extension, verdict.direction, now)?;
+    Ok((noted(record, &verdict.uid, verdict.direction.as_str(), verdict.evidence, now), extension))
+}
+
+/// Where each member has its tables.
+pub(crate) fn held(afresh: &Afresh, extension: &Extension) -> Result<Vec<Holding>, Finding> {
+    let record = &afresh.slot.record;
+    let evidence = strategy::of(record).evidence(record, extension, &afresh.members, BTreeMap::new());
+    holdings(record, extension, &evidence, &afresh.members)
+}
+
+fn ordered(
+    afresh: &Afresh,
+    extension: &Extension,
+    direction: Direction,
+    now: Now,
+) -> Result<(Record, Extension, Plan), Finding> {
+    let (record, mut next) =
+        order(&afresh.slot.record, extension, direction, Orderer::Verdict, afresh.digest(), now)?;
+    let held = held(afresh, extension)?;
+    if extension.repair.is_none() {
+        has_stopped(afresh)?;
+    }
+    let stored = next.clone();
+    let mut plan = Plan { statements: Vec::new(), cleanup: Vec::new(), kept_as: None };
+    if let Some(repair) = next.repair.take() {
+        let (statements, repair) = rehearse(&record, &stored, *repair, held)?;
+        plan.statements = statements;
+        plan.kept_as = repair.home().filter(|_| direction == Direction::Revert).map(str::to_owned);
+        next.repair = Some(Box::new(repair));
+    }
+    if direction == Direction::Finish {
+        plan.cleanup = cleanup(&record, &next);
+    }
+    Ok((record, stored, plan))
+}
+
+/// A statement that the servers are still working on is waited for, not repaired.
+fn has_stopped(afresh: &Afresh) -> Result<(), Finding> {
+    let record = &afresh.slot.record;
+    let Some(open) = record.last_dispatch().filter(|dispatch| !dispatch.is_accounted()) else {
+        return Ok(());
+    };
+    match afresh.rows.as_deref().map(|rows| record.queue_view(open, rows)) {
+        None => Err(Rule::Q1.waits(ErrorCode::VerdictStale, "the DDL queue cannot be read")),
+        Some(QueueView::InProgress { binding, .. }) => Err(refuse(
+            Rule::Q1,
+            format!(
+                "DDL entry {} is unfinished on some replicas; the publication goes on by itself when they have run it",
+                binding.entry
+            ),
+        )),
+        Some(_) => Ok(()),
+    }
+}
+
+/// G-3, R-5.
+fn cleanup(record: &Record, extension: &Extension) -> Vec<(Action, Statement)> {
+    let names = &record.payload.names;
+    let mut all = planned_statements(names, record.payload.predecessor.is_some());
+    let keeps = extension.retention.seconds.is_some();
+    all.retain(|(action, _)| *action == Action::Retire || (*action == Action::Drop && !keeps));
+    for (_, statement) in &mut all {
+        if let Ddl::Rename { from, .. } = &mut statement.ddl {
+            extension.aside(names).clone_into(&mut from.table);
+        }
+        *statement = extension.addressed(statement.clone());
+    }
+    all
+}
