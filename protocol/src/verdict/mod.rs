@@ -125,7 +125,7 @@ pub fn judge_extended(
 }
 
 /// J-1: the verdict names the operation in the record, and the evidence as it is.
-fn is_current(operation: Digest, evidence: Digest, afresh: &Afresh) -> Result<(), Finding> {
+pub(crate) fn is_current(operation: Digest, evidence: Digest, afresh: &Afresh) -> Result<(), Finding> {
     let record = &afresh.slot.record;
     if record.operation != operation {
         return Err(over(record, operation));

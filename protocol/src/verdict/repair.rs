@@ -13,6 +13,7 @@ use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::Action;
+use crate::types::phase::Phase;
 use crate::types::rule::Rule;
 use std::collections::BTreeMap;
 
@@ -47,6 +48,8 @@ pub struct Plan {
     pub cleanup: Vec<(Action, Statement)>,
     /// Where a `Revert` leaves the new table.
     pub kept_as: Option<String>,
+    /// S-4: the other tables of this table's set are reverted too.
+    pub whole_set: bool,
 }
 
 /// What a verdict with this direction and this evidence would do.
@@ -54,7 +57,12 @@ pub struct Plan {
 /// # Errors
 /// Why it would be refused, or would wait.
 pub fn plan(afresh: &Afresh, extension: &Extension, direction: Direction) -> Result<Plan, Finding> {
-    ordered(afresh, extension, direction, Now { boot_ms: 0, wall_ms: 0 }).map(|(.., plan)| plan)
+    let whole_set = direction == Direction::Revert && afresh.slot.record.is_held_by_set(extension);
+    if whole_set && afresh.slot.record.phase == Phase::Prepared {
+        return Ok(Plan { statements: Vec::new(), cleanup: Vec::new(), kept_as: None, whole_set });
+    }
+    ordered(afresh, extension, direction, Now { boot_ms: 0, wall_ms: 0 })
+        .map(|(.., plan)| Plan { whole_set, ..plan })
 }
 
 /// J-1, Q-1: the record to store.
@@ -92,7 +100,7 @@ fn ordered(
         has_stopped(afresh)?;
     }
     let stored = next.clone();
-    let mut plan = Plan { statements: Vec::new(), cleanup: Vec::new(), kept_as: None };
+    let mut plan = Plan { statements: Vec::new(), cleanup: Vec::new(), kept_as: None, whole_set: false };
     if let Some(repair) = next.repair.take() {
         let (statements, repair) = rehearse(&record, &stored, *repair, held)?;
         plan.statements = statements;

@@ -1,14 +1,12 @@
 //! Three targets in the world, and processes that publish them.
 
+use super::servers::Reader;
 use crate::support::build::{self, DEADLINES};
-use crate::support::contents::table;
 use crate::support::ports::Worker;
 use crate::support::world::{Fault, Inner, Watch, World};
 use futures::task::noop_waker;
-use publication_protocol::activity::ActivityAnswer;
 use publication_protocol::adjudicate::SlotName;
 use publication_protocol::admission::Terms;
-use publication_protocol::admission::checks::{ContentAnswer, ContentAsk, MemberContent};
 use publication_protocol::authority::Mutation;
 use publication_protocol::driver::set::{SetConclusion, SetTracker, reconcile};
 use publication_protocol::driver::upkeep::{self, Remembered, Upkeep};
@@ -16,8 +14,6 @@ use publication_protocol::driver::{Conclusion, End, ObjectState, Requeue, Tracke
 use publication_protocol::identity::Names;
 use publication_protocol::intent::Intent;
 use publication_protocol::phase::Phase;
-use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk, Processes};
-use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::publisher::{self, Ports, Request};
 use publication_protocol::receipt::{ExtendedDocument, Scene, SetReceipt, of_extended, verify_extended};
 use publication_protocol::record::{Extension, Record, VersionedRow};
@@ -149,43 +145,6 @@ pub fn finish<T>(future: impl Future<Output = T>) -> Option<T> {
     }
 }
 
-/// The world's catalog, with a content version that is the table's generation.
-struct Reader(Worker);
-
-impl Processes for Reader {
-    async fn running(&self, query_ids: &[String]) -> Option<bool> {
-        self.0.running(query_ids).await
-    }
-}
-
-impl Catalog for Reader {
-    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
-        self.0.members(ask).await
-    }
-    async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
-        self.0.preflight(ask).await
-    }
-    async fn activity(&self) -> ActivityAnswer {
-        self.0.activity().await
-    }
-    async fn contents(&self, ask: &ContentAsk) -> ContentAnswer {
-        let mut answer = ContentAnswer::default();
-        for member in &self.0.world.lock().members {
-            let of =
-                |name: &str| member.tables.get(name).map(|uuid| table(*uuid, 10, &[("id", "UInt64", "")]));
-            let mut content = MemberContent::default();
-            (content.table, content.target) = (of(&ask.table).unwrap_or_default(), of(&ask.target));
-            content.keeper_path = "/candidate".into();
-            content.version =
-                member.tables.get(&format!("version of {}", ask.table)).unwrap_or(&0).to_string();
-            let named = ask.words.iter().filter(|word| **word != ask.target);
-            content.other_tables = named.filter_map(|word| member.tables.get(word)).sum::<u64>().to_string();
-            answer.members.push((build::server(member.number), content));
-        }
-        answer
-    }
-}
-
 /// An object, and the process that reconciles it.
 pub struct Set {
     pub tables: Vec<(Intent, Terms)>,
@@ -220,7 +179,7 @@ impl Set {
         let ports = Ports {
             control: &worker,
             catalog: &catalog,
-            ddl: &worker,
+            ddl: &catalog,
             owners: &worker,
             environment: &worker,
         };
@@ -288,7 +247,7 @@ impl Set {
         let ports = Ports {
             control: &worker,
             catalog: &catalog,
-            ddl: &worker,
+            ddl: &catalog,
             owners: &worker,
             environment: &worker,
         };
@@ -344,7 +303,7 @@ pub fn keep_up(world: &World, target: &str) {
     let (worker, mut remembered) = (Worker::new(world), Remembered::default());
     let catalog = Reader(worker.clone());
     let ports =
-        Ports { control: &worker, catalog: &catalog, ddl: &worker, owners: &worker, environment: &worker };
+        Ports { control: &worker, catalog: &catalog, ddl: &catalog, owners: &worker, environment: &worker };
     let until_ms = world.lock().now.wall_ms + 3_600_000;
     while world.lock().now.wall_ms < until_ms {
         let upkeep = Upkeep::new(Vec::new());

@@ -31,9 +31,6 @@ fn whatever_call_fails_the_set_is_published_as_a_whole() {
             let (world, mut set) = (world(), Set::new("set", &TARGETS, 1));
             world.lock().faults.insert(call, fault);
             let report = set.run(&world).set.report;
-            if report.findings.first().is_some_and(|f| f.code == ErrorCode::OutcomeUnknown) {
-                continue;
-            } // UNTIL-REPAIR
             assert_eq!(
                 (report.end, live(&world)),
                 (End::Succeeded, NEW),

@@ -131,9 +131,6 @@ fn a_guest_is_held_and_freed_without_a_trace() {
             report
         });
         let last = passes.by_ref().take(10).find(|report| report.end == End::Succeeded);
-        if last.is_none() && world.publications() == 1 && bed::committed(&world) {
-            continue;
-        } // UNTIL-REPAIR
         assert!(
             last.is_some() && phases(&world).iter().flatten().all(|phase| phase.is_final()),
             "call {call}"

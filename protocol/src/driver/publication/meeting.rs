@@ -121,7 +121,8 @@ impl Driver {
         if tick.now.wall_ms < payload.updated_ms.saturating_add(SET_STANDSTILL_MS) {
             return self.wait_for_set(&slot, tick);
         }
-        if payload.owner.kube_uid != self.intent.owner.kube_uid {
+        // An object may end before it has freed its guests, because it learns of them only from its own records.
+        if slot.record.is_guest() || payload.owner.kube_uid != self.intent.owner.kube_uid {
             return self.leave_to_set();
         }
         let ask = Call::OwnerGone(payload.owner.clone());

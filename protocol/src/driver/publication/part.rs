@@ -8,8 +8,9 @@ use crate::admission::Admitted;
 use crate::authority::PendingCas;
 use crate::authority::local::LocalOrder;
 use crate::driver::intent::check_size;
-use crate::record::{Extension, Membership, Record, SetEnding, Slot};
+use crate::record::{Direction, Extension, Membership, Orderer, Record, SetEnding, Slot, VerdictNote};
 use crate::sql::parse::TableName;
+use crate::strategy::repair;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -134,6 +135,7 @@ impl Driver {
     pub(crate) fn committed(&mut self) {
         if let Some((slot, _)) = self.known() {
             self.part.stage = Stage::Committed(slot.record.fence_digest(), None);
+            self.terms.automatic_repair = true;
         }
     }
 
@@ -181,10 +183,11 @@ impl Driver {
         let own = slot
             .filter(|slot| slot.record.operation == self.intent.operation && self.extension.set.is_some());
         match (&self.part.stage, own) {
-            (Stage::Committed(fence, _), Some(slot))
+            (Stage::Committed(fence, ending), Some(slot))
                 if slot.record.fence_digest() == *fence && !slot.record.phase.is_final() =>
             {
-                None
+                let Some(SetEnding::Revert(verdict)) = ending.clone() else { return None };
+                self.order_revert(slot, &verdict, tick)
             }
             (Stage::Committed(..), _) => Some(self.finish(End::Waiting, vec![], Requeue::Now)),
             (Stage::Alone, Some(_)) => Some(self.leave_to_set()),
@@ -194,6 +197,27 @@ impl Driver {
             }
             _ => None,
         }
+    }
+
+    /// S-4, Q-1: stores the set's direction in this table's record, unless it is there. The repair does the rest.
+    fn order_revert(&mut self, slot: &Slot, verdict: &VerdictNote, tick: &Tick) -> Option<Next> {
+        if self.extension.repair.as_ref().is_some_and(|repair| repair.ordered_by == Orderer::Set) {
+            return None;
+        }
+        let (direction, seed) = (Direction::Revert, verdict.evidence);
+        Some(match repair::order(&slot.record, &self.extension, direction, Orderer::Set, seed, tick.now) {
+            Ok((mut record, extension)) => {
+                record.note_once(verdict, tick.now.wall_ms);
+                self.swap_extended(slot, record, extension, After::Repaired, tick)
+            }
+            // C-12 has taken the dispatch back since the coordinator's read.
+            Err(_) if slot.record.phase == Phase::Prepared => self.finish(End::Waiting, vec![], Requeue::Now),
+            Err(why) => {
+                let message =
+                    format!("{}; end this table with a Committed or NotApplied verdict", why.message);
+                self.give_up(Rule::S4.blocks(ErrorCode::OutcomeUnknown, message), tick)
+            }
+        })
     }
 
     pub(super) fn leave_to_set(&mut self) -> Next {

@@ -41,6 +41,7 @@ pub(super) fn recorded(like: &Intent, record: &Record) -> Intent {
 /// Admission has judged the layout, and the last check compares the tables with those that it bound.
 pub(super) fn recorded_terms(extension: &Extension) -> Terms {
     Terms {
+        automatic_repair: true,
         allow_empty_shards: true,
         unreplicated_targets: true,
         retention: extension.retention.clone(),

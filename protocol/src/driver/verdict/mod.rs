@@ -4,6 +4,7 @@
 mod binding;
 mod outcome;
 mod repair;
+mod set;
 mod waits;
 
 pub use binding::{ClusterAfresh, ClusterName, look_at_cluster, pass_over_cluster};

@@ -7,7 +7,7 @@ use crate::driver::Memory;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
 use crate::driver::publication::places;
 use crate::observation::members::MembersAnswer;
-use crate::record::Extension;
+use crate::record::{Direction, Extension};
 use crate::types::finding::{Finding, Severity};
 use crate::types::limits::Deadlines;
 use crate::verdict::Afresh;
@@ -35,6 +35,9 @@ where
     };
     if let Some(outcome) = already_applied(&afresh.slot, &verdict.uid) {
         return (outcome, extension);
+    }
+    if verdict.direction == Direction::Revert && afresh.slot.record.is_held_by_set(&extension) {
+        return (super::set::revert(name, verdict, (&afresh, &extension), memory, ports).await, extension);
     }
     let now = ports.environment.now();
     match judge(verdict, &afresh, &extension, now) {

@@ -1,0 +1,115 @@
+//! S-4: a `Revert` verdict on any table of a set stores the set's second decision, in the set's first record.
+
+use super::{Outcome, Ports, SlotName, agreed, store, undecided};
+use crate::driver::Memory;
+use crate::driver::ports::{ControlTable, Environment, Processes};
+use crate::driver::set::standing::{Change, Standing, View, standing};
+use crate::record::{Extension, Record, SetEnding, Slot, VerdictNote};
+use crate::sql::parse::TableName;
+use crate::strategy::repair::applies;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+use crate::verdict::repair::RepairVerdict;
+use crate::verdict::{Afresh, is_current};
+
+type Stored = (Slot, Extension);
+
+/// A set holds the record of `afresh`. [`Outcome::Applied`] has that record, which the set's next pass changes.
+pub(super) async fn revert<C, K, D, P, E>(
+    name: &SlotName,
+    verdict: &RepairVerdict,
+    (afresh, extension): (&Afresh, &Extension),
+    memory: &mut Memory,
+    ports: &Ports<'_, C, K, D, P, E>,
+) -> Outcome
+where
+    C: ControlTable,
+    P: Processes,
+    E: Environment,
+{
+    let applied = Outcome::Applied(Box::new(afresh.slot.clone()));
+    let (first, extension) = match undecided_first(name, verdict, (afresh, extension), ports.control).await {
+        Ok(Some(first)) => first,
+        Ok(None) => return applied,
+        Err(finding) => return undecided(finding, memory),
+    };
+    let now = ports.environment.now();
+    let (uid, decision) = (verdict.uid.clone(), verdict.direction.as_str().to_owned());
+    let note = VerdictNote { uid, decision, evidence: verdict.evidence, at_ms: now.wall_ms };
+    let (record, extension) = Change::Decide(SetEnding::Revert(note)).apply(&first, &extension, now);
+    match store(&Afresh { slot: first, ..afresh.clone() }, record, extension, now, memory, ports).await {
+        Outcome::Applied(_) => applied,
+        other => other,
+    }
+}
+
+/// The first record, if the decision may be stored in it; none = the set is being reverted already.
+async fn undecided_first<C: ControlTable>(
+    name: &SlotName,
+    verdict: &RepairVerdict,
+    (afresh, extension): (&Afresh, &Extension),
+    control: &C,
+) -> Result<Option<Stored>, Finding> {
+    let first = match extension.set.as_ref().and_then(|set| set.first.as_ref()) {
+        Some(first) => read(name, &first.target, control).await?,
+        None => (afresh.slot.clone(), extension.clone()),
+    };
+    let view = View::of(&first.0, &first.1);
+    let commit = match standing(&View::of(&afresh.slot, extension), Some(&view)) {
+        Standing::Committed(commit) => commit,
+        Standing::Stale => return Err(too_early()),
+        Standing::Undecided | Standing::Aborted => {
+            return Err(refuse(
+                "the set has not committed, so no statement was sent; to give it up, delete it",
+            ));
+        }
+    };
+    let is_own = afresh.slot.record.operation == verdict.operation;
+    if is_own && matches!(commit.ending, Some(SetEnding::Revert(_))) {
+        return Ok(None);
+    }
+    is_current(verdict.operation, verdict.evidence, afresh)?;
+    if commit.ending.is_some() {
+        return Err(refuse(
+            "every table of the set is published and its cleanup has begun; roll it back instead",
+        ));
+    }
+    // The decision is for good, so it is refused if any table could not follow it.
+    for taken in commit.slots.iter().filter(|taken| !taken.guest) {
+        let (slot, extension) = read(name, &taken.target, control).await?;
+        if slot.version < taken.version {
+            return Err(too_early());
+        }
+        if let Some(why) = irreversible(&slot.record, &extension) {
+            let TableName { database, table } = &taken.target;
+            let remedy = "remove what blocks the set, so that it finishes";
+            return Err(refuse(format!("{database}.{table}: {why} cannot be reverted; {remedy}")));
+        }
+    }
+    Ok(Some(first))
+}
+
+fn irreversible(record: &Record, extension: &Extension) -> Option<&'static str> {
+    if !record.phase.is_dispatched() || record.ruled().is_some() {
+        return None;
+    }
+    let is_created = record.payload.predecessor.is_none() && extension.database.is_some();
+    let whole = applies(record, extension);
+    (!whole)
+        .then_some("replaced partitions")
+        .or(is_created.then_some("a first publication in a Replicated database"))
+}
+
+async fn read<C: ControlTable>(like: &SlotName, table: &TableName, control: &C) -> Result<Stored, Finding> {
+    let name = SlotName { database: table.database.clone(), target: table.table.clone(), ..like.clone() };
+    agreed(name.root, &control.read_all(&name.key()).await)?.ok_or_else(too_early)
+}
+
+fn too_early() -> Finding {
+    Rule::S5.waits(ErrorCode::AuthorityUnavailable, "a Keeper record of the set was read too early; retrying")
+}
+
+fn refuse(message: impl Into<String>) -> Finding {
+    Rule::S4.blocks(ErrorCode::VerdictStale, message)
+}

@@ -1,0 +1,98 @@
+//! What the world's servers can do beside the ports of a worker: content versions, and the statements of a repair.
+
+use crate::support::build;
+use crate::support::contents::table;
+use crate::support::ddl_queue::execute_on;
+use crate::support::ports::Worker;
+use publication_protocol::activity::ActivityAnswer;
+use publication_protocol::admission::checks::{ContentAnswer, ContentAsk, MemberContent};
+use publication_protocol::authority::DispatchPermit;
+use publication_protocol::authority::local::{Local, LocalOutcome, LocalPermit};
+use publication_protocol::identity::{CorrelationToken, ServerUuid};
+use publication_protocol::ports::{
+    Catalog, Ddl, MembersAnswer, MembersAsk, Order, Processes, ReadFailure, SendOutcome,
+};
+use publication_protocol::preflight::{Backlog, PreflightAnswer, PreflightAsk};
+use publication_protocol::queue::QueueRow;
+use publication_protocol::refusal::Refusal;
+use publication_protocol::sqltext::Ddl as Text;
+
+/// A table's content version is the generation of `version of <table>`.
+pub struct Reader(pub Worker);
+
+impl Catalog for Reader {
+    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
+        self.0.members(ask).await
+    }
+    async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
+        self.0.preflight(ask).await
+    }
+    async fn activity(&self) -> ActivityAnswer {
+        self.0.activity().await
+    }
+    async fn contents(&self, ask: &ContentAsk) -> ContentAnswer {
+        let mut answer = ContentAnswer::default();
+        for member in &self.0.world.lock().members {
+            let of =
+                |name: &str| member.tables.get(name).map(|uuid| table(*uuid, 10, &[("id", "UInt64", "")]));
+            let mut content = MemberContent::default();
+            (content.table, content.target) = (of(&ask.table).unwrap_or_default(), of(&ask.target));
+            content.keeper_path = "/candidate".into();
+            content.version =
+                member.tables.get(&format!("version of {}", ask.table)).unwrap_or(&0).to_string();
+            let named = ask.words.iter().filter(|word| **word != ask.target);
+            content.other_tables = named.filter_map(|word| member.tables.get(word)).sum::<u64>().to_string();
+            answer.members.push((build::server(member.number), content));
+        }
+        answer
+    }
+}
+
+impl Processes for Reader {
+    async fn running(&self, ids: &[String]) -> Option<bool> {
+        self.0.running(ids).await
+    }
+}
+
+impl Ddl for Reader {
+    async fn send(&self, permit: DispatchPermit, order: &Order) -> SendOutcome {
+        self.0.send(permit, order).await
+    }
+    async fn dispatch(&self, permit: DispatchPermit, order: &Order) -> (SendOutcome, Option<Refusal>) {
+        self.0.dispatch(permit, order).await
+    }
+    async fn scan(&self, cluster: &str, tokens: &[CorrelationToken]) -> Result<Vec<QueueRow>, ReadFailure> {
+        self.0.scan(cluster, tokens).await
+    }
+    async fn scan_on(
+        &self,
+        _: &ServerUuid,
+        cluster: &str,
+        tokens: &[CorrelationToken],
+    ) -> Result<Vec<QueueRow>, ReadFailure> {
+        self.0.scan(cluster, tokens).await
+    }
+    async fn backlog(&self, cluster: &str) -> Result<Vec<Backlog>, ReadFailure> {
+        self.0.backlog(cluster).await
+    }
+    async fn send_local(&self, permits: Vec<LocalPermit>) -> Vec<LocalOutcome> {
+        let mut inner = self.0.world.lock();
+        let run = |permit: LocalPermit| {
+            let order = permit.order().clone();
+            let member =
+                inner.members.iter_mut().find(|member| build::server(member.number) == order.server).unwrap();
+            let text = match order.statement {
+                Local::Exchange(target, candidate) => Text::Exchange { target, candidate },
+                Local::Rename(pairs) if pairs.len() == 1 => {
+                    Text::Rename { from: pairs[0].0.clone(), to: pairs[0].1.clone() }
+                }
+                other => panic!("a set sent {other:?}"),
+            };
+            match execute_on(&mut member.tables, &text).0 {
+                0 => LocalOutcome::Done,
+                code => LocalOutcome::Failed(code),
+            }
+        };
+        permits.into_iter().map(run).collect()
+    }
+}
