@@ -50,6 +50,7 @@ mod rollback;
 mod scenarios;
 mod selection;
 mod setkind;
+mod sets;
 mod shapes;
 mod shard_faults;
 mod shard_layouts;
@@ -95,6 +96,7 @@ fn main() {
         checks::CASES,
         approval::CASES,
         setkind::CASES,
+        sets::CASES,
         profiles::CASES,
         late::CASES,
         refusals::CASES,

@@ -57,6 +57,8 @@ const ON_BOTH_LINES: &[&str] = &[
 const FULL_ONLY: &[&str] = &[
     "retain_expiry_blocked",
     "retain_on_shards",
+    "sets_killed_at_every_step",
+    "sets_finish_without_their_object",
     "a_lagging_operator_takes_nothing_back",
     "admission_kinds",
     "all_workers_paused",

@@ -9,7 +9,9 @@ pub(super) fn check(document: &ExtendedDocument, flaws: &mut Flaws) {
     let account = &document.account;
     let last_order = account.verdicts.iter().rev().find_map(|note| Direction::parse(&note.decision));
     let Some(repair) = document.extension.repair.as_deref() else {
-        flaws.unless(last_order.is_none(), "RepairMissing", || {
+        // S-4: a reverted set only releases a table that has sent nothing.
+        let unsent = document.extension.set.is_some() && account.phase == Phase::Released;
+        flaws.unless(last_order.is_none() || unsent, "RepairMissing", || {
             "a verdict ordered a repair, but none is listed (Q-1)".into()
         });
         return;
