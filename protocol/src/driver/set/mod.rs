@@ -112,6 +112,8 @@ where
             &ports.environment.random(),
         );
     }
+    // A set takes several records, so it has no place in the queue of any one target.
+    tables.iter_mut().for_each(|table| table.intent.behind = None);
     let demand = Demand::take(tables.iter_mut().map(|table| &mut table.terms.checks).collect());
     publish(tables, Some(demand), tracker, ports, hold, written).await
 }

@@ -73,7 +73,7 @@ impl Pass {
         self.coordinator.enlist(&name, intent.key(), Role::Published);
         let at = self.table(&name);
         let table = &mut self.tables[at];
-        (table.intent, table.terms) = (Intent { behind: None, ..intent }, terms);
+        (table.intent, table.terms) = (intent, terms);
         table
     }
 
