@@ -45,12 +45,15 @@ impl Environment {
 
     /// Pauses the member's DDL worker just before the operator's next statement of this kind is queued.
     pub fn pause_before(&self, kind: StatementKind, member: usize) -> Result<Installed> {
+        self.rule(Rule::new(self.pause_of(member)?).kind(kind))
+    }
+
+    pub(crate) fn pause_of(&self, member: usize) -> Result<Fault> {
         let member = self.cluster.member(member)?.client();
-        let hook = Hook::new(move |_| {
+        Ok(Fault::Around(Hook::new(move |_| {
             let member = member.clone();
             async move { member.ddl_pause().await.map(|()| std::future::ready(Ok(()))) }
-        });
-        self.rule(Rule::new(Fault::Around(hook)).kind(kind))
+        })))
     }
 
     /// Every read through a proxy sees this overlay, instead of the one before.

@@ -11,6 +11,7 @@ pub mod error;
 pub mod evidence;
 mod faults;
 pub mod http;
+pub mod interruption;
 pub mod keeper;
 pub mod kubernetes;
 pub mod leash;

@@ -42,7 +42,12 @@ pub async fn start(name: &str, members: usize, counted: bool) -> Result<Environm
 
 /// Sends the operator through the proxies from now on.
 pub async fn through_proxies(env: &Environment) -> Result<()> {
-    env.apply(&env.publication_cluster()).await?;
+    examined(env, &env.publication_cluster()).await
+}
+
+/// Applies this PublicationCluster, and waits until it is ready.
+pub async fn examined(env: &Environment, cluster: &Value) -> Result<()> {
+    env.apply(cluster).await?;
     let examined = |cluster: &Value| {
         let ready = manifests::condition(cluster, "Ready")?;
         (ready["status"] == "True" && ready["observedGeneration"] == cluster["metadata"]["generation"])

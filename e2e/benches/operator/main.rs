@@ -6,6 +6,7 @@
 mod bed;
 mod checks;
 mod crowd;
+mod faults;
 mod figures;
 mod hand;
 mod idle;
@@ -28,6 +29,7 @@ async fn main() -> Result<()> {
         ("sets", sets::measure().boxed_local()),
         ("idle", idle::measure().boxed_local()),
         ("checks", checks::measure().boxed_local()),
+        ("faults", faults::measure().boxed_local()),
     ];
     let names = parts.each_ref().map(|(name, _)| *name);
     if let Some(unknown) = chosen.as_deref().filter(|chosen| !names.contains(chosen)) {

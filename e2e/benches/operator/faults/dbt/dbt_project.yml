@@ -1,0 +1,3 @@
+name: faults
+version: "1.0"
+profile: faults
