@@ -572,6 +572,29 @@ spec:
                     maxLength: 64
                     type: string
                 type: object
+              repair:
+                description: Set when an interrupted swap is being repaired, or was.
+                properties:
+                  direction:
+                    description: '`Finish` or `Revert`.'
+                    maxLength: 32
+                    type: string
+                  done:
+                    description: Whether the operator has proved that every replica serves the intended table.
+                    type: boolean
+                  newTable:
+                    description: After a revert, the name of the new table. The operator never drops it.
+                    maxLength: 256
+                    type: string
+                  orderedBy:
+                    description: '`Verdict`, `Operator` under `recovery: Automatic`, or `Set`.'
+                    maxLength: 32
+                    type: string
+                required:
+                - direction
+                - done
+                - orderedBy
+                type: object
               replicas:
                 description: State of each replica, ordered by shard and replica number.
                 items:

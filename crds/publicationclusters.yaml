@@ -329,6 +329,14 @@ spec:
                 x-kubernetes-list-map-keys:
                 - endpoint
                 x-kubernetes-list-type: map
+              recovery:
+                description: |-
+                  What happens when a swap is partial, has failed or cannot be proved. `Manual` (the default): the publication is Blocked until
+                  someone runs `repair`. `Automatic`: the operator finishes the swap by itself.
+                enum:
+                - Manual
+                - Automatic
+                type: string
               statementTimeoutSeconds:
                 default: 180
                 description: |-

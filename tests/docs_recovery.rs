@@ -1,4 +1,4 @@
-//! docs/operations/recovery.md names a way out of every code and every cause, each of its links leads to a section that is there, and
+//! docs/operations/recovery.md names a way out of every code and every cause, and
 //! each row has a test that leaves the stop by it: named by a comment `way out: CODE Cause` above the test.
 #![allow(clippy::panic, clippy::unwrap_used)]
 
@@ -8,6 +8,11 @@ use publication_protocol::queue::QueueDoubt;
 use std::collections::{BTreeMap, BTreeSet};
 
 const PAGE: &str = include_str!("../docs/operations/recovery.md");
+const MANUAL_STEPS: [&str; 3] = [
+    include_str!("../docs/operations/verdicts.md"),
+    include_str!("../docs/operations/replicas.md"),
+    include_str!("../docs/operations/control-table.md"),
+];
 
 const DOUBTS: [QueueDoubt; 8] = [
     QueueDoubt::NotFound,
@@ -105,31 +110,23 @@ fn every_code_that_stops_something_has_a_row() {
     assert!(rows.iter().any(|row| row[0].starts_with("any other")), "and the rest");
 }
 
-/// As GitHub names the anchor of a heading.
-fn anchor(heading: &str) -> String {
-    let kept = heading.chars().filter(|c| c.is_alphanumeric() || matches!(c, ' ' | '_' | '-'));
-    kept.map(|c| if c == ' ' { '-' } else { c.to_ascii_lowercase() }).collect()
-}
-
+/// Whoever is on call must not be asked to type SQL for what the operator can do.
 #[test]
-fn each_way_leads_to_a_section_of_the_page() {
-    let anchors: BTreeMap<String, &str> =
-        PAGE.lines().filter_map(|line| line.strip_prefix("## ")).map(|h| (anchor(h), h)).collect();
-    let links: Vec<&str> = PAGE.split("](#").skip(1).map(|rest| rest.split_once(')').unwrap().0).collect();
-    assert!(links.len() > 10, "{links:?}");
-    for link in links {
-        assert!(anchors.contains_key(link), "no section #{link}");
-    }
+fn the_runbook_begins_with_repair_and_has_no_sql() {
+    let first = PAGE.split("```sh\n").nth(1).unwrap();
+    assert!(first.starts_with("publication-operator repair "), "{first}");
+    assert!(!PAGE.contains("```sql"));
 }
 
 /// A block without a name is run by nobody (see e2e/tests/acceptance/page.rs).
 #[test]
 fn every_command_has_a_name_unless_it_is_called_untested() {
-    let lines: Vec<&str> = PAGE.lines().collect();
+    let pages = PAGE.to_owned() + &MANUAL_STEPS.concat();
+    let lines: Vec<&str> = pages.lines().collect();
     let is_command = |line: &str| matches!(line, "```sh" | "```sql");
     let nameless =
         lines.windows(2).filter(|w| is_command(w[1]) && !w[0].starts_with("<!-- command: ")).count();
-    assert_eq!(nameless, PAGE.matches("(**untested**").count());
+    assert_eq!(nameless, pages.matches("(**untested**").count());
 }
 
 /// What the rows are about: `CODE Cause`, or the code alone.

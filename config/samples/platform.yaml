@@ -57,6 +57,8 @@ spec:
       # A replaced table is kept for a day, unless its publication says otherwise.
       retain:
         seconds: 86400
+  # Automatic finishes an interrupted swap without a person (docs/operations/recovery.md).
+  recovery: Manual
   declare:
     # Say true only if it is: no proxy or mesh between the operator and ClickHouse repeats a request.
     noRetryingProxy: true

@@ -75,6 +75,13 @@ impl PublicationCluster {
     }
 }
 
+impl ExtendedCluster {
+    /// whether the operator finishes an interrupted swap without a verdict.
+    pub(crate) fn repairs_automatically(&self) -> bool {
+        self.additions().recovery == Some(super::Recovery::Automatic)
+    }
+}
+
 /// The record's phase as `status.phase`, events, logs and metrics show it.
 pub(crate) fn phase_name(phase: publication_protocol::phase::Phase) -> String {
     phase

@@ -45,6 +45,8 @@ pub enum Word {
     TablesDiffer,
     Accepted,
     Stale,
+    Repairing,
+    Reverted,
 }
 
 impl Word {

@@ -93,6 +93,8 @@ pub enum ConditionType {
     Drifted,
     /// PublicationApproval: its digest is the publication's.
     Accepted,
+    /// PublicationCluster, only while true: a repair whose ClusterPublication is gone cannot continue.
+    RepairBlocked,
 }
 
 impl ConditionType {

@@ -301,14 +301,19 @@ pub fn question(spec: &PublicationVerdictSpec, consequence: &str) -> String {
 
 /// Only the decision's own word, typed at a terminal, is a yes.
 fn confirmed(spec: &PublicationVerdictSpec, consequence: &str) -> Result<bool, Failure> {
+    Ok(typed(&question(spec, consequence))? == <&str>::from(spec.decision))
+}
+
+/// The answer of a person at a terminal.
+pub(super) fn typed(question: &str) -> Result<String, Failure> {
     let input = std::io::stdin();
     if !input.is_terminal() {
         return Err("cannot ask for confirmation, because standard input is not a terminal. Use --evidence-digest or --yes".into());
     }
-    put(&question(spec, consequence))?;
+    put(question)?;
     let mut typed = String::new();
     input.lock().read_line(&mut typed)?;
-    Ok(typed.trim() == <&str>::from(spec.decision))
+    Ok(typed.trim().to_owned())
 }
 
 /// Creates the verdict, and returns its name.

@@ -23,6 +23,7 @@ pub mod plan;
 mod proxy;
 mod publish;
 pub mod receipt;
+mod repair;
 pub mod rules;
 pub mod run;
 pub mod status;
@@ -103,6 +104,9 @@ enum Command {
     /// Print the GRANT statements that the operator's ClickHouse user needs. Does not connect to ClickHouse.
     #[command(after_help = "Exit code: 0 printed, 3 could not tell.")]
     Grants(grants::Args),
+    /// Finish or revert an interrupted swap: show the evidence and the statements, ask for confirmation and wait for the end.
+    #[command(after_help = repair::EXIT_CODES)]
+    Repair(repair::Args),
     /// Resolve a blocked publication: show the evidence, ask for confirmation and create a PublicationVerdict.
     #[command(
         after_help = "Exit code: 0 created, 1 not confirmed or the evidence changed, 3 could not tell. See docs/operations/recovery.md."
@@ -163,6 +167,7 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Init(args) => return init::main(&args),
         Command::Doctor(args) => return doctor::main(&args),
         Command::Grants(args) => return grants::main(&args),
+        Command::Repair(args) => return repair::main(&args),
         Command::Adjudicate(args) => return adjudicate::main(&args),
         Command::Receipt(args) => return receipt::main(&args),
         Command::VerifyReceipt(args) => return receipt::verify_main(&args),

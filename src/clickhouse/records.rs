@@ -26,6 +26,8 @@ pub(crate) struct Listed {
     pub(crate) version: i64,
     /// It may have a retained generation.
     pub(crate) retains: bool,
+    /// Its operation has not ended, or it may have a fenced name.
+    pub(crate) open: bool,
 }
 
 /// Tables by database and name.
@@ -35,8 +37,9 @@ pub(crate) type Tables = BTreeMap<(String, String), TableFact>;
 pub(crate) async fn list(connection: &Connection) -> Result<BTreeMap<String, Listed>, Finding> {
     let query = sql::record_keys(connection.control_database()).here();
     let rows = anywhere(connection, |endpoint| connection.read_any::<RecordKeyRow>(endpoint, &query)).await?;
-    let listed =
-        |row: RecordKeyRow| (row.target_key, Listed { version: row.version, retains: row.retains != 0 });
+    let listed = |row: RecordKeyRow| {
+        (row.target_key, Listed { version: row.version, retains: row.retains != 0, open: row.open != 0 })
+    };
     Ok(rows.into_iter().map(listed).collect())
 }
 

@@ -131,7 +131,7 @@ rows! {
         version: i64,
     }
     /// `sql::record_keys`
-    RecordKeyRow of "the control table" { target_key: String, version: i64, retains: u8 }
+    RecordKeyRow of "the control table" { target_key: String, version: i64, retains: u8, open: u8 }
     /// `sql::target_tables`
     TargetRow of "system.tables" {
         database: String,

@@ -20,6 +20,7 @@ pub(crate) fn terms(
     let mut terms = Terms::default();
     terms.allow_empty_shards = object.additions().rows.allow_empty_shards;
     terms.unreplicated_targets = cluster.additions().accept.unreplicated_targets;
+    terms.automatic_repair = cluster.repairs_automatically();
     terms.distribute_by = object.additions().distribute_by.as_ref().map(|by| by.table.clone());
     terms.retention = super::retention::asked(object, entries);
     terms.checks = super::checks::terms(object, entries)?;

@@ -1,4 +1,4 @@
-//! what the other controllers ask of the upkeep, and what it tells the PublicationCluster's status.
+//! what the other controllers ask of the upkeep, and what it tells the PublicationCluster's status.
 
 use super::per_object::PerObject;
 use crate::api::{ConditionType, ExtendedCluster, Reason};
@@ -20,6 +20,8 @@ pub(crate) struct Look {
     pub(crate) by_ms: u64,
     /// G-4: a verdict allows one retry of a failed DROP.
     pub(crate) retry: bool,
+    /// The target may retain a table, so whatever stops the upkeep blocks an expiry.
+    pub(crate) retains: bool,
 }
 
 /// What one condition should say.
@@ -38,11 +40,16 @@ pub(crate) enum Says {
 pub(crate) struct Told {
     pub(crate) expiry: Says,
     pub(crate) drift: Says,
+    pub(crate) repair: Says,
 }
 
 impl Told {
-    pub(crate) fn each(&self) -> [(ConditionType, &Says); 2] {
-        [(ConditionType::ExpiryBlocked, &self.expiry), (ConditionType::Drifted, &self.drift)]
+    pub(crate) fn each(&self) -> [(ConditionType, &Says); 3] {
+        [
+            (ConditionType::ExpiryBlocked, &self.expiry),
+            (ConditionType::Drifted, &self.drift),
+            (ConditionType::RepairBlocked, &self.repair),
+        ]
     }
 
     pub(crate) fn show(&self, conditions: &mut Conditions<'_>) {
@@ -74,7 +81,15 @@ impl Agenda {
         within_ms: u64,
         retry: bool,
     ) {
-        let look = Look { cluster, target, by_ms: now().wall_ms + within_ms, retry };
+        self.add(Look { cluster, target, by_ms: now().wall_ms + within_ms, retry, retains: true });
+    }
+
+    /// the same for a target that retains nothing, but has a repair or a fenced name.
+    pub(crate) fn look_after(&self, cluster: ObjectRef<ExtendedCluster>, target: Target, within_ms: u64) {
+        self.add(Look { cluster, target, by_ms: now().wall_ms + within_ms, retry: false, retains: false });
+    }
+
+    fn add(&self, look: Look) {
         self.looks.lock().unwrap_or_else(PoisonError::into_inner).push(look);
         self.wake.notify_one();
     }

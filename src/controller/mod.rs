@@ -10,7 +10,9 @@ mod log;
 mod per_object;
 mod publication;
 mod queues;
+mod repairs;
 mod running;
+mod served_waits;
 mod set_cache;
 mod sets;
 mod shared;
@@ -213,6 +215,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         agenda: agenda::Agenda::default(),
         claims: Arc::default(),
         queues: queues::Queues::default(),
+        served_waits: served_waits::ServedWaits::default(),
         refused: Refused::default(),
     });
     let of_publications = Arc::new(publication::Context::new(Arc::clone(&shared)));

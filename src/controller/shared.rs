@@ -39,6 +39,7 @@ pub(crate) struct Shared {
     /// Keeps a cluster from being deleted while a publication starts on it.
     pub(crate) claims: Arc<Claims>,
     pub(crate) queues: Queues,
+    pub(crate) served_waits: super::served_waits::ServedWaits,
     pub(crate) receipts: ReceiptStore,
     /// Backoff after writes that the API server refused.
     pub(crate) refused: Refused,

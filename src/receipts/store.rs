@@ -2,7 +2,7 @@
 //!
 //! Nothing depends on them: what cannot be kept is said in the log, and the publication's end is told without it.
 
-use crate::api::{ClusterPublication, ExtendedCluster, PublicationVerdict};
+use crate::api::{ClusterPublication, ExtendedCluster};
 use crate::environment::now;
 use crate::kubernetes::writes::MANAGER;
 use crate::receipts::{config_map_of, list, list_name, listed, name, receipt_in, with};
@@ -52,17 +52,15 @@ impl ReceiptStore {
         }
     }
 
-    /// Of a verdict that took effect: the publication's object may be gone.
-    pub(crate) async fn keep_of_verdict(
+    /// Of a record that a verdict or the upkeep has changed: the publication's object may be gone.
+    pub(crate) async fn keep_of_slot(
         &self,
-        object: &PublicationVerdict,
+        (namespace, cluster): (&str, &str),
         slot: &Slot,
         extension: &Extension,
     ) {
-        let namespace = object.namespace().unwrap_or_default();
-        let cluster = object.spec.cluster_ref.name.as_str();
         let scene = Scene::of_slot(slot, format!("{namespace}/{cluster}"), OPERATOR_VERSION, now().wall_ms);
-        tried(&namespace, (WITHIN, &PAUSES), || self.keep((&namespace, cluster), scene.clone(), extension))
+        tried(namespace, (WITHIN, &PAUSES), || self.keep((namespace, cluster), scene.clone(), extension))
             .await;
     }
 

@@ -5,6 +5,7 @@
 use super::census::{Census, OTHER};
 use super::checks::CheckMetrics;
 use super::metered::{Cas, Dispatched};
+use super::repairs::RepairMetrics;
 use crate::api;
 use prometheus_client::encoding::{EncodeLabelSet, text::encode};
 use prometheus_client::metrics::counter::Counter;
@@ -73,6 +74,7 @@ pub(crate) struct Metrics {
     leader: Gauge,
     expiries_blocked: Gauge,
     drifted: Gauge,
+    pub(crate) repairs: RepairMetrics,
     pub(crate) checks: CheckMetrics,
 }
 
@@ -93,6 +95,7 @@ impl Metrics {
             leader: Gauge::default(),
             expiries_blocked: Gauge::default(),
             drifted: Gauge::default(),
+            repairs: RepairMetrics::new(),
             checks: CheckMetrics::new(),
         };
         metrics.begin();
@@ -150,6 +153,7 @@ impl Metrics {
             "Published tables that differ from their Keeper record (R-7)",
             self.drifted.clone(),
         );
+        self.repairs.register(r);
         self.checks.register(r);
         r.register_collector(Box::new(census));
         self

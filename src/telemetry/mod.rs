@@ -6,3 +6,4 @@ pub(crate) mod health;
 pub mod logging;
 pub(crate) mod metered;
 pub(crate) mod metrics;
+mod repairs;

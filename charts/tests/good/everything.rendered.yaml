@@ -490,6 +490,22 @@ data:
               "legendFormat": "expiry blocked"
             }
           ]
+        },
+        {
+          "id": 35,
+          "type": "timeseries",
+          "title": "Repairs",
+          "description": "Interrupted swaps that were finished or reverted, by who ordered it.",
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "gridPos": {"h": 8, "w": 8, "x": 0, "y": 44},
+          "fieldConfig": {"defaults": {"unit": "short"}, "overrides": []},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum by (direction, ordered_by, stage) (increase(publication_repairs_total{namespace=~\"$namespace\", job=~\"$job\"}[$__rate_interval])) > 0",
+              "legendFormat": "{{direction}} by {{ordered_by}}: {{stage}}"
+            }
+          ]
         }
       ]
     }

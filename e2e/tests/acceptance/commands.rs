@@ -12,7 +12,8 @@ pub const CASES: &[(&str, usize, Case)] =
     &[("commands_of_the_error_pages", 2, |s| Box::pin(every_command(s)))];
 
 /// What cannot be run on this test bed, by its beginning.
-const ELSEWHERE: [(&str, &str); 3] = [
+const ELSEWHERE: &[(&str, &str)] = &[
+    ("publication-operator repair ", "no swap is interrupted here; the cases of repair run it"),
     ("publication-operator approve ", "nothing waits for approval here; the cases of approval run it"),
     ("kubectl logs ", "no pod runs without a node"),
     ("curl ", "the members speak plain HTTP, and curl need not be there"),

@@ -40,8 +40,11 @@ mod own_clusters;
 mod page;
 mod profiles;
 mod publish;
+mod reader;
 mod receipts;
 mod refusals;
+mod repair_automatic;
+mod repair_command;
 mod replicated;
 mod replicated_faults;
 mod requested;
@@ -118,6 +121,8 @@ fn main() {
         publish::CASES,
         doctor::CASES,
         receipts::CASES,
+        repair_automatic::CASES,
+        repair_command::CASES,
         verdicts::CASES,
         verdicts_beside::CASES,
         ways_out::CASES,

@@ -223,7 +223,7 @@ async fn partial_terminal(s: &mut Stage) -> Result<()> {
     s.stays_blocked(&space, "PARTIAL_TERMINAL").await?;
     s.expect_tables(&[before.after(), before.before()]).await?;
     s.expect_entries(1, 0, 0).await?;
-    s.run_sql("finish-in-place", 1).await?;
+    s.swap_on(1).await?;
     s.touched(&space).await?;
     s.namespace_gone(&space).await?;
     s.carried_through().await

@@ -1,4 +1,4 @@
-//! A server loses its disk, and the steps of docs/operations/recovery.md bring it back.
+//! A server loses its disk, and the steps of docs/operations/replicas.md bring it back.
 
 use crate::Case;
 use crate::looks::TARGET;

@@ -1,4 +1,4 @@
-//! docs/operations/recovery.md, executed: its fenced blocks by the name in the comment above them, with the names of a case.
+//! docs/operations/recovery.md and the pages that it leads to, executed: their fenced blocks by the name in the comment above them, with the names of a case.
 
 use crate::looks::CANDIDATE;
 use crate::stage::Stage;
@@ -7,9 +7,15 @@ use publication_e2e::{Error, Result, paths};
 use std::path::Path;
 use tokio::process::Command;
 
+/// The runbook, and the pages with the manual steps that it leads to.
+const PAGES: [&str; 4] = ["recovery.md", "verdicts.md", "replicas.md", "control-table.md"];
+
 fn page() -> Result<String> {
-    let path = paths::root().join("docs/operations/recovery.md");
-    std::fs::read_to_string(&path).context(format!("read {}", path.display()))
+    let read = |name| {
+        let path = paths::root().join("docs/operations").join(name);
+        std::fs::read_to_string(&path).context(format!("read {}", path.display()))
+    };
+    PAGES.into_iter().map(read).collect()
 }
 
 /// Names of all blocks, in order.
@@ -22,7 +28,7 @@ fn names() -> Result<Vec<String>> {
 /// A block as it stands in the page.
 fn block(name: &str, language: &str) -> Result<String> {
     let page = page()?;
-    let what = format!("docs/operations/recovery.md: {name}");
+    let what = format!("the runbook's command {name}");
     let (_, rest) = page.split_once(&format!("<!-- command: {name} -->\n")).context(what.clone())?;
     let body = rest.strip_prefix(&format!("```{language}\n")).context(format!("{what} is {language}"))?;
     body.split_once("\n```").map(|(body, _)| body.to_owned()).context(what)
@@ -57,7 +63,10 @@ impl Stage {
 
     /// Runs a block of commands in a shell, as the cluster's admin. Nobody sits at a terminal to be asked.
     pub async fn run_sh(&self, name: &str, more: &[(&str, &str)]) -> Result<String> {
-        let mut text = self.localised(&block(name, "sh")?).replace(" adjudicate ", " adjudicate --yes ");
+        let mut text = self
+            .localised(&block(name, "sh")?)
+            .replace(" adjudicate ", " adjudicate --yes ")
+            .replace(" repair ", " repair --yes ");
         for (from, to) in more {
             text = text.replace(from, to);
         }

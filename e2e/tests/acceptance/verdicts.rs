@@ -161,7 +161,6 @@ async fn stale_or_too_early(s: &mut Stage) -> Result<()> {
     s.expect_entries(1, 0, 0).await
 }
 
-// way out: PARTIAL_TERMINAL
 // proves: J-1, J-2
 async fn partial_finished(s: &mut Stage) -> Result<()> {
     let generations = partial(s).await?;
@@ -188,7 +187,7 @@ async fn partial_reverted(s: &mut Stage) -> Result<()> {
 // proves: F-2
 async fn partial_finished_in_place(s: &mut Stage) -> Result<()> {
     let generations = partial(s).await?;
-    s.run_sql("finish-in-place", 1).await?;
+    s.swap_on(1).await?;
     s.run_sh("look-again", &[]).await?;
     ends(s, "Succeeded", "COMPLETED").await?;
     target_is(s, generations.new).await?;
@@ -219,7 +218,6 @@ async fn absent_target(s: &mut Stage) -> Result<()> {
     Ok(())
 }
 
-// way out: FAILED_UNCHANGED
 // proves: J-2, B-7
 async fn failed_unchanged(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
@@ -227,11 +225,14 @@ async fn failed_unchanged(s: &mut Stage) -> Result<()> {
     s.env.fail_next(StatementKind::Exchange, &[0, 1])?;
     s.env.publish(&s.publication(5)).await?;
     s.blocked("FAILED_UNCHANGED").await?;
-    applied(s, "failed-unchanged").await?;
+    applied(s, "not-applied").await?;
     ends(s, "Failed", "ABANDONED").await?;
-    s.run_sql("fresh-name", 0).await?;
-    s.run_sh("retry", &[]).await?;
-    s.env.wait_outcome(SPACE, &format!("{}-retry", s.name()), "Succeeded", SOON).await?;
+    let rename = format!("RENAME TABLE {0}.{CANDIDATE} TO {0}.orders__pub_2 ON CLUSTER main", s.database);
+    s.env.cluster.sql(0, &rename).await?;
+    let mut again = s.publication(5).candidate("orders__pub_2");
+    again.name.push_str("-again");
+    s.env.publish(&again).await?;
+    s.env.wait_outcome(SPACE, &again.name, "Succeeded", SOON).await?;
     target_is(s, generations.new).await?;
     s.published(5).await
 }

@@ -39,7 +39,7 @@ async fn drop_failed(s: &mut Stage) -> Result<()> {
     s.env.fail_next(StatementKind::Drop, &[1])?;
     s.env.publish(&s.publication(5)).await?;
     s.blocked("CLEANUP_BLOCKED").await?;
-    s.run_sh("drop-again", &[]).await?;
+    s.run_sh("look-again", &[]).await?;
     ends(s, "Succeeded", "COMPLETED").await?;
     s.published(5).await
 }
@@ -117,7 +117,7 @@ async fn rebaselined(s: &mut Stage) -> Result<()> {
     applied(s, "rebaselined").await?;
     s.nudge().await?;
     s.blocked("PARTIAL_TERMINAL").await?;
-    s.run_sql("finish-in-place", 1).await?;
+    s.swap_on(1).await?;
     s.nudge().await?;
     ends(s, "Succeeded", "COMPLETED").await
 }
@@ -150,7 +150,7 @@ async fn record_restored(s: &mut Stage) -> Result<()> {
     s.run_sql_with("restore-row", 0, &known).await?;
     s.nudge().await?;
     s.blocked("PARTIAL_TERMINAL").await?;
-    s.run_sql("finish-in-place", 1).await?;
+    s.swap_on(1).await?;
     s.run_sh("look-at-all", &[]).await?;
     ends(s, "Succeeded", "COMPLETED").await
 }
@@ -223,7 +223,7 @@ async fn replaced(s: &mut Stage) -> Result<()> {
     applied(s, "rebound-slot").await?;
     s.nudge().await?;
     s.blocked("PARTIAL_TERMINAL").await?;
-    s.run_sql("finish-in-place", 1).await?;
+    s.swap_on(1).await?;
     s.nudge().await?;
     ends(s, "Succeeded", "COMPLETED").await?;
     let free = |o: &Value| condition(o, "RepointingBlocked").is_none().then_some(());

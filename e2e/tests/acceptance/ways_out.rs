@@ -284,7 +284,7 @@ async fn another_number(s: &mut Stage) -> Result<()> {
         Err(error) => Err(error),
     };
     if blocked.is_ok() {
-        s.run_sql("finish-in-place", 1).await?;
+        s.swap_on(1).await?;
         s.run_sh("look-again", &[]).await?;
     }
     let ended = match blocked {

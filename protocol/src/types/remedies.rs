@@ -14,10 +14,10 @@ pub const TARGET_KIND: &str = "Create a new object (specs are immutable) whose t
 pub const TARGET_MISSING: &str = "Restore the target on that replica with the same UUID and Keeper path as on the others. First finish or revert any half-done swap (docs/operations/recovery.md). Do not drop the table on any replica: readers use it.";
 
 /// K27.
-pub const TARGET_DIFFERS: &str = "Make the target the same on every replica: finish or revert the half-done swap by hand (docs/operations/recovery.md, PARTIAL_TERMINAL), or undo the ALTER that ran on one replica. Do not drop the table on any replica: readers use it.";
+pub const TARGET_DIFFERS: &str = "Make the target the same on every replica: finish or revert the half-done swap (`repair` in docs/operations/recovery.md), or undo the ALTER that ran on one replica. Do not drop the table on any replica: readers use it.";
 
 /// P-3: the UUIDs of target and candidate are crossed between shards.
-pub const TARGET_UUIDS: &str = "Finish or revert the swap by hand on the shards that differ (docs/operations/recovery.md, PARTIAL_TERMINAL). Do not drop the table on any replica: readers use it.";
+pub const TARGET_UUIDS: &str = "Finish or revert the swap on the shards that differ (`repair` in docs/operations/recovery.md). Do not drop the table on any replica: readers use it.";
 
 /// K04: not even by an exchange.
 pub const TARGET_PATH: &str = "ClickHouse refuses to rename this table, so no publication can replace it. Publish to another target whose Keeper path uses `{uuid}`, and move readers to it.";

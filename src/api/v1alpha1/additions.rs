@@ -59,6 +59,9 @@ pub struct ClusterAdditions {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 604_800))]
     pub drift_check_seconds: Option<i64>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery: Option<super::Recovery>,
     /// Further fields of each entry of `access`, at the same index.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub access: Vec<AccessAdditions>,

@@ -9,6 +9,7 @@ mod common;
 mod distribution;
 mod publication;
 mod publication_status;
+mod repair;
 mod retention;
 mod rules;
 mod set;
@@ -34,6 +35,7 @@ pub use publication_status::{
     AcceptedRetryStatus, ClusterPublicationStatus, GenerationStatus, Outcome, ReplicaStatementStatus,
     ReplicaStatus, StatementStatus, WaitedForStatus,
 };
+pub use repair::{Recovery, RepairStatus};
 pub(crate) use retention::RETAIN_SECONDS_MAX;
 pub use retention::{Restore, Retain, RetainedStatus};
 pub use set::{

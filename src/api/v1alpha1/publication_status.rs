@@ -82,6 +82,9 @@ pub struct ClusterPublicationStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 4))]
     pub retained: Vec<super::RetainedStatus>,
+    /// Set when an interrupted swap is being repaired, or was.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repair: Option<super::RepairStatus>,
     /// How many of the replicas serve the new table, for example `2/2`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16))]

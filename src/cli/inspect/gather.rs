@@ -4,7 +4,7 @@
 use super::{At, Failure};
 use crate::api::ExtendedCluster;
 use crate::cli::access::stated;
-use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog, MemberProcesses};
+use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog, MemberProcesses, records};
 use crate::cluster_access::credentials::{connect_as_caller, deadlines};
 use crate::cluster_access::no_cluster;
 use crate::environment::{System, now};
@@ -16,14 +16,14 @@ use publication_protocol::driver::Memory;
 use publication_protocol::finding::Finding;
 use publication_protocol::identity::RootId;
 use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk, Scope};
-use publication_protocol::record::Extension;
+use publication_protocol::record::{Extension, Slot};
 use publication_protocol::verdict::Afresh;
 use std::sync::Arc;
 
 /// A PublicationCluster and a connection to its members.
 pub(in crate::cli) struct Cluster {
     pub(in crate::cli) client: Client,
-    object: ExtendedCluster,
+    pub(in crate::cli) object: ExtendedCluster,
     connection: Arc<Connection>,
 }
 
@@ -31,10 +31,16 @@ impl Cluster {
     pub(in crate::cli) async fn open(at: &At) -> Result<Self, Failure> {
         let config = at.access.config().await?;
         let namespace = stated(at.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
-        let client = Client::try_from(config)?;
-        let api: Api<ExtendedCluster> = Api::namespaced(client.clone(), &namespace);
-        let object = api.get_opt(&at.cluster).await?;
-        let object = object.ok_or_else(|| told(&no_cluster(&namespace, &at.cluster)))?;
+        Self::connect(Client::try_from(config)?, &namespace, &at.cluster).await
+    }
+
+    pub(in crate::cli) async fn connect(
+        client: Client,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Self, Failure> {
+        let api: Api<ExtendedCluster> = Api::namespaced(client.clone(), namespace);
+        let object = api.get_opt(name).await?.ok_or_else(|| told(&no_cluster(namespace, name)))?;
         let connection = Arc::new(connect_as_caller(&client, &object).await.map_err(|f| told(&f))?);
         Ok(Self { client, object, connection })
     }
@@ -51,10 +57,38 @@ impl Cluster {
     fn ports(&self) -> Owned {
         Owned {
             control: Authority::new(Arc::clone(&self.connection)),
-            catalog: MemberCatalog::new(Arc::clone(&self.connection)),
+            catalog: self.catalog(),
             ddl: DistributedDdl::new(Arc::clone(&self.connection), Arc::new(now)),
             processes: MemberProcesses::new(Arc::clone(&self.connection)),
         }
+    }
+
+    pub(in crate::cli) fn catalog(&self) -> MemberCatalog {
+        MemberCatalog::new(Arc::clone(&self.connection))
+    }
+
+    pub(in crate::cli) fn slot(&self, database: &str, target: &str) -> Result<SlotName, Failure> {
+        let spec = &self.object.spec;
+        Ok(SlotName {
+            root: self.root()?,
+            cluster: spec.cluster_name.clone(),
+            database: database.to_owned(),
+            target: target.to_owned(),
+            declared_internal_replication: spec.declare.internal_replication,
+        })
+    }
+
+    /// Everything that a verdict rests on. None if there is no record.
+    pub(in crate::cli) async fn look(&self, slot: &SlotName) -> Result<Option<(Afresh, Extension)>, Finding> {
+        look_extended(slot, deadlines(&self.object), &mut Memory::default(), &self.ports().lend()).await
+    }
+
+    /// The record alone, from any replica.
+    pub(in crate::cli) async fn record(&self, slot: &SlotName) -> Result<(Slot, Extension), Failure> {
+        let mut found = None;
+        let keep = |slot, extension| found = Some((slot, extension));
+        records::read(&self.connection, &[slot.key().as_str()], keep).await.map_err(|f| told(&f))?;
+        Ok(found.ok_or("the Keeper record is gone or cannot be decoded")?)
     }
 
     /// J-4 without a slot.
@@ -110,18 +144,8 @@ pub(in crate::cli) async fn find(
     database: &str,
     target: &str,
 ) -> Result<(Found, Extension), Failure> {
-    let spec = &cluster.object.spec;
-    let name = SlotName {
-        root: cluster.root()?,
-        cluster: spec.cluster_name.clone(),
-        database: database.to_owned(),
-        target: target.to_owned(),
-        declared_internal_replication: spec.declare.internal_replication,
-    };
-    let owned = cluster.ports();
-    let mut memory = Memory::default();
-    let seen = look_extended(&name, deadlines(&cluster.object), &mut memory, &owned.lend()).await;
-    if let Some((seen, extension)) = seen.map_err(|f| told(&f))? {
+    let name = cluster.slot(database, target)?;
+    if let Some((seen, extension)) = cluster.look(&name).await.map_err(|f| told(&f))? {
         return Ok((Found::Slot(Box::new(seen)), extension));
     }
     let ask = MembersAsk {
@@ -132,7 +156,7 @@ pub(in crate::cli) async fn find(
         health_of: None,
         count_of: None,
     };
-    Ok((Found::NoSlot(owned.catalog.members(&ask).await), Extension::default()))
+    Ok((Found::NoSlot(cluster.catalog().members(&ask).await), Extension::default()))
 }
 
 fn told(finding: &Finding) -> Failure {

@@ -300,7 +300,11 @@ fn state(state: &MemberState) -> String {
 
 fn tables(record: &Record, extension: &Extension, answer: &MemberAnswer) -> BTreeMap<String, String> {
     let own = extension.tables_of(&record.payload, &answer.server_uuid);
-    record.all_names().into_iter().map(|name| (name.clone(), what(&own, answer.tables.get(&name)))).collect()
+    record
+        .names_with(extension)
+        .into_iter()
+        .map(|name| (name.clone(), what(&own, answer.tables.get(&name))))
+        .collect()
 }
 
 fn what(own: &MemberTables, fact: Option<&TableFact>) -> String {

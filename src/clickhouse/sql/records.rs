@@ -2,14 +2,18 @@
 
 use super::{Inner, SERVER, facade, literals};
 use publication_protocol::facade::BINDING_KEY;
+use publication_protocol::phase::Phase;
 use publication_protocol::quoting::literal;
 use std::collections::BTreeSet;
 
-/// Every record's key and version, and whether it may have a retained generation. No payload is sent.
+/// Every record's key and version, and whether it may have work for the upkeep. No payload is sent.
 pub(in crate::clickhouse) fn record_keys(control_database: &str) -> Inner {
+    let ended = literals(Phase::ALL.into_iter().filter(|phase| phase.is_final()).map(Phase::as_str));
     Inner(format!(
         "SELECT {SERVER}, target_key, toInt64(_version) AS version, \
-         toUInt8(position(payload, '\"retention\":') > 0 OR position(payload, '\"retained\":[{{') > 0) AS retains \
+         toUInt8(position(payload, '\"retention\":') > 0 OR position(payload, '\"retained\":[{{') > 0) AS retains, \
+         toUInt8(phase NOT IN ({ended}) OR position(payload, '\"receipt\":null') > 0 \
+         OR position(payload, '\"fenced\":[{{') > 0) AS open \
          FROM {} WHERE target_key != {}",
         facade(control_database),
         literal(BINDING_KEY)

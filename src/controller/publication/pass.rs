@@ -9,9 +9,10 @@ use super::{Context, log};
 use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog};
 use crate::cluster_access::checks::Runner;
 use crate::cluster_access::credentials::{Asker, connect};
+use crate::controller::repairs;
 use crate::environment::{System, kube_now, now};
 use crate::telemetry::metered::{Cas, Metered};
-use kube::ResourceExt;
+use kube::{Resource, ResourceExt};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{Conclusion, End, Held, Report};
 use publication_protocol::finding::Finding;
@@ -31,10 +32,21 @@ pub(super) async fn run(input: &Input, ctx: &Context, resolved: &Resolved) -> Co
     };
     ctx.remembered.set(&input.uid, remembered);
     super::retention::tell_upkeep(input, ctx, &conclusion);
+    if let Some(slot) = &conclusion.report.slot {
+        ctx.shared.served_waits.note(&input.cluster, &slot.record);
+    }
     ctx.shared.metrics.record(&conclusion.report);
     if conclusion.report.end == End::Halted {
         ctx.shared.halt();
     }
+    let (about, spec) = (input.object.object_ref(&()), &input.object.spec);
+    repairs::announce(
+        (&ctx.shared, &ctx.recorder),
+        &about,
+        (&spec.database, &spec.target),
+        &conclusion.repair,
+    )
+    .await;
     conclusion
 }
 

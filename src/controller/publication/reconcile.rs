@@ -97,7 +97,11 @@ async fn advance(input: &Input, ctx: &Context) -> kube::Result<Action> {
         tracing::warn!(
             "deleting an unresolved publication, as the orphan annotation allows; its Keeper record stays"
         );
-        return let_go(input, ctx).await;
+        let action = let_go(input, ctx).await;
+        // a repair no longer has this object to carry it out.
+        let target = (input.object.spec.database.clone(), input.object.spec.target.clone());
+        ctx.shared.agenda.look_after(input.cluster.clone(), target, 0);
+        return action;
     }
     let deadline_in_ms = input.deadline_ms.map(|at| at.saturating_sub(now().wall_ms));
     Ok(next_look(conclusion.report.requeue, deadline_in_ms))

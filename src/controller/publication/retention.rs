@@ -1,8 +1,10 @@
-//! tells the upkeep when a pass may have changed what a target retains.
+//! Q: tells the upkeep when a pass may have left it work: a retained table, a fenced name, or a repair that must
+//! outlive its object.
 
 use super::Context;
 use super::input::Input;
 use publication_protocol::driver::Conclusion;
+use publication_protocol::driver::upkeep::Upkeep;
 
 /// An unfinished publication gets this long to finish its own move before the upkeep looks.
 const HEAD_START_MS: u64 = 10_000;
@@ -10,7 +12,12 @@ const HEAD_START_MS: u64 = 10_000;
 pub(super) fn tell_upkeep(input: &Input, ctx: &Context, conclusion: &Conclusion) {
     let (object, extension) = (&input.object, &conclusion.extension);
     // A rollback that ends without an answer from ClickHouse may leave its table under the candidate name.
-    if !extension.retains() && object.additions().restore.is_none() {
+    let retains = extension.retains() || object.additions().restore.is_some();
+    // Somebody may take the finalizer off a deleted object. The upkeep then goes by the cluster's `recovery`.
+    let mut upkeep = Upkeep::new(Vec::new());
+    upkeep.automatic_repair = input.state.deleted;
+    let slot = conclusion.report.slot.as_ref();
+    if !retains && slot.is_none_or(|slot| upkeep.due_ms(&slot.record, extension).is_none()) {
         return;
     }
     let wrote = !conclusion.report.passed.is_empty() || extension.retention.moves.is_some();
@@ -20,5 +27,9 @@ pub(super) fn tell_upkeep(input: &Input, ctx: &Context, conclusion: &Conclusion)
         false => return,
     };
     let target = (object.spec.database.clone(), object.spec.target.clone());
-    ctx.shared.agenda.look_at(input.cluster.clone(), target, within_ms, false);
+    if retains {
+        ctx.shared.agenda.look_at(input.cluster.clone(), target, within_ms, false);
+    } else {
+        ctx.shared.agenda.look_after(input.cluster.clone(), target, within_ms);
+    }
 }

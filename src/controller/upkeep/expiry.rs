@@ -1,4 +1,4 @@
-//! when each target that retains a table is due, and the pass that then expires it.
+//! when each target is due that has a retained table, a repair or a fenced name, and the pass that then runs.
 //!
 //! A process lists the records once. After that it reads a record only when that is due, or when a publication has changed it.
 
@@ -14,6 +14,7 @@ use crate::kubernetes::room::Room;
 use crate::telemetry::metered::{Cas, Metered};
 use futures::StreamExt;
 use kube::ResourceExt;
+use kube::runtime::events::Recorder;
 use publication_protocol::adjudicate::SlotName;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::upkeep::{self, Outcome, Remembered, Request, Upkeep};
@@ -42,7 +43,16 @@ pub(super) struct Schedule {
     paused_until_ms: u64,
     /// G-4: the cluster's generation and `requestedAt` at the last round. A change asks for a retry.
     inputs: Option<(Option<i64>, Option<String>)>,
+    /// Whether the cluster had `recovery: Automatic` when the records were listed.
+    automatic: bool,
     targets: BTreeMap<Target, Due>,
+}
+
+/// What trouble with a target holds up. A fenced name that cannot be cleared yet holds up nothing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Work {
+    Expiry,
+    Repair,
 }
 
 #[derive(Debug, Default)]
@@ -50,6 +60,9 @@ struct Due {
     /// Wall clock.
     at_ms: u64,
     retry: bool,
+    retains: bool,
+    /// The upkeep carries on a publication whose object is gone.
+    repairs: bool,
     remembered: Remembered,
     /// Since when passes have ended with a finding, by the monotonic clock.
     trouble_since_ms: Option<u64>,
@@ -66,15 +79,15 @@ impl Schedule {
             self.targets.entry(look.target).or_insert_with(|| Due { at_ms: u64::MAX, ..Due::default() });
         due.at_ms = due.at_ms.min(look.by_ms);
         due.retry |= look.retry;
+        due.retains |= look.retains;
     }
 
     pub(super) fn blocked(&self) -> usize {
-        self.targets.values().filter(|due| due.blocked.is_some()).count()
+        self.targets.values().filter_map(|due| due.blocks(Work::Expiry)).count()
     }
 
-    pub(super) fn says(&self) -> Says {
-        let blocked =
-            || self.targets.iter().filter_map(|(target, due)| Some((target, due.blocked.as_ref()?)));
+    pub(super) fn says(&self, work: Work) -> Says {
+        let blocked = || self.targets.iter().filter_map(|(target, due)| Some((target, due.blocks(work)?)));
         let Some((_, first)) = blocked().next() else {
             return if self.listed { Says::Nothing } else { Says::AsBefore };
         };
@@ -86,22 +99,26 @@ impl Schedule {
     }
 
     pub(super) fn log_abandoned(&self) {
-        if !self.targets.is_empty() {
+        let targets = self.targets.values().filter(|due| due.retains).count();
+        if targets > 0 {
             tracing::warn!(
-                targets = self.targets.len(),
+                targets,
                 "a deleted PublicationCluster has retained tables; they expire only if you create it again"
             );
         }
     }
 
     /// Does what is due. It asks no server if nothing is.
-    pub(super) async fn run(&mut self, shared: &Shared, cluster: &ExtendedCluster, root: RootId) {
+    pub(super) async fn run(&mut self, with: (&Shared, &Recorder), cluster: &ExtendedCluster, root: RootId) {
         self.retry_if_asked(cluster);
+        if std::mem::replace(&mut self.automatic, cluster.repairs_automatically()) != self.automatic {
+            self.listed = false;
+        }
         let idle = self.listed && !self.targets.iter().any(|(target, due)| is_due(cluster, target, due));
         if idle || now().boot_ms < self.paused_until_ms {
             return;
         }
-        if let Err(finding) = self.work(shared, cluster, root).await {
+        if let Err(finding) = self.work(with, cluster, root).await {
             tracing::debug!(
                 code = finding.code.as_str(),
                 "retained tables cannot expire now: {}",
@@ -124,7 +141,7 @@ impl Schedule {
 
     async fn work(
         &mut self,
-        shared: &Shared,
+        (shared, recorder): (&Shared, &Recorder),
         cluster: &ExtendedCluster,
         root: RootId,
     ) -> Result<(), Finding> {
@@ -133,8 +150,9 @@ impl Schedule {
             self.list(&connection).await?;
         }
         let due = self.targets.iter_mut().filter(|(target, due)| is_due(cluster, target, due));
-        let passes: Vec<_> =
-            due.map(|(target, due)| pass(shared, (cluster, root), &connection, target, due)).collect();
+        let passes: Vec<_> = due
+            .map(|(target, due)| pass((shared, recorder), (cluster, root), &connection, target, due))
+            .collect();
         futures::stream::iter(passes).buffer_unordered(AT_ONCE).count().await;
         self.targets.retain(|_, due| due.at_ms != u64::MAX);
         Ok(())
@@ -143,16 +161,20 @@ impl Schedule {
     async fn list(&mut self, connection: &Connection) -> Result<(), Finding> {
         let listed = records::list(connection).await?;
         let keys: Vec<&str> =
-            listed.iter().filter(|(_, row)| row.retains).map(|(key, _)| key.as_str()).collect();
+            listed.iter().filter(|(_, row)| row.retains || row.open).map(|(key, _)| key.as_str()).collect();
+        let mut upkeep = Upkeep::new(Vec::new());
+        upkeep.automatic_repair = self.automatic;
         records::read(connection, &keys, |slot, extension| {
             let names = &slot.record.payload.names;
             let soon = now().wall_ms + LOOK_EVERY_MS;
-            let at_ms = Upkeep::new(Vec::new()).due_ms(&slot.record, &extension);
+            let at_ms = upkeep.due_ms(&slot.record, &extension);
+            let retains = extension.retains();
             // A publication that is still running may retain a table when it ends.
-            if let Some(at_ms) = at_ms.or((!slot.record.phase.is_final()).then_some(soon)) {
+            if let Some(at_ms) = at_ms.or((retains && !slot.record.phase.is_final()).then_some(soon)) {
                 let target = (names.database.clone(), names.target.clone());
                 let due = self.targets.entry(target).or_insert_with(|| Due { at_ms: soon, ..Due::default() });
                 due.at_ms = due.at_ms.min(at_ms);
+                due.retains |= retains;
             }
         })
         .await?;
@@ -166,7 +188,7 @@ fn is_due(cluster: &ExtendedCluster, (database, _): &Target, due: &Due) -> bool 
 }
 
 async fn pass(
-    shared: &Shared,
+    (shared, recorder): (&Shared, &Recorder),
     (cluster, root): (&ExtendedCluster, RootId),
     connection: &Arc<Connection>,
     target: &Target,
@@ -205,6 +227,7 @@ async fn pass(
             .filter(|p| (&p.spec.database, &p.spec.target) == (&target.0, &target.1))
             .for_each(|p| shared.wake.publication(p));
     }
+    super::repair::report((shared, recorder), cluster, target, &outcome).await;
     due.after(&outcome);
 }
 
@@ -222,6 +245,8 @@ fn request(
         .filter(|p| p.spec.database == database && p.spec.target == target)
         .map(|p| p.spec.candidate.clone())
         .collect();
+    let mut upkeep = Upkeep::new(wanted);
+    upkeep.automatic_repair = cluster.repairs_automatically();
     Request {
         slot: SlotName {
             root,
@@ -239,13 +264,24 @@ fn request(
         },
         deadlines: deadlines(cluster),
         retry,
-        upkeep: Upkeep::new(wanted),
+        upkeep,
     }
 }
 
 impl Due {
-    fn after(&mut self, Outcome { report, .. }: &Outcome) {
+    fn blocks(&self, work: Work) -> Option<&Finding> {
+        let own = if self.repairs { Some(Work::Repair) } else { self.retains.then_some(Work::Expiry) };
+        self.blocked.as_ref().filter(|_| own == Some(work))
+    }
+
+    fn after(&mut self, Outcome { report, written, .. }: &Outcome) {
         let now = now();
+        self.retains |= written.as_ref().is_some_and(|(_, extension)| extension.retains());
+        self.repairs = match &report.slot {
+            Some(slot) => !slot.record.is_move() && !slot.record.phase.is_final(),
+            // The record could not be read, or the publication is not ours to carry on.
+            None => self.repairs && !report.findings.is_empty(),
+        };
         self.at_ms = match report.requeue {
             Requeue::Now => now.wall_ms,
             Requeue::AfterMs(ms) => now.wall_ms + ms.min(LOOK_EVERY_MS),

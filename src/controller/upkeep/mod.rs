@@ -1,15 +1,18 @@
-//! The work on a PublicationCluster that no object asks for: expiry of retained tables, and the drift watch.
+//! The work on a PublicationCluster that no object asks for: expiry of retained tables, the drift watch, repairs
+//! whose object is gone, and clearing fenced names.
 //!
 //! It runs beside the cluster's controller, so that a slow replica delays no examination, and nothing due causes a probe.
 
 mod drift;
 mod expiry;
+mod repair;
 
 use super::agenda::{Look, Says, Told};
 use super::shared::Shared;
 use crate::api::ExtendedCluster;
 use crate::cluster_access::root;
 use crate::kubernetes::conditions::cut;
+use expiry::Work;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
@@ -142,10 +145,11 @@ async fn round(
     }
     looks.into_iter().for_each(|look| state.expiry.note(look));
     if let Ok(root) = ready {
-        state.expiry.run(shared, cluster, root).await;
+        state.expiry.run((shared, recorder), cluster, root).await;
     }
     state.drift.run(shared, cluster, ready.err()).await;
-    tell(shared, recorder, cluster, Told { expiry: state.expiry.says(), drift: state.drift.says() }).await;
+    let (expiry, repair) = (state.expiry.says(Work::Expiry), state.expiry.says(Work::Repair));
+    tell(shared, recorder, cluster, Told { expiry, drift: state.drift.says(), repair }).await;
 }
 
 /// Has the cluster's controller write conditions that have changed, and adds an event for each that is true.
@@ -159,7 +163,7 @@ async fn tell(shared: &Shared, recorder: &Recorder, cluster: &ExtendedCluster, t
     let conditions = cluster.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
     for ((kind, says), (_, said)) in told.each().into_iter().zip(before.each()) {
         let shown = conditions.iter().any(|condition| condition.type_ == kind.as_str());
-        // Most clusters have neither condition, and a reconcile would probe every replica for nothing.
+        // Most clusters have none of these conditions, and a reconcile would probe every replica for nothing.
         if says == said || (*says == Says::Nothing && *said == Says::AsBefore && !shown) {
             continue;
         }

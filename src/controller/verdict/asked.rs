@@ -5,6 +5,7 @@ use publication_protocol::adjudicate::decision;
 use publication_protocol::canonical::Digest;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
+use publication_protocol::repair::Direction;
 use publication_protocol::rule::Rule;
 use publication_protocol::verdict::Decision;
 
@@ -16,7 +17,7 @@ pub(super) enum Asked {
     /// J-4 without a slot.
     Binding { inventory: Digest, evidence: Digest },
     ///
-    Repair(Named, AddedDecision),
+    Repair(Named, Direction),
 }
 
 /// The operation that a verdict is about, and the evidence that the person saw.
@@ -46,7 +47,8 @@ pub(super) fn asked(object: &ExtendedVerdict) -> Result<Asked, Finding> {
     };
     match object.additions().decision {
         Some(_) if spec.name.is_some() || inventory.is_some() => Err(misplaced()),
-        Some(added @ (AddedDecision::Finish | AddedDecision::Revert)) => Ok(Asked::Repair(named()?, added)),
+        Some(AddedDecision::Finish) => Ok(Asked::Repair(named()?, Direction::Finish)),
+        Some(AddedDecision::Revert) => Ok(Asked::Repair(named()?, Direction::Revert)),
         None => {
             match decision(spec.decision.into(), spec.name.as_deref(), inventory).ok_or_else(misplaced)? {
                 Decision::Rebound(inventory)

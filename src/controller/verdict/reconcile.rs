@@ -1,4 +1,5 @@
 //! One reconciliation of a PublicationVerdict (J): it is judged, stored or refused, and never sends a statement.
+//! A repair that it orders is carried out by the publication's controller, or else by the upkeep.
 
 use super::Context;
 use super::asked::{Asked, Named, asked};
@@ -20,14 +21,15 @@ use kube::ResourceExt;
 use kube::runtime::controller::Action;
 use kube::runtime::reflector::ObjectRef;
 use publication_protocol::adjudicate::{
-    ClusterName, Outcome, Ports, SlotName, pass_extended, pass_over_cluster, wait,
+    ClusterName, Outcome, Ports, SlotName, pass_after, pass_over_cluster, pass_repair, wait,
 };
 use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::upkeep::Upkeep;
 use publication_protocol::driver::{Memory, Requeue};
 use publication_protocol::finding::Finding;
 use publication_protocol::identity::RootId;
 use publication_protocol::record::Extension;
-use publication_protocol::rule::Rule;
+use publication_protocol::repair::RepairVerdict;
 use publication_protocol::verdict::Verdict;
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,14 +60,16 @@ async fn reconciled(object: Arc<ExtendedVerdict>, ctx: Arc<Context>) -> kube::Re
         Ok(asked) => consider(&object, asked, &ctx, &uid).await,
     };
     if let Outcome::Applied(slot) = &outcome {
+        let (namespace, name) = (object.namespace().unwrap_or_default(), &object.spec.cluster_ref.name);
         if !slot.record.is_move() {
-            ctx.shared.receipts.keep_of_verdict(&object, slot, &extension).await;
+            ctx.shared.receipts.keep_of_slot((&namespace, name), slot, &extension).await;
         }
+        let (cluster, names) = (ObjectRef::new(name).within(&namespace), &slot.record.payload.names);
+        let target = (names.database.clone(), names.target.clone());
         if extension.retains() {
-            let names = &slot.record.payload.names;
-            let cluster =
-                ObjectRef::new(&object.spec.cluster_ref.name).within(&object.namespace().unwrap_or_default());
-            ctx.shared.agenda.look_at(cluster, (names.database.clone(), names.target.clone()), 0, true);
+            ctx.shared.agenda.look_at(cluster, target, 0, true);
+        } else if Upkeep::new(Vec::new()).due_ms(&slot.record, &extension).is_some() {
+            ctx.shared.agenda.look_after(cluster, target, 0);
         }
     }
     // Before the status: a write that fails must not lose it.
@@ -151,11 +155,13 @@ async fn judged(
     let (outcome, extension) = match asked {
         Asked::Slot(named, decision) => {
             let verdict = Verdict { uid, operation: named.operation, decision, evidence: named.evidence };
-            pass_extended(&slot(&named), &verdict, deadlines(&cluster), memory, &ports).await
+            let target = (named.database.clone(), named.target.clone());
+            let waits = ctx.shared.served_waits.of(ObjectRef::from_obj(cluster.as_ref()), target);
+            pass_after(&slot(&named), &verdict, deadlines(&cluster), memory, &waits, &ports).await
         }
-        Asked::Repair(_named, _direction) => {
-            let message = "this operator cannot repair a swap";
-            (Outcome::Refused(Rule::J1.blocks(ErrorCode::SpecInvalid, message)), Extension::default())
+        Asked::Repair(named, direction) => {
+            let verdict = RepairVerdict::new(uid, named.operation, direction, named.evidence);
+            pass_repair(&slot(&named), &verdict, deadlines(&cluster), memory, &ports).await
         }
         Asked::Binding { inventory, evidence } => {
             let name = ClusterName {

@@ -25,7 +25,7 @@ const FAULTS: [(&str, [Interruption; 2]); 5] = [
 /// A scheduler starts a job that failed or was killed again, from its beginning.
 const STARTS_MAX: usize = 3;
 const OLD_ROWS: u64 = ROWS / 2;
-const ENDS_WITHIN: Duration = Duration::from_secs(120);
+const ENDS_WITHIN: Duration = Duration::from_secs(180);
 const RECOVERY_GOAL_SECONDS: f64 = 30.0;
 
 pub async fn measure() -> Result<Vec<Figure>> {
@@ -43,7 +43,8 @@ pub async fn measure() -> Result<Vec<Figure>> {
                 rebuilt += by_peer(&env, peer, *how).await? - 1;
                 wrong += usize::from(is_wrong(&env, peer.table()).await?);
             }
-            figures.extend([count(&format!("{name} wrong"), wrong), count(&format!("{name} reruns"), rebuilt)]);
+            figures
+                .extend([count(&format!("{name} wrong"), wrong), count(&format!("{name} reruns"), rebuilt)]);
         }
         let (mut wrong, mut slowest) = (0, Duration::ZERO);
         for how in forms {

@@ -7,10 +7,11 @@ use crate::controller::publication::owners::is_gone;
 use crate::controller::publication::pass::{hold, request, start_checks};
 use crate::controller::publication::resolve::{Operation, Resolved};
 use crate::controller::publication::{Context, retention};
+use crate::controller::repairs;
 use crate::environment::{System, kube_now, now};
 use crate::kubernetes::writes::apply_status_over;
 use crate::telemetry::metered::{Cas, Metered};
-use kube::ResourceExt;
+use kube::{Resource, ResourceExt};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::End;
 use publication_protocol::driver::set::{SetConclusion, SetTracker, reconcile};
@@ -42,6 +43,17 @@ pub(super) async fn run(set: &SetInput, ctx: &Context, resolved: &[Resolved]) ->
     ctx.shared.metrics.record(&conclusion.set.report);
     if conclusion.set.report.end == End::Halted {
         ctx.shared.halt();
+    }
+    let about = set.object.object_ref(&());
+    for (table, conclusion) in set.tables.iter().zip(&conclusion.tables) {
+        let spec = &table.object.spec;
+        repairs::announce(
+            (&ctx.shared, &ctx.recorder),
+            &about,
+            (&spec.database, &spec.target),
+            &conclusion.repair,
+        )
+        .await;
     }
     conclusion
 }

@@ -16,6 +16,7 @@ use publication_protocol::inventory::Member;
 use publication_protocol::phase::Phase;
 use publication_protocol::queue::{HostResult, QueueView};
 use publication_protocol::record::{Dispatch, Extension, Record, Slot};
+use publication_protocol::repair::Direction;
 use publication_protocol::replica::MemberState;
 use std::collections::BTreeMap;
 
@@ -42,6 +43,7 @@ pub(crate) fn of_slot(
     if let Some(evidence) = &report.evidence {
         new.evidence_digest = Some(evidence.to_string());
     }
+    new.repair = super::repair::status(extension);
     if record.phase == Phase::Completed {
         new.retained = crate::cluster_access::retention::retained(record, extension);
     }
@@ -57,7 +59,8 @@ pub(crate) fn of_slot(
 /// it could tell. A verdict may have ended it otherwise (J-2).
 fn states(record: &Record, extension: &Extension, report: &Report) -> BTreeMap<ServerUuid, MemberState> {
     let payload = &record.payload;
-    if !report.states.is_empty() || record.phase != Phase::Completed || !payload.verdicts.is_empty() {
+    let by_verdict = payload.verdicts.iter().any(|verdict| Direction::parse(&verdict.decision).is_none());
+    if !report.states.is_empty() || record.phase != Phase::Completed || by_verdict {
         return report.states.clone();
     }
     let proved = match record.kept_as(extension) {
@@ -127,6 +130,16 @@ fn replicas(
         }
     };
     record.payload.inventory.members.iter().map(one).collect()
+}
+
+/// The queue shows, or showed, the publishing statement.
+pub(super) fn was_sent(record: &Record, report: &Report) -> bool {
+    record.payload.dispatches.first().is_some_and(|publishing| {
+        let queue = report.queues.get(&publishing.epoch);
+        publishing.entry.is_some()
+            || publishing.is_accounted()
+            || queue.is_some_and(|view| !matches!(view, QueueView::Unknown(_)))
+    })
 }
 
 fn last_cleanup(record: &Record) -> Option<&Dispatch> {

@@ -4,6 +4,7 @@ pub(super) mod checks;
 mod evidence;
 pub(crate) mod phase_time;
 mod progress;
+mod repair;
 pub(crate) mod stages;
 pub(crate) mod stuck;
 

@@ -2,7 +2,7 @@
 //! is told by the condition that it concerns and by Ready; stages behind it are Unknown, for nobody has looked at them.
 
 use super::Facts;
-use super::{progress, stuck};
+use super::{evidence, progress, repair, stuck};
 use crate::api::{ClusterPublicationStatus, ConditionType, Outcome, Reason, Word};
 use crate::kubernetes::conditions::{Conditions, cut, is_true};
 use crate::kubernetes::findings::{joined, told};
@@ -13,7 +13,6 @@ use publication_protocol::driver::{End, Held};
 use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::inventory::member_label;
 use publication_protocol::phase::Phase;
-use publication_protocol::queue::QueueView;
 use publication_protocol::record::Record;
 use publication_protocol::replica::MemberState;
 
@@ -106,6 +105,9 @@ pub(crate) fn witnessed(old: &[Condition], generation: Option<i64>, now: &Time) 
 
 fn said(facts: &Facts<'_>, room: Room) -> Said {
     let report = facts.report;
+    if let Some(text) = repair::running(facts, room.condition - UNRESOLVED.len()) {
+        return Said { gate: None, reason: Word::Repairing.into(), text };
+    }
     if let Some((code, text)) = told(&report.findings, room.condition - UNRESOLVED.len()) {
         return Said { gate: Some(Gate::of(code)), reason: code.into(), text };
     }
@@ -251,7 +253,7 @@ fn holding(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>, room: Roo
     }
     // Whoever dies between the record and the statement leaves no entry.
     let known_before = c.old_message_if_true(ConditionType::Dispatched).unwrap_or(MAY_BE_SENT);
-    let text = if was_sent(record, facts) { SENT } else { known_before };
+    let text = if evidence::was_sent(record, facts.report) { SENT } else { known_before };
     c.set(ConditionType::Dispatched, true, Word::Dispatched, text);
     let (completed, outcomes) = (record.phase == Phase::Completed, outcomes(record, facts, room));
     let published = !report.states.is_empty() && report.states.values().all(MemberState::is_published);
@@ -270,16 +272,6 @@ fn holding(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>, room: Roo
     cleaned_up(c, record, facts);
 }
 
-/// The queue shows, or showed, the publishing statement.
-fn was_sent(record: &Record, facts: &Facts<'_>) -> bool {
-    record.payload.dispatches.first().is_some_and(|publishing| {
-        let queue = facts.report.queues.get(&publishing.epoch);
-        publishing.entry.is_some()
-            || publishing.is_accounted()
-            || queue.is_some_and(|view| !matches!(view, QueueView::Unknown(_)))
-    })
-}
-
 fn cleaned_up(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>) {
     if let Some(name) = record.kept_as(facts.extension) {
         return c.set(
@@ -287,6 +279,14 @@ fn cleaned_up(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>) {
             true,
             Word::Retained,
             &format!("the old table is kept as {name}"),
+        );
+    }
+    if let Some(name) = repair::reverted_to(facts.extension) {
+        return c.set(
+            ConditionType::CleanedUp,
+            false,
+            Word::Reverted,
+            &format!("the new table is kept as {name}"),
         );
     }
     let by_verdict = record.payload.verdicts.iter().any(|v| v.decision == "Committed");

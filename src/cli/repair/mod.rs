@@ -1,0 +1,181 @@
+//! `publication-operator repair`: shows the evidence and the statements of a repair, asks, creates the verdict and follows it.
+//! The command sends no statement itself: the operator does, after it has read everything afresh.
+
+mod follow;
+mod report;
+mod subject;
+
+use super::access::Access;
+use super::adjudicate::{Consent, consent, create, typed};
+use super::inspect::{self, Found, runtime};
+use super::output::{Format, could_not_tell, for_people, put, screen, tell};
+use super::{Failure, submit};
+use crate::api::{
+    AddedDecision, ClusterRef, Decision, ExtendedVerdict, LocalClusterRef, PublicationVerdictSpec,
+};
+use clap::builder::NonEmptyStringValueParser;
+use clap::{ArgGroup, Args as ClapArgs};
+use kube::ResourceExt;
+use publication_protocol::repair::{self, Direction};
+use publication_protocol::verdict::Afresh;
+use report::{Answer, End};
+use std::process::ExitCode;
+use std::time::Duration;
+use subject::Subject;
+
+/// For `after_help`.
+pub(super) const EXIT_CODES: &str = "Exit code: 0 repaired, 1 refused or not confirmed, 2 not finished yet, 3 could not tell, 4 Blocked. See docs/operations/recovery.md.";
+
+#[derive(Debug, ClapArgs)]
+#[command(group = ArgGroup::new("direction").required(true), group = ArgGroup::new("subject").required(true))]
+pub(super) struct Args {
+    /// Name of the ClusterPublication. If it is gone, and for a table of a set, use --cluster, --database and --target.
+    #[arg(group = "subject")]
+    name: Option<String>,
+    /// Make every replica serve the new table, then clean up as usual.
+    #[arg(long, group = "direction")]
+    finish: bool,
+    /// Make every replica serve the old table. The publication fails, and the new table is kept.
+    #[arg(long, group = "direction")]
+    revert: bool,
+    /// The PublicationCluster, instead of NAME.
+    #[arg(long, group = "subject", requires_all = ["database", "target"], value_name = "[NAMESPACE/]NAME", value_parser = submit::cluster)]
+    cluster: Option<ClusterRef>,
+    /// Database of the target table, with --cluster.
+    #[arg(long, conflicts_with = "name")]
+    database: Option<String>,
+    /// Name of the target table, with --cluster.
+    #[arg(long, conflicts_with = "name")]
+    target: Option<String>,
+    /// Namespace of the ClusterPublication, or of --cluster. Defaults to the namespace of the kubeconfig context.
+    #[arg(short, long)]
+    namespace: Option<String>,
+    /// Why you repair it this way. Stored in the PublicationVerdict.
+    #[arg(long, default_value = "ordered with the repair command", value_parser = NonEmptyStringValueParser::new())]
+    reason: String,
+    /// Skip the confirmation, unless there is a warning about the new table.
+    #[arg(long)]
+    yes: bool,
+    /// Skip the confirmation if the evidence still has this digest.
+    #[arg(long)]
+    evidence_digest: Option<String>,
+    /// Stop following after this long, with exit code 2. The repair continues.
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = submit::duration)]
+    timeout: Duration,
+    /// Output format. json and yaml never prompt: without --evidence-digest they only show the repair.
+    #[arg(short, long, value_enum, default_value_t)]
+    output: Format,
+    #[command(flatten)]
+    access: Access,
+}
+
+impl Args {
+    fn direction(&self) -> Direction {
+        if self.finish { Direction::Finish } else { Direction::Revert }
+    }
+}
+
+pub(super) fn main(args: &Args) -> ExitCode {
+    let ended = runtime().and_then(|runtime| runtime.block_on(repair(args)));
+    ended.map_or_else(|error| could_not_tell(&error), ExitCode::from)
+}
+
+async fn repair(args: &Args) -> Result<u8, Failure> {
+    let subject = Subject::of(args).await?;
+    let mut answer = Answer::new(args.direction());
+    let seen = preview(args, &subject, &mut answer).await?;
+    let for_a_person = args.output == Format::Table;
+    if for_a_person {
+        put(&for_people(&screen(&report::preview(&answer))))?;
+    }
+    let end = match seen {
+        Ok(seen) => order(args, &subject, &seen, &mut answer).await?,
+        Err(refused) => refused,
+    };
+    let code = end.exit_code();
+    answer.end = Some(end);
+    if for_a_person && code != 0 {
+        submit::note(&report::ending(&answer));
+    } else {
+        tell(&answer, args.output, report::ending)?;
+    }
+    Ok(code)
+}
+
+/// Fills in the evidence and the statements. Returns what a verdict would rest on, or why it would be refused.
+async fn preview(
+    args: &Args,
+    subject: &Subject,
+    answer: &mut Answer,
+) -> Result<Result<Afresh, End>, Failure> {
+    let (seen, extension) = match subject.look().await {
+        Ok(found) => found,
+        Err(finding) => return Ok(Err(End::refused(&finding))),
+    };
+    let (found, slot) = (Found::Slot(Box::new(seen.clone())), &subject.slot);
+    let evidence = inspect::report::of_extended(
+        subject.cluster.name(),
+        &slot.database,
+        &slot.target,
+        &found,
+        &extension,
+    );
+    answer.evidence = Some(evidence);
+    match subject
+        .is_held_by(&seen.slot.record)
+        .and_then(|()| repair::plan(&seen, &extension, args.direction()))
+    {
+        Ok(plan) => answer.show(&plan, &seen.slot.record)?,
+        Err(finding) => return Ok(Err(End::refused(&finding))),
+    }
+    if args.finish {
+        let differences = repair::differences(slot, &seen, &extension, &subject.cluster.catalog()).await;
+        answer.warnings = differences.iter().map(report::told).collect();
+    }
+    Ok(Ok(seen))
+}
+
+async fn order(args: &Args, subject: &Subject, seen: &Afresh, answer: &mut Answer) -> Result<End, Failure> {
+    let evidence = seen.digest().to_string();
+    if let Some(why) = withheld(args, &evidence, answer)? {
+        return Ok(End::NotConfirmed(why));
+    }
+    let spec = PublicationVerdictSpec {
+        cluster_ref: LocalClusterRef { name: subject.cluster.object.name_any() },
+        database: Some(subject.slot.database.clone()),
+        target: Some(subject.slot.target.clone()),
+        operation_id: Some(seen.slot.record.operation.to_string()),
+        decision: Decision::STAND_IN,
+        name: None,
+        inventory_digest: None,
+        evidence_digest: evidence,
+        reason: args.reason.clone(),
+    };
+    let decision = if args.finish { AddedDecision::Finish } else { AddedDecision::Revert };
+    let namespace = subject.cluster.namespace();
+    let name =
+        create(&subject.cluster.client, &namespace, &ExtendedVerdict::deciding(spec, decision)).await?;
+    submit::note(&format!(
+        "Created PublicationVerdict {namespace}/{name}. The repair continues if you stop watching."
+    ));
+    answer.verdict = Some(format!("{namespace}/{name}"));
+    let (end, kept_as) = follow::follow(subject, &seen.slot, &name, args).await;
+    answer.new_table_kept_as = kept_as;
+    Ok(end)
+}
+
+/// Why the person has not agreed. A verdict overrides the checks of Q-2, so --yes is no consent to what nobody has read.
+fn withheld(args: &Args, evidence: &str, answer: &Answer) -> Result<Option<String>, Failure> {
+    Ok(match consent(args.output, args.yes, args.evidence_digest.as_deref(), evidence) {
+        Consent::Withheld(why) => Some(why),
+        Consent::Given if args.evidence_digest.is_none() && !answer.warnings.is_empty() => Some(format!(
+            "there are warnings about the new table. To finish all the same, leave out --yes or pass --evidence-digest {evidence}"
+        )),
+        Consent::Given => None,
+        Consent::Ask => {
+            let word = args.direction().as_str().to_lowercase();
+            let agreed = typed(&format!("\nType \"{word}\" to confirm: "))?.eq_ignore_ascii_case(&word);
+            (!agreed).then(|| format!("you did not type \"{word}\""))
+        }
+    })
+}

@@ -1,0 +1,89 @@
+//! Which target is repaired: that of a ClusterPublication, or one that is named directly.
+
+use super::Args;
+use crate::api::ClusterPublication;
+use crate::cli::Failure;
+use crate::cli::access::stated;
+use crate::cli::inspect::Cluster;
+use kube::{Api, Client};
+use publication_protocol::adjudicate::SlotName;
+use publication_protocol::code::ErrorCode;
+use publication_protocol::finding::Finding;
+use publication_protocol::record::{Extension, Record};
+use publication_protocol::rule::Rule;
+use publication_protocol::verdict::Afresh;
+
+/// The operator may write the record while we read the replicas.
+const LOOKS_MAX: usize = 3;
+
+pub(super) struct Subject {
+    pub(super) cluster: Cluster,
+    pub(super) slot: SlotName,
+    /// The object, if the command named one.
+    publication: Option<ClusterPublication>,
+}
+
+impl Subject {
+    pub(super) async fn of(args: &Args) -> Result<Self, Failure> {
+        let config = args.access.config().await?;
+        let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
+        let client = Client::try_from(config)?;
+        let publication = match &args.name {
+            Some(name) => Some(publication(&client, &namespace, name).await?),
+            None => None,
+        };
+        let (cluster, database, target) = match (&publication, &args.cluster, &args.database, &args.target) {
+            (Some(ClusterPublication { spec, .. }), ..) => (&spec.cluster_ref, &spec.database, &spec.target),
+            (None, Some(cluster), Some(database), Some(target)) => (cluster, database, target),
+            _ => {
+                return Err(
+                    "give the name of a ClusterPublication, or --cluster, --database and --target".into()
+                );
+            }
+        };
+        let cluster = Cluster::connect(client, cluster.namespace_or(&namespace), &cluster.name).await?;
+        Ok(Self { slot: cluster.slot(database, target)?, cluster, publication })
+    }
+
+    /// The record, the queue and every replica.
+    pub(super) async fn look(&self) -> Result<(Afresh, Extension), Finding> {
+        let mut seen = self.cluster.look(&self.slot).await;
+        for _ in 1..LOOKS_MAX {
+            if seen.as_ref().is_err_and(|finding| finding.code == ErrorCode::CasConflict) {
+                seen = self.cluster.look(&self.slot).await;
+            }
+        }
+        seen?.ok_or_else(|| {
+            let SlotName { database, target, .. } = &self.slot;
+            refusal(format!("{database}.{target} has no Keeper record, so there is nothing to repair"))
+        })
+    }
+
+    /// The name of one publication must not repair another.
+    pub(super) fn is_held_by(&self, record: &Record) -> Result<(), Finding> {
+        let Some(publication) = &self.publication else { return Ok(()) };
+        let operation = publication.status.as_ref().and_then(|status| status.operation_id.as_ref());
+        if operation == Some(&record.operation.to_string()) {
+            return Ok(());
+        }
+        let owner = &record.payload.owner;
+        Err(refusal(format!(
+            "the target's Keeper record belongs to {}/{}, not to this publication",
+            owner.namespace, owner.name
+        )))
+    }
+}
+
+async fn publication(client: &Client, namespace: &str, name: &str) -> Result<ClusterPublication, Failure> {
+    let found = Api::<ClusterPublication>::namespaced(client.clone(), namespace).get_opt(name).await?;
+    Ok(found.ok_or_else(|| {
+        format!(
+            "there is no ClusterPublication {namespace}/{name}. Use -n to choose the namespace. If it was deleted, \
+             and for a table of a set, use --cluster, --database and --target"
+        )
+    })?)
+}
+
+fn refusal(message: String) -> Finding {
+    Rule::J1.blocks(ErrorCode::VerdictStale, message)
+}
