@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use publication_operator::api::{
     self, AccessRule, ClusterPublication, ConditionType, DatabasePattern, History, NamespaceFrom,
-    NamespacePolicy, Phase, PublicationCluster, PublicationVerdict, RowExpectation,
+    NamespacePolicy, Phase, PublicationCluster, RowExpectation,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
@@ -110,7 +110,7 @@ fn the_types_keep_every_field_of_every_good_object() {
             Some("ClusterPublication") => round_trip::<ClusterPublication>(&object),
             Some("PublicationApproval") => round_trip::<api::PublicationApproval>(&object),
             Some("PublicationSet") => round_trip::<api::ExtendedSet>(&object),
-            Some("PublicationVerdict") => round_trip::<PublicationVerdict>(&object),
+            Some("PublicationVerdict") => round_trip::<api::ExtendedVerdict>(&object),
             other => panic!("{}: kind {other:?}", fixture.name),
         };
         contains(&fixture.name, &again, &object);

@@ -7,6 +7,7 @@ pub(crate) mod examination;
 pub(crate) mod owner;
 #[cfg(test)]
 mod released_tests;
+pub(crate) mod repair;
 pub(crate) mod retention;
 pub(crate) mod set;
 pub(crate) mod status;

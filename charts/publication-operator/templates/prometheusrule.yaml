@@ -59,7 +59,7 @@ spec:
             severity: critical
           annotations:
             summary: A table was replaced on some replicas, but the statement failed on others.
-            description: Readers see the old or the new table, depending on the replica. The operator will not retry. Follow the PARTIAL_TERMINAL runbook.
+            description: Readers see the old or the new table, depending on the replica. Run kubectl publication repair with --finish or --revert.
             {{- include "publication-operator.runbook" (list $docs "errors/PARTIAL_TERMINAL.md") | nindent 12 }}
         - alert: PublicationOutcomeUnknown
           expr: max(publication_objects{ {{- $selector }}, outcome="Blocked", classification="OutcomeUnknown"}) > 0

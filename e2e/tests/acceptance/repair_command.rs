@@ -2,15 +2,15 @@
 
 use crate::Case;
 use crate::cli::{run, text as shown};
-use crate::looks::{Generations, TARGET, text, truth};
+use crate::looks::{CANDIDATE, Generations, TARGET, text, truth};
 use crate::receipts::{receipt, verified};
 use crate::repair_automatic::{ROWS, automatic, succeeds, swapped_again, tables};
 use crate::stage::{SOON, SPACE, Stage, expect};
-use crate::verdicts::{settled, slot_is, spec, verdicts};
+use crate::verdicts::{inspected, settled, slot_is, spec, verdicts};
 use publication_e2e::Result;
 use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
-use publication_e2e::manifests::PLATFORM;
+use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Door, Fault, StatementKind};
 use serde_json::{Value, json};
@@ -23,6 +23,8 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("repair_command_without_the_object", 2, |s| Box::pin(without_the_object(s))),
     ("repair_command_overrides_a_changed_table", 2, |s| Box::pin(changed_table(s))),
     ("repair_command_after_a_blocked_repair", 2, |s| Box::pin(blocked_repair(s))),
+    ("repair_command_blocked_without_the_object", 2, |s| Box::pin(blocked_without_the_object(s))),
+    ("repair_command_after_a_lost_statement", 2, |s| Box::pin(lost_statement(s))),
     ("repair_automatic_without_the_object", 2, |s| Box::pin(automatic_without_the_object(s))),
 ];
 
@@ -196,8 +198,6 @@ async fn automatic_without_the_object(s: &mut Stage) -> Result<()> {
     let (_, object) = partial(s).await?;
     orphaned(s, &object).await?;
     s.env.operator(0)?.restart().await?;
-    // It would also finish what earlier cases have left.
-    s.spoilt = true;
     automatic(s).await?;
     eventually(SOON, "COMPLETED", || async {
         let phase = s.slot().await?.phase;
@@ -212,7 +212,7 @@ async fn automatic_without_the_object(s: &mut Stage) -> Result<()> {
 async fn changed_table(s: &mut Stage) -> Result<()> {
     let (generations, _) = partial(s).await?;
     s.env.cluster.insert_on(0, &s.database, TARGET, 1, 900).await?;
-    s.env.cluster.sql(1, &format!("SYSTEM SYNC REPLICA {}.{}", s.database, crate::looks::CANDIDATE)).await?;
+    s.env.cluster.sql(1, &format!("SYSTEM SYNC REPLICA {}.{}", s.database, CANDIDATE)).await?;
     automatic(s).await?;
     s.blocked("ROW_COUNT_MISMATCH").await?;
     expect("members swapped again", &swapped_again(s), &vec![])?;
@@ -243,4 +243,40 @@ async fn blocked_repair(s: &mut Stage) -> Result<()> {
     let tables = BTreeMap::from([(TARGET.to_owned(), generations.old), (kept, generations.new)]);
     s.expect_tables(&[tables.clone(), tables]).await?;
     reader.saw_only(&ROWS).await
+}
+
+/// The PublicationCluster reports it, and the command ends with that.
+// proves: Q-1
+async fn blocked_without_the_object(s: &mut Stage) -> Result<()> {
+    let (_, object) = partial(s).await?;
+    orphaned(s, &object).await?;
+    let failing = s.env.rule(s.fault(Fault::CutBeforeSend, StatementKind::Exchange).lasting())?;
+    let said = s.run_sh("repair-by-target", &[]).await.err().context("the repair is blocked")?.to_string();
+    expect(&said, &(said.contains("exit status: 4") && said.contains(&s.member_name(1))), &true)?;
+    failing.remove();
+    s.run_sh("repair-by-target", &[]).await?;
+    s.published(ROWS[1]).await?;
+    let is_gone = |cluster: &Value| truth(cluster, "RepairBlocked").is_none().then_some(());
+    s.env.wait_for(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, SOON, "no RepairBlocked", is_gone).await
+}
+
+/// Nobody waits for the statement's deadline, and the operator later clears the candidate's name by itself.
+// way out: OUTCOME_UNKNOWN EntryNotFound
+// proves
+async fn lost_statement(s: &mut Stage) -> Result<()> {
+    let generations = s.impatient_tables().await?;
+    s.env.rule(s.fault(Fault::CutBeforeSend, StatementKind::Exchange))?;
+    s.env.publish(&s.publication(ROWS[1])).await?;
+    s.entry_not_found().await?;
+    s.run_sh("repair-finish", &[]).await?;
+    succeeds(s, generations).await?;
+    let decided = verdicts(s).await?;
+    expect("the fenced name", &text(&inspected(s).await?["slot"]["fences"][0]["name"]), &CANDIDATE)?;
+    eventually(SOON * 3, "the operator has cleared the name", || async {
+        let payload = s.slot().await?.payload;
+        Ok(Seen::when(payload["steps"][0]["cleared"] == true, payload))
+    })
+    .await?;
+    expect("fenced names", &inspected(s).await?["slot"]["fences"], &json!([]))?;
+    expect("verdicts", &verdicts(s).await?, &decided)
 }

@@ -93,6 +93,8 @@ const FULL_ONLY: &[&str] = &[
     "repair_automatic_without_the_object",
     "repair_command_after_a_blocked_repair",
     "repair_command_after_a_failure_everywhere",
+    "repair_command_after_a_lost_statement",
+    "repair_command_blocked_without_the_object",
     "repair_command_overrides_a_changed_table",
     "replicated_initiator_lags",
     "replicated_log_trimmed",

@@ -70,10 +70,19 @@ impl Stage {
         Ok(cost)
     }
 
+    /// Whether the operator also read a record of an earlier case meanwhile, to clear its fenced name for example.
+    async fn has_upkeep(&self, records: &[Record]) -> Result<bool> {
+        let slots = self.env.slots().await?;
+        let mut others = slots
+            .iter()
+            .filter(|slot| slot.payload["names"]["database"].as_str().is_some_and(|it| it != self.database));
+        Ok(others.any(|slot| reads(records, &slot.target_key) > 0))
+    }
+
     async fn cost_in_time(&mut self) -> Result<Cost> {
         for _ in 0..ATTEMPTS {
             let cost = self.cost(0).await?;
-            if !was_late(&cost.records) {
+            if !was_late(&cost.records) && !self.has_upkeep(&cost.records).await? {
                 return Ok(cost);
             }
         }

@@ -8,6 +8,7 @@ use crate::cli::Failure;
 use crate::cli::output::causes;
 use crate::cli::submit::note;
 use crate::cluster_access::owner;
+use crate::cluster_access::repair::repair_status;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{Api, ResourceExt};
 use publication_protocol::phase::Phase;
@@ -76,7 +77,7 @@ impl Following<'_> {
         let (slot, extension) = self.subject.cluster.record(&self.subject.slot).await?;
         let publication = self.publication().await;
         if slot.record.operation == self.before.record.operation && slot.record.phase == Phase::Abandoned {
-            self.kept_as = extension.repair.as_ref().and_then(|repair| repair.home()).map(str::to_owned);
+            self.kept_as = repair_status(&extension).and_then(|repair| repair.new_table);
         }
         if let Some(ending) = self.ending(&slot) {
             let recent = self.ended_at.get_or_insert_with(Instant::now).elapsed() < STATUS_WITHIN;

@@ -125,7 +125,7 @@ async fn preview(
         .is_held_by(&seen.slot.record)
         .and_then(|()| repair::plan(&seen, &extension, args.direction()))
     {
-        Ok(plan) => answer.show(&plan, &seen.slot.record)?,
+        Ok(plan) => answer.show(&plan, &seen.slot.record, &extension)?,
         Err(finding) => return Ok(Err(End::refused(&finding))),
     }
     if args.finish {

@@ -5,7 +5,7 @@ use crate::cli::inspect::{report::Report, screen};
 use crate::cli::output::wrapped;
 use crate::clickhouse::sql;
 use publication_protocol::finding::Finding;
-use publication_protocol::record::{Ending, Record};
+use publication_protocol::record::{Ending, Extension, Record};
 use publication_protocol::repair::{Direction, Plan};
 use serde::Serialize;
 
@@ -25,6 +25,8 @@ pub(super) struct Answer {
     cleanup: Vec<String>,
     /// how the new table differs from what was admitted.
     pub(super) warnings: Vec<String>,
+    /// S-4: the verdict also reverts the other tables of a set.
+    whole_set: bool,
     /// Where a revert leaves the new table.
     pub(super) new_table_kept_as: Option<String>,
     /// Namespace and name of the PublicationVerdict, if it was created.
@@ -89,13 +91,19 @@ impl Answer {
             statements: Vec::new(),
             cleanup: Vec::new(),
             warnings: Vec::new(),
+            whole_set: false,
             new_table_kept_as: None,
             verdict: None,
         }
     }
 
     /// Renders the statements with the code that sends them.
-    pub(super) fn show(&mut self, plan: &Plan, record: &Record) -> Result<(), Failure> {
+    pub(super) fn show(
+        &mut self,
+        plan: &Plan,
+        record: &Record,
+        extension: &Extension,
+    ) -> Result<(), Failure> {
         const UNKNOWN: &str = "a statement of the repair cannot be shown; report this as a bug";
         for (member, statement) in &plan.statements {
             let sql = sql::local::statement(statement).ok_or(UNKNOWN)?.text().to_owned();
@@ -104,7 +112,9 @@ impl Answer {
         for (_, statement) in &plan.cleanup {
             self.cleanup.push(sql::statement(statement).ok_or(UNKNOWN)?.text().to_owned());
         }
-        self.new_table_kept_as.clone_from(&plan.kept_as);
+        // The table of a reverted rollback is retained again.
+        self.new_table_kept_as = plan.kept_as.clone().filter(|_| extension.retention.restores.is_none());
+        self.whole_set = plan.whole_set;
         Ok(())
     }
 }
@@ -127,6 +137,9 @@ pub(super) fn preview(answer: &Answer) -> String {
     if let Some(name) = &answer.new_table_kept_as {
         out.push_str(&format!("\nThe publication then fails. The new table is kept as {name}.\n"));
     }
+    if answer.whole_set {
+        out.push_str("\nThis table belongs to a set. EVERY table of the set is reverted in the same way.\n");
+    }
     if !answer.warnings.is_empty() {
         out.push_str("\nWarnings: the new table may not be what was admitted\n");
         answer.warnings.iter().for_each(|warning| out.push_str(&wrapped("  ! ", warning, WIDTH)));
@@ -140,10 +153,9 @@ pub(super) fn ending(answer: &Answer) -> String {
         None => String::new(),
         Some(End::Finished) => "Finished: every replica serves the new table.".to_owned(),
         Some(End::Reverted) => {
-            let kept = answer.new_table_kept_as.as_deref().unwrap_or("a new candidate name");
-            format!(
-                "Reverted: no replica serves the new table. It is kept as {kept}: publish it again, or drop it."
-            )
+            let kept = |name| format!(" It is kept as {name}: publish it again, or drop it.");
+            let kept = answer.new_table_kept_as.as_ref().map(kept).unwrap_or_default();
+            format!("Reverted: no replica serves the new table.{kept}")
         }
         Some(End::Overruled(why)) => format!("Overruled by another verdict: {why}"),
         Some(End::Refused(why)) => {

@@ -43,7 +43,7 @@ pub(crate) fn of_slot(
     if let Some(evidence) = &report.evidence {
         new.evidence_digest = Some(evidence.to_string());
     }
-    new.repair = super::repair::status(extension);
+    new.repair = crate::cluster_access::repair::repair_status(extension);
     if record.phase == Phase::Completed {
         new.retained = crate::cluster_access::retention::retained(record, extension);
     }

@@ -4,6 +4,7 @@
 use super::Facts;
 use super::{evidence, progress, repair, stuck};
 use crate::api::{ClusterPublicationStatus, ConditionType, Outcome, Reason, Word};
+use crate::cluster_access::repair::repair_status;
 use crate::kubernetes::conditions::{Conditions, cut, is_true};
 use crate::kubernetes::findings::{joined, told};
 use crate::kubernetes::room::Room;
@@ -281,13 +282,9 @@ fn cleaned_up(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>) {
             &format!("the old table is kept as {name}"),
         );
     }
-    if let Some(name) = repair::reverted_to(facts.extension) {
-        return c.set(
-            ConditionType::CleanedUp,
-            false,
-            Word::Reverted,
-            &format!("the new table is kept as {name}"),
-        );
+    if let Some(name) = repair_status(facts.extension).and_then(|repair| repair.new_table) {
+        let text = format!("the new table is kept as {name}");
+        return c.set(ConditionType::CleanedUp, false, Word::Reverted, &text);
     }
     let by_verdict = record.payload.verdicts.iter().any(|v| v.decision == "Committed");
     let (is, reason, text): (bool, Reason, &str) = match record.phase {
@@ -302,11 +299,9 @@ fn cleaned_up(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>) {
             "the target did not exist before, so there is no old table to drop",
         ),
         Phase::Completed => (true, Word::Completed.into(), "the old table is gone from every replica"),
-        Phase::Abandoned => (
-            false,
-            Word::Abandoned.into(),
-            "a NotApplied verdict ended the publication; the operator drops no table",
-        ),
+        Phase::Abandoned => {
+            (false, Word::Abandoned.into(), "a verdict ended the publication; the operator drops no table")
+        }
         _ => {
             let cause = facts.report.class.and_then(Reason::cause);
             (false, cause.unwrap_or(Word::Pending.into()), "")
