@@ -7,3 +7,4 @@ resources:
   - publicationclusters.yaml
   - publicationsets.yaml
   - publicationverdicts.yaml
+  - tableplacements.yaml

@@ -68,7 +68,8 @@ spec:
                   `Finish` or `Revert`: the operator repairs an interrupted swap, so that every replica serves the new or the old table.
                   `Committed`: the publication took place. `NotApplied`: it did not, and never will. `NameCleared`: no delayed statement
                   can rename the fenced table any more. `Rebound`: the replicas changed permanently. `Rebaselined`: the tables are
-                  unchanged, but ClickHouse prints their definitions differently.
+                  unchanged, but ClickHouse prints their definitions differently. `PlacementFinalized`: a former holder of a placed table
+                  is gone for good.
                 enum:
                 - Committed
                 - NotApplied
@@ -77,6 +78,7 @@ spec:
                 - Rebaselined
                 - Finish
                 - Revert
+                - PlacementFinalized
                 type: string
               evidenceDigest:
                 description: Digest of the evidence that you reviewed. If the evidence has changed, the verdict is refused with VERDICT_STALE.

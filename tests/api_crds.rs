@@ -74,6 +74,7 @@ fn names_scope_and_subresources() {
         ("PublicationVerdict", "pubv"),
         ("PublicationApproval", "puba"),
         ("PublicationSet", "pubs"),
+        ("TablePlacement", "tpl"),
     ];
     assert_eq!(names, expected.map(|(kind, short)| (kind.to_owned(), short.to_owned())));
 }
@@ -169,6 +170,7 @@ fn conditions_are_maps_by_type_and_members_by_endpoint() {
             "PublicationSet.status.conditions by type",
             "PublicationSet.status.tables[].conditions by type",
             "PublicationVerdict.status.conditions by type",
+            "TablePlacement.status.conditions by type",
         ]
     );
 }
@@ -209,6 +211,7 @@ fn printer_columns() {
             "Decision, Database, Target, Applied, Refused, Age, Operation (wide)",
             "Publication, Status, Age, Digest (wide)",
             "Outcome, Tables, Reason, Age, Error (wide)",
+            "Database, Table, Ready, Status, Transition, To fetch, Age, Holders (wide), Surplus (wide)",
         ]
     );
 }

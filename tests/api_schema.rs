@@ -111,6 +111,7 @@ fn the_types_keep_every_field_of_every_good_object() {
             Some("PublicationApproval") => round_trip::<api::PublicationApproval>(&object),
             Some("PublicationSet") => round_trip::<api::ExtendedSet>(&object),
             Some("PublicationVerdict") => round_trip::<api::ExtendedVerdict>(&object),
+            Some("TablePlacement") => round_trip::<api::TablePlacement>(&object),
             other => panic!("{}: kind {other:?}", fixture.name),
         };
         contains(&fixture.name, &again, &object);

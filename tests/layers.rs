@@ -104,6 +104,7 @@ fn protocol_folders_import_only_earlier_ones() {
         "authority",
         "admission",
         "strategy",
+        "placement",
         "verdict",
         "receipt",
         "driver",
@@ -163,6 +164,7 @@ fn controllers_import_only_earlier_ones() {
         "sets",
         "cluster",
         "upkeep",
+        "placement",
         "verdict",
     ];
     assert_order("src/controller", "crate::controller::", &order);

@@ -13,6 +13,9 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals, publicationsets]
     verbs: [get, list, watch]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [tableplacements]
+    verbs: [get, list, watch]
 ---
 # Bind it in the namespaces that publish. An object's spec is immutable, so there is nothing to update.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -41,7 +44,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters]
+    resources: [publicationclusters, tableplacements]
     verbs: [create, delete, get, list, patch, update, watch]
   - apiGroups: [clickhouse.dpone.dev]
     resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets]
@@ -62,7 +65,7 @@ rules:
     resources: [publicationverdicts]
     verbs: [create, get, list, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters]
+    resources: [publicationclusters, tableplacements]
     verbs: [get, list, watch]
 ---
 # Bind it in the namespaces that publish. It is part of no other role, so that authors cannot approve their own tables.

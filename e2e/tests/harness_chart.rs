@@ -148,6 +148,7 @@ async fn rights(control_plane: &ControlPlane) -> Vec<String> {
             "publicationclusters",
             "publicationsets",
             "publicationverdicts",
+            "tableplacements",
         ] {
             for verb in ["get", "create", "patch", "delete"] {
                 if control_plane.may(user, verb, kind, "team").await.unwrap() {
@@ -176,6 +177,7 @@ async fn personas_are_part_of_kubernetes_roles_and_verdicts_of_none() {
             "publicationclusters",
             "publicationsets",
             "publicationverdicts",
+            "tableplacements",
         ];
         kinds.map(|kind| format!("{user}: get {kind}")).to_vec()
     };
@@ -183,7 +185,8 @@ async fn personas_are_part_of_kubernetes_roles_and_verdicts_of_none() {
         let both = |kind| ["create", "delete"].map(|verb| format!("{user}: {verb} {kind}"));
         [both("clusterpublications"), both("publicationsets")].concat()
     };
-    let own = ["create", "patch", "delete"].map(|verb| format!("admin: {verb} publicationclusters"));
+    let write = |kind: &str| ["create", "patch", "delete"].map(|verb| format!("admin: {verb} {kind}"));
+    let own = [write("publicationclusters"), write("tableplacements")].concat();
     let mut wanted = [read("view"), read("edit"), read("admin")].concat();
     wanted.extend(publish("edit").into_iter().chain(publish("admin")).chain(own));
     wanted.sort();

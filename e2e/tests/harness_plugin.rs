@@ -37,6 +37,7 @@ impl Bed {
             "publicationclusters",
             "publicationsets",
             "publicationverdicts",
+            "tableplacements",
         ];
         for name in kinds.map(|kind| format!("crd/{kind}.{GROUP}")) {
             control_plane

@@ -79,6 +79,7 @@ async fn it_holds_this_version_and_runs_as_nobody() {
         "publicationclusters",
         "publicationsets",
         "publicationverdicts",
+        "tableplacements",
     ] {
         let file = std::fs::read_to_string(paths::root().join(format!("crds/{name}.yaml"))).unwrap();
         let text = file.split_once('\n').unwrap().1;

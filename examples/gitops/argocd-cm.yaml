@@ -54,6 +54,19 @@ data:
       hs.status = is.Suspended and "Suspended" or "Healthy"
     end
     return hs
+  resource.customizations.health.clickhouse.dpone.dev_TablePlacement: |
+    hs = {status = "Progressing", message = "waits for the operator"}
+    if obj.status == nil or obj.status.observedGeneration ~= obj.metadata.generation then
+      return hs
+    end
+    local health = {Ready = "Healthy", Stalled = "Degraded"}
+    for _, condition in ipairs(obj.status.conditions or {}) do
+      hs.message = condition.reason .. ": " .. condition.message
+      if condition.status == "True" then
+        hs.status = health[condition.type] or hs.status
+      end
+    end
+    return hs
   resource.customizations.health.clickhouse.dpone.dev_PublicationVerdict: |
     hs = {status = "Progressing", message = "waits for the operator"}
     if obj.status == nil or obj.status.observedGeneration ~= obj.metadata.generation then

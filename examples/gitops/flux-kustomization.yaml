@@ -27,6 +27,10 @@ spec:
       failed: status.conditions.exists(c, c.type == 'Stalled' && c.status == 'True')
       current: status.conditions.exists(c, c.type == 'Ready' && c.status == 'True')
     - apiVersion: clickhouse.dpone.dev/v1alpha1
+      kind: TablePlacement
+      failed: status.conditions.exists(c, c.type == 'Stalled' && c.status == 'True')
+      current: status.conditions.exists(c, c.type == 'Ready' && c.status == 'True')
+    - apiVersion: clickhouse.dpone.dev/v1alpha1
       kind: PublicationVerdict
       failed: status.conditions.exists(c, c.type == 'Refused' && c.status == 'True')
       current: status.conditions.exists(c, c.type == 'Applied' && c.status == 'True')

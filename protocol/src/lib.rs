@@ -19,6 +19,8 @@ pub mod admission;
 
 mod strategy;
 
+pub mod placement;
+
 pub mod verdict;
 
 pub mod receipt;

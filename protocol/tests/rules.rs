@@ -1,5 +1,6 @@
 //! The rules of the protocol, a module for each topic: one program, because linking forty takes minutes.
 
+mod placing;
 mod support;
 
 mod admission;
@@ -25,6 +26,7 @@ mod interleave;
 mod kept;
 mod loss;
 mod no_way_around;
+mod placement;
 mod preflight;
 mod preflight_rights;
 mod preflight_servers;

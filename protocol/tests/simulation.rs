@@ -3,6 +3,7 @@
 //! `SEED=n` replays one with its log; `SEEDS=n` sets how many run (a few by default, 2,000 in `make test`).
 #![allow(clippy::unwrap_used, clippy::panic)]
 
+mod placing;
 mod sim;
 mod support;
 
@@ -58,6 +59,12 @@ fn seeded_runs_keep_every_invariant_and_come_to_rest() {
     if seeds >= SEEDS_THAT_REACH_ALL {
         everything_was_reached(&total);
     }
+}
+
+// proves: V-1, V-2, V-3
+#[test]
+fn seeded_transitions_keep_every_row_and_come_to_rest() {
+    placing::run::play(number("SEEDS").unwrap_or(SEEDS_BY_DEFAULT).div_ceil(4));
 }
 
 /// A simulation that never gets anywhere proves nothing.

@@ -62,6 +62,7 @@ pub fn crds() -> Result<Vec<CustomResourceDefinition>, serde_json::Error> {
         schema::extended_crd::<PublicationVerdict>()?,
         PublicationApproval::crd(),
         set_schema::crd()?,
+        TablePlacement::crd(),
     ]
     .into_iter()
     .map(without_nullable)

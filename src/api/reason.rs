@@ -47,6 +47,8 @@ pub enum Word {
     Stale,
     Repairing,
     Reverted,
+    Placed,
+    AwaitingReclaim,
 }
 
 impl Word {

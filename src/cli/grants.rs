@@ -10,6 +10,7 @@ use crate::cluster_access::{no_cluster, scope, scopes};
 use clap::Args as ClapArgs;
 use kube::{Api, Client};
 use publication_protocol::facade::FACADE_TABLE;
+use publication_protocol::placement;
 use publication_protocol::preflight::rights::{Grantee, Right, statements};
 use publication_protocol::rule::Rule;
 use publication_protocol::sqltext::TableName;
@@ -26,6 +27,9 @@ pub struct Args {
     /// ClickHouse user to grant to. Defaults to the user in the cluster's Secret, which you must be allowed to read.
     #[arg(long)]
     user: Option<String>,
+    /// Also print the grants that TablePlacement needs.
+    #[arg(long)]
+    placement: bool,
     /// Output format. `table` prints SQL.
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
@@ -133,7 +137,22 @@ async fn gather(args: &Args) -> Result<Report, Failure> {
     };
     let mut report = report(format!("{namespace}/{}", args.at.cluster), &object, user);
     report.statements.extend(for_check_users(&client, &object).await);
+    if args.placement {
+        report.statements.extend(for_placement(&object, &report.user));
+    }
     Ok(report)
+}
+
+fn for_placement(object: &PublicationCluster, user: &str) -> Vec<Statement> {
+    let facade = TableName { database: object.spec.control_database.clone(), table: FACADE_TABLE.to_owned() };
+    let to = Grantee { user: Some(user), databases: &scopes(object), facade: &facade };
+    let reason = |(right, rule, why): (_, Rule, _)| Reason { right, rule: rule.id(), why };
+    let statement = |grant: placement::Grant| Statement {
+        sql: grant.sql,
+        rights: grant.rights.into_iter().map(reason).collect(),
+        note: grant.prefix.then_some(NO_PREFIXES),
+    };
+    placement::grants(&to).into_iter().map(statement).collect()
 }
 
 /// each `checkUser` reads the databases of its access entry. A user whose Secret cannot be read is shown as `<user>`.

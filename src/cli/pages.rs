@@ -52,6 +52,7 @@ pub fn page(code: ErrorCode) -> &'static str {
         ErrorCode::CheckFailed => page!("CHECK_FAILED"),
         ErrorCode::CheckNotRun => page!("CHECK_NOT_RUN"),
         ErrorCode::ApprovalRequired => page!("APPROVAL_REQUIRED"),
+        ErrorCode::PlacementBlocked => page!("PLACEMENT_BLOCKED"),
     }
 }
 

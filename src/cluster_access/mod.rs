@@ -5,6 +5,7 @@ pub(crate) mod checks;
 pub(crate) mod credentials;
 pub(crate) mod examination;
 pub(crate) mod owner;
+pub(crate) mod placement;
 #[cfg(test)]
 mod released_tests;
 pub(crate) mod repair;

@@ -144,6 +144,25 @@ fn clusters() {
 }
 
 #[test]
+fn placements() {
+    use publication_protocol::driver::placement::{Outcome, Remembered, State};
+    let spec =
+        json!({"clusterRef": {"name": "analytics"}, "database": "db", "table": TARGET, "replication": 1});
+    let object = typed("TablePlacement", &spec);
+    let found = |finding| Outcome::unstarted(finding, &mut Remembered::default());
+    let waits = found(Finding::wait(ErrorCode::EndpointUnavailable, "B-2", "h1: no answer"));
+    let blocked = found(Finding::block(ErrorCode::TargetInvalid, "V-1", "table: it is not replicated"));
+    let mut placed = waits.clone();
+    (placed.state, placed.findings) = (State::Settled, Vec::new());
+    for (name, outcome) in
+        [("placement-ready", placed), ("placement-waits", waits), ("placement-blocked", blocked)]
+    {
+        let status = super::placement::status::project(&object, &outcome, Time(AT.parse().unwrap()));
+        keep(name, "TablePlacement", &spec, status);
+    }
+}
+
+#[test]
 fn verdicts() {
     let digest = "a".repeat(64);
     let spec = json!({

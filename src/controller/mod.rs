@@ -8,6 +8,7 @@ mod cluster;
 mod health_fixtures;
 mod log;
 mod per_object;
+mod placement;
 mod publication;
 mod queues;
 mod repairs;
@@ -269,6 +270,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
     let (cluster_changed, changed_clusters) = futures::channel::mpsc::unbounded();
     let wakes = (woken.sets, changed_clusters);
     let for_sets = sets::run(Arc::clone(&of_publications), sets.1, wakes, stop_clusters.clone());
+    let for_placements = placement::run(Arc::clone(&shared), woken.placements, stop_clusters.clone());
     let config = Config::default().concurrency(CONCURRENCY);
     let for_clusters = Controller::for_stream(cluster_stream, clusters)
         .with_config(config.clone())
@@ -289,6 +291,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         .with_config(config.clone().concurrency(PUBLICATIONS))
         .watches_stream(cluster_changes, move |cluster| {
             upkept.agenda.wake.notify_one();
+            upkept.wake.placements(ObjectRef::from_obj(&cluster));
             // Of another cluster with the name finished publications may have waited for one.
             let ttl = (cluster.uid(), expiry::ttl(&cluster));
             let mut known = ttls.lock().unwrap_or_else(PoisonError::into_inner);
@@ -328,7 +331,15 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         )
         .for_each(told);
     tracing::info!(namespaces = %scope, "running");
-    futures::join!(for_upkeep, for_clusters, for_publications, for_sets, for_approvals, for_verdicts);
+    futures::join!(
+        for_upkeep,
+        for_clusters,
+        for_publications,
+        for_sets,
+        for_placements,
+        for_approvals,
+        for_verdicts
+    );
     tracing::info!("stopped");
 }
 

@@ -120,6 +120,7 @@ pub(crate) struct Wakeups {
     clusters: UnboundedSender<ObjectRef<ExtendedCluster>>,
     approvals: UnboundedSender<ObjectRef<PublicationApproval>>,
     sets: UnboundedSender<WokenSet>,
+    placements: UnboundedSender<ObjectRef<ExtendedCluster>>,
 }
 
 /// The receiving ends of [`Wakeups`].
@@ -128,6 +129,7 @@ pub(crate) struct Woken {
     pub(crate) after_verdict: UnboundedReceiver<ObjectRef<ExtendedPublication>>,
     pub(crate) clusters: UnboundedReceiver<ObjectRef<ExtendedCluster>>,
     pub(crate) approvals: UnboundedReceiver<ObjectRef<PublicationApproval>>,
+    pub(crate) placements: UnboundedReceiver<ObjectRef<ExtendedCluster>>,
     pub(crate) sets: UnboundedReceiver<WokenSet>,
 }
 
@@ -143,6 +145,7 @@ impl Wakeups {
     pub(crate) fn channels() -> (Self, Woken) {
         let (publications, after_verdict, clusters) = (unbounded(), unbounded(), unbounded());
         let (approvals, sets) = (unbounded(), unbounded());
+        let placements = unbounded();
         (
             Self {
                 publications: publications.0,
@@ -150,6 +153,7 @@ impl Wakeups {
                 clusters: clusters.0,
                 approvals: approvals.0,
                 sets: sets.0,
+                placements: placements.0,
             },
             Woken {
                 publications: publications.1,
@@ -157,6 +161,7 @@ impl Wakeups {
                 clusters: clusters.1,
                 approvals: approvals.1,
                 sets: sets.1,
+                placements: placements.1,
             },
         )
     }
@@ -191,6 +196,11 @@ impl Wakeups {
 
     pub(crate) fn approval(&self, object: &PublicationApproval) {
         let _ = self.approvals.unbounded_send(ObjectRef::from_obj(object));
+    }
+
+    /// Every TablePlacement of this cluster.
+    pub(crate) fn placements(&self, cluster: ObjectRef<ExtendedCluster>) {
+        let _ = self.placements.unbounded_send(cluster);
     }
 
     /// A publication saw something else than the cluster's status says.

@@ -136,7 +136,8 @@ mod tests {
                 "ClusterPublication",
                 "PublicationVerdict",
                 "PublicationApproval",
-                "PublicationSet"
+                "PublicationSet",
+                "TablePlacement"
             ]
         );
     }

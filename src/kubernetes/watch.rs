@@ -29,6 +29,7 @@ pub(crate) trait Pruned: Decode {
 impl Pruned for ExtendedCluster {}
 impl Pruned for ExtendedVerdict {}
 impl Pruned for crate::api::PublicationApproval {}
+impl Pruned for crate::api::TablePlacement {}
 
 impl Pruned for ExtendedPublication {
     /// Of a finished one nothing is read but how and when it ended, and under which facade (B-6). There may be thousands.

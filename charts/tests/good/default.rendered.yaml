@@ -31,6 +31,9 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals, publicationsets]
     verbs: [get, list, watch]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [tableplacements]
+    verbs: [get, list, watch]
 
 ---
 # Source: publication-operator/templates/personas.yaml
@@ -67,7 +70,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters]
+    resources: [publicationclusters, tableplacements]
     verbs: [create, delete, get, list, patch, update, watch]
   - apiGroups: [clickhouse.dpone.dev]
     resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets]
@@ -92,7 +95,7 @@ rules:
     resources: [publicationverdicts]
     verbs: [create, get, list, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters]
+    resources: [publicationclusters, tableplacements]
     verbs: [get, list, watch]
 
 ---
@@ -142,6 +145,13 @@ rules:
     verbs: [delete]
   - apiGroups: [clickhouse.dpone.dev]
     resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status, publicationapprovals/status, publicationsets/status]
+    verbs: [patch]
+  # Its finalizer, and the removal of a reclaim request that is done.
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [tableplacements]
+    verbs: [list, watch, patch]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [tableplacements/status]
     verbs: [patch]
   - apiGroups: [events.k8s.io]
     resources: [events]

@@ -73,6 +73,9 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals, publicationsets]
     verbs: [get, list, watch]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [tableplacements]
+    verbs: [get, list, watch]
 
 ---
 # Source: publication-operator/templates/personas.yaml
@@ -107,7 +110,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters]
+    resources: [publicationclusters, tableplacements]
     verbs: [create, delete, get, list, patch, update, watch]
   - apiGroups: [clickhouse.dpone.dev]
     resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets]
@@ -132,7 +135,7 @@ rules:
     resources: [publicationverdicts]
     verbs: [create, get, list, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters]
+    resources: [publicationclusters, tableplacements]
     verbs: [get, list, watch]
 
 ---

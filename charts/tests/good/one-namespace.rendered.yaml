@@ -81,6 +81,13 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status, publicationapprovals/status, publicationsets/status]
     verbs: [patch]
+  # Its finalizer, and the removal of a reclaim request that is done.
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [tableplacements]
+    verbs: [list, watch, patch]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [tableplacements/status]
+    verbs: [patch]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]

@@ -30,6 +30,9 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals, publicationsets]
     verbs: [get, list, watch]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [tableplacements]
+    verbs: [get, list, watch]
 
 ---
 # Source: publication-operator/templates/personas.yaml
@@ -64,7 +67,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters]
+    resources: [publicationclusters, tableplacements]
     verbs: [create, delete, get, list, patch, update, watch]
   - apiGroups: [clickhouse.dpone.dev]
     resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets]
@@ -89,7 +92,7 @@ rules:
     resources: [publicationverdicts]
     verbs: [create, get, list, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [publicationclusters]
+    resources: [publicationclusters, tableplacements]
     verbs: [get, list, watch]
 
 ---
@@ -181,6 +184,13 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status, publicationapprovals/status, publicationsets/status]
     verbs: [patch]
+  # Its finalizer, and the removal of a reclaim request that is done.
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [tableplacements]
+    verbs: [list, watch, patch]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [tableplacements/status]
+    verbs: [patch]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
@@ -218,6 +228,13 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status, publicationapprovals/status, publicationsets/status]
     verbs: [patch]
+  # Its finalizer, and the removal of a reclaim request that is done.
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [tableplacements]
+    verbs: [list, watch, patch]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [tableplacements/status]
+    verbs: [patch]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
@@ -254,6 +271,13 @@ rules:
     verbs: [delete]
   - apiGroups: [clickhouse.dpone.dev]
     resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status, publicationapprovals/status, publicationsets/status]
+    verbs: [patch]
+  # Its finalizer, and the removal of a reclaim request that is done.
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [tableplacements]
+    verbs: [list, watch, patch]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [tableplacements/status]
     verbs: [patch]
   - apiGroups: [events.k8s.io]
     resources: [events]

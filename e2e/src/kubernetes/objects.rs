@@ -24,6 +24,7 @@ const VERSION: &str = "v1alpha1";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
+    Placement,
     Publication,
     Cluster,
     Verdict,
@@ -34,6 +35,7 @@ pub enum Kind {
 impl Kind {
     fn resource(self) -> ApiResource {
         let (kind, plural) = match self {
+            Self::Placement => ("TablePlacement", "tableplacements"),
             Self::Publication => ("ClusterPublication", "clusterpublications"),
             Self::Cluster => ("PublicationCluster", "publicationclusters"),
             Self::Verdict => ("PublicationVerdict", "publicationverdicts"),
@@ -93,6 +95,7 @@ impl ControlPlane {
 
     /// Takes every publication away, whatever the operator holds it for: left standing, it would be looked at for ever.
     pub async fn forget_publications(&self) -> Result<()> {
+        self.forget(Kind::Placement).await?;
         self.forget(Kind::Publication).await?;
         self.forget(Kind::Set).await
     }

@@ -54,6 +54,7 @@ fn api(s: &Stage, object: &DynamicObject) -> Result<Api<DynamicObject>> {
         Some("PublicationVerdict") => Kind::Verdict,
         Some("PublicationApproval") => Kind::Approval,
         Some("PublicationSet") => Kind::Set,
+        Some("TablePlacement") => Kind::Placement,
         other => return Err(Error::other("fixture", format!("{other:?}"))),
     };
     Ok(s.env.control_plane.api(kind, FIXTURES))
@@ -294,6 +295,7 @@ async fn rights_of_the_operator(s: &mut Stage) -> Result<()> {
         ("create", GROUP, "publicationapprovals", false),
         ("patch", GROUP, "publicationapprovals", false),
         ("create", GROUP, "publicationsets", false),
+        ("create", GROUP, "tableplacements", false),
         ("escalate", "rbac.authorization.k8s.io", "clusterroles", false),
     ];
     let reviews: Api<SelfSubjectAccessReview> = Api::all(client.clone());

@@ -38,6 +38,7 @@ mod operators;
 mod outages;
 mod own_clusters;
 mod page;
+mod placement;
 mod profiles;
 mod publish;
 mod reader;
@@ -131,6 +132,7 @@ fn main() {
         bad_clusters::CASES,
         names::CASES,
         new_disk::CASES,
+        placement::CASES,
         api::CASES,
         authors::CASES,
         authority::CASES,

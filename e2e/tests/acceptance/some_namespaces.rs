@@ -20,12 +20,13 @@ pub const CASES: &[(&str, usize, Case)] = &[
 ];
 
 const GRACE: Duration = Duration::from_secs(15);
-const KINDS: [&str; 5] = [
+const KINDS: [&str; 6] = [
     "clusterpublications",
     "publicationapprovals",
     "publicationclusters",
     "publicationsets",
     "publicationverdicts",
+    "tableplacements",
 ];
 
 fn user_of(installed: &Installed) -> String {

@@ -66,11 +66,14 @@ fn main() -> ExitCode {
 }
 
 /// Each file of examples/gitops/fixtures with what Argo CD and Flux make of it.
-const STATES: [(&str, &str, &str); 19] = [
+const STATES: [(&str, &str, &str); 22] = [
     ("cluster-blocked", "Degraded", "Failed"),
     ("cluster-ready", "Healthy", "Current"),
     ("cluster-suspended", "Suspended", "Current"),
     ("cluster-waits", "Progressing", "InProgress"),
+    ("placement-blocked", "Degraded", "Failed"),
+    ("placement-ready", "Healthy", "Current"),
+    ("placement-waits", "Progressing", "InProgress"),
     ("publication-blocked", "Degraded", "Failed"),
     ("publication-failed", "Degraded", "Failed"),
     ("publication-runs", "Progressing", "InProgress"),

@@ -51,7 +51,7 @@ impl Upkeep {
         extension: &Extension,
         except: &[Chore],
     ) -> Option<(u64, Chore)> {
-        if record.is_move() && !record.phase.is_final() {
+        if record.is_move() && !record.phase.is_final() && extension.transition.is_none() {
             return Some((0, Chore::Resume));
         }
         let generations = record.generations(extension);

@@ -116,6 +116,7 @@ impl Intent {
         let retained = over.map(|slot| slot.record.generations(earlier)).unwrap_or_default();
         let mut extension = Extension { retained, retention, database, checked, ..Extension::default() };
         if let Some(slot) = over {
+            extension.placement.clone_from(&earlier.placement);
             extension.realign(&slot.record.payload.inventory, &record.payload.inventory);
         }
         extension.bind(&mut record.payload, by_member);

@@ -7,6 +7,7 @@ pub mod drift;
 pub mod intent;
 pub mod loss;
 mod moves;
+pub mod placement;
 pub(crate) mod ports;
 mod publication;
 pub mod publisher;

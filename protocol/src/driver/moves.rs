@@ -86,6 +86,7 @@ impl PlannedMove {
         let moves = Some(Move { generation: self.generation.operation, to });
         let retention = Retention { moves, ..Retention::default() };
         let mut extension = Extension { retained, retention, database, ..Extension::default() };
+        extension.placement.clone_from(&inherited.placement);
         extension.realign(&last.payload.inventory, &inventory);
         let operation =
             Canonical::new("move/v1").bytes(last.key().bytes()).number(*version).bytes(&random.0).digest();

@@ -13,6 +13,7 @@ use crate::observation::database::{DatabaseAnswer, DatabaseAsk};
 use crate::observation::failure::ReadFailure;
 use crate::observation::members::{MembersAnswer, MembersAsk};
 use crate::observation::queue::QueueRow;
+use crate::placement::{CopiesAnswer, CopiesAsk};
 use crate::record::{Owner, VersionedRow};
 use crate::sql::parse::Statement;
 use crate::types::identity::{CorrelationToken, Random, RootId, ServerUuid};
@@ -87,6 +88,10 @@ pub trait Catalog {
     /// the content version of a table, each member at its own endpoint. With the default no check ever passes.
     fn contents(&self, _ask: &ContentAsk) -> impl Future<Output = ContentAnswer> + Send {
         std::future::ready(ContentAnswer::default())
+    }
+    /// V-1: a table's copies and their parts, each member at its own endpoint. With the default nothing is ever placed.
+    fn copies(&self, _ask: &CopiesAsk) -> impl Future<Output = CopiesAnswer> + Send {
+        std::future::ready(CopiesAnswer::default())
     }
     /// Syncs each replica, side by side, and answers in the same order. Only `Done` proves anything; the default sends nothing.
     fn sync(&self, asks: &[SyncAsk]) -> impl Future<Output = Vec<LocalOutcome>> + Send {

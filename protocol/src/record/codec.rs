@@ -153,7 +153,8 @@ impl Record {
             epoch: row.dispatch_epoch,
             payload,
         };
-        record.check(row, extension.retention.moves.is_some())?;
+        record.check(row, extension.retention.moves.is_some() || extension.transition.is_some())?;
+        record.check_transition(&extension)?;
         record.check_retention(&extension)?;
         record.check_set(&extension)?;
         record.check_repair(&extension)?;

@@ -38,6 +38,12 @@ pub struct Extension {
     /// Q: the repair of this operation's swap.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repair: Option<Box<Repair>>,
+    /// V-1: the replicas that hold the target, unless all do. Later operations inherit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub placement: Option<Box<super::Placement>>,
+    /// V-2: the operation is a transition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transition: Option<Box<super::Transition>>,
 }
 
 /// The two tables of an operation on one member.

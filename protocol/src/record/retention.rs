@@ -92,7 +92,7 @@ impl Retained {
 }
 
 impl Record {
-    /// Whether the operation expires or renames a retained generation instead of publishing a table.
+    /// Whether the operation publishes nothing: it expires or renames a retained generation, or is a transition (V-2).
     pub fn is_move(&self) -> bool {
         match self.payload.dispatches.first() {
             Some(first) => first.action != Action::Publish,
@@ -176,7 +176,7 @@ impl Record {
             Destination::Candidate(name) => is_candidate_name(names, name),
             _ => true,
         };
-        let valid = self.is_move() == moves.is_some()
+        let valid = self.is_move() == (moves.is_some() || extension.transition.is_some())
             && (moves.is_none()
                 || (seconds.is_none() && restores.is_none() && self.payload.predecessor.is_some()))
             && staged

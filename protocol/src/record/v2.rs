@@ -72,6 +72,10 @@ pub(super) struct Stored {
     set: Option<Box<super::Membership>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     repair: Option<Box<Repair>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    placement: Option<Box<super::Placement>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    transition: Option<Box<super::Transition>>,
     #[serde(flatten)]
     unknown: UnknownFields,
 }
@@ -165,6 +169,8 @@ impl Stored {
             checked: extension.checked.clone(),
             set: extension.set.clone(),
             repair: extension.repair.clone(),
+            placement: extension.placement.clone(),
+            transition: extension.transition.clone(),
             unknown: UnknownFields::new(),
         }
     }
@@ -206,6 +212,8 @@ impl TryFrom<Stored> for (Payload, Extension) {
             checked: stored.checked,
             set: stored.set,
             repair: stored.repair,
+            placement: stored.placement,
+            transition: stored.transition,
         };
         let payload = Payload {
             schema: stored.schema,

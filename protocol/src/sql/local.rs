@@ -1,6 +1,7 @@
 //! Statements that go to one server, without `ON CLUSTER`. In an `Atomic` database they leave no queue entry.
 
 use super::parse::TableName;
+use crate::types::identity::TableUuid;
 
 /// The engine of a guard, which stores nothing.
 pub(crate) const GUARD_ENGINE: &str = "Null";
@@ -17,4 +18,10 @@ pub enum Local {
     CreateGuard(TableName),
     /// `DROP TABLE IF EXISTS guard`
     DropGuard(TableName),
+    /// V-2: `CREATE TABLE name UUID '…' definition`. The definition begins with the column list.
+    CreateReplica(TableName, TableUuid, String),
+    /// V-3: `DROP TABLE IF EXISTS name SYNC`, which also takes a replica out of Keeper at once.
+    DropSync(TableName),
+    /// V-2: `SYSTEM DROP REPLICA 'replica' FROM TABLE name`. The server refuses it for an active replica.
+    DropReplica(String, TableName),
 }

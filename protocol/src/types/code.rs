@@ -86,6 +86,8 @@ pub enum ErrorCode {
     CheckNotRun,
     ///
     ApprovalRequired,
+    /// V-2, V-3.
+    PlacementBlocked,
 }
 
 impl ErrorCode {
@@ -119,6 +121,6 @@ mod tests {
             let squeezed = code.as_str().replace('_', "").to_lowercase();
             assert_eq!(squeezed, code.reason().to_lowercase());
         }
-        assert_eq!(ErrorCode::ALL.len(), 38);
+        assert_eq!(ErrorCode::ALL.len(), 39);
     }
 }

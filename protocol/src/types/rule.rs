@@ -155,6 +155,12 @@ pub enum Rule {
     Q3,
     #[strum(serialize = "Q-4")]
     Q4,
+    #[strum(serialize = "V-1")]
+    V1,
+    #[strum(serialize = "V-2")]
+    V2,
+    #[strum(serialize = "V-3")]
+    V3,
 }
 
 impl Rule {

@@ -102,6 +102,10 @@ pub fn judge_extended(
     now: Now,
 ) -> Result<(Record, Extension), Finding> {
     let record = &afresh.slot.record;
+    if record.open_transition(extension).is_some() {
+        let message = "a change of placement holds the Keeper record; edit or delete its TablePlacement, or use PlacementFinalized or a Rebound without a target";
+        return Err(refuse(Rule::V2, message));
+    }
     is_current(verdict.operation, verdict.evidence, afresh)?;
     let mut extension = extension.clone();
     let mut next = match &verdict.decision {

@@ -7,6 +7,7 @@ mod checks;
 mod cluster;
 mod common;
 mod distribution;
+mod placement;
 mod publication;
 mod publication_status;
 mod repair;
@@ -30,6 +31,10 @@ pub use cluster::{
 };
 pub use common::{ErrorStatus, LocalClusterRef, MESSAGE_BYTES_MAX, SecretRef};
 pub use distribution::DistributeBy;
+pub use placement::{
+    RECLAIM_ANNOTATION, Reclaim, TRANSITION_FINALIZER, TablePlacement, TablePlacementSpec,
+    TablePlacementStatus,
+};
 pub use publication::{ClusterPublication, ClusterPublicationSpec, ClusterRef, RowExpectation};
 pub use publication_status::{
     AcceptedRetryStatus, ClusterPublicationStatus, GenerationStatus, Outcome, ReplicaStatementStatus,

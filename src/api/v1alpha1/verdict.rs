@@ -74,7 +74,8 @@ pub struct PublicationVerdictSpec {
     /// `Finish` or `Revert`: the operator repairs an interrupted swap, so that every replica serves the new or the old table.
     /// `Committed`: the publication took place. `NotApplied`: it did not, and never will. `NameCleared`: no delayed statement
     /// can rename the fenced table any more. `Rebound`: the replicas changed permanently. `Rebaselined`: the tables are
-    /// unchanged, but ClickHouse prints their definitions differently.
+    /// unchanged, but ClickHouse prints their definitions differently. `PlacementFinalized`: a former holder of a placed table
+    /// is gone for good.
     pub decision: Decision,
     /// The fenced table name to clear (NameCleared only).
     #[serde(default, skip_serializing_if = "Option::is_none")]

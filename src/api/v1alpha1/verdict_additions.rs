@@ -19,6 +19,8 @@ pub enum AddedDecision {
     Finish,
     /// Repair an interrupted swap, so that every replica serves the old table.
     Revert,
+    /// Give up the former holders of a placed table that do not respond (V-2).
+    PlacementFinalized,
 }
 
 /// What a PublicationVerdict's `spec` has beyond the released struct.

@@ -3,6 +3,7 @@
 mod activity;
 pub(crate) mod checks;
 pub mod checkup;
+mod copies;
 mod distribution;
 mod members;
 mod merged;
@@ -27,6 +28,7 @@ use publication_protocol::authority::local::{LocalOutcome, SyncAsk};
 use publication_protocol::database::{DatabaseAnswer, DatabaseAsk};
 use publication_protocol::generation::TableFact;
 use publication_protocol::identity::ServerUuid;
+use publication_protocol::placement::{CopiesAnswer, CopiesAsk};
 use publication_protocol::ports::{
     AuthorityRead, Catalog, MemberAnswer, MembersAnswer, MembersAsk, ReadFailure, Scope,
 };
@@ -252,6 +254,10 @@ impl Catalog for MemberCatalog {
 
     async fn contents(&self, ask: &ContentAsk) -> ContentAnswer {
         checks::contents(&self.connection, ask).await
+    }
+
+    async fn copies(&self, ask: &CopiesAsk) -> CopiesAnswer {
+        copies::read(&self.connection, ask).await
     }
 
     async fn sync(&self, asks: &[SyncAsk]) -> Vec<LocalOutcome> {

@@ -1,6 +1,6 @@
 //! Statements for one server.
 
-use super::{Sql, table};
+use super::{Sql, literal, table};
 use publication_protocol::authority::local::Local;
 use publication_protocol::sqltext::TableName;
 
@@ -14,6 +14,13 @@ pub(crate) fn statement(statement: &Local) -> Option<Sql> {
         Local::Exchange(first, second) => format!("EXCHANGE TABLES {} AND {}", table(first), table(second)),
         Local::CreateGuard(guard) => format!("CREATE TABLE {} (guard UInt8) ENGINE = Null", table(guard)),
         Local::DropGuard(guard) => format!("DROP TABLE IF EXISTS {}", table(guard)),
+        Local::CreateReplica(name, uuid, definition) => {
+            format!("CREATE TABLE {} UUID {} {definition}", table(name), literal(uuid.as_str()))
+        }
+        Local::DropSync(name) => format!("DROP TABLE IF EXISTS {} SYNC", table(name)),
+        Local::DropReplica(replica, name) => {
+            format!("SYSTEM DROP REPLICA {} FROM TABLE {}", literal(replica), table(name))
+        }
         _ => return None,
     }))
 }

@@ -14,6 +14,7 @@ use std::fmt;
 
 mod activity;
 pub(super) mod checks;
+mod copies;
 pub(super) mod database;
 mod distribution;
 mod entries;
@@ -26,6 +27,7 @@ mod scratch;
 pub(super) mod survey;
 
 pub(super) use activity::activity;
+pub(super) use copies::copies;
 pub(super) use distribution::{layout, misplaced_rows};
 pub(super) use keeper_queue::{queue_listing, queue_paths, queue_window};
 pub(super) use merged::{Besides, member, whole_preflight};

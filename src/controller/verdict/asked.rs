@@ -18,6 +18,8 @@ pub(super) enum Asked {
     Binding { inventory: Digest, evidence: Digest },
     ///
     Repair(Named, Direction),
+    /// V-2.
+    Finalize(Named),
 }
 
 /// The operation that a verdict is about, and the evidence that the person saw.
@@ -49,6 +51,7 @@ pub(super) fn asked(object: &ExtendedVerdict) -> Result<Asked, Finding> {
         Some(_) if spec.name.is_some() || inventory.is_some() => Err(misplaced()),
         Some(AddedDecision::Finish) => Ok(Asked::Repair(named()?, Direction::Finish)),
         Some(AddedDecision::Revert) => Ok(Asked::Repair(named()?, Direction::Revert)),
+        Some(AddedDecision::PlacementFinalized) => Ok(Asked::Finalize(named()?)),
         None => {
             match decision(spec.decision.into(), spec.name.as_deref(), inventory).ok_or_else(misplaced)? {
                 Decision::Rebound(inventory)

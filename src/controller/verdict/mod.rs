@@ -1,6 +1,7 @@
 //! The controller of `PublicationVerdict`.
 
 mod asked;
+mod pins;
 pub(crate) mod reconcile;
 
 use super::per_object::PerObject;

@@ -1,8 +1,8 @@
 //! One reconciliation of a PublicationVerdict (J): it is judged, stored or refused, and never sends a statement.
 //! A repair that it orders is carried out by the publication's controller, or else by the upkeep.
 
-use super::Context;
 use super::asked::{Asked, Named, asked};
+use super::{Context, pins};
 use crate::api::{
     ClusterPublication, ConditionType, ExtendedVerdict, PublicationCluster, PublicationVerdict,
     PublicationVerdictStatus, Word,
@@ -24,6 +24,7 @@ use publication_protocol::adjudicate::{
     ClusterName, Outcome, Ports, SlotName, pass_after, pass_over_cluster, pass_repair, wait,
 };
 use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::placement::{Finalize, finalize};
 use publication_protocol::driver::upkeep::Upkeep;
 use publication_protocol::driver::{Memory, Requeue};
 use publication_protocol::finding::Finding;
@@ -139,7 +140,7 @@ async fn judged(
         control: &control,
         catalog: &MemberCatalog::new(Arc::clone(&connection)),
         ddl: &ddl,
-        processes: &MemberProcesses::new(connection),
+        processes: &MemberProcesses::new(Arc::clone(&connection)),
         environment: &System,
     };
     let declared = cluster.spec.declare.internal_replication;
@@ -152,7 +153,17 @@ async fn judged(
         declared_internal_replication: declared,
     };
     let uid = object.uid().unwrap_or_default();
+    let name =
+        ClusterName { root, cluster: &cluster.spec.cluster_name, declared_internal_replication: declared };
+    if let Some(pinned) = pins::refusal(&asked, name, &connection, &ports).await? {
+        return Ok((Outcome::Refused(pinned), Extension::default()));
+    }
     let (outcome, extension) = match asked {
+        Asked::Finalize(named) => {
+            let verdict = Finalize::new(uid, named.operation, named.evidence);
+            let ports = (ports.control, ports.catalog, ports.environment);
+            (finalize(&slot(&named), &verdict, memory, ports).await, Extension::default())
+        }
         Asked::Slot(named, decision) => {
             let verdict = Verdict { uid, operation: named.operation, decision, evidence: named.evidence };
             let target = (named.database.clone(), named.target.clone());
@@ -164,11 +175,6 @@ async fn judged(
             pass_repair(&slot(&named), &verdict, deadlines(&cluster), memory, &ports).await
         }
         Asked::Binding { inventory, evidence } => {
-            let name = ClusterName {
-                root,
-                cluster: &cluster.spec.cluster_name,
-                declared_internal_replication: declared,
-            };
             (pass_over_cluster(name, (inventory, evidence), memory, &ports).await, Extension::default())
         }
     };
@@ -196,6 +202,9 @@ fn last_write(outcome: &Outcome) -> Cas {
 /// Whoever the verdict concerns looks at the record again now: its own operation, and those that wait for the slot, are
 /// fenced out of a name, or see another inventory.
 fn wake(object: &PublicationVerdict, ctx: &Context) {
+    let cluster =
+        ObjectRef::new(&object.spec.cluster_ref.name).within(&object.namespace().unwrap_or_default());
+    ctx.shared.wake.placements(cluster);
     for publication in ctx.shared.caches.tables().iter().filter(|p| concerns(object, p)) {
         ctx.shared.wake.after_verdict(publication);
     }

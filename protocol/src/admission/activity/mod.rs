@@ -5,10 +5,12 @@
 
 mod destination;
 mod facts;
+mod feeders;
 mod profile;
 mod writers;
 
 pub use facts::{ActivityAnswer, Forwarder, MemberActivity, QueuedInsert, RunningQuery};
+pub(crate) use feeders::feeders;
 pub use profile::{DDL_SETTINGS, ddl_forbidden};
 
 use crate::admission::read_failures;

@@ -239,7 +239,7 @@ pub fn statements(rights: &[Right], to: &Grantee<'_>) -> Vec<GrantStatement> {
 }
 
 /// Objects as a GRANT names them.
-fn shown(on: Object, to: &Grantee<'_>) -> Vec<(String, bool)> {
+pub(crate) fn shown(on: Object, to: &Grantee<'_>) -> Vec<(String, bool)> {
     let one = |object: String| vec![(object, false)];
     match on {
         Object::Everything => one("*.*".to_owned()),

@@ -52,6 +52,7 @@ pub use repair::Progress;
 pub(super) use repair_check::places;
 pub use report::{End, Held, Memory, Report, Requeue};
 pub use retries::Retries;
+pub(crate) use review::held_by;
 pub use review::{Review, Standing, admission_ask, review, review_with, where_retained};
 pub(crate) use swap::unwritten;
 pub use tracker::Tracker;

@@ -228,9 +228,12 @@ pub(super) fn expired(intent: &Intent) -> Option<Finding> {
 }
 
 /// C-8: who holds the slot, for people.
-pub(super) fn held_by(slot: &Slot) -> Finding {
+pub(crate) fn held_by(slot: &Slot) -> Finding {
     let payload = &slot.record.payload;
     let holder = match slot.record.is_move() {
+        true if slot.record.is_transition() => {
+            format!("a change of placement for {}/{}", payload.owner.namespace, payload.owner.name)
+        }
         true => format!("the expiry or rollback of {}", payload.names.candidate),
         false => format!("{}/{}", payload.owner.namespace, payload.owner.name),
     };

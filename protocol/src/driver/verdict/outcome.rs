@@ -66,7 +66,7 @@ where
 }
 
 /// Nothing was written; whoever grants the right need not decide anew.
-pub(super) fn access_denied() -> Finding {
+pub(crate) fn access_denied() -> Finding {
     let message = "ClickHouse refused the write to the control table; check the grants and settings of the operator's user";
     Rule::C4.waits(ErrorCode::AccessDenied, message)
 }

@@ -1,0 +1,239 @@
+//! V-1: when a round writes the record, what it writes, and the compare-and-swap.
+
+use super::Request;
+use super::look::Held;
+use crate::authority::control_table::record_format;
+use crate::authority::local::{LocalOrder, LocalPermit};
+use crate::authority::{CasResult, Now, PendingCas};
+use crate::driver::intent::check_size;
+use crate::driver::ports::ControlTable;
+use crate::observation::generation::GenerationIdentity;
+use crate::observation::inventory::Member;
+use crate::placement::{Round, Situation, Survey};
+use crate::record::{Extension, MemberTables, Owner, Payload, Placement, Record, Transition};
+use crate::types::canonical::Digest;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::{FenceToken, Names, RETIRED_INFIX, Random, RowExpectation};
+use crate::types::limits::{FENCED_NAMES_MAX, RETAINED_MAX};
+use crate::types::phase::Phase;
+use crate::types::rule::Rule;
+
+/// A write that a round needs.
+#[derive(Debug)]
+pub(super) struct Change {
+    pub(super) operation: Digest,
+    pub(super) transition: Transition,
+    placement: Option<Placement>,
+    /// None = as before.
+    owner: Option<Owner>,
+    phase: Phase,
+}
+
+/// Why a write is not known to have happened.
+#[derive(Debug)]
+pub(super) enum Unwritten {
+    Because(Finding),
+    OneShotViolation,
+}
+
+impl Change {
+    /// None if the record says everything already, or if a transition would only hold up publications.
+    pub(super) fn of(
+        held: &Held,
+        owner: Option<&Owner>,
+        operation: Digest,
+        now: &Situation<'_>,
+        round: &Round,
+    ) -> Option<Self> {
+        let stored = held.extension.placement.as_deref();
+        let finalizes = round.finalized && now.survey.subject.candidate.is_none();
+        let placement = if finalizes { now.placement() } else { stored.cloned() };
+        let sends = !round.send.is_empty();
+        let needed = match held.open() {
+            Some(open) => {
+                let is_owned = owner.is_none_or(|owner| held.is_open_for(owner));
+                round.done || sends || !is_owned || open != now.transition || placement.as_ref() != stored
+            }
+            None if round.done => placement.as_ref() != stored,
+            None => !round.hindered && (sends || now.survey.has_leftovers() || now.departs_from(stored)),
+        };
+        needed.then(|| Self {
+            operation,
+            transition: Transition {
+                round: now.transition.round + u64::from(sends),
+                ..now.transition.clone()
+            },
+            placement,
+            owner: owner.cloned(),
+            phase: if round.done { Phase::Completed } else { Phase::Committed },
+        })
+    }
+
+    pub(super) fn record(
+        &self,
+        held: &Held,
+        request: &Request,
+        survey: &Survey<'_>,
+        now: Now,
+        random: &Random,
+    ) -> Result<(Record, Extension), Finding> {
+        let tables = bound_tables(held, survey)?;
+        let open = held.slot.as_ref().filter(|_| held.open().is_some());
+        let (mut record, mut extension) = match open {
+            Some(slot) => (slot.record.clone(), held.extension.clone()),
+            None => self.first(held, request, (survey, &tables[0].desired), now, random)?,
+        };
+        if let Some(slot) = &held.slot {
+            extension.realign(&slot.record.payload.inventory, survey.inventory);
+        }
+        record.phase = self.phase;
+        record.payload.owner = self.owner.clone().unwrap_or(record.payload.owner);
+        record.payload.inventory = survey.inventory.clone();
+        record.payload.inventory_digest = survey.inventory.digest();
+        record.payload.updated_ms = now.wall_ms;
+        extension.bind(&mut record.payload, tables);
+        extension.transition = Some(Box::new(self.transition.clone()));
+        if open.is_none() {
+            let largest = Placement { holders: survey.inventory.members.clone(), ..Placement::default() };
+            check_size(&record, &Extension { placement: Some(Box::new(largest)), ..extension.clone() })?;
+        }
+        extension.placement = self.placement.clone().map(Box::new);
+        Ok((record, extension))
+    }
+
+    /// The transition's first record, with all that outlives the operation before it.
+    fn first(
+        &self,
+        held: &Held,
+        Request { slot: name, owner, .. }: &Request,
+        (survey, desired): (&Survey<'_>, &GenerationIdentity),
+        now: Now,
+        random: &Random,
+    ) -> Result<(Record, Extension), Finding> {
+        let last = held.slot.as_ref();
+        let fenced = last.map(|slot| slot.record.fences()).unwrap_or_default();
+        if fenced.len() > FENCED_NAMES_MAX {
+            let message = format!(
+                "the Keeper record has {} fenced names; clear them with NameCleared verdicts",
+                fenced.len()
+            );
+            return Err(Rule::C9.blocks(ErrorCode::FenceLimit, message));
+        }
+        let retained = last.map(|slot| slot.record.generations(&held.extension)).unwrap_or_default();
+        if retained.len() > RETAINED_MAX {
+            return Err(
+                Rule::R5.waits(ErrorCode::AuthorityConflict, "the oldest retained table expires first")
+            );
+        }
+        let payload = Payload {
+            schema: record_format(&held.facades),
+            owner: owner.clone(),
+            root: name.root,
+            names: Names {
+                cluster: name.cluster.clone(),
+                database: name.database.clone(),
+                target: name.target.clone(),
+                // No table has this name, and later operations do not remember it.
+                candidate: format!("{}{RETIRED_INFIX}", name.target),
+            },
+            rows: RowExpectation::Between { min: 0, max: None },
+            row_count: 0,
+            plan_digest: self.operation,
+            inventory_digest: survey.inventory.digest(),
+            inventory: survey.inventory.clone(),
+            predecessor: None,
+            desired: desired.clone(),
+            dispatches: Vec::new(),
+            fenced,
+            recent: last.map(|slot| slot.record.recent_with_self(slot.version)).unwrap_or_default(),
+            verdicts: Vec::new(),
+            earlier_verdicts: last.map(|slot| slot.record.settled_verdicts()).unwrap_or_default(),
+            prepared_ms: now.wall_ms,
+            updated_ms: now.wall_ms,
+            error: None,
+            receipt: None,
+        };
+        let record = Record {
+            operation: self.operation,
+            fence: FenceToken::draw(random),
+            phase: self.phase,
+            epoch: 0,
+            payload,
+        };
+        let transition = Some(Box::new(self.transition.clone()));
+        let extension = Extension { retained, transition, ..Extension::default() };
+        if !record.can_store(&extension) {
+            let message = "the operator has not yet upgraded the control table's binding row; retrying";
+            return Err(Rule::O2.waits(ErrorCode::AuthorityUnavailable, message));
+        }
+        Ok((record, extension))
+    }
+}
+
+/// the live table on each member. One without it keeps the identity that it had, or gets that of its shard.
+fn bound_tables(held: &Held, survey: &Survey<'_>) -> Result<Vec<MemberTables>, Finding> {
+    let members = &survey.inventory.members;
+    let before = |member: &Member| {
+        let record = &held.slot.as_ref()?.record;
+        let MemberTables { predecessor, desired } =
+            held.extension.tables_of(&record.payload, &member.server_uuid);
+        Some(
+            predecessor
+                .filter(|_| matches!(record.phase, Phase::Released | Phase::Abandoned))
+                .unwrap_or(desired),
+        )
+    };
+    let anywhere = members.iter().find_map(|member| survey.identities(member)[1]);
+    let of = |member: &Member| {
+        let is_target = survey.subject.candidate.is_none();
+        let [own, in_shard] = survey.identities(member).map(|found| found.filter(|_| is_target));
+        let kept = before(member).filter(|old| in_shard.is_none_or(|table| table.replicates_with(old)));
+        let desired = own.cloned().or(kept).or_else(|| in_shard.or(anywhere).cloned())?;
+        Some(MemberTables { predecessor: None, desired })
+    };
+    let tables = members.iter().map(of).collect::<Option<Vec<_>>>().filter(|tables| !tables.is_empty());
+    tables.ok_or_else(|| Rule::V1.blocks(ErrorCode::TargetInvalid, "table: no replica has it"))
+}
+
+pub(super) fn conflict() -> Finding {
+    Rule::C5.waits(ErrorCode::CasConflict, "the Keeper record has changed; retrying")
+}
+
+impl Held {
+    /// C-2, C-3, C-6: only a verified write gives permits.
+    pub(super) async fn write(
+        &mut self,
+        (record, extension): (Record, Extension),
+        orders: Vec<LocalOrder>,
+        control: &impl ControlTable,
+        now: Now,
+    ) -> Result<Vec<LocalPermit>, Unwritten> {
+        let server = self.server.clone();
+        let (cas, mutation) = match &self.slot {
+            Some(slot) => PendingCas::swap(slot, record, extension.clone(), None, server, now),
+            None => PendingCas::create(record, extension.clone(), server, now),
+        };
+        let cas = cas.permitting(orders);
+        let (result, permits) = match cas.after_answer(control.mutate(&self.server, &mutation).await) {
+            Some(result) => (result, Vec::new()),
+            None => {
+                let (server, key) = cas.exact_read();
+                cas.after_read_permitting(control.read_exact(&server, &key).await)
+            }
+        };
+        Err(Unwritten::Because(match result {
+            CasResult::Verified(slot, _) => {
+                (self.slot, self.extension) = (Some(*slot), extension);
+                return Ok(permits);
+            }
+            CasResult::OneShotViolation => return Err(Unwritten::OneShotViolation),
+            CasResult::Conflict => conflict(),
+            CasResult::Refused => crate::driver::verdict::outcome::access_denied(),
+            CasResult::OutcomeUnknown => {
+                let message = "the Keeper write got no response; the operator will re-read the record";
+                Rule::C7.waits(ErrorCode::CasOutcomeUnknown, message)
+            }
+        }))
+    }
+}

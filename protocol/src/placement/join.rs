@@ -1,0 +1,109 @@
+//! V-2: a wanted member gets a replica under a staging name, and the live name when that has filled.
+
+use super::names::Role;
+use super::survey::Replica;
+use super::{Found, Proofs, Round, Situation, Survey, blocked, definition};
+use crate::sql::local::Local;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::ServerUuid;
+use crate::types::rule::Rule;
+
+/// The statements that add an empty replica.
+pub(super) struct Creation {
+    /// For a server that has the table: takes an earlier replica of the same name out of Keeper.
+    pub(super) forget: Option<(ServerUuid, Local)>,
+    pub(super) create: Local,
+}
+
+pub(super) fn advance(now: &Situation<'_>, replica: &Replica<'_>, proofs: &mut Proofs, round: &mut Round) {
+    if let Some((name, found)) = replica.spares.first() {
+        return fill(now, replica, (name, found), proofs, round);
+    }
+    match create(now.survey, replica, now.unique, now.silent().is_empty()) {
+        // The two go to different servers, so the CREATE waits for the next round.
+        Ok(Creation { forget: Some(forget), .. }) => round.send.push(forget),
+        Ok(Creation { create, .. }) => round.send.push((replica.server().clone(), create)),
+        Err(finding) => {
+            round.hindered = true;
+            round.findings.push(finding);
+        }
+    }
+}
+
+/// A name is created only once: if the answer is lost, the next round has another.
+pub(super) fn create(
+    survey: &Survey<'_>,
+    replica: &Replica<'_>,
+    unique: &str,
+    all_answer: bool,
+) -> Result<Creation, Finding> {
+    let (subject, at) = (survey.subject, survey.inventory.name_of(replica.member));
+    let cannot = |why: &str| blocked(Rule::V2, format!("{} cannot be added to {at}: {why}", subject.live()));
+    let Some(source) = survey.sources(replica.member.shard).first().copied() else {
+        let (database, table, shard) = (subject.database(), subject.live(), replica.member.shard);
+        let message = format!(
+            "table: no replica of shard {shard} that responds has {database}.{table}; check the name and the grants, or create or restore the table on one replica"
+        );
+        return Err(Rule::V1.blocks(ErrorCode::TargetInvalid, message));
+    };
+    if replica.facts.database_engine.is_none() {
+        return Err(cannot(&format!("the database {} does not exist there; create it", subject.database())));
+    }
+    if let Some(name) = replica.facts.hidden.first() {
+        return Err(cannot(&format!(
+            "{name} is detached there, or was dropped without SYNC; attach it, or wait until the server has removed it"
+        )));
+    }
+    let (definition, replica_name) =
+        definition::for_replica(&source.found.definition, &source.facts.macros, &replica.facts.macros)
+            .map_err(cannot)?;
+    let uuid = source.found.fact.identity().ok_or_else(|| cannot("it has no UUID"))?.uuid.clone();
+    let create = Local::CreateReplica(subject.named(Role::Staging, unique), uuid, definition);
+    if !source.found.replicas.contains_key(&replica_name) {
+        return Ok(Creation { forget: None, create });
+    }
+    // A rebuilt server finds its predecessor's name in Keeper. It may also be that of a member that did not answer.
+    if !all_answer || !survey.unclaimed(source.found).contains(&(replica_name.as_str(), false)) {
+        return Err(cannot(&format!(
+            "Keeper lists a replica {replica_name} that may be in use; check the macros"
+        )));
+    }
+    let forget = Local::DropReplica(replica_name, subject.table(source.name));
+    Ok(Creation { forget: Some((source.facts.server_uuid.clone(), forget)), create })
+}
+
+/// The copy must have every part that another copy had when it was first seen, and must have synced just now.
+fn fill(
+    now: &Situation<'_>,
+    replica: &Replica<'_>,
+    (name, found): (&str, &Found),
+    proofs: &mut Proofs,
+    round: &mut Round,
+) {
+    if !found.writable {
+        return round.findings.push(now.read_only(replica, name));
+    }
+    let sources = now.survey.sources(replica.member.shard);
+    let others = || sources.iter().map(|source| source.found).filter(|other| other.writable);
+    let owed = proofs.filling.entry((replica.server().clone(), name.to_owned())).or_insert_with(|| {
+        others()
+            .flat_map(|other| other.parts.iter())
+            .filter(|part| !found.parts.covers(part))
+            .cloned()
+            .collect()
+    });
+    // A part that nobody has any more was dropped or has expired.
+    let lacks = owed.iter().any(|part| !found.parts.covers(part) && others().any(|o| o.parts.covers(part)));
+    round.filling |= lacks;
+    let synced = now.is_synced(replica, name, round);
+    if synced && !lacks {
+        let subject = now.survey.subject;
+        let rename = Local::Rename(vec![(subject.table(name), subject.table(subject.live()))]);
+        return round.send.push((replica.server().clone(), rename));
+    }
+    let inactive = found.replicas.iter().find(|(_, active)| !**active);
+    let hint =
+        inactive.map(|(name, _)| format!(", perhaps from the inactive replica {name}")).unwrap_or_default();
+    round.progress.push(format!("{} is fetching parts{hint}", now.name(replica)));
+}

@@ -1,0 +1,39 @@
+//! V: which replicas hold a table, and the next step towards that. ClickHouse's replication moves the data.
+//!
+//! Every step follows from what the servers show now, so a transition goes on after any crash and after any change of the spec.
+
+mod aim;
+mod definition;
+mod facts;
+mod grants;
+mod join;
+mod names;
+mod parts;
+mod pins;
+mod planned;
+mod reclaim;
+mod round;
+mod survey;
+mod verdict;
+
+pub use aim::{Goal, Wish};
+pub use facts::{CopiesAnswer, CopiesAsk, Found, MemberCopies};
+pub use grants::{Grant, grants};
+pub use parts::{Part, Parts};
+pub use pins::keeps_pins;
+pub use planned::{Planned, Step};
+
+pub(crate) use aim::Aim;
+pub(crate) use names::Subject;
+pub(crate) use planned::planned;
+pub(crate) use round::{At, Proofs, Round, Situation};
+pub(crate) use survey::Survey;
+pub(crate) use verdict::{evidence, give_up};
+
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+
+fn blocked(rule: Rule, message: String) -> Finding {
+    rule.blocks(ErrorCode::PlacementBlocked, message)
+}

@@ -1,0 +1,28 @@
+//! V-3: `Rebound` does not remove a replica to which a table is pinned.
+
+use crate::observation::inventory::{Inventory, Member};
+use crate::record::{Extension, Record};
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+
+/// Refuses an inventory that lacks a pinned replica of this record. A new server at its host and port keeps the pin.
+///
+/// # Errors
+/// The finding, which names the table and the replica.
+pub fn keeps_pins(record: &Record, extension: &Extension, inventory: &Inventory) -> Result<(), Finding> {
+    let held = extension.placement.iter().filter(|placement| placement.pinned).flat_map(|it| &it.holders);
+    let open = record.open_transition(extension).filter(|transition| transition.pinned);
+    let wanted =
+        open.into_iter().flat_map(|it| &it.wanted).filter_map(|it| record.payload.inventory.by_uuid(it));
+    let is_removed = |member: &&Member| inventory.successor(member).is_none();
+    let Some(removed) = held.chain(wanted).find(is_removed) else { return Ok(()) };
+    let names = &record.payload.names;
+    let message = format!(
+        "{}.{} is pinned to {}; list that replica in the cluster again, change members in the TablePlacement, and remove it when that is ready",
+        names.database,
+        names.target,
+        removed.endpoint()
+    );
+    Err(Rule::V3.blocks(ErrorCode::VerdictStale, message))
+}
