@@ -35,7 +35,7 @@ fn every_rule_of_the_protocol_has_one_line() {
         ("Q", 5),
         ("R", 7),
         ("S", 6),
-        ("V", 3),
+        ("V", 4),
     ];
     let mut wanted: BTreeSet<String> = ["E", "F", "H", "api"].map(str::to_owned).into();
     wanted.extend(sections.iter().flat_map(|(s, count)| (1..=*count).map(move |n| format!("{s}-{n}"))));

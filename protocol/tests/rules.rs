@@ -26,6 +26,7 @@ mod interleave;
 mod kept;
 mod loss;
 mod no_way_around;
+mod placed;
 mod placement;
 mod preflight;
 mod preflight_rights;

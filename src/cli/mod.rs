@@ -19,6 +19,7 @@ mod named;
 pub mod note;
 pub mod output;
 pub mod pages;
+mod placement;
 pub mod plan;
 mod proxy;
 mod publish;
@@ -125,6 +126,11 @@ enum Command {
         after_help = "Exit code: 0 printed, 1 failed. See docs/reference/cli.md to set up `kubectl publication`."
     )]
     Completion(completion::Args),
+    /// Drop the surplus copies of a table that has a TablePlacement, and wait until they are gone.
+    #[command(
+        after_help = "Exit code: 0 none is left, 1 not confirmed or blocked, 2 not finished yet, 3 could not tell. See docs/guides/placement.md."
+    )]
+    Reclaim(placement::reclaim::Args),
 }
 
 /// The whole program: reads the command line by the name that it was called by, and runs it.
@@ -171,6 +177,7 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Adjudicate(args) => return adjudicate::main(&args),
         Command::Receipt(args) => return receipt::main(&args),
         Command::VerifyReceipt(args) => return receipt::verify_main(&args),
+        Command::Reclaim(args) => return placement::reclaim::main(&args),
         Command::Completion(args) => return completion::main(&args),
     };
     ended(result, ExitCode::FAILURE)

@@ -10,6 +10,7 @@ mod faults;
 mod figures;
 mod hand;
 mod idle;
+mod placement;
 mod sets;
 
 use figures::Figure;
@@ -30,6 +31,7 @@ async fn main() -> Result<()> {
         ("idle", idle::measure().boxed_local()),
         ("checks", checks::measure().boxed_local()),
         ("faults", faults::measure().boxed_local()),
+        ("placement", placement::measure().boxed_local()),
     ];
     let names = parts.each_ref().map(|(name, _)| *name);
     if let Some(unknown) = chosen.as_deref().filter(|chosen| !names.contains(chosen)) {

@@ -38,6 +38,7 @@ mod operators;
 mod outages;
 mod own_clusters;
 mod page;
+mod placed;
 mod placement;
 mod profiles;
 mod publish;
@@ -115,6 +116,7 @@ fn main() {
         upgrade::CASES,
         retention::CASES,
         rollback::CASES,
+        placed::CASES,
         cluster_edits::CASES,
         commands::CASES,
         cli::CASES,

@@ -90,6 +90,8 @@ const FULL_ONLY: &[&str] = &[
     "placement_on_shards",
     "placement_operator_killed_at_every_step",
     "placement_server_killed_at_every_step",
+    "placed_in_a_set_and_repaired",
+    "placed_on_shards",
     "publish_checks_the_cluster_first",
     "publish_in_a_replicated_database",
     "publish_on_one_server",

@@ -6,6 +6,7 @@ mod convergence;
 pub mod distribution;
 mod layout;
 pub(crate) mod new_table;
+pub mod placed;
 pub mod preflight;
 pub(crate) mod retention;
 pub mod revalidation;
@@ -52,6 +53,8 @@ pub struct Admitted {
     pub bound: Bound,
     /// Each member's tables, in the order of the inventory.
     pub by_member: Vec<MemberTables>,
+    /// V-4: the members that do not hold a placed target. The driver adds them.
+    pub(crate) others: crate::record::Others,
     /// P-2: shards in which the candidate has no rows, unless the author allows that. Preflight looks at the target there.
     pub empty_shards: Vec<u32>,
     /// P-6: the database, if it is `Replicated`. The driver adds it, because finding it takes a read of Keeper.
@@ -131,6 +134,7 @@ pub fn admit_with(
     Ok(Admitted {
         bound,
         by_member,
+        others: crate::record::Others::default(),
         empty_shards,
         database: None,
         checked: None,

@@ -18,6 +18,8 @@ pub struct Published {
     digest: Digest,
     /// Each member's table. Empty when a later operation found the target changed, so that only the digest is known.
     tables: BTreeMap<ServerUuid, GenerationIdentity>,
+    /// V-4: the members that must have it, if it is placed.
+    holders: Option<Vec<ServerUuid>>,
 }
 
 /// How a member's table differs from the published one, worst first.
@@ -58,7 +60,11 @@ impl Published {
         let members = payload.inventory.members.iter().map(|member| member.server_uuid.clone());
         let tables = members.zip(bound).filter_map(|(server, table)| Some((server, table?))).collect();
         let names = &payload.names;
-        Some(Self { database: names.database.clone(), target: names.target.clone(), digest, tables })
+        let cluster = extension.whole(&payload.inventory);
+        let holders = extension.placement.as_ref().map(|placement| {
+            placement.holders_in(&cluster).into_iter().map(|member| member.server_uuid.clone()).collect()
+        });
+        Some(Self { database: names.database.clone(), target: names.target.clone(), digest, tables, holders })
     }
 
     /// The members that differ. `found` has what every member of the cluster has under the target's name.
@@ -66,6 +72,7 @@ impl Published {
         let restored =
             found.iter().any(|(_, fact)| fact.identity().is_some_and(|t| t.digest() == self.digest));
         let difference = |server: &ServerUuid, fact: &TableFact| match (fact, self.tables.get(server)) {
+            (TableFact::Absent, _) if self.holders.as_ref().is_some_and(|all| !all.contains(server)) => None,
             (TableFact::Absent, _) => Some(Difference::Missing),
             (TableFact::Other(_), _) => Some(Difference::Replaced),
             _ if self.tables.is_empty() => (!restored).then_some(Difference::Changed),
@@ -76,7 +83,12 @@ impl Published {
             (TableFact::Generation { identity, .. }, None) if self.is_replicated_by(identity) => None,
             (TableFact::Generation { .. }, _) => Some(Difference::Replaced),
         };
-        found.iter().filter_map(|(server, fact)| Some((server.clone(), difference(server, fact)?))).collect()
+        let differing =
+            found.iter().filter_map(|(server, fact)| Some((server.clone(), difference(server, fact)?)));
+        // A holder whose server was replaced has taken its copy with it.
+        let gone =
+            self.holders.iter().flatten().filter(|holder| found.iter().all(|(server, _)| server != *holder));
+        differing.chain(gone.map(|holder| (holder.clone(), Difference::Missing))).collect()
     }
 
     /// A member that joined after the publication has its own UUID for the same Keeper path.

@@ -80,7 +80,7 @@ impl Intent {
             return Err(invariant());
         }
         self.check_slot(over)?;
-        let Admitted { bound, by_member, database, checked, retention, .. } = admitted;
+        let Admitted { bound, by_member, others, database, checked, retention, .. } = admitted;
         let before = over.map(|slot| earlier.tables(&slot.record.payload)).unwrap_or_default();
         let is_own = over.is_some_and(|slot| slot.record.operation == self.operation);
         self.check_direction(if is_own { &before } else { &[] }, &by_member)?;
@@ -119,6 +119,7 @@ impl Intent {
             extension.placement.clone_from(&earlier.placement);
             extension.realign(&slot.record.payload.inventory, &record.payload.inventory);
         }
+        extension.others = others;
         extension.bind(&mut record.payload, by_member);
         if !record.can_store(&extension) {
             let message = "the operator has not yet upgraded the control table's binding row, which this publication needs; retrying";

@@ -2,6 +2,7 @@
 
 use crate::admission::Terms;
 use crate::driver::intent::Intent;
+use crate::driver::placement;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
 use crate::driver::{
     Call, Conclusion, Driver, Held, Input, Memory, Next, ObjectState, Reply, Report, Retries, Tick, Tracker,
@@ -145,6 +146,12 @@ where
         let next = driver.step(reply, &tick);
         driver.passed().iter().skip(known).copied().for_each(&written);
         reply = match next {
+            Next::Place(request) => {
+                let Ports { control, catalog, ddl, environment, .. } = *ports;
+                let ports = placement::Ports { control, catalog, ddl, environment };
+                let outcome = Box::pin(placement::pass(&request, driver.placing(), &ports, &stopping)).await;
+                Reply::Placed(Box::new(outcome))
+            }
             Next::Layouts(ask) => Reply::Layouts(ports.catalog.layouts(&ask).await),
             Next::MisplacedRows(scans) => Reply::MisplacedRows(ports.catalog.misplaced_rows(&scans).await),
             Next::Contents(ask) => Reply::Contents(ports.catalog.contents(&ask).await),

@@ -7,5 +7,6 @@ pub mod generation;
 pub mod inventory;
 pub(crate) mod members;
 pub(crate) mod no_generation;
+pub(crate) mod others;
 pub mod queue;
 pub(crate) mod unread;

@@ -1,7 +1,7 @@
 //! V-2, V-3: whether one replica has the data of another, by the block numbers of their parts.
 
 /// An active data part.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub struct Part {
     /// Its partition's id.

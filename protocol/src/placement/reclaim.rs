@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 const ID_BYTES_MAX: usize = 80;
 
 /// The stages of the proof for one spare copy.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) enum Proof {
     /// These writes began while the copy may still have had the live name.
     Draining(BTreeSet<String>),

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) type At = (ServerUuid, String);
 
 /// How far a process has got with the proofs about spare copies. Losing this only makes them start over.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Proofs {
     /// V-2: the parts that the other copies had when this one was first seen.
     pub(super) filling: BTreeMap<At, Vec<Part>>,

@@ -38,7 +38,7 @@ pub fn compare_extended(
         Some(slot) => listed(document, slot, &mut live),
     }
     if document.account.phase == Phase::Completed {
-        served(document, members, &mut live);
+        served(document, extension, members, &mut live);
     }
     live
 }
@@ -102,10 +102,12 @@ fn is_of(document: &Document, recent: &Recent) -> bool {
 }
 
 /// H-2: every member of the receipt still serves what was published.
-fn served(document: &ExtendedDocument, members: &MembersAnswer, live: &mut Live) {
+fn served(document: &ExtendedDocument, now: &Extension, members: &MembersAnswer, live: &mut Live) {
     let account = &document.account;
     let inventory = Inventory { cluster: account.names.cluster.clone(), members: account.members.clone() };
-    for member in &account.members {
+    // V-4: a later placement may have taken the table from some of them.
+    let former = now.placement.as_ref().map(|placement| placement.others_in(&inventory)).unwrap_or_default();
+    for member in &former.holders(&inventory).members {
         let desired = document.tables_of(&member.server_uuid).desired;
         let answers = members.members.iter().find(|answer| answer.server_uuid == member.server_uuid);
         let fact = answers.and_then(|answer| answer.tables.get(&account.names.target));

@@ -20,6 +20,9 @@ pub struct Extension {
     /// member has the same.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub by_member: Vec<MemberTables>,
+    /// V-4: the rest of the cluster, if the inventory has only the holders of a placed table.
+    #[serde(default, skip_serializing_if = "super::Others::is_empty")]
+    pub others: super::Others,
     /// The generations that were retained when the operation began, oldest first. See [`super::Record::generations`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub retained: Vec<Retained>,
@@ -115,13 +118,20 @@ impl Extension {
     }
 
     /// Puts the lists that outlive an inventory into the order of the next one. A server that is new has nothing.
+    ///
+    /// V-4: a generation stays on the former holders of a placed table. The new ones keep its identity, so that it can expire.
     pub(crate) fn realign(&mut self, from: &Inventory, to: &Inventory) {
+        let is_placed = self.placement.is_some();
         for kept in &mut self.retained {
             let of = |member: &Member| {
                 let at = from.members.iter().position(|old| old.server_uuid == member.server_uuid)?;
                 kept.identities.get(at)?.clone()
             };
-            kept.identities = to.members.iter().map(of).collect();
+            let of_shard = |member: &Member| {
+                from.members.iter().filter(|old| is_placed && old.shard == member.shard).find_map(of)
+            };
+            kept.identities =
+                to.members.iter().map(|member| of(member).or_else(|| of_shard(member))).collect();
         }
     }
 }

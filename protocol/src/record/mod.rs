@@ -5,6 +5,7 @@ mod checked;
 mod codec;
 pub(crate) mod effect;
 mod extension;
+mod placed;
 mod placement;
 pub(crate) mod repair;
 mod retention;
@@ -24,6 +25,7 @@ use crate::types::limits::{RECENT_OPERATIONS_MAX, RECENT_RECEIPTS_MAX, VERDICTS_
 use crate::types::phase::Phase;
 use serde::{Deserialize, Serialize};
 
+pub use crate::observation::others::Others;
 pub use checked::{Approval, CheckKind, CheckOutcome, CheckResult, Checked};
 pub use codec::{RecordError, SCHEMA_VERSION};
 pub use extension::{Extension, MemberTables, Retained};

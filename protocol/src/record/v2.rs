@@ -41,6 +41,8 @@ pub(super) struct Stored {
     plan_digest: Digest,
     inventory_digest: Digest,
     inventory: Inventory,
+    #[serde(default, skip_serializing_if = "super::Others::is_empty")]
+    others: super::Others,
     /// P-6: the database, if it is `Replicated`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     database: Option<ReplicatedDatabase>,
@@ -151,6 +153,7 @@ impl Stored {
             plan_digest: payload.plan_digest,
             inventory_digest: payload.inventory_digest,
             inventory: payload.inventory,
+            others: extension.others.clone(),
             database: extension.database.clone(),
             generations,
             predecessor,
@@ -206,6 +209,7 @@ impl TryFrom<Stored> for (Payload, Extension) {
         });
         let extension = Extension {
             by_member,
+            others: stored.others,
             retained: retained.collect(),
             database: stored.database,
             retention: stored.retention,

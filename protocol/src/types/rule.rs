@@ -161,6 +161,8 @@ pub enum Rule {
     V2,
     #[strum(serialize = "V-3")]
     V3,
+    #[strum(serialize = "V-4")]
+    V4,
 }
 
 impl Rule {

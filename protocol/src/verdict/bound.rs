@@ -1,6 +1,7 @@
 //! J-4, J-5: what a verdict changes of what an operation is bound to. Its phase stays.
 
 use super::{Afresh, complete, refuse};
+use crate::admission::placed::shard_without_holder;
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::MembersAnswer;
@@ -44,9 +45,11 @@ pub(super) fn rebound(
 ) -> Result<Record, Finding> {
     let record = &afresh.slot.record;
     let inventory = named_inventory(wanted, &afresh.inventory)?;
-    if inventory == record.payload.inventory {
+    if inventory == extension.whole(&record.payload.inventory) {
         return Err(refuse(Rule::J4, "the Keeper record already has this set of replicas"));
     }
+    let (inventory, narrowed) = holders_only(inventory, afresh, extension)?;
+    let afresh = &narrowed;
     let mut next = record.clone();
     keep_host_sets(&mut next, &inventory);
     let by_member = inventory.members.iter().map(|member| inherited(afresh, extension, member)).collect();
@@ -69,6 +72,27 @@ pub(super) fn rebound(
         ));
     }
     Ok(next)
+}
+
+/// V-4: a publication of a placed table stays bound to the holders. Every new member that replaces none is one of the others.
+fn holders_only(
+    cluster: Inventory,
+    afresh: &Afresh,
+    extension: &mut Extension,
+) -> Result<(Inventory, Afresh), Finding> {
+    let (record, mut afresh) = (&afresh.slot.record, afresh.clone());
+    let Some(placement) = extension.placement.as_ref().filter(|_| !record.is_move()) else {
+        return Ok((cluster, afresh));
+    };
+    extension.others = placement.others_in(&cluster);
+    extension.others.narrow(&mut afresh.members);
+    let holders = extension.others.holders(&cluster);
+    match shard_without_holder(&record.payload.names.target, &cluster, &holders) {
+        Some(bare) => {
+            Err(refuse(Rule::V4, format!("{}; apply Rebound without naming this table", bare.message)))
+        }
+        None => Ok((holders, afresh)),
+    }
 }
 
 /// P-3: a server that stays keeps its tables. A new one is bound to those of a former member of its shard: the one whose tables

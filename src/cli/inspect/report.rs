@@ -174,7 +174,7 @@ fn slot(seen: &Afresh, extension: &Extension) -> Slot {
         dispatches: p.dispatches.iter().map(|d| sent(record, d, seen)).collect(),
         fences: fences(seen),
         members: members(seen, extension, &states),
-        inventory_digest: p.inventory_digest.to_string(),
+        inventory_digest: extension.whole(&p.inventory).digest().to_string(),
         drift: drift.map(|d| d.0),
         inventory_now: seen.inventory.as_ref().ok().map(|i| i.digest().to_string()),
         verdicts: p.verdicts.iter().map(|v| format!("{} ({})", v.decision, v.uid)).collect(),
@@ -264,7 +264,11 @@ fn members(
 ) -> Vec<Seen> {
     let record = &seen.slot.record;
     let inventory = &record.payload.inventory;
-    let mut all: Vec<Seen> = inventory
+    let cluster = extension.whole(inventory);
+    let others = extension.placement.as_ref().filter(|_| record.open_transition(extension).is_none());
+    let others = others.map(|placement| placement.others_in(&cluster)).unwrap_or_default();
+    let mut all: Vec<Seen> = others
+        .holders(inventory)
         .members
         .iter()
         .map(|member| {
@@ -282,7 +286,16 @@ fn members(
             }
         })
         .collect();
-    let strangers = seen.members.members.iter().filter(|a| inventory.by_uuid(&a.server_uuid).is_none());
+    all.extend(others.members().iter().map(|member| {
+        let answer = seen.members.members.iter().find(|a| a.server_uuid == member.server_uuid);
+        let mut tables = answer.map(|a| tables(record, extension, a)).unwrap_or_default();
+        // In a move, a holder speaks for the others about the target.
+        tables.retain(|name, what| {
+            what != "absent" && !(record.is_move() && *name == record.payload.names.target)
+        });
+        Seen { member: cluster.name_of(member), state: "not a holder".to_owned(), tables }
+    }));
+    let strangers = seen.members.members.iter().filter(|a| cluster.by_uuid(&a.server_uuid).is_none());
     all.extend(strangers.map(|answer| Seen {
         member: format!("server {}", answer.server_uuid),
         state: Label::NotRecorded.into(),

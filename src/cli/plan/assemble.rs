@@ -203,7 +203,7 @@ fn named(member: &MemberView, shards: &Shards) -> Named {
 /// K13: what a statement would wait behind.
 fn older(subject: Option<&Subject>, facts: Option<&PreflightAnswer>) -> Vec<Note> {
     let (Some(subject), Some(facts)) = (subject, facts) else { return Vec::new() };
-    backlog(&subject.inventory, &facts.backlog).iter().map(Note::older).collect()
+    backlog(&subject.cluster(), &facts.backlog).iter().map(Note::older).collect()
 }
 
 /// One statement is a first publication; a target that was mistyped looks the same.

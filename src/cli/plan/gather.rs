@@ -19,14 +19,16 @@ use publication_protocol::admission::{Terms, admit_with, read_failure};
 use publication_protocol::canonical::Digest;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::database::{DatabaseAsk, LogEntries, is_replicated};
-use publication_protocol::driver::{Review, Standing, admission_ask, review_with, where_retained};
+use publication_protocol::driver::{
+    Review, Standing, admission_ask, review_with, where_placed, where_retained,
+};
 use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::identity::Names;
 use publication_protocol::intent::Intent;
 use publication_protocol::phase::Phase;
 use publication_protocol::ports::{Catalog, ControlTable, MembersAnswer};
 use publication_protocol::preflight::{PreflightAsk, Subject};
-use publication_protocol::record::{Owner, Retention};
+use publication_protocol::record::{Others, Owner, Retention};
 use publication_protocol::rule::Rule;
 use std::sync::Arc;
 
@@ -184,7 +186,7 @@ async fn unslotted(
         // Told by `unread`, for each endpoint.
         findings.clear();
     }
-    preflight(names, declared, catalog, answer, seen).await;
+    preflight(names, declared, catalog, (answer, Others::default()), seen).await;
     if let (Some(subject), Some(facts)) = (&seen.subject, &seen.facts) {
         let subject = seen.rows.map_or_else(|| subject.clone(), |rows| subject.clone().under(rows, terms));
         findings.extend(subject.judge(names, &accepted(&cluster.spec.accept), facts));
@@ -212,23 +214,26 @@ async fn judge(
         Some(owner) => gone(client, &owner).await,
         None => None,
     };
+    let mut holders = answer.clone();
+    let others = where_placed(intent, &read, &mut holders).others;
     // There is nothing to admit any more.
     if !matches!(first.standing, Standing::Over(_) | Standing::UnderWay) {
-        preflight(&intent.names, intent.declared_internal_replication, &catalog, &answer, seen).await;
+        preflight(&intent.names, intent.declared_internal_replication, &catalog, (&holders, others), seen)
+            .await;
     }
     seen.review = Some(review_with(intent, terms, &read, gone, &answer, seen.facts.as_ref()));
     seen.read = Some(read);
-    seen.answer = Some(answer);
+    seen.answer = Some(holders);
 }
 
 async fn preflight(
     names: &Names,
     declared: bool,
     catalog: &MemberCatalog,
-    answer: &MembersAnswer,
+    (answer, others): (&MembersAnswer, Others),
     seen: &mut Seen,
 ) {
-    seen.subject = Subject::seen(names, declared, answer);
+    seen.subject = Subject::seen(names, declared, answer).map(|subject| subject.beside(others));
     if let Some(subject) = &seen.subject {
         let replicated = is_replicated(answer);
         let mut facts = catalog.preflight(&PreflightAsk { backlog: !replicated, ..subject.ask(names) }).await;
@@ -246,7 +251,7 @@ async fn preflight(
             seen.notes.push(Note::of(&finding, finding.severity == Severity::Wait));
         }
         let findings =
-            activity::judge(names, &subject.inventory, &ActivityAnswer { members, failures: Vec::new() });
+            activity::judge(names, &subject.cluster(), &ActivityAnswer { members, failures: Vec::new() });
         seen.notes.extend(findings.iter().map(|finding| Note::of(finding, false)));
     }
 }

@@ -60,7 +60,7 @@ pub fn parse_extended(text: &str) -> Result<ExtendedPublication, Vec<Finding>> {
 }
 
 /// The path of the first field that the schema lacks, at any depth.
-pub(super) fn unknown_field(path: &str, value: &Value, schema: &Value) -> Option<String> {
+pub(in crate::cli) fn unknown_field(path: &str, value: &Value, schema: &Value) -> Option<String> {
     match (value, schema["properties"].as_object()) {
         (Value::Object(fields), Some(known)) => fields.iter().find_map(|(name, field)| {
             let path = format!("{path}.{name}");

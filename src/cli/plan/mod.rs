@@ -26,7 +26,7 @@ use std::process::ExitCode;
 /// Arguments.
 #[derive(Debug, ClapArgs)]
 pub struct Args {
-    /// File with a ClusterPublication or a PublicationSet; `-` reads standard input.
+    /// File with a ClusterPublication, PublicationSet or TablePlacement; `-` reads standard input.
     #[arg(short, long, value_hint = ValueHint::FilePath)]
     filename: PathBuf,
     /// Namespace to use if the manifest has none. Defaults to the namespace of the kubeconfig context.
@@ -49,6 +49,14 @@ pub(super) fn main(args: &Args) -> ExitCode {
 
 fn told(args: &Args) -> Result<u8, Box<dyn std::error::Error>> {
     let text = read(&args.filename).map_err(|e| format!("{}: {e}", shown(&args.filename)))?;
+    if let Some(placements) = super::placement::plan::documents(&text) {
+        return super::placement::plan::tell_plan(
+            &placements,
+            args.namespace.as_ref(),
+            &args.access,
+            args.output,
+        );
+    }
     let sets = set::documents(&text);
     if !sets.is_empty() {
         return set::main(args, &sets, &text);

@@ -88,6 +88,7 @@ async fn check(
             args.options.cluster.name
         )));
     }
+    platform::check_placement(&args.options, submission, &args.target, &target.lacking()).await?;
     if let Some((option, column)) = args.terms.columns().find(|(_, column)| !target.has_column(column)) {
         return Err(Stop::Refused(format!("{option}: {} has no column {column:?}", args.target)));
     }

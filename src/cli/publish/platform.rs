@@ -1,8 +1,9 @@
 //! What the PublicationCluster says before a load. Reading it is optional, and its Secret is never read.
 
-use crate::api::{self, AccessRule, ConditionType, PublicationCluster};
+use crate::api::{self, AccessRule, ConditionType, PublicationCluster, TablePlacement};
 use crate::cli::submit::{Options, Stop, Submission, note};
 use k8s_openapi::api::core::v1::Namespace;
+use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 
 /// The servers that the operator publishes on.
@@ -54,4 +55,39 @@ pub(super) async fn check(options: &Options, submission: &Submission<'_>) -> Res
     }
     let servers = status.members.into_iter().filter_map(|member| member.server_uuid).collect();
     Ok(Some(Platform { cluster_name: cluster.spec.cluster_name, servers }))
+}
+
+/// Only a placed table may be missing on some servers. The operator has the last word if the author may not read placements.
+pub(super) async fn check_placement(
+    options: &Options,
+    submission: &Submission<'_>,
+    target: &str,
+    lacking: &[&str],
+) -> Result<(), Stop> {
+    if lacking.is_empty() {
+        return Ok(());
+    }
+    let (shown, lacking) = (format!("{}.{target}", options.database), lacking.join(", "));
+    let home = options.cluster.namespace_or(submission.namespace());
+    let places = |placement: &TablePlacement| {
+        let spec = &placement.spec;
+        spec.cluster_ref.name == options.cluster.name
+            && spec.database == options.database
+            && spec.table == target
+    };
+    match Api::<TablePlacement>::namespaced(submission.client().clone(), home)
+        .list(&ListParams::default())
+        .await
+    {
+        Ok(all) if all.items.iter().any(places) => {}
+        Err(kube::Error::Api(status)) if status.code == 403 => {}
+        Err(error) => return Err(error.into()),
+        Ok(_) => {
+            return Err(Stop::Refused(format!(
+                "{shown} does not exist on {lacking}. Create it there, or ask the platform team for a TablePlacement"
+            )));
+        }
+    }
+    note(&format!("{shown} is not on {lacking}, so the candidate is built on the other servers only."));
+    Ok(())
 }

@@ -11,6 +11,7 @@ use super::access::{Access, stated};
 use super::audit::{AuditView, Audited};
 use super::named::{self, Named};
 use super::output::{COULD_NOT_TELL, Format, could_not_tell, tell};
+use super::placement;
 use crate::api::Outcome;
 use clap::Args as ClapArgs;
 use kube::{Api, Client, ResourceExt};
@@ -20,7 +21,7 @@ use watch::{Followed, Shown};
 /// Arguments.
 #[derive(Debug, ClapArgs)]
 pub struct Args {
-    /// Name of the ClusterPublication or PublicationSet. Write set/NAME if both have this name.
+    /// Name of the ClusterPublication, PublicationSet or TablePlacement. Write set/NAME or tpl/NAME if several have it.
     name: String,
     /// Namespace of the object. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long)]
@@ -61,7 +62,16 @@ async fn show(args: &Args) -> Result<Option<Outcome>, Failure> {
         ))
     };
     let at = (&client, namespace.as_str());
-    match named::find(&client, &namespace, &args.name).await?.ok_or_else(missing)? {
+    let found = match placement::named(&args.name) {
+        Some(_) => None,
+        None => named::find(&client, &namespace, &args.name).await?,
+    };
+    let Some(found) = found else {
+        let api = Api::namespaced(client.clone(), &namespace);
+        let shown = placement::status::show(&api, &args.name, args.output, args.watch).await?;
+        return if shown { Ok(Some(Outcome::Succeeded)) } else { Err(missing()) };
+    };
+    match found {
         Named::Publication(object) if args.watch => watched(args, at, object.as_ref(), missing).await,
         Named::Set(set) if args.watch => watched(args, at, set.as_ref(), missing).await,
         Named::Publication(object) => {

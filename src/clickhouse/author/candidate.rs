@@ -1,6 +1,6 @@
 //! Creates, loads, counts and drops one candidate.
 
-use super::target::{groups, replicas};
+use super::target::{Replica, groups, replicas};
 use super::{Error, Query, Result, Route, Session, Target};
 use publication_protocol::quoting::{identifier, literal};
 use serde::Deserialize;
@@ -14,6 +14,10 @@ const LOAD: &[(&str, &str)] = &[
     // A NULL for a column that takes none is an error, not a zero.
     ("insert_null_as_default", "0"),
 ];
+/// Each server copies the structure from its own target, so one that has none creates nothing and answers with [`NO_TABLE`].
+const ON_HOLDERS: &[(&str, &str)] =
+    &[("distributed_ddl_entry_format_version", "2"), ("distributed_ddl_output_mode", "never_throw")];
+const NO_TABLE: [i64; 2] = [60, 390];
 /// Ends the name of the table that takes the rows first when the cluster has no `internal_replication`.
 const STAGING_SUFFIX: &str = "_rows";
 
@@ -33,6 +37,15 @@ pub(crate) struct Loaded {
     pub exact: bool,
     /// A server whose shard has rows in the target and none in the candidate.
     pub emptied: Option<String>,
+}
+
+/// What one server made of an `ON CLUSTER` statement.
+#[derive(Deserialize)]
+struct HostStatus {
+    host: String,
+    /// None if it did not finish in time.
+    status: Option<i64>,
+    error: Option<String>,
 }
 
 /// Of a running load.
@@ -117,9 +130,11 @@ impl<'a> Candidate<'a> {
     /// Replication may still run, so each shard counts with its fullest replica: the one that took the INSERT.
     pub(crate) async fn count(&self) -> Result<Loaded> {
         let Target { cluster, database, replicas: live, engine, .. } = self.target;
-        let loaded = replicas(self.session, cluster, database, self.name).await?;
+        let mut loaded = replicas(self.session, cluster, database, self.name).await?;
+        loaded.retain(Replica::has_table);
         let shards = groups(&loaded);
-        if shards != groups(live) {
+        if shards != groups(live) || !loaded.iter().map(|it| &it.server).eq(live.iter().map(|it| &it.server))
+        {
             return Err(Error::Refused(format!(
                 "{} is not replicated between the same servers as the target. Check the macros in the target's Keeper path",
                 self.shown()
@@ -162,8 +177,22 @@ impl<'a> Candidate<'a> {
     async fn create_table(&self, table: &str, engine: &str) -> Result<()> {
         let (new, like) = (self.target.sibling(table), self.target.sibling(&self.target.table));
         let sql = format!("CREATE TABLE {new}{} AS {like} ENGINE = {engine}", self.on_cluster());
-        let created = self.session.execute(&sql, &[]).await;
+        let created = match self.target.others.is_empty() {
+            true => self.session.execute(&sql, &[]).await,
+            false => self.execute_on_holders(&sql).await,
+        };
         created.map_err(|error| error.within(&format!("cannot create {}.{table}", self.target.database)))
+    }
+
+    async fn execute_on_holders(&self, sql: &str) -> Result<()> {
+        for HostStatus { host, status, error } in self.session.rows::<HostStatus>(sql, ON_HOLDERS).await? {
+            match status {
+                Some(code) if code == 0 || NO_TABLE.contains(&code) => {}
+                Some(_) => return Err(Error::Refused(format!("on {host}: {}", error.unwrap_or_default()))),
+                None => return Err(Error::Unavailable(format!("{host} did not finish in time"))),
+            }
+        }
+        Ok(())
     }
 
     async fn drop_table(&self, table: &str) -> Result<()> {

@@ -80,6 +80,11 @@ impl Route {
                 "the cluster {cluster} of the Distributed table {name} has internal_replication on in some shards and off in others. Set it alike in remote_servers, or load a candidate yourself and pass --candidate"
             )));
         }
+        if to_every_replica && !target.others.is_empty() {
+            return Err(Error::Refused(format!(
+                "{shown} is on only some replicas, but the cluster {cluster} of the Distributed table {name} has internal_replication off. Turn it on, or load a candidate yourself and pass --candidate"
+            )));
+        }
         Ok(Self::Sharded { cluster, key, to_every_replica })
     }
 }

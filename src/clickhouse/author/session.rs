@@ -173,7 +173,8 @@ impl Session {
         settings: &[(&str, &str)],
     ) -> Result<std::result::Result<String, Exception>> {
         let mut url = self.url.clone();
-        url.query_pairs_mut().extend_pairs(ALL_OR_NOTHING).extend_pairs(settings);
+        let defaults = ALL_OR_NOTHING.iter().filter(|(name, _)| settings.iter().all(|(own, _)| own != name));
+        url.query_pairs_mut().extend_pairs(defaults).extend_pairs(settings);
         let request = http::Request::post(url.as_str())
             .header(http::header::AUTHORIZATION, &self.authorization)
             .body(sql.to_owned())

@@ -14,8 +14,10 @@ pub(crate) struct Target {
     pub(super) engine: Engine,
     pub(super) comment: String,
     pub(super) columns: Vec<Column>,
-    /// Ordered by server.
+    /// Those that have the table, ordered by server.
     pub(super) replicas: Vec<Replica>,
+    /// The other servers of the cluster. Only a placed table may have some.
+    pub(super) others: Vec<Replica>,
 }
 
 #[derive(Deserialize)]
@@ -28,13 +30,19 @@ pub(super) struct Column {
 /// A table on one server.
 #[derive(Deserialize)]
 pub(super) struct Replica {
-    server: String,
+    pub server: String,
     pub host: String,
     /// Empty if the server has no such table.
     definition: String,
     keeper_path: String,
     read_only: u8,
     pub row_count: u64,
+}
+
+impl Replica {
+    pub(super) fn has_table(&self) -> bool {
+        !self.definition.is_empty()
+    }
 }
 
 /// A cluster of `system.clusters`.
@@ -68,7 +76,7 @@ impl Target {
         );
         let Some(local) = session.rows::<Local>(&local, &[]).await?.pop() else {
             return Err(Error::Refused(format!(
-                "{shown} does not exist on {}, or your user has no grant on it. The candidate copies its structure, so create it first, or build the first candidate yourself and pass --candidate",
+                "{shown} does not exist on {}, or your user has no grant on it. The candidate copies its structure, so use the URL of a server that has it, create it first, or build the first candidate yourself and pass --candidate",
                 session.label()
             )));
         };
@@ -90,6 +98,8 @@ impl Target {
         let columns = format!(
             "SELECT name, default_kind FROM system.columns WHERE database = {d} AND table = {t} ORDER BY position"
         );
+        let (replicas, others) =
+            replicas(session, cluster, database, table).await?.into_iter().partition(Replica::has_table);
         let target = Self {
             database: database.to_owned(),
             table: table.to_owned(),
@@ -98,7 +108,8 @@ impl Target {
             engine,
             comment: local.comment,
             columns: session.rows(&columns, &[]).await?,
-            replicas: replicas(session, cluster, database, table).await?,
+            replicas,
+            others,
         };
         if !target.servers().any(|server| server == local.server) {
             return Err(Error::Refused(format!(
@@ -112,7 +123,12 @@ impl Target {
 
     /// `serverUUID()` of each replica.
     pub(crate) fn servers(&self) -> impl Iterator<Item = &str> {
-        self.replicas.iter().map(|replica| replica.server.as_str())
+        self.replicas.iter().chain(&self.others).map(|replica| replica.server.as_str())
+    }
+
+    /// The servers that do not have the table.
+    pub(crate) fn lacking(&self) -> Vec<&str> {
+        self.others.iter().map(|other| other.host.as_str()).collect()
     }
 
     pub(crate) fn has_column(&self, name: &str) -> bool {
@@ -130,10 +146,11 @@ impl Target {
 
     fn check_replicas(&self, layout: &Layout) -> Result<()> {
         let shown = self.shown();
+        let may_be_placed = self.engine.is_replicated() && !self.in_replicated_database;
+        if let Some(Replica { host, .. }) = self.others.first().filter(|_| !may_be_placed) {
+            return Err(Error::Refused(format!("{shown} does not exist on {host}. Create it there")));
+        }
         for Replica { host, definition, read_only, .. } in &self.replicas {
-            if definition.is_empty() {
-                return Err(Error::Refused(format!("{shown} does not exist on {host}. Create it there")));
-            }
             if *read_only != 0 {
                 return Err(Error::Unavailable(format!(
                     "{shown} is read-only on {host}. Check its Keeper session"

@@ -1,6 +1,6 @@
 //! `publish`, as an author or a scheduler runs it.
 
-mod desk;
+pub mod desk;
 
 use crate::Case;
 use crate::shapes::{ONE_SERVER, TWO_BY_TWO};

@@ -159,11 +159,18 @@ pub(super) struct Content<'a> {
 
 impl<'a> Content<'a> {
     pub(super) fn of(subject: &Subject<'a>, answer: &'a ContentAnswer) -> Result<Self, Finding> {
-        if answer.failures.iter().any(|(_, failure)| *failure == ReadFailure::NoTable) {
+        // V-4: the other members of the cluster do not have a placed table.
+        let answered =
+            |member: &Member| answer.members.iter().any(|(server, _)| *server == member.server_uuid);
+        let mut failures = answer.failures.clone();
+        if subject.inventory.members.iter().all(answered) {
+            failures.retain(|(_, failure)| *failure != ReadFailure::NoTable);
+        }
+        if failures.iter().any(|(_, failure)| *failure == ReadFailure::NoTable) {
             let message = "candidate: the table disappeared while the operator read it";
             return Err(Rule::R2.waits(ErrorCode::CandidateNotConverged, message));
         }
-        if let Some(finding) = read_failures(&answer.failures) {
+        if let Some(finding) = read_failures(&failures) {
             return Err(finding);
         }
         let unread = |who: &str| {

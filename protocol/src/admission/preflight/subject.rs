@@ -13,7 +13,7 @@ use crate::observation::database::is_replicated;
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::MembersAnswer;
-use crate::record::MemberTables;
+use crate::record::{MemberTables, Others};
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, RowExpectation};
 use std::cmp::Reverse;
@@ -23,6 +23,8 @@ use std::cmp::Reverse;
 pub struct Subject {
     /// The members.
     pub inventory: Inventory,
+    /// V-4: the rest of the cluster. Their dependents, grants and settings count too.
+    others: Others,
     /// Something bears the target's name: it would be exchanged, and dropped.
     pub(super) replaces: bool,
     /// P-6: the statements have `ON CLUSTER`.
@@ -43,6 +45,7 @@ impl Subject {
         Self::of_admitted(&Admitted {
             bound: bound.clone(),
             by_member,
+            others: Others::default(),
             empty_shards: Vec::new(),
             database: None,
             retention: crate::record::Retention::default(),
@@ -55,6 +58,7 @@ impl Subject {
         let tables = || admitted.by_member.iter();
         Self {
             inventory: admitted.inventory.clone(),
+            others: admitted.others.clone(),
             replaces: admitted.predecessor.is_some(),
             on_cluster: admitted.database.is_none(),
             target: tables().map(|tables| tables.predecessor.clone()).collect(),
@@ -83,6 +87,7 @@ impl Subject {
         let empty_shards = empty_shards(&inventory.groups(candidate.iter().flatten()), answer);
         Some(Self {
             inventory,
+            others: Others::default(),
             replaces,
             on_cluster: !is_replicated(answer),
             target,
@@ -98,6 +103,17 @@ impl Subject {
             self.empty_shards.clear();
         }
         self
+    }
+
+    /// V-4: with the members that were taken out of the answer.
+    #[must_use]
+    pub fn beside(self, others: Others) -> Self {
+        Self { others, ..self }
+    }
+
+    /// Every member, also those that do not hold a placed table.
+    pub fn cluster(&self) -> Inventory {
+        self.others.whole(&self.inventory)
     }
 
     /// What to read, without the queue's backlog.
@@ -120,19 +136,18 @@ impl Subject {
     pub fn judge(&self, names: &Names, accepted: &Accepted, answer: &PreflightAnswer) -> Vec<Finding> {
         let databases = [DatabaseScope::Name(names.database.clone())];
         let to = Grantee { user: None, databases: &databases, facade: &answer.facade };
-        let mut findings = unread(&self.inventory, answer, &to);
+        let cluster = self.cluster();
+        let mut findings = unread(&cluster, answer, &to);
         if !findings.is_empty() {
             // A partial answer is never evidence (B-2).
             return findings;
         }
         // By replica, not as the answers came: each look says the same of the same facts.
         let its = |member: &Member| answer.members.iter().find(|f| f.server_uuid == member.server_uuid);
-        let members: Vec<(String, &MemberFacts)> = self
-            .inventory
-            .members
-            .iter()
-            .filter_map(|m| Some((self.inventory.name_of(m), its(m)?)))
-            .collect();
+        let facts_of = |inventory: &Inventory| -> Vec<(String, &MemberFacts)> {
+            inventory.members.iter().filter_map(|m| Some((cluster.name_of(m), its(m)?))).collect()
+        };
+        let (members, holders) = (facts_of(&cluster), facts_of(&self.inventory));
         findings.extend(dependents::findings(names, &accepted.dependents, &members));
         findings.extend(super::distributed::findings(names, &accepted.dependents, &members));
         for (member, facts) in &members {
@@ -155,9 +170,9 @@ impl Subject {
         ];
         for (side, name, identities) in tables {
             let identities = identities.as_deref().unwrap_or_default();
-            findings.extend(groups::replica_sets((side, name), identities, &self.inventory, &members));
+            findings.extend(groups::replica_sets((side, name), identities, &self.inventory, &holders));
         }
-        let emptied = |shard: &u32| groups::emptied(names, *shard, &self.inventory, &members);
+        let emptied = |shard: &u32| groups::emptied(names, *shard, &self.inventory, &holders);
         findings.extend(self.empty_shards.iter().filter_map(emptied));
         findings.extend(versions::findings(&members, &accepted.untested_versions));
         findings.sort_by_key(|finding| Reverse(finding.severity));

@@ -131,7 +131,7 @@ impl Held {
             let message = format!("{member}: {}", super::outcome::LACKS_GRANT);
             return Err(Rule::V1.blocks(ErrorCode::AccessDenied, message));
         }
-        let recorded = self.slot.as_ref().map(|slot| slot.record.payload.inventory.clone());
+        let recorded = self.slot.as_ref().map(|slot| self.extension.whole(&slot.record.payload.inventory));
         let is_current = |known: &Inventory| {
             let is_member = |its: &MemberCopies| known.by_uuid(&its.server_uuid).is_some();
             bound_to(known, &self.facades).is_ok() && answer.members.iter().all(is_member)

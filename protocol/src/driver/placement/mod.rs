@@ -53,7 +53,7 @@ impl Request {
 }
 
 /// What a process remembers of one table between passes. Losing it is safe.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Remembered {
     proofs: Proofs,
     /// Passes in a row that got no further.

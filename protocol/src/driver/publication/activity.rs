@@ -30,7 +30,7 @@ impl Driver {
         else {
             return Vec::new();
         };
-        let (warnings, against): (Vec<_>, Vec<_>) = judge(names, &inventory, &answer)
+        let (warnings, against): (Vec<_>, Vec<_>) = judge(names, &self.others().whole(&inventory), &answer)
             .into_iter()
             .partition(|finding| finding.severity == Severity::Warn);
         if !warnings.is_empty() {

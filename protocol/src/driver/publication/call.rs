@@ -75,6 +75,8 @@ pub enum Input {
 pub(crate) enum Next {
     Layouts(LayoutAsk),
     MisplacedRows(Vec<Scan>),
+    /// [`crate::driver::placement::pass`].
+    Place(Box<crate::driver::placement::Request>),
     Call(Call),
     /// [`crate::driver::ports::Catalog::database`].
     Database(DatabaseAsk),
@@ -89,6 +91,7 @@ pub(crate) enum Next {
 pub(crate) enum Reply {
     Layouts(LayoutAnswer),
     MisplacedRows(ScanAnswer),
+    Placed(Box<crate::driver::placement::Outcome>),
     Input(Input),
     Database(DatabaseAnswer),
     Contents(ContentAnswer),

@@ -64,6 +64,7 @@ impl Driver {
         let bound = Admitted {
             bound: Bound { inventory, predecessor: Some(first.clone()), desired: first, row_count: 0 },
             by_member: tables.into_iter().map(unchanged).collect(),
+            others: self.extension.others.clone(),
             empty_shards: Vec::new(),
             database: self.extension.database.clone(),
             retention: Retention::default(),

@@ -19,6 +19,9 @@ impl Driver {
     }
 
     pub(super) fn revalidated(&mut self, slot: Slot, answer: &MembersAnswer, tick: &Tick) -> Next {
+        if let Some(finding) = self.appeared_elsewhere(&slot, answer) {
+            return self.release(&slot, Some(finding), tick);
+        }
         let against = self.judge_activity(answer).into_iter().next().or(self.engine_changed(answer));
         let declared = self.intent.declared_internal_replication;
         match revalidate_with(&slot.record, &self.extension, declared, &self.terms, answer).and(against) {
@@ -38,7 +41,7 @@ impl Driver {
             return self.give_up(finding, tick);
         }
         // D-1, D-2: an endpoint that reaches a stranger would observe drift after the dispatch, or send it there.
-        let bound = &slot.record.payload.inventory;
+        let bound = &self.extension.whole(&slot.record.payload.inventory);
         let stranger = read.rows.iter().any(|(server, _)| bound.by_uuid(server).is_none());
         if stranger || read.rows.len() != bound.members.len() {
             let message = "members: the endpoints reach other servers than the cluster's replicas; list one URL for each replica";

@@ -24,6 +24,7 @@ mod observe;
 mod orphan;
 mod overdue;
 mod part;
+mod placed;
 mod prepare;
 mod queue_check;
 mod refused;
@@ -53,7 +54,7 @@ pub(super) use repair_check::places;
 pub use report::{End, Held, Memory, Report, Requeue};
 pub use retries::Retries;
 pub(crate) use review::held_by;
-pub use review::{Review, Standing, admission_ask, review, review_with, where_retained};
+pub use review::{Review, Standing, admission_ask, review, review_with, where_placed, where_retained};
 pub(crate) use swap::unwritten;
 pub use tracker::Tracker;
 
@@ -106,6 +107,7 @@ pub struct Driver {
     part: part::Part,
     met: Met,
     repair_progress: Progress,
+    placed: placed::Placed,
     state: State,
     /// The server to write to and to read exactly: one that answered in this pass.
     server: Option<ServerUuid>,
@@ -160,6 +162,7 @@ impl Driver {
             part: part::Part::default(),
             met: Met::default(),
             repair_progress: Progress::default(),
+            placed: placed::Placed::default(),
             state: State::Start,
             server: None,
             facades: Vec::new(),
@@ -222,9 +225,11 @@ impl Driver {
     }
 
     /// Like [`Self::next`], for a shell that can perform every call.
-    pub(crate) fn step(&mut self, reply: Reply, tick: &Tick) -> Next {
+    pub(crate) fn step(&mut self, mut reply: Reply, tick: &Tick) -> Next {
         let state = std::mem::replace(&mut self.state, State::Done);
+        self.narrow(&state, &mut reply);
         let next = match reply {
+            Reply::Placed(outcome) => self.transition_passed(&state, *outcome, tick),
             Reply::Layouts(answer) => self.layouts_read(state, &answer, tick),
             Reply::MisplacedRows(answer) => self.rows_scanned(state, &answer, tick),
             Reply::Input(input) => self.take(state, input, tick),

@@ -33,6 +33,9 @@ impl Driver {
         (answer, read): (&MembersAnswer, &AuthorityRead),
         seen_for_ms: u64,
     ) -> Next {
+        if let Some(next) = self.wait_for_others(&ended, slot, answer, diagnose::is_overdue(seen_for_ms)) {
+            return next;
+        }
         let waited = diagnose::waited_for(&self.queues).filter(|_| diagnose::is_overdue(seen_for_ms));
         let Some((entry, unfinished)) = waited else {
             return self.finish(ended.0, ended.1, ended.2);

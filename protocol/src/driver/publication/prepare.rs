@@ -73,6 +73,9 @@ impl Driver {
             Some(Ending::Abandoned) => return self.finish(End::Failed, vec![abandoned()], Requeue::Never),
             Some(Ending::Released) | None => {}
         }
+        if let Some(next) = self.resume_transition(&slot) {
+            return next;
+        }
         if self.intent.deleted {
             return self.finish(End::Gone, vec![], Requeue::Never);
         }
@@ -98,6 +101,9 @@ impl Driver {
     /// C-11: only a live GET that shows the UID gone opens a PREPARED slot.
     pub(super) fn owner_answered(&mut self, slot: Slot, gone: Option<bool>, tick: &Tick) -> Next {
         if let Some(next) = self.upkeep_asked_owner(&slot, gone, tick) {
+            return next;
+        }
+        if let Some(next) = self.adopt_transition(&slot, gone) {
             return next;
         }
         if gone == Some(true) { self.may_take(Some(slot), None, tick) } else { self.held(&slot, tick) }
@@ -170,6 +176,9 @@ impl Driver {
 
     pub(super) fn admission_read(&mut self, slot: Option<Slot>, answer: &MembersAnswer, tick: &Tick) -> Next {
         self.note_names(answer);
+        if let Some(next) = self.judge_placement(slot.as_ref(), tick) {
+            return next;
+        }
         let mut against = self.judge_generations(slot.as_ref(), answer);
         against.extend(self.judge_activity(answer));
         let intent = &self.intent;
@@ -188,7 +197,7 @@ impl Driver {
         };
         self.converged = true;
         // B-5: a Ready PublicationCluster was probed some time ago; this is the probe before each admission.
-        if let Err(finding) = bound_to(&bound.inventory, &self.facades) {
+        if let Err(finding) = bound_to(&self.others().whole(&bound.inventory), &self.facades) {
             return self.give_up(finding, tick);
         }
         if self.intent.suspended || tick.stopping {
@@ -197,7 +206,11 @@ impl Driver {
         if let Some(older) = self.intent.behind.clone() {
             return self.hold(Held::Behind(older), tick);
         }
-        let bound = Admitted { database: self.admitted_database.take(), ..bound };
+        if let Some(next) = self.reclaim_candidate(slot.as_ref(), tick) {
+            return next;
+        }
+        let bound =
+            Admitted { database: self.admitted_database.take(), others: self.others().clone(), ..bound };
         self.prove_distribution(slot, bound)
     }
 

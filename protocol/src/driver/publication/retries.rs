@@ -20,6 +20,8 @@ pub struct Retries {
     pub(super) refused: Option<(Refusal, Finding)>,
     /// P-5: the version of the candidate and its sharding key whose rows were all on the right shard.
     pub(super) distribution_proved: Option<Digest>,
+    /// V-4: how far the reclaim of the candidate's surplus copies has got.
+    pub(super) placing: crate::driver::placement::Remembered,
     /// N-6: statements refused in a row.
     pub(super) refusals: u32,
     /// C-10: a PREPARED write that got no response, and the version that it would replace (none for an INSERT).

@@ -2,6 +2,7 @@
 
 use super::authority_read::{SlotRead, judge};
 use super::prepare::abandoned;
+use crate::admission::placed::{Located, locate};
 use crate::admission::preflight::{PreflightAnswer, Subject};
 use crate::admission::retention::restored;
 use crate::admission::{Admitted, Bound, Terms, admit_with, read_failures};
@@ -80,6 +81,9 @@ pub fn review_with(
     preflight: Option<&PreflightAnswer>,
 ) -> Review {
     let mut findings = Vec::new();
+    let mut answer = answer.clone();
+    let located = where_placed(intent, read, &mut answer);
+    let answer = &answer;
     let (slot, extension, standing) = match judge(intent, read, 0) {
         Ok(found) => {
             findings.extend(found.missing);
@@ -100,8 +104,11 @@ pub fn review_with(
     }
     findings.extend(expired(intent));
     let declared = intent.declared_internal_replication;
+    let restores = terms.retention.restores.is_some();
     let bound = match admit_with(&intent.names, intent.rows, declared, terms, answer) {
-        Ok(bound) => Some(bound),
+        Ok(bound) => Some(Admitted { others: located.others.clone(), ..bound }),
+        // V-4: the table can only be judged when the holders have it.
+        Err(_) if restores && !located.lacking.is_empty() => None,
         Err(found) => {
             // While another operation's statement is on its way the target may differ between members: nobody's fault,
             // and nothing to mend by hand.
@@ -112,12 +119,16 @@ pub fn review_with(
         }
     };
     let subject = Subject::seen(&intent.names, declared, answer).map(|seen| seen.under(intent.rows, terms));
+    let subject = subject.map(|subject| subject.beside(located.others.clone()));
     if let (Some(subject), true) = (&subject, standing != Standing::Unread) {
-        findings.extend(bound_to(&subject.inventory, &read.facades).err());
+        findings.extend(bound_to(&subject.cluster(), &read.facades).err());
+        findings.extend(located.transition(&subject.cluster(), restores));
     }
     if let (Some(subject), Some(answer)) = (&subject, preflight) {
         findings.extend(subject.judge(&intent.names, &intent.accepted, answer));
     }
+    findings.retain(|finding| !located.resolves(finding));
+    findings.extend(located.against.into_iter().chain(located.warnings));
     if standing == Standing::Free {
         findings.extend(refused(intent, slot.as_ref(), &extension, bound.clone()));
     }
@@ -151,6 +162,13 @@ pub fn where_retained(intent: &Intent, terms: &Terms, read: &AuthorityRead) -> (
         other => other.err(),
     };
     (located, against)
+}
+
+/// V-4: leaves in the answer of an admission what the holders show, if the target is placed. [`review_with`] does that itself.
+pub fn where_placed(intent: &Intent, read: &AuthorityRead, answer: &mut MembersAnswer) -> Located {
+    let placement = judge(intent, read, 0).ok().and_then(|found| found.extension.placement);
+    let declared = intent.declared_internal_replication;
+    placement.map(|placement| locate(&intent.names, declared, &placement, answer)).unwrap_or_default()
 }
 
 /// As [`super::Driver`] takes it: own, foreign or free.

@@ -35,6 +35,8 @@ pub(super) enum State {
     Meeting(Box<super::meeting::Meeting>),
     /// U-3.
     AdmittingGuest,
+    /// V-4: a transition brings the candidate to the holders.
+    Placing,
     /// C-11.
     AskingOwner(Slot),
     Swapping(PendingCas, After),

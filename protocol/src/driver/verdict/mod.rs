@@ -146,13 +146,13 @@ where
         ),
         None => None,
     };
-    let rows = match &database {
+    let mut rows = match &database {
         _ if tokens.is_empty() => Some(Vec::new()),
         Some(database) => database.rows(&record.payload.inventory).ok(),
         None => ports.ddl.scan(&name.cluster, &tokens).await.ok(),
     };
     let running = running(record, ports.processes).await;
-    let members = ports.catalog.members(&ask(name, record, &extension)).await;
+    let mut members = ports.catalog.members(&ask(name, record, &extension)).await;
     if agreed(name.root, &ports.control.read_all(&key).await)?.is_none_or(|(again, _)| again != slot) {
         return Err(Rule::F.waits(
             ErrorCode::CasConflict,
@@ -167,6 +167,11 @@ where
         if let Some(finding) = database.recovering(&format!("database: {}", name.database), current).pop() {
             return Err(finding);
         }
+    }
+    // V-4: the same evidence as the publication sees.
+    extension.narrow(record, &mut members);
+    if let Some(rows) = &mut rows {
+        extension.others.narrow_queue(rows);
     }
     Ok(Some((Afresh { slot, rows, members, inventory, running, deadlines_past }, extension)))
 }
@@ -258,7 +263,7 @@ where
             // J-4: the binding row first, by its own CAS.
             if matches!(verdict.decision, Decision::Rebound(_))
                 && let Some(outcome) =
-                    binding::ensure(name.root, &record.payload.inventory, memory, ports).await
+                    binding::ensure(name.root, &next.whole(&record.payload.inventory), memory, ports).await
             {
                 return outcome;
             }

@@ -61,11 +61,14 @@ pub async fn differences<K: Catalog>(
         return Vec::new();
     }
     let names = &record.payload.names;
-    let mut findings = activity::judge(names, &record.payload.inventory, &catalog.activity().await);
+    let mut findings =
+        activity::judge(names, &extension.whole(&record.payload.inventory), &catalog.activity().await);
     findings.retain(|finding| finding.severity != Severity::Warn);
     let mut all = MembersAnswer::default();
     for place in places(names, &held) {
-        place.collect(names, &catalog.members(&place.ask(names)).await, &mut all);
+        let mut answer = catalog.members(&place.ask(names)).await;
+        extension.narrow(record, &mut answer);
+        place.collect(names, &answer, &mut all);
     }
     match new_table::judge(record, extension, name.declared_internal_replication, &Terms::default(), &all) {
         Revalidation::Holds => {}

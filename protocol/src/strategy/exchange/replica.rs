@@ -177,7 +177,15 @@ pub fn observe_extended(
     let mut answered = std::collections::BTreeSet::new();
     for member in &answer.members {
         let view = MemberView { server_uuid: member.server_uuid.clone(), rows: member.view.clone() };
-        let found = if answered.insert(&member.server_uuid) {
+        let found = if let Some(other) = extension.others.by_uuid(&member.server_uuid) {
+            let name =
+                member.tables.iter().find(|(_, fact)| **fact != TableFact::Absent).map(|(name, _)| name);
+            let (name, other) =
+                (name.map_or("a table", String::as_str), extension.whole(bound).name_of(other));
+            Err(Drift(format!(
+                "{other} does not hold the table, but has {name}; rename it there to a name of your own"
+            )))
+        } else if answered.insert(&member.server_uuid) {
             agrees(bound, &view)
         } else {
             let named = bound.name_of_server(&member.server_uuid);

@@ -33,7 +33,7 @@ pub(crate) fn of_slot(
     new.classification = report.class.map(|c| c.as_str().to_owned());
     new.authority_version = i64::try_from(slot.version).ok();
     new.dispatch_epoch = i64::try_from(record.epoch).ok();
-    new.inventory_digest = Some(payload.inventory_digest.to_string());
+    new.inventory_digest = Some(extension.whole(&payload.inventory).digest().to_string());
     new.predecessor = payload.predecessor.as_ref().map(generation);
     new.desired = Some(generation(&payload.desired));
     let publication = payload.dispatches.first();

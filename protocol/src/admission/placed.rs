@@ -1,0 +1,145 @@
+//! V-4: where the tables of a publication are, if the target has a placement.
+
+use super::inventory;
+use crate::observation::generation::TableFact;
+use crate::observation::inventory::{Inventory, Member};
+use crate::observation::members::MembersAnswer;
+use crate::observation::others::Others;
+use crate::record::Placement;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::Names;
+use crate::types::remedies::EXTRA_REPLICA;
+use crate::types::rule::Rule;
+
+const APPLY: &str = "Apply a TablePlacement for the table, and wait until it is Ready.";
+const RECLAIM: &str = "Apply the table's TablePlacement, and run `kubectl publication reclaim` for it. To keep the copy, add the replica to the placement.";
+
+/// What the members' answer shows of a placed table. The default is that of a table on every member.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Located {
+    /// The members that take no part in the publication.
+    pub others: Others,
+    /// Those of them that have the candidate. A transition reclaims these copies first.
+    pub surplus: Vec<Member>,
+    /// The holders that lack the candidate, although some member has it.
+    pub lacking: Vec<Member>,
+    /// What stands against the publication.
+    pub against: Vec<Finding>,
+    /// What it goes ahead with.
+    pub warnings: Vec<Finding>,
+}
+
+/// Leaves in the answer of an admission what the holders will show once the candidate's surplus copies are reclaimed.
+pub(crate) fn locate(
+    names: &Names,
+    declared: bool,
+    placement: &Placement,
+    answer: &mut MembersAnswer,
+) -> Located {
+    // Admission reports members that do not agree on who they are.
+    let Ok(cluster) = inventory(&names.cluster, declared, answer) else { return Located::default() };
+    let others = placement.others_in(&cluster);
+    let holders = others.holders(&cluster);
+    let surplus: Vec<Member> = others.having(&names.candidate, answer).into_iter().cloned().collect();
+    let mut lacking = holders.members.clone();
+    lacking.retain(|holder| fact(answer, holder, &names.candidate) == Some(&TableFact::Absent));
+    if surplus.is_empty() && lacking.len() == holders.members.len() {
+        lacking.clear();
+    }
+    let unplaced = others.having(&names.target, answer).into_iter().map(|other| {
+        let (target, other) = (&names.target, cluster.name_of(other));
+        let message = format!("target: {target} has a copy on {other}, which its placement does not know");
+        Rule::V4.blocks(ErrorCode::TargetInvalid, message).remedied(RECLAIM)
+    });
+    let against =
+        shard_without_holder(&names.target, &cluster, &holders).into_iter().chain(unplaced).collect();
+    let warnings = unreclaimed(&names.target, placement, &cluster).into_iter().collect();
+    leave_out(others.members(), names, answer);
+    others.narrow(answer);
+    Located { others, surplus, lacking, against, warnings }
+}
+
+/// The rows of such a shard would be left out without a word.
+pub(crate) fn shard_without_holder(
+    target: &str,
+    cluster: &Inventory,
+    holders: &Inventory,
+) -> Option<Finding> {
+    let bare =
+        cluster.members.iter().find(|member| holders.members.iter().all(|it| it.shard != member.shard))?;
+    let message = format!("target: the placement of {target} has no replica in shard {}", bare.shard);
+    Some(Rule::V4.blocks(ErrorCode::TargetInvalid, message).remedied(APPLY))
+}
+
+/// Such a copy still answers readers, so it must get the new table too.
+fn unreclaimed(target: &str, placement: &Placement, cluster: &Inventory) -> Option<Finding> {
+    let holders = placement.holders_in(cluster);
+    let surplus = placement.serving_in(cluster).into_iter().filter(|member| !holders.contains(member));
+    let names: Vec<String> = surplus.map(|member| cluster.name_of(member)).collect();
+    (!names.is_empty()).then(|| {
+        let message = format!(
+            "target: the surplus copy of {target} on {} is not reclaimed yet, so it is replaced too",
+            names.join(", ")
+        );
+        Rule::V4.warns(ErrorCode::TargetInvalid, message).remedied(RECLAIM)
+    })
+}
+
+/// Takes these members out, also from the number of replicas that the holders' candidates report.
+fn leave_out(others: &[Member], names: &Names, answer: &mut MembersAnswer) {
+    let copies = others.iter().filter_map(|other| fact(answer, other, &names.candidate)?.identity().cloned());
+    let copies: Vec<_> = copies.collect();
+    answer.members.retain(|its| others.iter().all(|other| other.server_uuid != its.server_uuid));
+    for its in &mut answer.members {
+        let own = its.tables.get(&names.candidate).and_then(TableFact::identity);
+        if let Some((own, health)) = own.zip(its.health.as_mut()) {
+            let leaving = copies.iter().filter(|copy| copy.replicates_with(own)).count() as u64;
+            health.total_replicas = health.total_replicas.saturating_sub(leaving);
+            health.active_replicas = health.active_replicas.min(health.total_replicas);
+        }
+    }
+}
+
+fn fact<'a>(answer: &'a MembersAnswer, member: &Member, name: &str) -> Option<&'a TableFact> {
+    answer.members.iter().find(|its| its.server_uuid == member.server_uuid)?.tables.get(name)
+}
+
+/// D-1: another member has got one of the two tables since admission.
+pub(crate) fn appeared(
+    names: &Names,
+    others: &Others,
+    holders: &Inventory,
+    answer: &MembersAnswer,
+) -> Option<Finding> {
+    [&names.target, &names.candidate].into_iter().find_map(|name| {
+        let other = others.whole(holders).name_of(others.having(name, answer).first()?);
+        let message = format!(
+            "{name} was created on {other}, which does not hold the table, after the publication was admitted"
+        );
+        Some(Rule::V4.waits(ErrorCode::IdentityDrift, message))
+    })
+}
+
+impl Located {
+    /// Whether a finding of preflight is about the candidate's surplus copies, which Keeper lists until they are reclaimed.
+    pub(crate) fn resolves(&self, finding: &Finding) -> bool {
+        !self.surplus.is_empty()
+            && finding.code == ErrorCode::CandidateInvalid
+            && finding.remedy == Some(EXTRA_REPLICA)
+    }
+
+    /// What `plan` says about the transition that comes before the publication, if one does.
+    pub(crate) fn transition(&self, cluster: &Inventory, restores: bool) -> Vec<Finding> {
+        let lacking = if restores { self.lacking.as_slice() } else { &[] };
+        let steps = [("copies it to", lacking), ("reclaims its copy on", self.surplus.as_slice())];
+        let told = steps.into_iter().filter(|(_, members)| !members.is_empty()).map(|(step, members)| {
+            let names: Vec<String> = members.iter().map(|member| cluster.name_of(member)).collect();
+            let message =
+                format!("candidate: the operator first {step} {}, as the target is placed", names.join(", "));
+            Rule::V4.warns(ErrorCode::CandidateInvalid, message).remedied("No action is needed.")
+        });
+        told.collect()
+    }
+}

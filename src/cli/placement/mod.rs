@@ -1,0 +1,53 @@
+//! The commands for a TablePlacement: `reclaim`, and what `plan` and `status` say of one.
+
+pub(super) mod plan;
+pub(super) mod reclaim;
+pub(super) mod status;
+
+use super::Failure;
+use crate::api::TablePlacement;
+use kube::Api;
+use std::time::Duration;
+
+/// A transition writes its status about this often.
+const POLL: Duration = Duration::from_millis(250);
+
+/// The name in `tableplacement/NAME`, as kubectl prints and takes it.
+pub(super) fn named(argument: &str) -> Option<&str> {
+    let (kind, name) = argument.split_once('/')?;
+    let kind = kind.split('.').next()?.to_ascii_lowercase();
+    ["tableplacement", "tableplacements", "tpl"].contains(&kind.as_str()).then_some(name)
+}
+
+async fn get(api: &Api<TablePlacement>, name: &str) -> Result<TablePlacement, Failure> {
+    let namespace = api.namespace().unwrap_or_default();
+    let missing = || format!("there is no TablePlacement {namespace}/{name}. Use -n to choose the namespace");
+    Ok(api.get_opt(name).await?.ok_or_else(missing)?)
+}
+
+/// Reads the object until `look` gives a result for it.
+async fn until<T>(
+    api: &Api<TablePlacement>,
+    name: &str,
+    mut look: impl FnMut(&TablePlacement) -> Result<Option<T>, Failure>,
+) -> Result<T, Failure> {
+    loop {
+        if let Some(found) = look(&get(api, name).await?)? {
+            return Ok(found);
+        }
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::named;
+
+    #[test]
+    fn a_placement_is_named_as_in_kubectl() {
+        for argument in ["tpl/cold", "TablePlacement/cold", "tableplacement.clickhouse.dpone.dev/cold"] {
+            assert_eq!(named(argument), Some("cold"));
+        }
+        assert_eq!(["cold", "cpub/cold"].map(named), [None, None]);
+    }
+}

@@ -1,0 +1,219 @@
+//! `plan -f` of a TablePlacement: where the table is, and the statements that would move it. Reads only.
+
+use super::status::replicas;
+use crate::api::{self, ExtendedCluster, Reclaim, TablePlacement};
+use crate::cli::Failure;
+use crate::cli::access::{Access, stated};
+use crate::cli::inspect::runtime;
+use crate::cli::note::{Level, Note};
+use crate::cli::output::{Format, columns, tell};
+use crate::cli::plan::manifest::unknown_field;
+use crate::cli::plan::report::Verdict;
+use crate::clickhouse::{Authority, MemberCatalog, sql};
+use crate::cluster_access::credentials::connect_as_caller;
+use crate::cluster_access::{self, no_cluster};
+use kube::api::ListParams;
+use kube::{Api, Client, ResourceExt};
+use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::placement::{Preview, preview};
+use publication_protocol::finding::{Finding, Severity};
+use publication_protocol::inventory::Member;
+use publication_protocol::placement::{Planned, Step};
+use publication_protocol::rule::Rule;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::sync::Arc;
+
+const KIND: &str = "TablePlacement";
+const WIDTH: usize = 110;
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Report {
+    verdict: Verdict,
+    /// Namespace and name of the object.
+    placement: String,
+    /// Database and name.
+    table: String,
+    /// As in the object's status.
+    holders: Vec<String>,
+    wanted: Vec<String>,
+    surplus: Vec<String>,
+    bytes_to_fetch: u64,
+    reclaim: Reclaim,
+    findings: Vec<Note>,
+    statements: Vec<Statement>,
+}
+
+#[derive(Debug, Serialize)]
+struct Statement {
+    /// `add` or `reclaim`.
+    step: &'static str,
+    /// Where it runs.
+    replica: String,
+    sql: String,
+}
+
+/// The TablePlacements of a file that has nothing else to plan.
+pub(in crate::cli) fn documents(text: &str) -> Option<Vec<Value>> {
+    let all: Vec<Value> =
+        serde_yaml::Deserializer::from_str(text).map_while(|it| Value::deserialize(it).ok()).collect();
+    let publishes = all.iter().any(|it| it["kind"] == "ClusterPublication" || it["kind"] == "PublicationSet");
+    let placements: Vec<Value> = all.into_iter().filter(|it| it["kind"] == KIND).collect();
+    (!publishes && !placements.is_empty()).then_some(placements)
+}
+
+/// Prints the report, and gives the exit code.
+pub(in crate::cli) fn tell_plan(
+    documents: &[Value],
+    namespace: Option<&String>,
+    access: &Access,
+    output: Format,
+) -> Result<u8, Failure> {
+    let report = match parse(documents) {
+        Ok(mut object) => runtime()?.block_on(async {
+            let config = access.config().await?;
+            let given = object.metadata.namespace.take().or_else(|| stated(namespace));
+            object.metadata.namespace = given.or_else(|| Some(config.default_namespace.clone()));
+            let found = look(&Client::try_from(config)?, &object).await?;
+            Ok::<_, Failure>(Report::of(&object, found))
+        })?,
+        Err(why) => {
+            let object = TablePlacement::new("", api::TablePlacementSpec::default());
+            Report::of(&object, Err(Note::of(&Rule::Api.blocks(ErrorCode::SpecInvalid, why), false)))
+        }
+    };
+    tell(&report, output, Report::screen)?;
+    Ok(report.verdict.exit_code())
+}
+
+/// Reads strictly, because the API server is not asked.
+fn parse(documents: &[Value]) -> Result<TablePlacement, String> {
+    let [value] = documents else {
+        return Err(format!(
+            "the file has {} objects of kind {KIND}, but must have exactly one",
+            documents.len()
+        ));
+    };
+    let version = format!("{}/{}", api::GROUP, api::VERSION);
+    if value["apiVersion"] != version.as_str() {
+        return Err(format!("apiVersion: must be {version}"));
+    }
+    let crd = serde_json::to_value(<TablePlacement as kube::CustomResourceExt>::crd()).unwrap_or_default();
+    let schema = &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
+    if let Some(unknown) = unknown_field("spec", &value["spec"], schema) {
+        return Err(format!("{unknown}: unknown field"));
+    }
+    TablePlacement::deserialize(value).map_err(|error| format!("the object is invalid: {error}"))
+}
+
+async fn look(client: &Client, object: &TablePlacement) -> Result<Result<Preview, Note>, Failure> {
+    let (namespace, spec) = (object.namespace().unwrap_or_default(), &object.spec);
+    let refused = |finding: Finding| Note::of(&finding, finding.code == ErrorCode::EndpointUnavailable);
+    let found = Api::<ExtendedCluster>::namespaced(client.clone(), &namespace)
+        .get_opt(&spec.cluster_ref.name)
+        .await?;
+    let Some(cluster) = found else {
+        return Ok(Err(refused(no_cluster(&namespace, &spec.cluster_ref.name))));
+    };
+    let all =
+        Api::<TablePlacement>::namespaced(client.clone(), &namespace).list(&ListParams::default()).await?;
+    let is_rival = |other: &&TablePlacement| {
+        (&other.spec.cluster_ref, &other.spec.database, &other.spec.table)
+            == (&spec.cluster_ref, &spec.database, &spec.table)
+            && other.name_any() != object.name_any()
+    };
+    if let Some(rival) = all.items.iter().find(is_rival) {
+        let message =
+            format!("table: TablePlacement {} already places it; change that object", rival.name_any());
+        return Ok(Err(refused(Rule::V1.blocks(ErrorCode::SpecInvalid, message))));
+    }
+    // Nothing is written, so the owner's Kubernetes cluster does not matter.
+    let request = match cluster_access::placement::request(object, &cluster, "") {
+        Ok(request) => request,
+        Err(finding) => return Ok(Err(refused(finding))),
+    };
+    let connection = match connect_as_caller(client, &cluster).await {
+        Ok(connection) => Arc::new(connection),
+        // What the caller may not read, the operator may.
+        Err(finding) => {
+            let own = finding.severity == Severity::Wait || finding.code == ErrorCode::ReferenceDenied;
+            return Ok(Err(Note::of(&finding, own)));
+        }
+    };
+    let (control, catalog) = (Authority::new(Arc::clone(&connection)), MemberCatalog::new(connection));
+    Ok(preview(&request, &control, &catalog).await.map_err(refused))
+}
+
+impl Report {
+    fn of(object: &TablePlacement, found: Result<Preview, Note>) -> Self {
+        let (view, planned, findings) = match found {
+            Ok(preview) => (preview.view, preview.statements, Vec::new()),
+            Err(note) => (Default::default(), Vec::new(), vec![note]),
+        };
+        let verdict = match findings.first().map(|note| note.level) {
+            Some(Level::Block) => Verdict::Blocked,
+            Some(Level::Unknown) => Verdict::Unknown,
+            Some(_) => Verdict::Waiting,
+            None if planned.is_empty() => Verdict::Done,
+            None => Verdict::Admissible,
+        };
+        let names = |members: &[Member]| members.iter().map(Member::endpoint).collect();
+        Self {
+            verdict,
+            placement: format!("{}/{}", object.namespace().unwrap_or_default(), object.name_any()),
+            table: format!("{}.{}", object.spec.database, object.spec.table),
+            holders: names(&view.holders),
+            wanted: names(&view.wanted),
+            surplus: names(&view.surplus),
+            bytes_to_fetch: view.bytes_to_fetch,
+            reclaim: object.spec.reclaim.unwrap_or_default(),
+            findings,
+            statements: planned.iter().filter_map(statement).collect(),
+        }
+    }
+
+    fn screen(&self) -> String {
+        let mut out = match self.table.as_str() {
+            "." => format!("no valid {KIND} found\n"),
+            table => format!("{}: the replicas of {table}\n", self.placement),
+        };
+        if self.bytes_to_fetch > 0 {
+            out.push_str(&format!("  {} bytes to fetch\n", self.bytes_to_fetch));
+        }
+        out.push_str(&replicas(&self.holders, &self.wanted, &self.surplus));
+        if !self.findings.is_empty() {
+            out.push_str("\nFindings\n");
+            out.extend(self.findings.iter().map(|note| note.shown(WIDTH)));
+        }
+        let when =
+            if self.reclaim == Reclaim::Automatic { "then" } else { "after `publication-operator reclaim`" };
+        let parts = [("add", "add replicas".to_owned()), ("reclaim", format!("drop surplus copies, {when}"))];
+        for (step, purpose) in parts {
+            let own = self.statements.iter().filter(|statement| statement.step == step);
+            let rows: Vec<_> =
+                own.map(|statement| [statement.replica.clone(), statement.sql.clone()]).collect();
+            if !rows.is_empty() {
+                out.push_str(&format!("\nStatements that would {purpose}\n{}", columns("  ", &rows)));
+            }
+        }
+        let closing = match self.verdict {
+            Verdict::Admissible => "Admissible: nothing blocks this placement.",
+            Verdict::Done => "Done already: the table is on exactly these replicas.",
+            Verdict::Blocked => "Blocked: fix the BLOCK finding before you apply it.",
+            Verdict::Waiting => "Waiting: if you apply it now, it starts when the WAIT finding clears.",
+            Verdict::Unknown => "Could not tell: the UNKNOWN finding shows what could not be read.",
+        };
+        format!("{out}\n{closing} Nothing was written. (exit code {})\n", self.verdict.exit_code())
+    }
+}
+
+fn statement(planned: &Planned) -> Option<Statement> {
+    let sql = match &planned.step {
+        Step::Send(statement) => sql::local::statement(statement)?,
+        Step::Sync(table) => sql::local::sync_replica(table),
+        _ => return None,
+    };
+    let step = if planned.reclaims { "reclaim" } else { "add" };
+    Some(Statement { step, replica: planned.member.endpoint(), sql: sql.text().to_owned() })
+}

@@ -1,0 +1,148 @@
+//! `publication-operator reclaim NAME`: asks the operator to drop the surplus copies of a placed table, and waits for that.
+
+use super::status::View;
+use super::{named, until};
+use crate::api::{ConditionType, RECLAIM_ANNOTATION, TablePlacement};
+use crate::cli::Failure;
+use crate::cli::access::{Access, stated};
+use crate::cli::inspect::runtime;
+use crate::cli::output::{Format, could_not_tell, for_people, put, screen, tell};
+use crate::cli::submit::duration;
+use kube::api::{Patch, PatchParams};
+use kube::{Api, Client, ResourceExt};
+use serde_json::json;
+use std::io::{BufRead, IsTerminal};
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+/// Arguments.
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct Args {
+    /// Name of the TablePlacement.
+    name: String,
+    /// Namespace of the TablePlacement. Defaults to the namespace of the kubeconfig context.
+    #[arg(short, long)]
+    namespace: Option<String>,
+    /// Skip the confirmation.
+    #[arg(long)]
+    yes: bool,
+    /// Stop waiting after this long, such as 10m, with exit code 2. A reclaim that was requested continues.
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    timeout: Option<Duration>,
+    /// Output format. json and yaml never prompt, and need --yes.
+    #[arg(short, long, value_enum, default_value_t)]
+    output: Format,
+    #[command(flatten)]
+    access: Access,
+}
+
+/// Why surplus copies are left.
+enum Left {
+    Refused(String),
+    NotFinished(&'static str),
+}
+
+/// Runs the command.
+pub(in crate::cli) fn main(args: &Args) -> ExitCode {
+    let (why, code) = match runtime().and_then(|runtime| runtime.block_on(reclaim(args))) {
+        Ok(Ok(())) => return ExitCode::SUCCESS,
+        Ok(Err(Left::Refused(why))) => (format!("not reclaimed: {why}"), 1),
+        Ok(Err(Left::NotFinished(why))) => (format!("not finished: {why}"), 2),
+        Err(error) => return could_not_tell(&error),
+    };
+    eprint!("{}", screen(&why));
+    ExitCode::from(code)
+}
+
+async fn reclaim(args: &Args) -> Result<Result<(), Left>, Failure> {
+    let config = args.access.config().await?;
+    let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
+    let api: Api<TablePlacement> = Api::namespaced(Client::try_from(config)?, &namespace);
+    let (name, begun) = (named(&args.name).unwrap_or(&args.name), Instant::now());
+    let is_late = || args.timeout.is_some_and(|timeout| begun.elapsed() >= timeout);
+
+    // The person confirms a list of copies, so it must be that of the present spec.
+    let is_judged =
+        |view: &View| view.current && (!view.status.wanted.is_empty() || view.is(ConditionType::Stalled));
+    let judged =
+        until(&api, name, |object| Ok((is_judged(&View::of(object)) || is_late()).then(|| object.clone())));
+    let object = judged.await?;
+    let view = View::of(&object);
+    if !is_judged(&view) {
+        return Ok(Err(Left::NotFinished(
+            "the operator has not looked at the TablePlacement. Nothing was requested",
+        )));
+    }
+    if view.status.surplus.is_empty() {
+        return report(
+            args,
+            &view,
+            if view.is(ConditionType::Stalled) { Err(stalled(&view)) } else { Ok(()) },
+        );
+    }
+    let request = object.reclaim_request();
+    if let Err(why) = consented(args, &view)? {
+        return Ok(Err(Left::Refused(why)));
+    }
+    if let Err(why) = send(&api, &object).await? {
+        return Ok(Err(Left::Refused(why)));
+    }
+    let ended = until(&api, name, |object| {
+        let view = View::of(object);
+        let ending = if object.reclaim_request() != request {
+            Err(Left::Refused(
+                "the TablePlacement has changed, which ends the request. Run reclaim again".to_owned(),
+            ))
+        } else if view.status.surplus.is_empty() && view.is_settled() {
+            Ok(())
+        } else if view.is(ConditionType::Stalled) {
+            Err(stalled(&view))
+        } else if is_late() {
+            Err(Left::NotFinished("the operator continues. Follow it with status --watch"))
+        } else {
+            return Ok(None);
+        };
+        Ok(Some((view, ending)))
+    });
+    let (view, ending) = ended.await?;
+    report(args, &view, ending)
+}
+
+fn stalled(view: &View) -> Left {
+    let why = view.status.error.as_ref().map(|error| format!("{}: {}", error.code, error.message));
+    Left::Refused(why.unwrap_or_else(|| "the TablePlacement is stalled".to_owned()))
+}
+
+fn report(args: &Args, view: &View, ending: Result<(), Left>) -> Result<Result<(), Left>, Failure> {
+    let closing = if ending.is_ok() { "\nNo surplus copy is left.\n" } else { "" };
+    tell(view, args.output, |view| view.screen() + closing)?;
+    Ok(ending)
+}
+
+fn consented(args: &Args, view: &View) -> Result<Result<(), String>, Failure> {
+    let surplus = view.status.surplus.join(", ");
+    if args.yes {
+        return Ok(Ok(()));
+    }
+    if args.output != Format::Table || !std::io::stdin().is_terminal() {
+        return Ok(Err(format!(
+            "there is no terminal to confirm on. Pass --yes to drop the copies on {surplus}"
+        )));
+    }
+    put(&for_people(&screen(&format!("{}\nThe copies on {surplus} will be dropped.", view.screen()))))?;
+    put("Type yes to reclaim them: ")?;
+    let mut typed = String::new();
+    std::io::stdin().lock().read_line(&mut typed)?;
+    Ok(if typed.trim() == "yes" { Ok(()) } else { Err("you did not type yes".to_owned()) })
+}
+
+async fn send(api: &Api<TablePlacement>, object: &TablePlacement) -> Result<Result<(), String>, Failure> {
+    let patch = json!({"metadata": {"annotations": {RECLAIM_ANNOTATION: object.reclaim_request()}}});
+    match api.patch(&object.name_any(), &PatchParams::default(), &Patch::Merge(&patch)).await {
+        Ok(_) => Ok(Ok(())),
+        Err(kube::Error::Api(status)) if status.code == 403 => {
+            Ok(Err(format!("you may not change the TablePlacement. The API server said: {}", status.message)))
+        }
+        Err(error) => Err(error.into()),
+    }
+}
