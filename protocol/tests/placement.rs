@@ -285,3 +285,13 @@ fn a_replica_that_always_lags_gets_a_longer_sync() {
     world.lock().acknowledged.clear();
     settled(&world, &pinned(&[0, 1], false), &[0, 1]);
 }
+
+// proves: V-3
+#[test]
+fn a_table_that_was_dropped_can_still_be_unpinned() {
+    let world = on(&[0]);
+    world.lock().all[0].tables.clear();
+    says(&run(&world, &copies(1, true)), ErrorCode::TargetInvalid, "no replica of shard 1");
+    let (record, extension) = world.lock().record().unwrap();
+    assert_eq!((record.phase, extension.placement.unwrap().pinned), (Phase::Completed, false));
+}

@@ -200,6 +200,12 @@ impl<'a> Situation<'a> {
                 || (self.aim.reclaim && self.silent().iter().any(is_surplus)))
     }
 
+    /// Whether a stored pin is no longer asked for, and no replica that had the table is silent.
+    pub(crate) fn may_unpin(&self, stored: Option<&Placement>) -> bool {
+        let is_target = self.survey.subject.candidate.is_none();
+        is_target && stored.is_some_and(|it| it.pinned) && !self.aim.pinned && self.silent().is_empty()
+    }
+
     /// What a finalized round stores. A table that is on every replica needs no placement, unless it is pinned.
     pub(crate) fn placement(&self) -> Option<Placement> {
         let members = || self.survey.inventory.members.iter().cloned();

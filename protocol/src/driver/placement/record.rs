@@ -48,14 +48,19 @@ impl Change {
     ) -> Option<Self> {
         let stored = held.extension.placement.as_deref();
         let finalizes = round.finalized && now.survey.subject.candidate.is_none();
-        let placement = if finalizes { now.placement() } else { stored.cloned() };
         let sends = !round.send.is_empty();
+        // The pin of a table that was dropped would otherwise refuse every Rebound that removes its replica.
+        let unpins = held.open().is_none() && round.hindered && !sends && now.may_unpin(stored);
+        let placement = match finalizes {
+            true => now.placement(),
+            false => stored.map(|stored| Placement { pinned: stored.pinned && !unpins, ..stored.clone() }),
+        };
         let needed = match held.open() {
             Some(open) => {
                 let is_owned = owner.is_none_or(|owner| held.is_open_for(owner));
                 round.done || sends || !is_owned || open != now.transition || placement.as_ref() != stored
             }
-            None if round.done => placement.as_ref() != stored,
+            None if round.done || unpins => placement.as_ref() != stored,
             None => !round.hindered && (sends || now.survey.has_leftovers() || now.departs_from(stored)),
         };
         needed.then(|| Self {
@@ -66,7 +71,7 @@ impl Change {
             },
             placement,
             owner: owner.cloned(),
-            phase: if round.done { Phase::Completed } else { Phase::Committed },
+            phase: if round.done || unpins { Phase::Completed } else { Phase::Committed },
         })
     }
 
