@@ -35,6 +35,7 @@ fn every_rule_of_the_protocol_has_one_line() {
         ("Q", 5),
         ("R", 7),
         ("S", 6),
+        ("U", 3),
         ("V", 4),
     ];
     let mut wanted: BTreeSet<String> = ["E", "F", "H", "api"].map(str::to_owned).into();

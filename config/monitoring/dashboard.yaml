@@ -402,6 +402,38 @@ data:
               "legendFormat": "{{direction}} by {{ordered_by}}: {{stage}}"
             }
           ]
+        },
+        {
+          "id": 41,
+          "type": "timeseries",
+          "title": "Waits for referenced tables",
+          "description": "Reconciles that waited for an operation on the other side of a reference.",
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "gridPos": {"h": 8, "w": 12, "x": 0, "y": 52},
+          "fieldConfig": {"defaults": {"unit": "short"}, "overrides": []},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum(increase(publication_reference_waits_total{namespace=~\"$namespace\", job=~\"$job\"}[$__rate_interval]))",
+              "legendFormat": "waits"
+            }
+          ]
+        },
+        {
+          "id": 42,
+          "type": "timeseries",
+          "title": "Stale claims on referenced tables",
+          "description": "Claims of dead operations that were cleared. None are expected without a crash or an outage.",
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "gridPos": {"h": 8, "w": 12, "x": 12, "y": 52},
+          "fieldConfig": {"defaults": {"unit": "short"}, "overrides": []},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum(increase(publication_reference_stale_resets_total{namespace=~\"$namespace\", job=~\"$job\"}[$__rate_interval]))",
+              "legendFormat": "cleared"
+            }
+          ]
         }
       ]
     }

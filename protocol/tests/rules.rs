@@ -39,6 +39,7 @@ mod receipt;
 mod receipt_live;
 mod receipt_schema;
 mod receipt_tampered;
+mod references;
 mod refusals;
 mod repair;
 mod repair_verdicts;

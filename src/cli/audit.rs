@@ -16,6 +16,8 @@ pub(super) struct AuditView {
     pub(super) change: Option<ChangeStatus>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) checks: Vec<CheckStatus>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) references: Vec<CheckStatus>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) approval_digest: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -36,6 +38,7 @@ impl AuditView {
     pub(super) fn of_record(checked: Option<&Checked>) -> Self {
         checked.map_or_else(Self::default, |checked| Self {
             change: None,
+            references: Vec::new(),
             checks: checks(&checked.results, &BTreeMap::new(), Room::FULL),
             approval_digest: checked.approval.as_ref().map(|approval| approval.digest.to_string()),
             approved_by: checked.approval.as_ref().map(|approval| approval.name.clone()),
@@ -52,6 +55,7 @@ impl AuditView {
         status.map_or_else(Self::default, |status| Self {
             change: status.change.clone(),
             checks: status.checks.clone(),
+            references: status.references.clone(),
             approval_digest: status.approval_digest.clone(),
             approved_by: status.approved_by.clone(),
         })
@@ -63,12 +67,13 @@ impl AuditView {
         if let Some(change) = &self.change {
             out.push_str(&format!("\nChange\n{}", columns("  ", &change_rows(change))));
         }
-        if !self.checks.is_empty() {
+        let results = [("Checks", &self.checks), ("References", &self.references)];
+        for (heading, results) in results.into_iter().filter(|(_, results)| !results.is_empty()) {
             let row = |check: &CheckStatus| {
                 [check.name.clone(), check.result.clone(), check.message.clone().unwrap_or_default()]
             };
-            let rows: Vec<_> = self.checks.iter().map(row).collect();
-            out.push_str(&format!("\nChecks\n{}", columns("  ", &rows)));
+            let rows: Vec<_> = results.iter().map(row).collect();
+            out.push_str(&format!("\n{heading}\n{}", columns("  ", &rows)));
         }
         let approval = [("digest", &self.approval_digest), ("approved by", &self.approved_by)];
         let approval: Vec<_> = approval

@@ -53,6 +53,7 @@ pub fn page(code: ErrorCode) -> &'static str {
         ErrorCode::CheckNotRun => page!("CHECK_NOT_RUN"),
         ErrorCode::ApprovalRequired => page!("APPROVAL_REQUIRED"),
         ErrorCode::PlacementBlocked => page!("PLACEMENT_BLOCKED"),
+        ErrorCode::ReferenceViolated => page!("REFERENCE_VIOLATED"),
     }
 }
 

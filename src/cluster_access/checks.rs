@@ -74,8 +74,8 @@ pub(super) fn list(checks: &[api::Check]) -> Result<Vec<Check>, Finding> {
     checks.iter().enumerate().map(one).collect()
 }
 
-fn test(check: &api::Check, earlier: &[api::Check]) -> Result<Test, String> {
-    let name = &check.name;
+/// The name of a check or a reference.
+pub(super) fn check_name(name: &str) -> Result<(), String> {
     let allowed = |c: char| c.is_ascii_alphanumeric() || "_.-".contains(c);
     if name.len() > NAME_BYTES_MAX
         || !name.starts_with(|c: char| c.is_ascii_alphanumeric())
@@ -85,6 +85,12 @@ fn test(check: &api::Check, earlier: &[api::Check]) -> Result<Test, String> {
             "name must have 1 to {NAME_BYTES_MAX} letters, digits, '_', '.' or '-', and begin with a letter or digit"
         ));
     }
+    Ok(())
+}
+
+fn test(check: &api::Check, earlier: &[api::Check]) -> Result<Test, String> {
+    let name = &check.name;
+    check_name(name)?;
     if earlier.iter().any(|other| other.name == *name) {
         return Err(format!("the name {name} is used twice"));
     }

@@ -6,6 +6,7 @@ pub(crate) mod credentials;
 pub(crate) mod examination;
 pub(crate) mod owner;
 pub(crate) mod placement;
+mod references;
 #[cfg(test)]
 mod released_tests;
 pub(crate) mod repair;
@@ -41,7 +42,7 @@ const INVOCATION_BYTES_MAX: usize = 512;
 /// The platform lets this object publish there. Returns the additions of every access entry that admits it.
 pub(crate) async fn admitted<'a>(
     client: &Client,
-    object: &ClusterPublication,
+    object: &ExtendedPublication,
     cluster: &'a ExtendedCluster,
 ) -> Result<Vec<&'a AccessAdditions>, Finding> {
     let own = object.namespace().unwrap_or_default();
@@ -56,6 +57,9 @@ pub(crate) async fn admitted<'a>(
     let admits = |at: &usize| rules[*at].admits(&namespace, &own, &labels, database);
     let admitting: Vec<usize> = (0..rules.len()).filter(admits).collect();
     if !admitting.is_empty() {
+        references::permitted(object, |other| {
+            rules.iter().any(|rule| rule.admits(&namespace, &own, &labels, other))
+        })?;
         return Ok(admitting.into_iter().filter_map(|at| cluster.additions().access.get(at)).collect());
     }
     let message = format!(

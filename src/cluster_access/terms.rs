@@ -24,6 +24,7 @@ pub(crate) fn terms(
     terms.distribute_by = object.additions().distribute_by.as_ref().map(|by| by.table.clone());
     terms.retention = super::retention::asked(object, entries);
     terms.checks = super::checks::terms(object, entries)?;
+    terms.references.declared = super::references::declared(object)?;
     Ok(terms)
 }
 
@@ -35,6 +36,7 @@ pub(crate) fn check(object: &ExtendedPublication) -> Vec<Finding> {
         findings.push(Rule::Api.blocks(ErrorCode::SpecInvalid, message));
     }
     findings.extend(super::checks::list(&object.additions().checks).err());
+    findings.extend(super::references::declared(object).err());
     findings
 }
 

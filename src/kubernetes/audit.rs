@@ -4,7 +4,8 @@ use super::conditions::cut;
 use super::room::Room;
 use crate::api::{ChangeStatus, CheckStatus};
 use publication_protocol::admission::checks::Change;
-use publication_protocol::record::CheckResult;
+use publication_protocol::admission::references::ReferenceResult;
+use publication_protocol::record::{CheckOutcome, CheckResult};
 use std::collections::BTreeMap;
 
 /// One row for each check. `not_run` says why a check could not run.
@@ -24,6 +25,19 @@ pub(crate) fn checks(
             .map(|text| line(&text, room.replica)),
     };
     results.iter().map(row).collect()
+}
+
+/// U-1, U-2: one row for each reference, as far as there is room. Those that did not pass come first.
+pub(crate) fn references(results: &[ReferenceResult], room: Room) -> Vec<CheckStatus> {
+    let mut results: Vec<_> = results.iter().collect();
+    results.sort_by_key(|it| matches!(it.result, None | Some(CheckOutcome::Passed)));
+    let row = |it: &ReferenceResult| CheckStatus {
+        name: it.name.clone(),
+        result: it.result.map_or("Skipped", <&str>::from).to_owned(),
+        count: (it.count > 0).then(|| signed(it.count)),
+        message: Some(line(&it.message, room.replica)),
+    };
+    results.into_iter().take(room.condition / 64).map(row).collect()
 }
 
 /// Long lists of columns are cut, and their rest is counted.

@@ -76,6 +76,7 @@ pub(crate) struct Metrics {
     drifted: Gauge,
     pub(crate) repairs: RepairMetrics,
     pub(crate) checks: CheckMetrics,
+    pub(crate) references: super::references::ReferenceMetrics,
 }
 
 impl Metrics {
@@ -97,6 +98,7 @@ impl Metrics {
             drifted: Gauge::default(),
             repairs: RepairMetrics::new(),
             checks: CheckMetrics::new(),
+            references: Default::default(),
         };
         metrics.begin();
         metrics.registered(census)
@@ -155,6 +157,7 @@ impl Metrics {
         );
         self.repairs.register(r);
         self.checks.register(r);
+        self.references.register(r);
         r.register_collector(Box::new(census));
         self
     }

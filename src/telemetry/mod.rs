@@ -6,4 +6,5 @@ pub(crate) mod health;
 pub mod logging;
 pub(crate) mod metered;
 pub(crate) mod metrics;
+mod references;
 mod repairs;

@@ -319,7 +319,7 @@ spec:
             severity: critical
           annotations:
             summary: A table was replaced on some replicas, but the statement failed on others.
-            description: Readers see the old or the new table, depending on the replica. The operator will not retry. Follow the PARTIAL_TERMINAL runbook.
+            description: Readers see the old or the new table, depending on the replica. Run kubectl publication repair with --finish or --revert.
             runbook: docs/errors/PARTIAL_TERMINAL.md
         - alert: PublicationOutcomeUnknown
           expr: max(publication_objects{job="publication-operator-metrics", namespace="publication-system", outcome="Blocked", classification="OutcomeUnknown"}) > 0

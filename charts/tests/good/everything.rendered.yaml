@@ -506,6 +506,38 @@ data:
               "legendFormat": "{{direction}} by {{ordered_by}}: {{stage}}"
             }
           ]
+        },
+        {
+          "id": 41,
+          "type": "timeseries",
+          "title": "Waits for referenced tables",
+          "description": "Reconciles that waited for an operation on the other side of a reference.",
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "gridPos": {"h": 8, "w": 12, "x": 0, "y": 52},
+          "fieldConfig": {"defaults": {"unit": "short"}, "overrides": []},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum(increase(publication_reference_waits_total{namespace=~\"$namespace\", job=~\"$job\"}[$__rate_interval]))",
+              "legendFormat": "waits"
+            }
+          ]
+        },
+        {
+          "id": 42,
+          "type": "timeseries",
+          "title": "Stale claims on referenced tables",
+          "description": "Claims of dead operations that were cleared. None are expected without a crash or an outage.",
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "gridPos": {"h": 8, "w": 12, "x": 12, "y": 52},
+          "fieldConfig": {"defaults": {"unit": "short"}, "overrides": []},
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "sum(increase(publication_reference_stale_resets_total{namespace=~\"$namespace\", job=~\"$job\"}[$__rate_interval]))",
+              "legendFormat": "cleared"
+            }
+          ]
         }
       ]
     }
@@ -956,7 +988,7 @@ spec:
             severity: critical
           annotations:
             summary: A table was replaced on some replicas, but the statement failed on others.
-            description: Readers see the old or the new table, depending on the replica. The operator will not retry. Follow the PARTIAL_TERMINAL runbook.
+            description: Readers see the old or the new table, depending on the replica. Run kubectl publication repair with --finish or --revert.
             runbook_url: https://docs.example/publication-operator/docs/errors/PARTIAL_TERMINAL.md
         - alert: PublicationOutcomeUnknown
           expr: max(publication_objects{job="publication-operator-metrics", namespace="publication-system", outcome="Blocked", classification="OutcomeUnknown"}) > 0

@@ -44,6 +44,7 @@ mod profiles;
 mod publish;
 mod reader;
 mod receipts;
+mod references;
 mod refusals;
 mod repair_automatic;
 mod repair_command;
@@ -99,6 +100,7 @@ fn main() {
         drift::CASES,
         busy::CASES,
         checks::CASES,
+        references::CASES,
         approval::CASES,
         setkind::CASES,
         sets::CASES,

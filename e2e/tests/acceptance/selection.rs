@@ -104,6 +104,8 @@ const FULL_ONLY: &[&str] = &[
     "repair_command_after_a_lost_statement",
     "repair_command_blocked_without_the_object",
     "repair_command_overrides_a_changed_table",
+    "references_clear_a_dead_claim",
+    "references_see_every_shard",
     "replicated_initiator_lags",
     "replicated_log_trimmed",
     "retire_arrives_late",

@@ -8,6 +8,7 @@ mod layout;
 pub(crate) mod new_table;
 pub mod placed;
 pub mod preflight;
+pub mod references;
 pub(crate) mod retention;
 pub mod revalidation;
 mod terms;
@@ -63,6 +64,8 @@ pub struct Admitted {
     pub retention: crate::record::Retention,
     /// the checks that it has passed, and its approval.
     pub checked: Option<Box<Checked>>,
+    /// U-1, U-2: its references. The driver adds them, because that takes reads of other tables.
+    pub(crate) assessed: Option<Box<references::Assessment>>,
 }
 
 impl Deref for Admitted {
@@ -138,6 +141,7 @@ pub fn admit_with(
         empty_shards,
         database: None,
         checked: None,
+        assessed: None,
         retention: terms.retention.clone(),
     })
 }

@@ -20,4 +20,6 @@ pub struct Terms {
     pub guests: Vec<crate::sql::parse::TableName>,
     /// `recovery: Automatic`.
     pub automatic_repair: bool,
+    /// U-1, U-2: `references`.
+    pub references: super::references::ReferenceTerms,
 }

@@ -80,7 +80,7 @@ impl Intent {
             return Err(invariant());
         }
         self.check_slot(over)?;
-        let Admitted { bound, by_member, others, database, checked, retention, .. } = admitted;
+        let Admitted { bound, by_member, others, database, checked, retention, assessed, .. } = admitted;
         let before = over.map(|slot| earlier.tables(&slot.record.payload)).unwrap_or_default();
         let is_own = over.is_some_and(|slot| slot.record.operation == self.operation);
         self.check_direction(if is_own { &before } else { &[] }, &by_member)?;

@@ -52,6 +52,8 @@ pub struct Outcome {
     pub report: Report,
     /// Verified writes of the record.
     pub writes: usize,
+    /// U-3, S-3: dead claims that the pass has cleared for a table with references from or to it.
+    pub reference_resets: u32,
     /// The record, if the pass advanced a publication or cleared a fence. Its receipt is outdated then.
     pub written: Option<(Slot, Extension)>,
     /// Q: whether a repair began or ended in this pass.
@@ -104,12 +106,19 @@ where
     let mut driver = Driver::new(intent.clone(), memory).with_retries(retries).with_upkeep(upkeep);
     let mut report = drive(&mut driver, ports, &stopping, |_| {}).await;
     *remembered = Remembered { memory: report.memory.clone(), retries: driver.retries().clone(), set, waits };
+    let reference_resets = if driver.extension().references.is_default() { 0 } else { driver.met().reset };
     if let Some(membership) = driver.extension().set.as_ref().filter(|_| driver.needs_set()) {
         let carried = Box::pin(carry((membership.id, intent), &mut remembered.set, ports, stopping)).await;
         // When the set has ended, the next pass looks at what the target retains.
         let ended = Report { requeue: Requeue::Now, ..Report::of_nothing(End::Succeeded, vec![]) };
         let report = if carried.set.is_final() { ended } else { carried.set.report };
-        return Outcome { report, writes: carried.writes, written: None, repair: carried.set.repair };
+        return Outcome {
+            report,
+            writes: carried.writes,
+            written: None,
+            repair: carried.set.repair,
+            reference_resets,
+        };
     }
     let advanced = report.slot.clone().filter(|_| !report.passed.is_empty());
     let mut written = advanced.map(|slot| (slot, driver.extension().clone()));
@@ -135,5 +144,5 @@ where
         }
         report.requeue = report.requeue.min(again);
     }
-    Outcome { report, writes, written, repair: driver.repair_progress() }
+    Outcome { report, writes, written, repair: driver.repair_progress(), reference_resets }
 }

@@ -18,6 +18,8 @@ pub enum CheckKind {
     Schema,
     ReplicasAgree,
     Sql,
+    /// U-1: an orphan scan. It is a job like those of checks, and has a result of its own kind.
+    Reference,
 }
 
 /// How a check ended.
@@ -65,6 +67,7 @@ impl CheckResult {
             CheckKind::ReplicasAgree => {
                 ("replica has other rows than its peers", "replicas have other rows than their peers")
             }
+            CheckKind::Reference => ("row has no parent", "rows have no parent"),
             CheckKind::Sql => ("row matches the query", "rows match the query"),
         };
         (self.count > 0).then(|| format!("{} {}", self.count, if self.count == 1 { one } else { many }))

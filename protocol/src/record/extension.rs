@@ -47,6 +47,9 @@ pub struct Extension {
     /// V-2: the operation is a transition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transition: Option<Box<super::Transition>>,
+    /// U-1: the references from and to the target. See [`super::Record::references_after`].
+    #[serde(default, skip_serializing_if = "super::References::is_default")]
+    pub references: super::References,
 }
 
 /// The two tables of an operation on one member.

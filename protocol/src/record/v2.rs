@@ -78,6 +78,8 @@ pub(super) struct Stored {
     placement: Option<Box<super::Placement>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     transition: Option<Box<super::Transition>>,
+    #[serde(default, skip_serializing_if = "super::References::is_default")]
+    references: super::References,
     #[serde(flatten)]
     unknown: UnknownFields,
 }
@@ -174,6 +176,7 @@ impl Stored {
             repair: extension.repair.clone(),
             placement: extension.placement.clone(),
             transition: extension.transition.clone(),
+            references: extension.references.clone(),
             unknown: UnknownFields::new(),
         }
     }
@@ -218,6 +221,7 @@ impl TryFrom<Stored> for (Payload, Extension) {
             repair: stored.repair,
             placement: stored.placement,
             transition: stored.transition,
+            references: stored.references,
         };
         let payload = Payload {
             schema: stored.schema,

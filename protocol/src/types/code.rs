@@ -88,6 +88,8 @@ pub enum ErrorCode {
     ApprovalRequired,
     /// V-2, V-3.
     PlacementBlocked,
+    /// U-1, U-2.
+    ReferenceViolated,
 }
 
 impl ErrorCode {
@@ -121,6 +123,6 @@ mod tests {
             let squeezed = code.as_str().replace('_', "").to_lowercase();
             assert_eq!(squeezed, code.reason().to_lowercase());
         }
-        assert_eq!(ErrorCode::ALL.len(), 39);
+        assert_eq!(ErrorCode::ALL.len(), 40);
     }
 }

@@ -163,6 +163,12 @@ pub enum Rule {
     V3,
     #[strum(serialize = "V-4")]
     V4,
+    #[strum(serialize = "U-1")]
+    U1,
+    #[strum(serialize = "U-2")]
+    U2,
+    #[strum(serialize = "U-3")]
+    U3,
 }
 
 impl Rule {

@@ -35,6 +35,13 @@ pub struct PublicationAdditions {
         "checks: each name may be used only once: rename one of the checks"
     ))]
     pub checks: Vec<Check>,
+    /// Foreign keys from the target to other tables. They stay in force for later publications of both sides. Omit the field to keep the stored list, or give an empty list to remove it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 8))]
+    #[x_kube(validation = Rule::new("self.all(a, self.exists_one(b, a.name == b.name))").message(
+        "references: each name may be used only once: rename one of the references"
+    ))]
+    pub references: Option<Vec<super::Reference>>,
     /// The schema has the description of the type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approval: Option<ApprovalPolicy>,

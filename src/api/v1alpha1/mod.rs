@@ -10,6 +10,7 @@ mod distribution;
 mod placement;
 mod publication;
 mod publication_status;
+mod references;
 mod repair;
 mod retention;
 mod rules;
@@ -40,6 +41,7 @@ pub use publication_status::{
     AcceptedRetryStatus, ClusterPublicationStatus, GenerationStatus, Outcome, ReplicaStatementStatus,
     ReplicaStatus, StatementStatus, WaitedForStatus,
 };
+pub use references::Reference;
 pub use repair::{Recovery, RepairStatus};
 pub(crate) use retention::RETAIN_SECONDS_MAX;
 pub use retention::{Restore, Retain, RetainedStatus};

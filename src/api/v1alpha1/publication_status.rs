@@ -97,6 +97,10 @@ pub struct ClusterPublicationStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub checks: Vec<CheckStatus>,
+    /// The references from and to the target, those that did not pass first. `Skipped` means that there was nothing to scan.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    pub references: Vec<CheckStatus>,
     /// How the candidate differs from the live table. Only for a publication with checks or approval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<ChangeStatus>,

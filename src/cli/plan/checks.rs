@@ -36,7 +36,7 @@ pub(super) async fn add(
     let subject = Subject::admitted(Digest::of_bytes(&[]), names, bound);
     match run(client, cluster, &subject, terms).await {
         Ok((results, notes)) => {
-            *view = results;
+            *view = AuditView { references: std::mem::take(&mut view.references), ..results };
             seen.notes.extend(notes);
         }
         Err(finding) => seen.notes.push(Note::of(&finding, false)),

@@ -36,7 +36,8 @@ use std::sync::Arc;
 pub(super) async fn gather(
     client: Result<&Client, &str>,
     mut object: ExtendedPublication,
-    audit: Option<&mut AuditView>,
+    set: &[ExtendedPublication],
+    mut audit: Option<&mut AuditView>,
 ) -> (Seen, Retention) {
     let spec = object.spec.clone();
     let publication = format!("{}/{}", object.namespace().unwrap_or_default(), object.name_any());
@@ -60,8 +61,9 @@ pub(super) async fn gather(
     }
     let blocked = object.status.as_ref().filter(|status| status.outcome == Some(Outcome::Blocked));
     seen.stopped = blocked.and_then(|status| status.error.clone());
-    if let Some((cluster, terms)) = cluster(client, &object, &mut seen).await {
-        members(client, &object, &cluster, &terms, &mut seen).await;
+    if let Some((cluster, mut terms)) = cluster(client, &object, &mut seen).await {
+        super::references::among(&mut terms, &object, set, &cluster);
+        members(client, &object, &cluster, &terms, &mut seen, audit.as_deref_mut()).await;
         super::checks::add(client, &cluster, &terms.checks, &mut seen, audit).await;
         return (seen, terms.retention);
     }
@@ -138,6 +140,7 @@ async fn members(
     cluster: &ExtendedCluster,
     terms: &Terms,
     seen: &mut Seen,
+    audit: Option<&mut AuditView>,
 ) {
     let names = match cluster_access::names(object, &cluster.spec.cluster_name) {
         Ok(names) => names,
@@ -168,6 +171,7 @@ async fn members(
     if let Some(bound) = seen.review.as_ref().and_then(|review| review.bound.as_ref()) {
         seen.notes.extend(super::distribution::notes(&names, terms, bound, &catalog).await);
     }
+    super::references::add((client, cluster, &connection), (&intent, terms), seen, audit).await;
 }
 
 /// Without a facade there is no slot, and the rest is judged all the same.

@@ -5,6 +5,7 @@ mod checks;
 mod distribution;
 mod gather;
 pub mod manifest;
+mod references;
 pub mod report;
 mod retention;
 pub mod screen;
@@ -87,7 +88,7 @@ fn report(args: &Args, text: &str) -> Result<Audited<ShardedReport>, Box<dyn std
         let client = config.and_then(|config| Ok(Client::try_from(config)?)).map_err(|why| why.to_string());
         // What a file says of it is of the object that it was exported from.
         object.metadata.uid = None;
-        planned(client.as_ref().map_err(String::as_str), object, args.skip_checks).await
+        planned(client.as_ref().map_err(String::as_str), object, &[], args.skip_checks).await
     }))
 }
 
@@ -95,10 +96,11 @@ fn report(args: &Args, text: &str) -> Result<Audited<ShardedReport>, Box<dyn std
 async fn planned(
     client: Result<&Client, &str>,
     object: ExtendedPublication,
+    set: &[ExtendedPublication],
     skip_checks: bool,
 ) -> Audited<ShardedReport> {
     let mut audit = AuditView::default();
-    let (seen, retention) = gather::gather(client, object, (!skip_checks).then_some(&mut audit)).await;
+    let (seen, retention) = gather::gather(client, object, set, (!skip_checks).then_some(&mut audit)).await;
     let keeping = retention::Keeping::of(&seen, &retention);
     let mut report = assemble_sharded(seen);
     keeping.restate(&mut report.report.statements);

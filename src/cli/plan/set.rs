@@ -108,8 +108,9 @@ async fn report(args: &Args, mut set: ExtendedSet) -> SetReport {
         }
     }
     let mut tables = Vec::new();
-    for table in set.tables() {
-        let mut plan = planned(client.as_ref().map_err(String::as_str), table, args.skip_checks).await;
+    let all = set.tables();
+    for table in all.clone() {
+        let mut plan = planned(client.as_ref().map_err(String::as_str), table, &all, args.skip_checks).await;
         plan.report.report.operation.take_if(|_| !identified);
         tables.push(plan);
     }

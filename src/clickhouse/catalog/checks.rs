@@ -52,6 +52,23 @@ impl ContentRow {
     }
 }
 
+/// [`sql::checks::engine`]
+#[derive(Row, Deserialize)]
+struct EngineRow {
+    server: String,
+    found_engine: String,
+}
+
+impl Read for EngineRow {
+    const OF: &'static str = "a table's engine";
+}
+
+impl Attributed for EngineRow {
+    fn server(&self) -> &str {
+        &self.server
+    }
+}
+
 /// [`sql::checks::scan`]
 #[derive(Row, Deserialize)]
 struct ScanRow {
@@ -83,9 +100,19 @@ async fn content(
     endpoint: &Endpoint,
     ask: &ContentAsk,
 ) -> Result<(ServerUuid, MemberContent), ReadFailure> {
+    let mut content = MemberContent::default();
+    if ask.is_unadmitted() {
+        let (server, rows) = connection.read::<EngineRow>(endpoint, &sql::checks::engine(ask)).await?;
+        content.table.engine = rows.into_iter().next().ok_or(ReadFailure::Malformed)?.found_engine;
+        if content.table.engine.is_empty() {
+            return Err(ReadFailure::NoTable);
+        }
+        if !content.table.engine.ends_with("MergeTree") {
+            return Ok((server, content));
+        }
+    }
     let (server, rows) = connection.read::<ContentRow>(endpoint, &sql::checks::content(ask)).await?;
     let [row] = <[_; 1]>::try_from(rows).map_err(|_| ReadFailure::Malformed)?;
-    let mut content = MemberContent::default();
     content.table = row.table(&ask.table).ok_or(ReadFailure::NoTable)?;
     // `total_rows` includes lightweight deletes until a merge removes them.
     content.table.rows = row.counted;

@@ -42,6 +42,14 @@ pub(in crate::clickhouse) fn content(ask: &ContentAsk) -> Sql {
     ))
 }
 
+/// The engine is empty if there is no such table.
+pub(in crate::clickhouse) fn engine(ask: &ContentAsk) -> Sql {
+    let (database, name) = (literal(&ask.database), literal(&ask.table));
+    Sql(format!(
+        "SELECT {SERVER}, ifNull((SELECT any(engine) FROM system.tables WHERE database = {database} AND name = {name}), '') AS found_engine"
+    ))
+}
+
 /// None for a scan that this build does not know.
 pub(in crate::clickhouse) fn scan(scan: &Scan) -> Option<Sql> {
     let over = |found: &str, from: &str| format!("SELECT count() AS {ROWS}, {found} AS {FOUND} FROM {from}");
@@ -59,6 +67,7 @@ pub(in crate::clickhouse) fn scan(scan: &Scan) -> Option<Sql> {
         }
         // As a subquery it can only be a SELECT, and none of its values leaves the server. A last comment ends with its line.
         Scan::Sql(text, ..) => over("count()", &format!("(\n{}\n)", text.trim_end().trim_end_matches(';'))),
+        Scan::Orphans(orphans) => super::orphans::count(orphans, (ROWS, FOUND)),
         _ => return None,
     };
     Some(Sql(format!(

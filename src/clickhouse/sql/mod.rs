@@ -21,6 +21,7 @@ mod entries;
 mod keeper_queue;
 pub(crate) mod local;
 mod merged;
+mod orphans;
 mod preflight;
 mod records;
 mod scratch;

@@ -5,10 +5,11 @@ use super::input::Input;
 use super::resolve::Resolved;
 use super::scheduling::turns::wake_next;
 use super::status::checks::waits_at_gate;
-use crate::api::ClusterPublicationStatus;
+use crate::api::{CheckStatus, ClusterPublicationStatus};
 use crate::controller::approval::wake_approvals;
 use publication_protocol::driver::Conclusion;
 use publication_protocol::finding::Severity;
+use publication_protocol::record::{CheckKind, CheckOutcome};
 
 /// The status was written, and has changed.
 pub(super) fn announce(
@@ -22,6 +23,16 @@ pub(super) fn announce(
     for (check, shown) in results.zip(&new.checks) {
         if !old.checks.contains(shown) {
             ctx.shared.metrics.checks.ended(check.kind, check.result);
+        }
+    }
+    for found in conclusion.audit.iter().flat_map(|audit| &audit.references) {
+        let shows = |row: &CheckStatus, result: CheckOutcome| {
+            row.name == found.name && row.result == <&str>::from(result)
+        };
+        if let Some(result) =
+            found.result.filter(|result| !old.references.iter().any(|row| shows(row, *result)))
+        {
+            ctx.shared.metrics.checks.ended(CheckKind::Reference, result);
         }
     }
     if waits_at_gate(new) && !waits_at_gate(old) {

@@ -211,6 +211,7 @@ async fn pass(
     let outcome = upkeep::pass(request, &mut due.remembered, &ports, stopping).instrument(span).await;
 
     shared.metrics.scanned(ddl.scans());
+    shared.metrics.references.cleared(outcome.reference_resets);
     let conflict = outcome.report.findings.iter().any(|finding| finding.code == ErrorCode::CasConflict);
     control.judge(|writes| match writes == outcome.writes {
         true => Cas::Verified,

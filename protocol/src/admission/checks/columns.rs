@@ -31,7 +31,7 @@ impl Column {
         self.visibility() > 0
     }
 
-    pub(super) fn is_stored(&self) -> bool {
+    pub(crate) fn is_stored(&self) -> bool {
         self.is_readable() && self.default_kind != "ALIAS"
     }
 

@@ -29,6 +29,21 @@ pub struct ContentAsk {
 }
 
 impl ContentAsk {
+    /// U-1: for a table that admission has not seen.
+    pub(crate) fn of(name: crate::sql::parse::TableName) -> Self {
+        Self {
+            database: name.database,
+            target: name.table.clone(),
+            table: name.table,
+            words: BTreeSet::new(),
+        }
+    }
+
+    /// the table may be anything, such as a view with an author's SQL. Its engine must be read before its rows.
+    pub fn is_unadmitted(&self) -> bool {
+        self.table == self.target
+    }
+
     /// For this publication.
     pub fn new(names: &Names, terms: &CheckTerms) -> Self {
         let mut words = BTreeSet::new();
@@ -64,7 +79,7 @@ pub struct TableContent {
 
 impl TableContent {
     /// Whether a merge can combine rows.
-    pub(super) fn merges_rows(&self) -> bool {
+    pub(crate) fn merges_rows(&self) -> bool {
         !matches!(self.engine.as_str(), "MergeTree" | "ReplicatedMergeTree")
     }
 }
@@ -89,7 +104,7 @@ pub struct MemberContent {
 
 impl MemberContent {
     /// The row count shows a dropped part, but only where merges cannot change it.
-    fn content_version(&self) -> (&str, u64) {
+    pub(crate) fn content_version(&self) -> (&str, u64) {
         (&self.version, if self.table.merges_rows() { 0 } else { self.table.rows })
     }
 }

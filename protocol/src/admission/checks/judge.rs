@@ -26,6 +26,8 @@ pub struct Audit {
     pub jobs: Vec<Job>,
     /// what an approval must quote; none = none is needed, or the checks have not passed.
     pub approval_digest: Option<Digest>,
+    /// U-1, U-2: the references from and to the target.
+    pub references: Vec<crate::admission::references::ReferenceResult>,
     /// Worst first.
     pub findings: Vec<Finding>,
 }
@@ -56,6 +58,7 @@ pub fn audit(subject: &Subject<'_>, terms: &CheckTerms, answer: &ContentAnswer) 
         change: change(&content),
         jobs: Vec::new(),
         approval_digest: None,
+        references: Vec::new(),
         findings: Vec::new(),
     };
     if terms.bound && !ask.words.is_empty() {

@@ -6,6 +6,7 @@
 mod columns;
 mod content;
 mod judge;
+mod orphans;
 mod queries;
 mod unmeasured;
 
@@ -13,7 +14,9 @@ pub use columns::{Change, Column};
 pub use content::{ContentAnswer, ContentAsk, MemberContent, Subject, TableContent};
 pub use judge::{Audit, audit, recheck};
 pub(crate) use judge::{approval, unapproved};
+pub use orphans::{Keys, Orphans};
 pub use queries::{Job, Measured, Measurement, Query, Reading, Scan, Source, Unmeasured};
+pub(crate) use unmeasured::explain;
 
 use crate::record::{Approval, CheckKind, CheckOutcome, CheckResult};
 

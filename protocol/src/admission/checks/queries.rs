@@ -37,6 +37,8 @@ pub enum Scan {
     Checksum(Source, Vec<Column>),
     /// the rows that an author's query returns, given the checked table and the target's name.
     Sql(String, TableName, String),
+    /// U-1, U-2: the rows without a parent.
+    Orphans(Box<super::Orphans>),
 }
 
 /// One query, for one server.

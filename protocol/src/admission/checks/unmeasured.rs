@@ -10,16 +10,17 @@ const OVER_TIME: &str = "it ran longer than the PublicationCluster's checks.time
 const OVER_MEMORY: &str =
     "it needed more than the PublicationCluster's checks.maxMemoryBytes, or than the server had";
 const BETWEEN_SHARDS: &str =
-    "unique must compare the rows of all shards, and this server cannot query the other shards";
+    "it must compare the rows of all shards, and this server cannot query the other shards";
 
 /// The reason, and whether it may pass by itself.
-pub(super) fn explain(why: &Unmeasured, scan: Option<&Scan>) -> (Severity, String) {
+pub(crate) fn explain(why: &Unmeasured, scan: Option<&Scan>) -> (Severity, String) {
     let (member, failure) = match why {
         Unmeasured::User(finding) => return (finding.severity, finding.message.clone()),
         Unmeasured::Query(member, failure) => (member, *failure),
     };
     let sql = matches!(scan, Some(Scan::Sql(..)));
-    let across = matches!(scan, Some(Scan::Duplicates(_, _, Some(_))));
+    let across = matches!(scan, Some(Scan::Duplicates(_, _, Some(_))))
+        || matches!(scan, Some(Scan::Orphans(it)) if it.child.iter().chain(&it.parent).any(|keys| keys.cluster.is_some()));
     let reason = match failure {
         ReadFailure::NoAnswer(Silence::TimedOut | Silence::Server(159 | 160)) => OVER_TIME.to_owned(),
         ReadFailure::NoAnswer(Silence::Server(241)) => OVER_MEMORY.to_owned(),

@@ -161,7 +161,7 @@ impl Right {
             }
             Self::ShowRoles => "system.grants then shows the privileges of the user's roles",
             Self::Remote => {
-                "the operator checks that the replicas reach each other; publishing works without it"
+                "unique checks and references read all shards, and the operator tests the replicas' connections; not needed otherwise"
             }
             Self::ReadSystem => {
                 "the operator reads system tables, including system.zookeeper; needed where select_from_system_db_requires_grant is on"

@@ -50,6 +50,7 @@ impl Subject {
             database: None,
             retention: crate::record::Retention::default(),
             checked: None,
+            assessed: None,
         })
     }
 

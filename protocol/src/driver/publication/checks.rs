@@ -21,7 +21,7 @@ impl Driver {
 
     /// The candidate is admitted. Without checks or approval the record is taken at once.
     pub(super) fn check_candidate(&mut self, slot: Option<Slot>, bound: Admitted, tick: &Tick) -> Next {
-        if !self.terms.checks.apply() {
+        if !self.terms.checks.apply() && bound.assessed.as_ref().is_none_or(|it| it.results.is_empty()) {
             return self.prepare(slot, bound, tick);
         }
         self.read_contents(State::Checking(slot, bound))
@@ -32,6 +32,7 @@ impl Driver {
             State::Checking(slot, bound) => self.judge_checks(slot, bound, answer, tick),
             State::Rechecking(slot) => self.judge_checks_again(slot, answer, tick),
             State::CheckingNewTable(check) => self.new_contents_read(check, answer, tick),
+            State::Surveying(it) => self.other_table_read(*it, answer, tick),
             _ => self.halt(),
         }
     }
@@ -44,10 +45,11 @@ impl Driver {
         tick: &Tick,
     ) -> Next {
         let subject = Subject::admitted(self.intent.operation, &self.intent.names, &bound);
-        let audit = match audit(&subject, &self.terms.checks, answer) {
+        let mut audit = match audit(&subject, &self.terms.checks, answer) {
             Ok(audit) => audit,
             Err(finding) => return self.give_up(finding, tick),
         };
+        bound.assessed.iter().for_each(|assessed| assessed.add_to(&mut audit));
         let (warnings, against): (Vec<_>, Vec<_>) =
             audit.findings.iter().cloned().partition(|finding| finding.severity == Severity::Warn);
         self.warnings.splice(..0, warnings);
@@ -79,20 +81,23 @@ impl Driver {
     /// D-1 holds so far.
     pub(super) fn recheck(&mut self, slot: Slot) -> Next {
         if !self.terms.checks.apply() {
-            return self.read_slot(State::RevalidatingSlot(slot));
+            return self.recheck_references(slot);
         }
         self.read_contents(State::Rechecking(slot))
     }
 
     fn judge_checks_again(&mut self, slot: Slot, answer: &ContentAnswer, tick: &Tick) -> Next {
         match recheck(&slot.record, self.extension.checked.as_deref(), &self.terms.checks, answer) {
-            Revalidation::Holds => self.read_slot(State::RevalidatingSlot(slot)),
+            Revalidation::Holds => self.recheck_references(slot),
             Revalidation::Unreadable(finding) => self.give_up(finding, tick),
-            Revalidation::Changed(finding) => {
-                (self.audit, self.memory.attempt) = (None, 0);
-                self.release(&slot, Some(finding), tick)
-            }
+            Revalidation::Changed(finding) => self.check_again(&slot, finding, tick),
         }
+    }
+
+    /// The results no longer hold, so the publication starts over.
+    pub(super) fn check_again(&mut self, slot: &Slot, why: Finding, tick: &Tick) -> Next {
+        (self.audit, self.memory.attempt) = (None, 0);
+        self.release(slot, Some(why), tick)
     }
 
     fn read_contents(&mut self, then: State) -> Next {

@@ -69,6 +69,7 @@ impl Driver {
             database: self.extension.database.clone(),
             retention: Retention::default(),
             checked: None,
+            assessed: Some(Box::new(self.as_guest(slot.as_ref()))),
         };
         self.converged = true;
         self.prepare(slot, bound, tick)

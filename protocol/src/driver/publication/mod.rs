@@ -27,6 +27,7 @@ mod part;
 mod placed;
 mod prepare;
 mod queue_check;
+mod references;
 mod refused;
 mod repair;
 mod repair_check;
@@ -49,6 +50,7 @@ pub use object::{ObjectState, WaitedFor};
 #[cfg(test)]
 pub(crate) use part::gates;
 pub(crate) use part::{Gate, Stage};
+pub use references::review_references;
 pub use repair::Progress;
 pub(super) use repair_check::places;
 pub use report::{End, Held, Memory, Report, Requeue};
@@ -132,6 +134,7 @@ pub struct Driver {
     /// P-6: read at the start of an observation, and judged with the members.
     observed_database: Option<Box<DatabaseAnswer>>,
     audit: Option<Box<Audit>>,
+    referenced: references::OtherSide,
     converged: bool,
     passed: Vec<crate::types::phase::Phase>,
     /// For the receipt alone.
@@ -179,6 +182,7 @@ impl Driver {
             admitted_database: None,
             observed_database: None,
             audit: None,
+            referenced: references::OtherSide::default(),
             converged: false,
             passed: Vec::new(),
             history: Vec::new(),
@@ -280,6 +284,7 @@ impl Driver {
             (State::CheckingNewTable(check), Input::Members(answer)) => {
                 self.new_table_read(check, &answer, tick)
             }
+            (State::Surveying(it), Input::Slot(read)) => self.other_record_read(*it, &read, tick),
             (State::Sending(slot), Input::Sent(outcome)) => self.sent(&slot, outcome, tick),
             (State::LookingBack(slot), Input::Members(answer)) => self.looked_back(&slot, &answer),
             (State::Rereading, Input::Slot(read)) => self.slot_reread(&read, tick),

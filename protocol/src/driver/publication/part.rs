@@ -101,7 +101,7 @@ impl Driver {
 
     /// U-3: the tables whose records must be held while this one is published. Known once it has passed its checks.
     pub(crate) fn guests(&self) -> Vec<TableName> {
-        self.terms.guests.clone()
+        self.terms.guests.iter().chain(&self.referenced.guests).cloned().collect()
     }
 
     pub(crate) fn needs_set(&self) -> bool {

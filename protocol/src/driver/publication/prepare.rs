@@ -240,7 +240,7 @@ impl Driver {
         if tick.stopping {
             return self.held_back(tick);
         }
-        self.check_candidate(slot, bound, tick)
+        self.survey_references(slot, bound, tick)
     }
 
     /// Nothing stands against the operation any more.

@@ -22,6 +22,8 @@ pub(super) enum State {
     LocatingDatabase(Option<Slot>, MembersAnswer),
     /// Admitted so far: what would stand in the way later (B-9).
     Preflighting(Option<Slot>, Admitted),
+    /// U-1, U-2: the other side of each reference.
+    Surveying(Box<super::references::Surveying>),
     /// the content version, for the checks and the approval.
     Checking(Option<Slot>, Admitted),
     /// Nothing is admitted in this pass, and the object does not remember both tables yet.

@@ -14,6 +14,7 @@ pub(crate) mod standing;
 pub use approval::approval_digest;
 pub use conclusion::SetConclusion;
 
+use crate::admission::references::introduce;
 use crate::authority::Now;
 use crate::driver::intent::Intent;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
@@ -114,6 +115,7 @@ where
     }
     // A set takes several records, so it has no place in the queue of any one target.
     tables.iter_mut().for_each(|table| table.intent.behind = None);
+    introduce(&mut tables.iter_mut().map(|it| (&it.intent.names, &mut it.terms)).collect::<Vec<_>>());
     let demand = Demand::take(tables.iter_mut().map(|table| &mut table.terms.checks).collect());
     publish(tables, Some(demand), tracker, ports, hold, written).await
 }

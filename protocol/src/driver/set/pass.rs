@@ -188,6 +188,9 @@ impl Pass {
                 let intent = intents::guest(&self.like, self.set, name, &tick.random);
                 self.coordinator.enlist(name, intent.key(), Role::Guest);
                 self.tables[at].intent = intent;
+                let refers = |table: &&Table| table.driver.as_ref().is_some_and(|it| it.refers_to(name));
+                let children = self.tables.iter().filter(refers).map(|it| it.name.clone()).collect();
+                self.tables[at].terms.references.new_children = children;
             }
         }
         let slots = self.coordinator.tables.iter().filter(|table| table.role != Role::Named).count();

@@ -41,6 +41,7 @@ pub(super) async fn run(set: &SetInput, ctx: &Context, resolved: &[Resolved]) ->
         retention::tell_upkeep(table, ctx, conclusion);
     }
     ctx.shared.metrics.record(&conclusion.set.report);
+    ctx.shared.metrics.references.record(&conclusion.tables);
     if conclusion.set.report.end == End::Halted {
         ctx.shared.halt();
     }

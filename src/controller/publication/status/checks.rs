@@ -24,14 +24,17 @@ pub(super) fn project(new: &mut ClusterPublicationStatus, facts: &Facts<'_>, roo
     let holds_record = facts.report.slot.as_ref().is_some_and(|slot| slot.record.phase != Phase::Released);
     if let Some(found) = facts.audit {
         show(new, &found.checked, &found.not_run, room);
+        new.references = audit::references(&found.references, room);
         new.change = Some(audit::change(&found.change, room));
         new.approval_digest = found.approval_digest.map(|digest| digest.to_string());
     } else if let Some(checked) = facts.extension.checked.as_deref().filter(|_| holds_record) {
         show(new, checked, &BTreeMap::new(), room);
         new.approval_digest = checked.approval.as_ref().map(|approval| approval.digest.to_string());
         shorten_change(new, room);
+        settle_references(new, room);
     } else if facts.report.findings.first().is_some_and(|finding| VOIDING.contains(&finding.code)) {
         (new.checks, new.change, new.approval_digest, new.approved_by) = (Vec::new(), None, None, None);
+        new.references.clear();
     }
 }
 
@@ -43,6 +46,18 @@ fn show(
 ) {
     new.checks = audit::checks(&checked.results, not_run, room);
     new.approved_by = checked.approval.as_ref().map(|approval| approval.name.clone());
+}
+
+/// The record is held, so every scan has passed. The pass that saw this may have ended before its status write.
+fn settle_references(new: &mut ClusterPublicationStatus, room: Room) {
+    new.references.truncate(room.condition / 64);
+    new.references.retain(|row| !matches!(row.result.as_str(), "Failed" | "NotRun"));
+    for row in &mut new.references {
+        row.message = row.message.as_deref().map(|message| cut(message, room.replica));
+        if row.result == "Running" {
+            row.result = "Passed".to_owned();
+        }
+    }
 }
 
 /// The replicas need the room now.
