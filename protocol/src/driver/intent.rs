@@ -120,6 +120,8 @@ impl Intent {
             extension.realign(&slot.record.payload.inventory, &record.payload.inventory);
         }
         extension.others = others;
+        let inherited = || over.map(|slot| slot.record.references_after(earlier)).unwrap_or_default();
+        extension.references = assessed.map_or_else(inherited, |assessed| assessed.references);
         extension.bind(&mut record.payload, by_member);
         if !record.can_store(&extension) {
             let message = "the operator has not yet upgraded the control table's binding row, which this publication needs; retrying";
