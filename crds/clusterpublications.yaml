@@ -74,7 +74,7 @@ spec:
                 - OnWarning
                 type: string
               candidate:
-                description: Fully built table that replaces the target, named `<target>__pub_<suffix>`. Each name can be used only once.
+                description: Fully built table that replaces the target, named `<target>__pub_<suffix>`, or `<target>__part_<suffix>` with `partitions`. Each name can be used only once.
                 maxLength: 200
                 minLength: 1
                 type: string
@@ -194,6 +194,16 @@ spec:
                 required:
                 - table
                 type: object
+              emptyPartitions:
+                description: Those of `partitions` that may have no rows in the candidate. They are then emptied in the target.
+                items:
+                  description: A partition id, as in the `_partition_id` column, such as `"202611"`. Quote it in YAML.
+                  maxLength: 64
+                  minLength: 1
+                  pattern: ^[0-9a-z-]+$
+                  type: string
+                maxItems: 256
+                type: array
               invocationId:
                 description: |-
                   Id of the run that requests the publication, such as a scheduler's run id. Objects in one namespace with the same id,
@@ -204,6 +214,17 @@ spec:
                 x-kubernetes-validations:
                 - message: 'invocationId: must not contain control characters: remove them'
                   rule: '!self.matches(''\\p{Cc}'')'
+              partitions:
+                description: Replaces only these partitions of the target, which must exist. `candidate` is then named `<target>__part_<suffix>`, has the target's structure, and has rows in no other partition.
+                items:
+                  description: A partition id, as in the `_partition_id` column, such as `"202611"`. Quote it in YAML.
+                  maxLength: 64
+                  minLength: 1
+                  pattern: ^[0-9a-z-]+$
+                  type: string
+                maxItems: 256
+                minItems: 1
+                type: array
               restore:
                 description: Makes this a rollback, which publishes a retained table. `candidate` must then be a name that no table has. The table that it replaces is retained, for a day unless `retain` applies.
                 properties:
@@ -280,13 +301,19 @@ spec:
               rule: self == oldSelf
             - fieldPath: .candidate
               message: 'candidate: must begin with the target''s name followed by ''__pub_'' (A-8): build the new table as TARGET__pub_SUFFIX'
-              rule: self.candidate.startsWith(self.target + '__pub_')
+              rule: self.candidate.startsWith(self.target + '__pub_') || self.candidate.startsWith(self.target + '__part_')
             - fieldPath: .candidate
               message: 'candidate: the suffix after ''__pub_'' must begin with a letter or a digit (A-8): use a date or a counter, for example'
               rule: '!self.candidate.startsWith(self.target + ''__pub_'') || self.candidate.substring(size(self.target) + 6).matches(''^[\\p{L}\\p{N}]'')'
             - fieldPath: .retain
               message: 'retain: a rollback keeps the table that it replaces (R-6): give at least 1 second, or omit retain'
               rule: '!has(self.restore) || !has(self.retain) || self.retain.seconds > 0'
+            - fieldPath: .partitions
+              message: 'partitions: a list of partitions and a candidate named TARGET__part_SUFFIX require each other (T-1): give both, or neither'
+              rule: has(self.partitions) == self.candidate.startsWith(self.target + '__part_')
+            - fieldPath: .emptyPartitions
+              message: 'emptyPartitions: needs partitions (T-2): list each id in both'
+              rule: has(self.partitions) || !has(self.emptyPartitions)
           status:
             description: Progress and result of the publication.
             properties:
@@ -672,6 +699,20 @@ spec:
                       description: The operation that replaced the table. A rollback names it in `restore.operationId`.
                       maxLength: 128
                       type: string
+                    partitionCount:
+                      description: 'Set if the table holds only some partitions of the target: how many.'
+                      format: int64
+                      type: integer
+                    partitions:
+                      description: 'Their ids, which a rollback must list. A long list is left out: `history --live` reads it from Keeper.'
+                      items:
+                        description: A partition id, as in the `_partition_id` column, such as `"202611"`. Quote it in YAML.
+                        maxLength: 64
+                        minLength: 1
+                        pattern: ^[0-9a-z-]+$
+                        type: string
+                      maxItems: 256
+                      type: array
                     table:
                       description: Name of the table.
                       maxLength: 256

@@ -35,6 +35,7 @@ fn every_rule_of_the_protocol_has_one_line() {
         ("Q", 5),
         ("R", 7),
         ("S", 6),
+        ("T", 5),
         ("U", 3),
         ("V", 4),
     ];

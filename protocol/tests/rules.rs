@@ -26,6 +26,7 @@ mod interleave;
 mod kept;
 mod loss;
 mod no_way_around;
+mod partitions;
 mod placed;
 mod placement;
 mod preflight;

@@ -30,6 +30,9 @@ pub struct Args {
     /// Also print the grants that TablePlacement needs.
     #[arg(long)]
     placement: bool,
+    /// Also print the grants that publications of partitions need.
+    #[arg(long)]
+    partitions: bool,
     /// Output format. `table` prints SQL.
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
@@ -136,6 +139,9 @@ async fn gather(args: &Args) -> Result<Report, Failure> {
             .map_err(|finding| format!("{} (or pass the user name with --user)", finding.message))?,
     };
     let mut report = report(format!("{namespace}/{}", args.at.cluster), &object, user);
+    if args.partitions {
+        report.statements.extend(for_partitions(&object, &report.user));
+    }
     report.statements.extend(for_check_users(&client, &object).await);
     if args.placement {
         report.statements.extend(for_placement(&object, &report.user));
@@ -153,6 +159,42 @@ fn for_placement(object: &PublicationCluster, user: &str) -> Vec<Statement> {
         note: grant.prefix.then_some(NO_PREFIXES),
     };
     placement::grants(&to).into_iter().map(statement).collect()
+}
+
+/// T: on the databases that the operator may publish in.
+fn for_partitions(object: &PublicationCluster, user: &str) -> Vec<Statement> {
+    let rights = [
+        Reason {
+            right: "ALTER DELETE",
+            rule: Rule::T3.id(),
+            why: "REPLACE PARTITION needs it on the table that changes",
+        },
+        Reason {
+            right: "SYSTEM SYNC REPLICA",
+            rule: Rule::T4.id(),
+            why: "the operator waits until every replica has the new partitions",
+        },
+    ];
+    let facade = TableName { database: object.spec.control_database.clone(), table: FACADE_TABLE.to_owned() };
+    let to = Grantee { user: Some(user), databases: &scopes(object), facade: &facade };
+    let granted = rights.iter().map(|reason| reason.right).collect::<Vec<_>>().join(", ");
+    let on_each_database = statements(&[Right::Select], &to).into_iter().map(|select| Statement {
+        sql: select.sql.replacen(Right::Select.access(), &granted, 1),
+        rights: rights.to_vec(),
+        note: select.prefix.then_some(NO_PREFIXES),
+    });
+    let engines = ["ReplicatedMergeTree", "MergeTree"].into_iter().flat_map(|engine| {
+        statements(&[Right::KeeperMap], &to).into_iter().map(move |grant| Statement {
+            sql: grant.sql.replacen("KeeperMap", engine, 1),
+            rights: vec![Reason {
+                right: "TABLE ENGINE",
+                rule: Rule::T5.id(),
+                why: "old partitions are kept in a table with the target's engine",
+            }],
+            note: Some("only if table_engines_require_grant is on; name the engines of your targets"),
+        })
+    });
+    on_each_database.chain(engines).collect()
 }
 
 /// each `checkUser` reads the databases of its access entry. A user whose Secret cannot be read is shown as `<user>`.

@@ -8,6 +8,7 @@ pub(crate) mod author;
 mod authority;
 pub(crate) mod catalog;
 pub(crate) mod ddl;
+mod engine;
 mod facade;
 mod nested;
 pub(crate) mod records;

@@ -25,7 +25,8 @@ use kube::{Api, Client, ResourceExt};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
 use publication_protocol::identity::{
-    Invocation, NameError, Names, RootId, RowExpectation, TableUuid, operation_id, plan_digest,
+    Invocation, NameError, Names, PARTITION_INFIX, RootId, RowExpectation, TableUuid, operation_id,
+    plan_digest,
 };
 use publication_protocol::intent::Intent;
 use publication_protocol::preflight::rights::DatabaseScope;
@@ -147,7 +148,11 @@ fn unprobed(cluster: &PublicationCluster) -> Finding {
 /// the names of an object.
 pub(crate) fn names(object: &ClusterPublication, cluster_name: &str) -> Result<Names, Finding> {
     let spec = &object.spec;
-    Names::new(cluster_name, &spec.database, &spec.target, &spec.candidate).map_err(|error| {
+    Names::of_either(cluster_name, &spec.database, &spec.target, &spec.candidate).map_err(|error| {
+        if error == NameError::NotACandidate && spec.candidate.starts_with(&format!("{}{PARTITION_INFIX}", spec.target)) {
+            let message = "candidate: the suffix after `__part_` must begin with a letter or digit, and must not contain `__part_`, `__pub_` or `__retired_`";
+            return Rule::T1.blocks(ErrorCode::SpecInvalid, message);
+        }
         let code = match error {
             NameError::TooLong { .. } => ErrorCode::NameTooLong,
             _ => ErrorCode::SpecInvalid,

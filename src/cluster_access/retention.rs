@@ -1,6 +1,6 @@
 //! `retain` and `restore`, from the spec to the protocol and from the record to the status.
 
-use crate::api::{AccessAdditions, ExtendedPublication, RETAIN_SECONDS_MAX, RetainedStatus};
+use crate::api::{AccessAdditions, ExtendedPublication, PartitionId, RETAIN_SECONDS_MAX, RetainedStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use publication_protocol::canonical::Digest;
@@ -48,6 +48,8 @@ pub(crate) fn retained(record: &Record, extension: &Extension) -> Vec<RetainedSt
     let shown = |kept: &Retained| RetainedStatus {
         operation_id: kept.operation.to_string(),
         table: kept.name.clone(),
+        partition_count: i64::try_from(kept.partitions.len()).ok().filter(|count| *count > 0),
+        partitions: kept.partitions.iter().cloned().map(PartitionId).collect(),
         uuid: kept.identities.iter().flatten().next().map(|table| table.uuid.to_string()).unwrap_or_default(),
         until: Time(
             Timestamp::from_second(i64::try_from(kept.until_ms / 1_000).unwrap_or(i64::MAX))

@@ -1,7 +1,8 @@
 //! From the spec fields that were added after release 0.1.0 to what the protocol asks for.
 
-use crate::api::{AccessAdditions, ExtendedCluster, ExtendedPublication};
+use crate::api::{AccessAdditions, ExtendedCluster, ExtendedPublication, PartitionId};
 use publication_protocol::admission::Terms;
+use publication_protocol::admission::partitions::PartitionTerms;
 use publication_protocol::canonical::{Canonical, Digest};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
@@ -25,6 +26,8 @@ pub(crate) fn terms(
     terms.retention = super::retention::asked(object, entries);
     terms.checks = super::checks::terms(object, entries)?;
     terms.references.declared = super::references::declared(object)?;
+    terms.partitions = partitions(object);
+    terms.checks.partitions.clone_from(&terms.partitions.list);
     Ok(terms)
 }
 
@@ -35,9 +38,20 @@ pub(crate) fn check(object: &ExtendedPublication) -> Vec<Finding> {
         let message = "distributeBy.table: must have 1 to 200 characters and no control characters";
         findings.push(Rule::Api.blocks(ErrorCode::SpecInvalid, message));
     }
+    // The cluster's name and the table names are checked elsewhere.
+    findings
+        .extend(super::names(object, "cluster").iter().flat_map(|names| partitions(object).faults(names)));
     findings.extend(super::checks::list(&object.additions().checks).err());
     findings.extend(super::references::declared(object).err());
     findings
+}
+
+fn partitions(object: &ExtendedPublication) -> PartitionTerms {
+    let ids = |list: &[PartitionId]| list.iter().map(|id| id.0.clone()).collect();
+    let mut terms = PartitionTerms::default();
+    (terms.list, terms.may_be_empty) =
+        (ids(&object.additions().partitions), ids(&object.additions().empty_partitions));
+    terms
 }
 
 /// O-1: the plan digest covers every addition that the object uses. Without any it is that of release 0.1.0.

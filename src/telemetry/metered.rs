@@ -131,6 +131,9 @@ impl<P: Ddl + Sync> Ddl for Metered<'_, P> {
     }
 
     async fn send_local(&self, permits: Vec<LocalPermit>) -> Vec<LocalOutcome> {
+        if permits.is_empty() {
+            return Vec::new();
+        }
         tracing::info!(statements = permits.len(), "sending statements to single replicas");
         let outcomes = self.port.send_local(permits).await;
         tracing::info!(?outcomes, "the requests have ended");

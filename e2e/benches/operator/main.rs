@@ -10,6 +10,7 @@ mod faults;
 mod figures;
 mod hand;
 mod idle;
+mod partitions;
 mod placement;
 mod sets;
 
@@ -28,6 +29,7 @@ async fn main() -> Result<()> {
         ("tables", hand::many_tables().boxed_local()),
         ("crowd", crowd::measure().boxed_local()),
         ("sets", sets::measure().boxed_local()),
+        ("partitions", partitions::measure().boxed_local()),
         ("idle", idle::measure().boxed_local()),
         ("checks", checks::measure().boxed_local()),
         ("faults", faults::measure().boxed_local()),

@@ -38,6 +38,7 @@ mod operators;
 mod outages;
 mod own_clusters;
 mod page;
+mod partitions;
 mod placed;
 mod placement;
 mod profiles;
@@ -119,6 +120,7 @@ fn main() {
         retention::CASES,
         rollback::CASES,
         placed::CASES,
+        partitions::CASES,
         cluster_edits::CASES,
         commands::CASES,
         cli::CASES,

@@ -6,6 +6,7 @@ mod convergence;
 pub mod distribution;
 mod layout;
 pub(crate) mod new_table;
+pub mod partitions;
 pub mod placed;
 pub mod preflight;
 pub mod references;
@@ -66,6 +67,8 @@ pub struct Admitted {
     pub checked: Option<Box<Checked>>,
     /// U-1, U-2: its references. The driver adds them, because that takes reads of other tables.
     pub(crate) assessed: Option<Box<references::Assessment>>,
+    /// T-2: the partitions to replace. The driver adds them, because judging them takes another read.
+    pub(crate) partial: Option<Box<crate::record::Partial>>,
 }
 
 impl Deref for Admitted {
@@ -131,8 +134,12 @@ pub fn admit_with(
     };
     let by_member: Vec<MemberTables> = candidate.identities.iter().enumerate().map(tables).collect();
     let MemberTables { predecessor, desired } = by_member.first().cloned().ok_or(findings)?;
-    let empty_shards =
-        if allows_empty_shards(rows, terms) { Vec::new() } else { empty_shards(&groups, answer) };
+    // T-2 asks the same of each partition.
+    let empty_shards = if allows_empty_shards(rows, terms) || terms.partitions.apply() {
+        Vec::new()
+    } else {
+        empty_shards(&groups, answer)
+    };
     let bound = Bound { inventory: inventory.clone(), predecessor, desired, row_count };
     Ok(Admitted {
         bound,
@@ -142,6 +149,7 @@ pub fn admit_with(
         database: None,
         checked: None,
         assessed: None,
+        partial: None,
         retention: terms.retention.clone(),
     })
 }

@@ -22,4 +22,6 @@ pub struct Terms {
     pub automatic_repair: bool,
     /// U-1, U-2: `references`.
     pub references: super::references::ReferenceTerms,
+    /// T-1: `partitions` and `emptyPartitions`.
+    pub partitions: super::partitions::PartitionTerms,
 }

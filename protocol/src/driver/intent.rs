@@ -80,7 +80,8 @@ impl Intent {
             return Err(invariant());
         }
         self.check_slot(over)?;
-        let Admitted { bound, by_member, others, database, checked, retention, assessed, .. } = admitted;
+        let Admitted { bound, by_member, others, database, checked, retention, assessed, partial, .. } =
+            admitted;
         let before = over.map(|slot| earlier.tables(&slot.record.payload)).unwrap_or_default();
         let is_own = over.is_some_and(|slot| slot.record.operation == self.operation);
         self.check_direction(if is_own { &before } else { &[] }, &by_member)?;
@@ -115,6 +116,8 @@ impl Intent {
         };
         let retained = over.map(|slot| slot.record.generations(earlier)).unwrap_or_default();
         let mut extension = Extension { retained, retention, database, checked, ..Extension::default() };
+        extension.partial = partial;
+        extension.spans = over.map(|slot| slot.record.spans(earlier)).unwrap_or_default();
         if let Some(slot) = over {
             extension.placement.clone_from(&earlier.placement);
             extension.realign(&slot.record.payload.inventory, &record.payload.inventory);
@@ -158,7 +161,9 @@ impl Intent {
     /// api: an object does not publish over a newer one.
     pub(crate) fn check_newer(&self, slot: &Slot) -> Result<(), Finding> {
         let recent = slot.record.recent_with_self(slot.version);
-        if let Some(newer) = recent.iter().find(|r| self.is_older_than(r)) {
+        // T-1: between two publications of partitions, their lists decide.
+        let both_partial = |r: &Recent| self.names.is_partial() && self.names.is_source(&r.candidate);
+        if let Some(newer) = recent.iter().find(|r| self.is_older_than(r) && !both_partial(r)) {
             let message = format!(
                 "a newer object has published to this target (operation {}); to publish this candidate anyway, create a new object",
                 newer.operation.short()
@@ -189,7 +194,7 @@ impl Intent {
         Err(Rule::D1.blocks(ErrorCode::IdentityDrift, message).remedied(remedies::EXCHANGED_BY_HAND))
     }
 
-    fn is_older_than(&self, published: &Recent) -> bool {
+    pub(super) fn is_older_than(&self, published: &Recent) -> bool {
         published.ending == Ending::Completed
             && published.operation != self.operation
             && published.kube_uid == self.owner.kube_uid

@@ -88,6 +88,7 @@ impl PlannedMove {
         let mut extension = Extension { retained, retention, database, ..Extension::default() };
         extension.placement.clone_from(&inherited.placement);
         extension.references = last.references_after(inherited);
+        extension.spans = last.spans(inherited);
         extension.realign(&last.payload.inventory, &inventory);
         let operation =
             Canonical::new("move/v1").bytes(last.key().bytes()).number(*version).bytes(&random.0).digest();

@@ -3,6 +3,7 @@
 use crate::admission::activity::ActivityAnswer;
 use crate::admission::checks::{ContentAnswer, ContentAsk};
 use crate::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
+use crate::admission::partitions::{PartitionAnswer, PartitionAsk};
 use crate::admission::preflight::{PreflightAnswer, PreflightAsk};
 use crate::authority::local::{LocalOutcome, LocalPermit, SyncAsk};
 use crate::authority::read::AuthorityRead;
@@ -92,6 +93,10 @@ pub trait Catalog {
     /// V-1: a table's copies and their parts, each member at its own endpoint. With the default nothing is ever placed.
     fn copies(&self, _ask: &CopiesAsk) -> impl Future<Output = CopiesAnswer> + Send {
         std::future::ready(CopiesAnswer::default())
+    }
+    /// T: the partitions of the tables, each member at its own endpoint. With the default no partition is ever replaced.
+    fn partitions(&self, _ask: &PartitionAsk) -> impl Future<Output = PartitionAnswer> + Send {
+        std::future::ready(PartitionAnswer::default())
     }
     /// Syncs each replica, side by side, and answers in the same order. Only `Done` proves anything; the default sends nothing.
     fn sync(&self, asks: &[SyncAsk]) -> impl Future<Output = Vec<LocalOutcome>> + Send {

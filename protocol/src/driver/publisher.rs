@@ -155,6 +155,8 @@ where
             Next::Layouts(ask) => Reply::Layouts(ports.catalog.layouts(&ask).await),
             Next::MisplacedRows(scans) => Reply::MisplacedRows(ports.catalog.misplaced_rows(&scans).await),
             Next::Contents(ask) => Reply::Contents(ports.catalog.contents(&ask).await),
+            Next::Partitions(ask) => Reply::Partitions(ports.catalog.partitions(&ask).await),
+            Next::Sync(asks) => Reply::Synced(ports.catalog.sync(&asks).await),
             Next::SendLocal(permits) => Reply::SentLocal(ports.ddl.send_local(permits).await),
             Next::Call(call) => Reply::Input(match call {
                 Call::ReadSlot(key) => Input::Slot(match slot {

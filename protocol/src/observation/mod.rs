@@ -8,5 +8,6 @@ pub mod inventory;
 pub(crate) mod members;
 pub(crate) mod no_generation;
 pub(crate) mod others;
+pub(crate) mod partitions;
 pub mod queue;
 pub(crate) mod unread;

@@ -97,7 +97,8 @@ fn is_of(document: &Document, recent: &Recent) -> bool {
         && recent.ending == ending
         && recent.final_version == document.record_version
         && recent.desired == account.desired.digest()
-        && recent.candidate == account.names.candidate
+        && recent.candidate
+            == *account.dispatches.first().map_or(&account.names.candidate, |first| &first.from)
         && recent.receipt.is_none_or(|digest| digest == document.account_digest)
 }
 

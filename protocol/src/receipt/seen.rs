@@ -6,6 +6,7 @@ use crate::record::{Extension, MemberTables};
 use crate::strategy::exchange::replica::{Found, MemberState, Mismatch};
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, ServerUuid, TableUuid};
+use crate::types::phase::Phase;
 use serde::{Deserialize, Serialize};
 
 /// The last look at the members.
@@ -93,10 +94,15 @@ pub(super) fn seen_member(
     state: &MemberState,
 ) -> SeenMember {
     let own = account.tables_of(extension, server);
+    // T-4: once partitions are replaced, the record binds the target as `desired`. It has been the target all along.
+    let replaced = account.dispatches.first().is_some_and(|first| first.result.is_some())
+        || account.phase == Phase::Completed;
+    let before =
+        if account.names.is_partial() && replaced { Some(&own.desired) } else { own.predecessor.as_ref() };
     SeenMember {
         server_uuid: server.clone(),
         state: state.as_str().to_owned(),
-        before: own.predecessor.as_ref().map(Identity::of),
+        before: before.map(Identity::of),
         after: target_in(&own, state),
         retired_as: match state {
             MemberState::Retired(name) => Some(name.clone()),

@@ -77,7 +77,7 @@ fn seals(document: &ExtendedDocument, flaws: &mut Flaws) {
 fn bound(document: &Document, flaws: &mut Flaws) {
     let account = &document.account;
     let names = &account.names;
-    let valid = Names::new(&names.cluster, &names.database, &names.target, &names.candidate);
+    let valid = Names::of_either(&names.cluster, &names.database, &names.target, &names.candidate);
     flaws.unless(valid.is_ok(), "NamesInvalid", || {
         valid.err().map(|e| format!("{e} (A-8)")).unwrap_or_default()
     });

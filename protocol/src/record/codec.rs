@@ -158,6 +158,7 @@ impl Record {
         record.check_retention(&extension)?;
         record.check_set(&extension)?;
         record.check_repair(&extension)?;
+        record.check_partial(&extension)?;
         // C: canonical JSON. What another writer spells differently may hold what this one would drop.
         if record.payload_text(&extension) != row.payload {
             return Err(RecordError::Malformed("payload (not canonical)"));

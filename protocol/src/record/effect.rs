@@ -40,7 +40,9 @@ impl Record {
         let retired = self.retired_before(dispatch.epoch, from);
         match (dispatch.action, dispatch.to.as_deref()) {
             (Action::Publish, Some(to)) => {
-                (from == names.candidate && to == names.target).then_some(Effect::Publish)
+                // T-4: the source of partitions may have another name by now.
+                let is_candidate = from == names.candidate || (names.is_partial() && names.is_source(from));
+                (is_candidate && to == names.target).then_some(Effect::Publish)
             }
             (Action::Retire, Some(to)) => {
                 // `check_repair` allows only the last of a repair's names.

@@ -50,6 +50,12 @@ pub struct Extension {
     /// U-1: the references from and to the target. See [`super::Record::references_after`].
     #[serde(default, skip_serializing_if = "super::References::is_default")]
     pub references: super::References,
+    /// T-3 to T-5: the partitions that this operation replaces.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub partial: Option<Box<super::Partial>>,
+    /// T-1: which partitions the earlier operations replaced. See [`super::Record::spans`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub spans: Vec<super::Span>,
 }
 
 /// The two tables of an operation on one member.
@@ -76,6 +82,9 @@ pub struct Retained {
     pub until_ms: u64,
     /// In the order of the inventory; none where the member does not have it.
     pub identities: Vec<Option<GenerationIdentity>>,
+    /// T-5: the partitions that it holds, if it is a twin. Empty for a whole table.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub partitions: Vec<String>,
 }
 
 impl Extension {
@@ -125,16 +134,17 @@ impl Extension {
     /// V-4: a generation stays on the former holders of a placed table. The new ones keep its identity, so that it can expire.
     pub(crate) fn realign(&mut self, from: &Inventory, to: &Inventory) {
         let is_placed = self.placement.is_some();
-        for kept in &mut self.retained {
+        let twin = self.partial.iter_mut().flat_map(|partial| &mut partial.twin);
+        let twin = twin.map(|twin| &mut twin.identities).filter(|verified| !verified.is_empty());
+        for identities in self.retained.iter_mut().map(|kept| &mut kept.identities).chain(twin) {
             let of = |member: &Member| {
                 let at = from.members.iter().position(|old| old.server_uuid == member.server_uuid)?;
-                kept.identities.get(at)?.clone()
+                identities.get(at)?.clone()
             };
             let of_shard = |member: &Member| {
                 from.members.iter().filter(|old| is_placed && old.shard == member.shard).find_map(of)
             };
-            kept.identities =
-                to.members.iter().map(|member| of(member).or_else(|| of_shard(member))).collect();
+            *identities = to.members.iter().map(|member| of(member).or_else(|| of_shard(member))).collect();
         }
     }
 }

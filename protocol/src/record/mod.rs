@@ -5,6 +5,7 @@ mod checked;
 mod codec;
 pub(crate) mod effect;
 mod extension;
+mod partial;
 mod placed;
 mod placement;
 mod references;
@@ -30,6 +31,8 @@ pub use crate::observation::others::Others;
 pub use checked::{Approval, CheckKind, CheckOutcome, CheckResult, Checked};
 pub use codec::{RecordError, SCHEMA_VERSION};
 pub use extension::{Extension, MemberTables, Retained};
+pub(crate) use partial::{Group, Mark, Stage};
+pub use partial::{Partial, Span, Twin};
 pub use placement::{Lost, Placement, Transition};
 pub use references::{Reference, References, Scanned};
 pub use repair::{Direction, Orderer, Repair, RepairAction, RepairStep};
@@ -330,7 +333,7 @@ impl Record {
         recent.retain(|r| r.operation != self.operation || r.ending != Ending::Released);
         recent.push(Recent {
             operation: self.operation,
-            candidate: self.payload.names.candidate.clone(),
+            candidate: self.first_candidate().to_owned(),
             ending,
             desired: self.payload.desired.digest(),
             kube_uid: self.payload.owner.kube_uid.clone(),

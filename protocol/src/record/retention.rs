@@ -70,7 +70,9 @@ impl Retention {
 impl Extension {
     /// Whether the target retains a generation, or may when this operation has ended.
     pub fn retains(&self) -> bool {
-        !self.retained.is_empty() || !self.retention.is_default()
+        !self.retained.is_empty()
+            || !self.retention.is_default()
+            || self.partial.as_ref().is_some_and(|partial| partial.twin.is_some())
     }
 }
 
@@ -135,6 +137,7 @@ impl Record {
                 name,
                 until_ms: retired_ms.saturating_add(seconds.saturating_mul(1_000)),
                 identities: extension.tables(&self.payload).into_iter().map(|t| t.predecessor).collect(),
+                partitions: Vec::new(),
             }));
         } else if let Some(repair) = extension.repair.as_deref().filter(|repair| repair.is_reverted()) {
             // a rollback that was reverted leaves its table under the repair's last name.
@@ -143,6 +146,7 @@ impl Record {
                 home.clone_into(&mut kept.name);
             }
         }
+        all.extend(self.retained_twin(extension));
         all
     }
 
@@ -191,7 +195,7 @@ pub(super) fn is_retired_name(target: &str, name: &str) -> bool {
 }
 
 pub(super) fn is_candidate_name(names: &Names, name: &str) -> bool {
-    Names::new(&names.cluster, &names.database, &names.target, name).is_ok()
+    Names::of_either(&names.cluster, &names.database, &names.target, name).is_ok()
 }
 
 /// Whether a retained generation of this target can have the name.

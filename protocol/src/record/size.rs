@@ -32,7 +32,8 @@ impl Record {
         // A struct of strings, numbers and lists always serialises.
         if full.schema == v2::SCHEMA {
             let stored = v2::Stored::of(full, extension).with_most_retained(&widest_name());
-            statement_bytes(&serde_json::to_string(&stored).unwrap_or_default())
+            let room = extension.partial.as_ref().map_or(0, |partial| partial.room(&self.payload));
+            statement_bytes(&serde_json::to_string(&stored).unwrap_or_default()) + room
         } else {
             serde_json::to_string(&full).unwrap_or_default().len()
         }

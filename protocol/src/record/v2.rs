@@ -80,6 +80,10 @@ pub(super) struct Stored {
     transition: Option<Box<super::Transition>>,
     #[serde(default, skip_serializing_if = "super::References::is_default")]
     references: super::References,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    partial: Option<Box<super::Partial>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    spans: Vec<super::Span>,
     #[serde(flatten)]
     unknown: UnknownFields,
 }
@@ -124,6 +128,8 @@ struct Retained {
     until_ms: u64,
     /// By member; null where the member does not have it.
     identities: Vec<Option<GenerationIndex>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    partitions: Vec<String>,
 }
 
 impl Stored {
@@ -141,6 +147,7 @@ impl Stored {
         let retained = extension.retained.iter().map(|kept| Retained {
             operation: kept.operation,
             name: kept.name.clone(),
+            partitions: kept.partitions.clone(),
             until_ms: kept.until_ms,
             identities: kept.identities.iter().map(|identity| identity.as_ref().map(&mut index)).collect(),
         });
@@ -177,6 +184,8 @@ impl Stored {
             placement: extension.placement.clone(),
             transition: extension.transition.clone(),
             references: extension.references.clone(),
+            partial: extension.partial.clone(),
+            spans: extension.spans.clone(),
             unknown: UnknownFields::new(),
         }
     }
@@ -207,6 +216,7 @@ impl TryFrom<Stored> for (Payload, Extension) {
         let retained = stored.retained.into_iter().map(|kept| super::Retained {
             operation: kept.operation,
             name: kept.name,
+            partitions: kept.partitions,
             until_ms: kept.until_ms,
             identities: kept.identities.into_iter().map(|index| index.map(generation)).collect(),
         });
@@ -222,6 +232,8 @@ impl TryFrom<Stored> for (Payload, Extension) {
             placement: stored.placement,
             transition: stored.transition,
             references: stored.references,
+            partial: stored.partial,
+            spans: stored.spans,
         };
         let payload = Payload {
             schema: stored.schema,
@@ -279,6 +291,7 @@ impl Stored {
                 operation: self.plan_digest,
                 name: name.to_owned(),
                 until_ms: u64::MAX,
+                partitions: Vec::new(),
                 identities: vec![self.generations.len().checked_sub(1); self.desired.len()],
             });
         }

@@ -24,4 +24,24 @@ pub enum Local {
     DropSync(TableName),
     /// V-2: `SYSTEM DROP REPLICA 'replica' FROM TABLE name`. The server refuses it for an active replica.
     DropReplica(String, TableName),
+    /// `ALTER TABLE table REPLACE PARTITION ID 'id' FROM from, …`. The server stops at the first that fails.
+    ReplacePartitions {
+        /// The table that changes.
+        table: TableName,
+        /// The table that is read.
+        from: TableName,
+        /// Their ids.
+        partitions: Vec<String>,
+    },
+    /// `CREATE TABLE table UUID 'uuid' AS of ENGINE = engine`
+    CreateTwin {
+        /// The new table.
+        table: TableName,
+        /// The table whose structure it gets.
+        of: TableName,
+        /// None lets the server choose.
+        uuid: Option<TableUuid>,
+        /// The engine clause, as the server has printed it but for the Keeper path.
+        engine: String,
+    },
 }

@@ -5,6 +5,7 @@
 pub(crate) mod decision;
 pub(crate) mod dispatches;
 pub(crate) mod exchange;
+pub(crate) mod partitions;
 pub(crate) mod repair;
 
 use crate::authority::Now;

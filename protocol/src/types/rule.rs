@@ -169,6 +169,16 @@ pub enum Rule {
     U2,
     #[strum(serialize = "U-3")]
     U3,
+    #[strum(serialize = "T-1")]
+    T1,
+    #[strum(serialize = "T-2")]
+    T2,
+    #[strum(serialize = "T-3")]
+    T3,
+    #[strum(serialize = "T-4")]
+    T4,
+    #[strum(serialize = "T-5")]
+    T5,
 }
 
 impl Rule {

@@ -112,6 +112,12 @@ pub fn judge_extended(
         Decision::Committed | Decision::NotApplied if record.phase == Phase::Prepared => {
             prepared(record, &verdict.decision)?
         }
+        // T-4: the partitions are in the target, which is the table that stays.
+        Decision::Committed if record.is_partial() && record.phase.is_dispatched() => {
+            let mut turned = afresh.clone();
+            extension.turn(&mut turned.slot.record.payload);
+            ended(&turned, &extension, Phase::Completed)?
+        }
         Decision::Committed => ended(afresh, &extension, Phase::Completed)?,
         Decision::NotApplied => ended(afresh, &extension, Phase::Abandoned)?,
         Decision::NameCleared(name) => cleared(afresh, name)?,

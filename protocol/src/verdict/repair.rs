@@ -58,7 +58,7 @@ pub struct Plan {
 /// Why it would be refused, or would wait.
 pub fn plan(afresh: &Afresh, extension: &Extension, direction: Direction) -> Result<Plan, Finding> {
     let whole_set = direction == Direction::Revert && afresh.slot.record.is_held_by_set(extension);
-    if whole_set && afresh.slot.record.phase == Phase::Prepared {
+    if whole_set && (afresh.slot.record.phase == Phase::Prepared || afresh.slot.record.is_partial()) {
         return Ok(Plan { statements: Vec::new(), cleanup: Vec::new(), kept_as: None, whole_set });
     }
     ordered(afresh, extension, direction, Now { boot_ms: 0, wall_ms: 0 })

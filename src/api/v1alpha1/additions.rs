@@ -15,7 +15,21 @@ use serde::{Deserialize, Serialize};
 #[x_kube(validation = Rule::new("!has(self.restore) || !has(self.retain) || self.retain.seconds > 0").field_path(".retain").message(
     "retain: a rollback keeps the table that it replaces (R-6): give at least 1 second, or omit retain"
 ))]
+#[x_kube(validation = Rule::new("has(self.partitions) == self.candidate.startsWith(self.target + '__part_')").field_path(".partitions").message(
+    "partitions: a list of partitions and a candidate named TARGET__part_SUFFIX require each other (T-1): give both, or neither"
+))]
+#[x_kube(validation = Rule::new("has(self.partitions) || !has(self.emptyPartitions)").field_path(".emptyPartitions").message(
+    "emptyPartitions: needs partitions (T-2): list each id in both"
+))]
 pub struct PublicationAdditions {
+    /// Replaces only these partitions of the target, which must exist. `candidate` is then named `<target>__part_<suffix>`, has the target's structure, and has rows in no other partition.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 256))]
+    pub partitions: Vec<super::PartitionId>,
+    /// Those of `partitions` that may have no rows in the candidate. They are then emptied in the target.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 256))]
+    pub empty_partitions: Vec<super::PartitionId>,
     /// Keeps the old table for a rollback. Defaults to `retain` of the PublicationCluster's access entry, or else the old table is dropped at once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retain: Option<Retain>,

@@ -7,6 +7,7 @@ mod checks;
 mod cluster;
 mod common;
 mod distribution;
+mod partitions;
 mod placement;
 mod publication;
 mod publication_status;
@@ -32,6 +33,7 @@ pub use cluster::{
 };
 pub use common::{ErrorStatus, LocalClusterRef, MESSAGE_BYTES_MAX, SecretRef};
 pub use distribution::DistributeBy;
+pub use partitions::PartitionId;
 pub use placement::{
     RECLAIM_ANNOTATION, Reclaim, TRANSITION_FINALIZER, TablePlacement, TablePlacementSpec,
     TablePlacementStatus,

@@ -47,7 +47,7 @@ use super::rules;
     printcolumn(name = "Error", type_ = "string", json_path = ".status.error.code", priority = 1)
 )]
 #[x_kube(validation = rules::immutable("spec", "create a new ClusterPublication with the changed values"))]
-#[x_kube(validation = Rule::new("self.candidate.startsWith(self.target + '__pub_')").field_path(".candidate").message(
+#[x_kube(validation = Rule::new("self.candidate.startsWith(self.target + '__pub_') || self.candidate.startsWith(self.target + '__part_')").field_path(".candidate").message(
     "candidate: must begin with the target's name followed by '__pub_' (A-8): build the new table as TARGET__pub_SUFFIX"
 ))]
 #[x_kube(validation = Rule::new(
@@ -69,7 +69,7 @@ pub struct ClusterPublicationSpec {
         "target: must contain neither '__pub_' nor '__retired_' (A-8), which mark candidates and retired tables: use the name of the table that readers query"
     ))]
     pub target: String,
-    /// Fully built table that replaces the target, named `<target>__pub_<suffix>`. Each name can be used only once.
+    /// Fully built table that replaces the target, named `<target>__pub_<suffix>`, or `<target>__part_<suffix>` with `partitions`. Each name can be used only once.
     #[schemars(length(min = 1, max = 200))]
     #[x_kube(validation = rules::printable("candidate"))]
     pub candidate: String,

@@ -40,4 +40,11 @@ pub struct RetainedStatus {
     pub uuid: String,
     /// When the operator drops the table, unless four newer ones push it out earlier.
     pub until: Time,
+    /// Set if the table holds only some partitions of the target: how many.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub partition_count: Option<i64>,
+    /// Their ids, which a rollback must list. A long list is left out: `history --live` reads it from Keeper.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 256))]
+    pub partitions: Vec<super::PartitionId>,
 }

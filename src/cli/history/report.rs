@@ -5,6 +5,7 @@ use crate::cli::named;
 use crate::cli::output::columns;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
+use publication_protocol::admission::partitions;
 use serde::Serialize;
 
 /// Hex digits of an operation id on a screen, and in a whole one.
@@ -45,6 +46,23 @@ pub(super) struct Generation {
     /// What a rollback names in `restore.operationId`.
     replaced_by: Option<String>,
     until: Option<Time>,
+    /// T-5: set if the table holds only so many partitions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    partition_count: Option<i64>,
+    /// Their ids, unless the status had no room for them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    partitions: Vec<String>,
+}
+
+impl Generation {
+    /// The table's name, with its partitions if it is a twin.
+    fn label(&self) -> String {
+        match self.partition_count {
+            None => self.table.clone(),
+            Some(count) if self.partitions.is_empty() => format!("{} ({count} partitions)", self.table),
+            Some(_) => format!("{} ({})", self.table, partitions::shown(&self.partitions)),
+        }
+    }
 }
 
 #[derive(Debug, Serialize)]
@@ -139,12 +157,16 @@ impl History {
                 published_at: found.and_then(|(_, status)| status.dispatch_time.clone()),
                 replaced_by: None,
                 until: None,
+                partition_count: None,
+                partitions: Vec::new(),
             }
         };
         let live = generation(State::Live, &table.target, &|status| status.operation_id == last);
         let old = retained.iter().rev().map(|kept| Generation {
             replaced_by: Some(kept.operation_id.clone()),
             until: Some(kept.until.clone()),
+            partition_count: kept.partition_count,
+            partitions: kept.partitions.iter().map(|id| id.0.clone()).collect(),
             ..generation(
                 if kept.until > *now { State::Retained } else { State::Expired },
                 &kept.table,
@@ -153,6 +175,17 @@ impl History {
         });
         let generations = std::iter::once(live).chain(old).collect();
         Self { table, source, last, generations }
+    }
+
+    /// T-5: the partitions that a rollback of this operation lists; none for a whole table.
+    pub(super) fn partitions_of(&self, operation: &str) -> Result<&[String], String> {
+        match self.generations.iter().find(|kept| kept.replaced_by.as_deref() == Some(operation)) {
+            Some(kept) if kept.partition_count.is_some() && kept.partitions.is_empty() => Err(format!(
+                "the status does not list the partitions of {}. Read them with --live",
+                kept.table
+            )),
+            kept => Ok(kept.map_or(&[], |kept| kept.partitions.as_slice())),
+        }
     }
 
     /// The operation whose old table is restored, and that table for people. `to` is an id or its beginning; without it,
@@ -186,7 +219,7 @@ impl History {
                     .as_ref()
                     .map(|by| format!(", which {by} published"))
                     .unwrap_or_default();
-                Ok((id.clone(), format!("{}{by}", kept.table)))
+                Ok((id.clone(), format!("{}{by}", kept.label())))
             }
             // The publication may be another namespace's. The operator knows.
             (None, _, Some(id)) if id.len() == WHOLE_ID => {
@@ -216,7 +249,7 @@ pub(super) fn table(history: &History) -> String {
     let row = |generation: &Generation| {
         [
             format!("{:?}", generation.state),
-            generation.table.clone(),
+            generation.label(),
             generation.published_by.clone().unwrap_or_else(|| "-".to_owned()),
             shown(generation.published_at.as_ref()),
             generation.replaced_by.as_deref().map_or("-", short).to_owned(),

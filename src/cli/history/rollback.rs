@@ -4,8 +4,8 @@ use super::{Which, gather};
 use crate::cli::submit::{self, Options, Stop, Submission, duration, note};
 use clap::Args as ClapArgs;
 use clap::builder::NonEmptyStringValueParser;
-use publication_protocol::identity::CANDIDATE_INFIX;
-use serde_json::json;
+use publication_protocol::identity::{CANDIDATE_INFIX, PARTITION_INFIX};
+use serde_json::{Value, json};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -59,10 +59,9 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
             return submission.follow(&earlier).await;
         }
         let (operation, restored) = history.restorable(args.to.as_deref()).map_err(Stop::Refused)?;
+        let partitions = history.partitions_of(&operation).map_err(Stop::Refused)?;
         note(&format!("Rolling {} back to {restored}.", table.name()));
-        let candidate = candidate(&table.target);
-        let object =
-            submission.create(json!({"candidate": candidate, "restore": {"operationId": operation}})).await?;
+        let object = submission.create(restore(&table.target, &operation, partitions)).await?;
         submission.follow(&object).await
     })
 }
@@ -83,9 +82,15 @@ impl Args {
     }
 }
 
-/// A fresh candidate name. It is shorter than a retired name, so it fits wherever that does.
-pub(super) fn candidate(target: &str) -> String {
-    format!("{target}{CANDIDATE_INFIX}back_{:012x}", rand::random::<u64>() >> 16)
+/// The fields that restore a generation. The candidate's name is shorter than a retired name, so it fits wherever that does.
+pub(super) fn restore(target: &str, operation: &str, partitions: &[String]) -> Value {
+    let infix = if partitions.is_empty() { CANDIDATE_INFIX } else { PARTITION_INFIX };
+    let candidate = format!("{target}{infix}back_{:012x}", rand::random::<u64>() >> 16);
+    let mut fields = json!({"candidate": candidate, "restore": {"operationId": operation}});
+    if !partitions.is_empty() {
+        fields["partitions"] = json!(partitions);
+    }
+    fields
 }
 
 fn retention(text: &str) -> Result<Duration, String> {

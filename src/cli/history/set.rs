@@ -2,7 +2,7 @@
 
 use super::gather;
 use super::report::History;
-use super::rollback::{Args, candidate};
+use super::rollback::{Args, restore};
 use crate::api::{ClusterPublication, ExtendedSet, Outcome};
 use crate::cli::access::stated;
 use crate::cli::submit::{Stop, Submission, note};
@@ -61,11 +61,13 @@ fn restoring(set: &ExtendedSet, objects: &[ClusterPublication]) -> Result<Vec<Va
                 "{name} was new, or the set did not retain its old table, so no table is rolled back"
             ));
         }
-        History::of_status(table, &own, &kube_now())?.restorable(Some(&operation))?;
-        Ok(json!({
-            "database": object.spec.database, "target": object.spec.target, "candidate": candidate(&object.spec.target),
-            "rows": {"min": 0, "allowEmptyShards": true}, "restore": {"operationId": operation},
-        }))
+        let history = History::of_status(table, &own, &kube_now())?;
+        history.restorable(Some(&operation))?;
+        let mut fields = restore(&object.spec.target, &operation, history.partitions_of(&operation)?);
+        fields["database"] = json!(object.spec.database);
+        fields["target"] = json!(object.spec.target);
+        fields["rows"] = json!({"min": 0, "allowEmptyShards": true});
+        Ok(fields)
     };
     set.tables().iter().map(|table| one(table)).collect()
 }

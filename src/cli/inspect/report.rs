@@ -199,6 +199,9 @@ fn sent(record: &Record, dispatch: &Dispatch, seen: &Afresh) -> Sent {
             (format!("receipt stored: {kind}"), codes(&receipt.codes))
         }
         (None, _) if record.phase.is_final() => (Label::NoResult.into(), BTreeMap::new()),
+        (None, _) if record.is_partial() && record.phase.is_dispatched() => {
+            ("REPLACE PARTITION has no queue entry".to_owned(), BTreeMap::new())
+        }
         (None, None) => ("the queue cannot be read".to_owned(), BTreeMap::new()),
         (None, Some(QueueView::Terminal { receipt, .. })) => {
             ("queue: terminal".to_owned(), codes(&receipt.codes))

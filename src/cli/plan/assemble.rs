@@ -112,7 +112,9 @@ fn report(seen: Seen, shards: &Shards) -> Report {
         (_, Some(names), Some(answer)) => statements(names, answer),
         _ => Vec::new(),
     };
-    if let ([_], Some(names)) = (statements.as_slice(), &seen.names) {
+    if let ([_], Some(names)) =
+        (statements.as_slice(), &seen.names.as_ref().filter(|names| !names.is_partial()))
+    {
         findings.push(first_publication(names));
     }
     let named: Vec<Named> = members.iter().map(|member| named(member, shards)).collect();

@@ -28,7 +28,7 @@ use publication_protocol::intent::Intent;
 use publication_protocol::phase::Phase;
 use publication_protocol::ports::{Catalog, ControlTable, MembersAnswer};
 use publication_protocol::preflight::{PreflightAsk, Subject};
-use publication_protocol::record::{Others, Owner, Retention};
+use publication_protocol::record::{Others, Owner};
 use publication_protocol::rule::Rule;
 use std::sync::Arc;
 
@@ -38,7 +38,7 @@ pub(super) async fn gather(
     mut object: ExtendedPublication,
     set: &[ExtendedPublication],
     mut audit: Option<&mut AuditView>,
-) -> (Seen, Retention) {
+) -> (Seen, Terms) {
     let spec = object.spec.clone();
     let publication = format!("{}/{}", object.namespace().unwrap_or_default(), object.name_any());
     let mut seen =
@@ -47,13 +47,13 @@ pub(super) async fn gather(
     let wrong = [manifest::check(&object), terms::check(&object)].concat();
     if !wrong.is_empty() {
         seen.notes.extend(wrong.iter().map(|finding| Note::of(finding, false)));
-        return (seen, Retention::default());
+        return (seen, Terms::default());
     }
     let client = match client {
         Ok(client) => client,
         Err(why) => {
             seen.notes.push(unread("the Kubernetes API", why));
-            return (seen, Retention::default());
+            return (seen, Terms::default());
         }
     };
     if !object.is_of_set() {
@@ -65,9 +65,9 @@ pub(super) async fn gather(
         super::references::among(&mut terms, &object, set, &cluster);
         members(client, &object, &cluster, &terms, &mut seen, audit.as_deref_mut()).await;
         super::checks::add(client, &cluster, &terms.checks, &mut seen, audit).await;
-        return (seen, terms.retention);
+        return (seen, terms);
     }
-    (seen, Retention::default())
+    (seen, Terms::default())
 }
 
 /// An object that exists already: its identity and age are the operation's.
@@ -224,6 +224,8 @@ async fn judge(
     if !matches!(first.standing, Standing::Over(_) | Standing::UnderWay) {
         preflight(&intent.names, intent.declared_internal_replication, &catalog, (&holders, others), seen)
             .await;
+        let control = Authority::new(Arc::clone(connection));
+        seen.notes.extend(super::partitions::notes((intent, terms), &answer, &control, &catalog).await);
     }
     seen.review = Some(review_with(intent, terms, &read, gone, &answer, seen.facts.as_ref()));
     seen.read = Some(read);

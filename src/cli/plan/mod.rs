@@ -5,6 +5,7 @@ mod checks;
 mod distribution;
 mod gather;
 pub mod manifest;
+mod partitions;
 mod references;
 pub mod report;
 mod retention;
@@ -100,8 +101,8 @@ async fn planned(
     skip_checks: bool,
 ) -> Audited<ShardedReport> {
     let mut audit = AuditView::default();
-    let (seen, retention) = gather::gather(client, object, set, (!skip_checks).then_some(&mut audit)).await;
-    let keeping = retention::Keeping::of(&seen, &retention);
+    let (seen, terms) = gather::gather(client, object, set, (!skip_checks).then_some(&mut audit)).await;
+    let keeping = retention::Keeping::of(&seen, terms);
     let mut report = assemble_sharded(seen);
     keeping.restate(&mut report.report.statements);
     Audited { report, audit }

@@ -3,15 +3,16 @@
 use super::assemble::Seen;
 use super::report::StatementView;
 use crate::clickhouse::sql;
+use publication_protocol::admission::Terms;
 use publication_protocol::database::is_replicated;
 use publication_protocol::identity::{Action, Names};
 use publication_protocol::planned_statements;
-use publication_protocol::record::Retention;
 use publication_protocol::sqltext::{Ddl, Statement, TableName};
 
 /// What the statements of a plan depend on beside the target.
 pub(super) struct Keeping {
-    retains: bool,
+    terms: Terms,
+    names: Option<Names>,
     /// P-6: statements carry no `ON CLUSTER`.
     replicated: bool,
     /// The names of a rollback whose table still has another name, and that name.
@@ -20,13 +21,13 @@ pub(super) struct Keeping {
 
 impl Keeping {
     /// For a rollback, `seen.names` has the table's present name and `seen.tables` the candidate name of the manifest.
-    pub(super) fn of(seen: &Seen, retention: &Retention) -> Self {
+    pub(super) fn of(seen: &Seen, terms: Terms) -> Self {
         let renames = seen.names.as_ref().zip(seen.tables.as_ref()).and_then(|(names, [.., candidate])| {
             let wanted = Names { candidate: candidate.clone(), ..names.clone() };
             (wanted != *names).then(|| (wanted, names.candidate.clone()))
         });
         let replicated = seen.answer.as_ref().is_some_and(is_replicated);
-        Self { retains: retention.seconds.is_some(), replicated, renames }
+        Self { terms, names: seen.names.clone(), replicated, renames }
     }
 
     /// Corrects the statements of a publication that drops the old table.
@@ -43,6 +44,11 @@ impl Keeping {
             };
             *statements = all.filter_map(view).collect();
         }
-        statements.retain(|statement| !(self.retains && statement.step == Action::Drop.as_str()));
+        let names = self.renames.as_ref().map(|(names, _)| names).or(self.names.as_ref());
+        if let Some(names) = names.filter(|_| self.terms.partitions.apply()) {
+            return super::partitions::restate(names, &self.terms, statements);
+        }
+        let retains = self.terms.retention.seconds.is_some();
+        statements.retain(|statement| !(retains && statement.step == Action::Drop.as_str()));
     }
 }

@@ -9,7 +9,7 @@ use crate::cli::access::stated;
 use crate::cli::submit::{Stop, Submission, note};
 use crate::clickhouse::author::{Candidate, Error, Query, Route, Session, Target};
 use k8s_openapi::jiff::Timestamp;
-use publication_protocol::identity::{CANDIDATE_INFIX, Names};
+use publication_protocol::identity::{CANDIDATE_INFIX, Names, PARTITION_INFIX};
 use serde_json::{Value, json};
 use std::io::IsTerminal;
 
@@ -62,9 +62,10 @@ pub(super) async fn build_and_create(
 
 fn fresh_name(args: &Args) -> Result<String, Stop> {
     let day = Timestamp::now().strftime("%Y%m%d");
-    let name = format!("{}{CANDIDATE_INFIX}{day}_{:016x}", args.target, rand::random::<u64>());
+    let infix = if args.terms.partitions().is_empty() { CANDIDATE_INFIX } else { PARTITION_INFIX };
+    let name = format!("{}{infix}{day}_{:016x}", args.target, rand::random::<u64>());
     // The cluster's name is checked where it comes from.
-    let names = Names::new("cluster", &args.options.database, &args.target, &name);
+    let names = Names::of_either("cluster", &args.options.database, &args.target, &name);
     names.map(|names| names.candidate).map_err(|error| Stop::Refused(error.to_string()))
 }
 
@@ -105,8 +106,12 @@ async fn load(args: &Args, candidate: &Candidate<'_>, query: &Query) -> Result<V
         loaded = candidate.load(query, args.max_source_bytes, with_values) => loaded?,
         never = progress::show(candidate) => match never {},
     }
-    let loaded = candidate.count().await?;
+    let mut loaded = candidate.count().await?;
     note(&format!("Loaded {} rows.", loaded.rows));
+    let listed = args.terms.partitions();
+    if !listed.is_empty() {
+        loaded.emptied = args.terms.emptied_shard(&candidate.partitions(&listed).await?)?;
+    }
     args.terms.rows_of(&loaded)
 }
 

@@ -23,7 +23,7 @@ pub(super) struct Args {
     target: String,
     #[command(flatten)]
     options: Options,
-    /// A loaded table named TARGET__pub_SUFFIX. Needs --rows, --min-rows or --max-rows.
+    /// A loaded table named TARGET__pub_SUFFIX, or TARGET__part_SUFFIX with --partition. Needs --rows, --min-rows or --max-rows.
     #[arg(long, value_name = "NAME", requires = "expectation", help_heading = SOURCE)]
     candidate: Option<String>,
     /// A SELECT that gives the new rows. Its columns are matched to the target's by name.

@@ -1,13 +1,16 @@
 //! The options of `publish` that become spec fields: rows, checks, approval and retention.
 
 use crate::cli::submit::{Stop, duration};
-use crate::clickhouse::author::Loaded;
+use crate::clickhouse::author::{Held, Loaded};
 use clap::{ArgGroup, Args, ValueHint};
+use publication_protocol::admission::partitions::shown;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
 const ROWS: &str = "Rows";
+const PARTITIONS: &str = "Partitions";
 const CHECKS: &str = "Checks, approval and retention";
 
 #[derive(Debug, Args)]
@@ -29,6 +32,12 @@ pub(super) struct Terms {
     /// A Distributed table over the target. The operator verifies that each row is on the shard that it selects.
     #[arg(long, value_name = "NAME", help_heading = ROWS)]
     pub distribute_by: Option<String>,
+    /// Replace only this partition, given by its id, such as 202611. Repeat it, or separate ids with commas.
+    #[arg(long, value_name = "ID", value_delimiter = ',', help_heading = PARTITIONS)]
+    partition: Vec<String>,
+    /// Like --partition, for a partition that is emptied if the candidate has no rows in it.
+    #[arg(long, value_name = "ID", value_delimiter = ',', help_heading = PARTITIONS)]
+    empty_partition: Vec<String>,
     /// Check that these comma-separated columns are a unique key. Repeat it for another key.
     #[arg(long, value_name = "COLUMNS", help_heading = CHECKS)]
     unique: Vec<String>,
@@ -58,14 +67,45 @@ pub(super) struct Terms {
 impl Terms {
     /// Only what was asked for, so that a request without new features fits an older CRD.
     pub(super) fn fields(&self) -> Result<Value, Stop> {
-        let checks = self.checks()?;
+        let (checks, partitions) = (self.checks()?, self.partitions());
         Ok(present([
             ("rows", Some(self.rows(json!({})))),
             ("distributeBy", self.distribute_by.as_ref().map(|table| json!({"table": table}))),
+            ("partitions", (!partitions.is_empty()).then(|| json!(partitions))),
+            ("emptyPartitions", (!self.empty_partition.is_empty()).then(|| json!(self.empty_partition))),
             ("checks", (!checks.is_empty()).then(|| checks.into())),
             ("approval", self.approval.as_deref().map(Value::from)),
             ("retain", self.retain.map(|retain| json!({"seconds": retain.as_secs()}))),
         ]))
+    }
+
+    /// `spec.partitions`.
+    pub(super) fn partitions(&self) -> BTreeSet<&str> {
+        self.partition.iter().chain(&self.empty_partition).map(String::as_str).collect()
+    }
+
+    /// T-2: refuses a candidate that the operator would refuse, and says which shard it would empty (P-2).
+    pub(super) fn emptied_shard(&self, held: &[Held]) -> Result<Option<String>, Stop> {
+        let listed = self.partitions();
+        let loaded: BTreeSet<&str> = held.iter().filter(|it| it.new).map(|it| it.id.as_str()).collect();
+        let is_needed =
+            |id: &str| listed.contains(id) && !self.empty_partition.iter().any(|empty| empty == id);
+        let outside: Vec<&str> = loaded.difference(&listed).copied().collect();
+        let missing: Vec<&str> = listed.difference(&loaded).copied().filter(|id| is_needed(id)).collect();
+        let unknown: Vec<&str> =
+            listed.iter().copied().filter(|id| held.iter().all(|it| it.id != *id)).collect();
+        Err(Stop::Refused(if !outside.is_empty() {
+            format!("the query returned rows for {}, which --partition does not list", shown(&outside))
+        } else if !missing.is_empty() {
+            format!(
+                "the query returned no rows for {}. To empty a partition, pass it as --empty-partition",
+                shown(&missing)
+            )
+        } else if !unknown.is_empty() {
+            format!("--empty-partition: neither the target nor the query has rows in {}", shown(&unknown))
+        } else {
+            return Ok(held.iter().find(|it| !it.new && is_needed(&it.id)).map(|it| it.host.clone()));
+        }))
     }
 
     /// `spec.rows` as the options give it, or else `counted`.
@@ -91,7 +131,7 @@ impl Terms {
         let count = loaded.rows;
         let (least, most) = (self.rows.or(self.min_rows), self.rows.or(self.max_rows));
         let refusal = match (least, most, &loaded.emptied) {
-            (None, ..) if count == 0 => {
+            (None, ..) if count == 0 && self.empty_partition.is_empty() => {
                 "the query returned no rows. To publish an empty table, pass --min-rows 0".to_owned()
             }
             (Some(least), ..) if count < least => {

@@ -4,6 +4,7 @@ use super::target::{Replica, groups, replicas};
 use super::{Error, Query, Result, Route, Session, Target};
 use publication_protocol::quoting::{identifier, literal};
 use serde::Deserialize;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// When the INSERT returns, every row is stored once.
 const LOAD: &[(&str, &str)] = &[
@@ -46,6 +47,15 @@ struct HostStatus {
     /// None if it did not finish in time.
     status: Option<i64>,
     error: Option<String>,
+}
+
+/// A partition in one shard that has rows in the candidate or in the target.
+pub(crate) struct Held {
+    pub id: String,
+    /// A server of that shard.
+    pub host: String,
+    /// The candidate has rows in it.
+    pub new: bool,
 }
 
 /// Of a running load.
@@ -148,6 +158,37 @@ impl<'a> Candidate<'a> {
             exact: engine.keeps_rows(),
             emptied: emptied.map(|shard| loaded[shard[0]].host.clone()),
         })
+    }
+
+    /// The partitions of the candidate, and the listed ones of the target.
+    pub(crate) async fn partitions(&self, listed: &BTreeSet<&str>) -> Result<Vec<Held>> {
+        #[derive(Deserialize)]
+        struct Row {
+            server: String,
+            id: String,
+            new: u8,
+        }
+        let Target { cluster, database, table, replicas: live, .. } = self.target;
+        let [cluster, database, table, name] = [cluster.as_str(), database, table, self.name].map(literal);
+        let listed = listed.iter().map(|id| literal(id)).collect::<Vec<_>>().join(", ");
+        let sql = format!(
+            "SELECT * FROM clusterAllReplicas({cluster}, view(\
+             SELECT toString(serverUUID()) AS server, partition_id AS id, max(table = {name}) AS new FROM system.parts \
+             WHERE database = {database} AND active AND rows > 0 \
+             AND (table = {name} OR (table = {table} AND partition_id IN ({listed}))) GROUP BY partition_id))"
+        );
+        let rows: Vec<Row> =
+            self.session.rows(&sql, &[]).await.map_err(|error| error.within("cannot read system.parts"))?;
+        let mut held = Vec::new();
+        for shard in groups(live) {
+            let mut ids: BTreeMap<&str, bool> = BTreeMap::new();
+            for row in rows.iter().filter(|row| shard.iter().any(|at| live[*at].server == row.server)) {
+                *ids.entry(&row.id).or_default() |= row.new != 0;
+            }
+            let host = &live[shard[0]].host;
+            held.extend(ids.into_iter().map(|(id, new)| Held { id: id.to_owned(), host: host.clone(), new }));
+        }
+        Ok(held)
     }
 
     /// Stops the load and drops the tables. Call it only while no ClusterPublication can name the candidate: after an

@@ -1,13 +1,12 @@
 //! Builds a candidate for `publish`, as the author's own user. The operator never runs this code.
 
 mod candidate;
-mod engine;
 mod query;
 mod route;
 mod session;
 mod target;
 
-pub(crate) use candidate::{Candidate, Loaded, Progress};
+pub(crate) use candidate::{Candidate, Held, Loaded, Progress};
 pub(crate) use query::Query;
 pub(crate) use route::Route;
 pub(crate) use session::{Login, Session};

@@ -1,8 +1,8 @@
 //! How rows reach the shard that readers of the Distributed table expect them on.
 
-use super::engine::Engine;
 use super::target::{groups, layout};
 use super::{Error, Result, Session, Target};
+use crate::clickhouse::engine::Engine;
 use publication_protocol::quoting::literal;
 use serde::Deserialize;
 

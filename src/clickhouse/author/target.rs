@@ -1,7 +1,7 @@
 //! The live table on every replica, which is the pattern of its candidate.
 
-use super::engine::Engine;
 use super::{Error, Result, Session};
+use crate::clickhouse::engine::Engine;
 use publication_protocol::quoting::{identifier, literal};
 use serde::Deserialize;
 

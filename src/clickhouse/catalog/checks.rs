@@ -26,6 +26,7 @@ struct ContentRow {
     other_tables: String,
     counted: u64,
     rows_in_parts: u64,
+    kept_rows: u64,
 }
 
 impl Read for ContentRow {
@@ -117,6 +118,7 @@ async fn content(
     // `total_rows` includes lightweight deletes until a merge removes them.
     content.table.rows = row.counted;
     content.rows_in_parts = row.rows_in_parts;
+    content.kept_rows = row.kept_rows;
     content.target = row.table(&ask.target);
     (content.keeper_path, content.version, content.other_tables) =
         (row.keeper_path, row.content_version, row.other_tables);

@@ -7,6 +7,7 @@ mod copies;
 mod distribution;
 mod members;
 mod merged;
+mod partitions;
 mod preflight;
 pub mod probe;
 pub(super) mod processes;
@@ -24,6 +25,7 @@ use members::answers;
 use publication_protocol::activity::ActivityAnswer;
 use publication_protocol::admission::checks::{ContentAnswer, ContentAsk};
 use publication_protocol::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
+use publication_protocol::admission::partitions::{PartitionAnswer, PartitionAsk};
 use publication_protocol::authority::local::{LocalOutcome, SyncAsk};
 use publication_protocol::database::{DatabaseAnswer, DatabaseAsk};
 use publication_protocol::generation::TableFact;
@@ -258,6 +260,10 @@ impl Catalog for MemberCatalog {
 
     async fn copies(&self, ask: &CopiesAsk) -> CopiesAnswer {
         copies::read(&self.connection, ask).await
+    }
+
+    async fn partitions(&self, ask: &PartitionAsk) -> PartitionAnswer {
+        partitions::read(&self.connection, ask).await
     }
 
     async fn sync(&self, asks: &[SyncAsk]) -> Vec<LocalOutcome> {

@@ -2,6 +2,7 @@
 
 use super::{SERVER, Sql, identifier, literal, literals, table};
 use publication_protocol::admission::checks::{Column, ContentAsk, Scan, Source};
+use std::collections::BTreeSet;
 
 /// An alias hides a column of the same name, so these are names that no table has.
 const ROWS: &str = "__publication_rows";
@@ -18,6 +19,7 @@ pub(in crate::clickhouse) fn content(ask: &ContentAsk) -> Sql {
     // No table has an empty name.
     let words = literals(ask.words.iter().map(String::as_str).chain([""]));
     let hash = |tuple: &str| format!("hex(sipHash128(toString(arraySort(groupArray({tuple})))))");
+    let (kept_rows, kept_blocks) = kept(ask);
     Sql(format!(
         "WITH [{words}] AS words SELECT {SERVER}, \
          (SELECT groupArray((name, toString(uuid), engine, ifNull(total_rows, 0))) FROM system.tables \
@@ -31,10 +33,10 @@ pub(in crate::clickhouse) fn content(ask: &ContentAsk) -> Sql {
          WHERE database = {database} AND table = {name} AND active AND rows > 0 GROUP BY partition_id)), '') AS content_version, \
          ifNull((SELECT {} FROM system.tables WHERE (database = {database} OR has(words, database)) \
          AND database != 'system' AND has(words, name) \
-         AND NOT (database = {database} AND name IN ({both}))), '') AS other_tables, \
+         AND NOT (database = {database} AND name IN ({both}))), ''){kept_blocks} AS other_tables, \
          ifNull((SELECT count() FROM {}.{}), 0) AS counted, \
          ifNull((SELECT if(countIf(has_lightweight_delete != 0 OR startsWith(partition_id, 'patch-')) = 0, sum(rows), 0) \
-         FROM system.parts WHERE database = {database} AND table = {name} AND active), 0) AS rows_in_parts",
+         FROM system.parts WHERE database = {database} AND table = {name} AND active), 0) AS rows_in_parts, {kept_rows} AS kept_rows",
         hash("(partition_id, lowest, highest)"),
         hash("(database, name, uuid)"),
         identifier(&ask.database),
@@ -50,6 +52,27 @@ pub(in crate::clickhouse) fn engine(ask: &ContentAsk) -> Sql {
     ))
 }
 
+/// T-1: the rows of the target's other partitions, and what is appended to the hash of the other tables for them.
+fn kept(ask: &ContentAsk) -> (String, String) {
+    if ask.partitions.is_empty() {
+        return ("toUInt64(0)".to_owned(), String::new());
+    }
+    let parts = format!(
+        "system.parts WHERE database = {} AND table = {} AND active AND rows > 0 AND partition_id NOT IN ({})",
+        literal(&ask.database),
+        literal(&ask.target),
+        literals(ask.partitions.iter().map(String::as_str))
+    );
+    let blocks = format!(
+        " || ifNull((SELECT hex(sipHash128(toString(arraySort(groupArray((partition_id, lowest)))))) \
+         FROM (SELECT partition_id, min(min_block_number) AS lowest FROM {parts} GROUP BY partition_id)), '')"
+    );
+    (
+        format!("ifNull((SELECT sum(rows) FROM {parts}), 0)"),
+        if ask.compares_partitions { blocks } else { String::new() },
+    )
+}
+
 /// R-1. None for a scan that this build does not know.
 pub(in crate::clickhouse) fn scan(scan: &Scan) -> Option<Sql> {
     let over = |found: &str, from: &str| format!("SELECT count() AS {ROWS}, {found} AS {FOUND} FROM {from}");
@@ -58,9 +81,9 @@ pub(in crate::clickhouse) fn scan(scan: &Scan) -> Option<Sql> {
         Scan::Nulls(source, columns) => {
             let nulls: Vec<_> =
                 columns.iter().map(|column| format!("isNull({})", identifier(column))).collect();
-            over(&format!("countIf({})", nulls.join(" OR ")), &from(source))
+            over(&format!("countIf({})", nulls.join(" OR ")), &as_it_will_be(source, columns))
         }
-        Scan::Rows(source) => over("0", &from(source)),
+        Scan::Rows(source) => over("0", &as_it_will_be(source, &[])),
         Scan::Checksum(source, columns) => {
             let values: Vec<_> = columns.iter().map(hashable).collect();
             over(&format!("sum(cityHash64({}))", values.join(", ")), &from(source))
@@ -79,12 +102,29 @@ fn from(source: &Source) -> String {
     format!("{}{}", table(&source.table), if source.merged { " FINAL" } else { "" })
 }
 
+/// R-2: a FROM operand with at least these columns. With partitions it has the target's other partitions too.
+pub(super) fn as_it_will_be(source: &Source, columns: &[String]) -> String {
+    let Some(rest) = &source.rest else { return from(source) };
+    let columns: BTreeSet<String> = columns.iter().map(|column| identifier(column)).collect();
+    let columns = if columns.is_empty() { "1".to_owned() } else { Vec::from_iter(columns).join(", ") };
+    format!(
+        "(SELECT {columns} FROM {} UNION ALL SELECT {columns} FROM {} WHERE _partition_id NOT IN ({}))",
+        from(source),
+        from(&Source::new(rest.target.clone(), source.merged)),
+        literals(rest.replaced.iter().map(String::as_str))
+    )
+}
+
 fn duplicates(source: &Source, columns: &[String], cluster: Option<&str>) -> String {
     let key = columns.iter().map(|column| identifier(column)).collect::<Vec<_>>().join(", ");
     let rows = match cluster {
         // Given a table, `cluster` splits its name at dots.
-        Some(cluster) => format!("cluster({}, view(SELECT {key} FROM {}))", literal(cluster), from(source)),
-        None => from(source),
+        Some(cluster) => format!(
+            "cluster({}, view(SELECT {key} FROM {}))",
+            literal(cluster),
+            as_it_will_be(source, columns)
+        ),
+        None => as_it_will_be(source, columns),
     };
     format!(
         "SELECT sum({COPIES}) AS {ROWS}, sum({COPIES}) - count() AS {FOUND} \

@@ -21,6 +21,22 @@ pub(crate) fn statement(statement: &Local) -> Option<Sql> {
         Local::DropReplica(replica, name) => {
             format!("SYSTEM DROP REPLICA {} FROM TABLE {}", literal(replica), table(name))
         }
+        // The operator waits for the replicas itself, and a server's own wait has no end if its queue is stopped.
+        Local::ReplacePartitions { table: into, from, partitions } => {
+            let each = partitions
+                .iter()
+                .map(|id| format!("REPLACE PARTITION ID {} FROM {}", literal(id), table(from)));
+            format!(
+                "ALTER TABLE {} {} SETTINGS alter_sync = 0",
+                table(into),
+                each.collect::<Vec<_>>().join(", ")
+            )
+        }
+        Local::CreateTwin { table: twin, of, uuid, engine } => {
+            let uuid =
+                uuid.as_ref().map(|uuid| format!(" UUID {}", literal(uuid.as_str()))).unwrap_or_default();
+            format!("CREATE TABLE {}{uuid} AS {} ENGINE = {engine}", table(twin), table(of))
+        }
         _ => return None,
     }))
 }

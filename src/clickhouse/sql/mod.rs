@@ -22,6 +22,7 @@ mod keeper_queue;
 pub(crate) mod local;
 mod merged;
 mod orphans;
+pub(super) mod partitions;
 mod preflight;
 mod records;
 mod scratch;

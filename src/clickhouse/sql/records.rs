@@ -11,7 +11,8 @@ pub(in crate::clickhouse) fn record_keys(control_database: &str) -> Inner {
     let ended = literals(Phase::ALL.into_iter().filter(|phase| phase.is_final()).map(Phase::as_str));
     Inner(format!(
         "SELECT {SERVER}, target_key, toInt64(_version) AS version, \
-         toUInt8(position(payload, '\"retention\":') > 0 OR position(payload, '\"retained\":[{{') > 0) AS retains, \
+         toUInt8(position(payload, '\"retention\":') > 0 OR position(payload, '\"twin\":') > 0 \
+         OR position(payload, '\"retained\":[{{') > 0) AS retains, \
          toUInt8(phase NOT IN ({ended}) OR position(payload, '\"receipt\":null') > 0 \
          OR position(payload, '\"fenced\":[{{') > 0) AS open \
          FROM {} WHERE target_key != {}",

@@ -26,6 +26,10 @@ pub struct ContentAsk {
     pub target: String,
     /// Every word of the SQL checks. A table with such a name may have been read by one.
     pub words: BTreeSet<String>,
+    /// T-1: the partitions that the table replaces; empty = it replaces the whole target.
+    pub partitions: Vec<String>,
+    /// Whether a check compares the table's rows with those in the target's other partitions.
+    pub compares_partitions: bool,
 }
 
 impl ContentAsk {
@@ -36,6 +40,8 @@ impl ContentAsk {
             target: name.table.clone(),
             table: name.table,
             words: BTreeSet::new(),
+            partitions: Vec::new(),
+            compares_partitions: false,
         }
     }
 
@@ -59,7 +65,17 @@ impl ContentAsk {
         }
         words.remove("");
         let table = names.candidate.clone();
-        Self { database: names.database.clone(), table, target: names.target.clone(), words }
+        let partitions = terms.partitions.clone();
+        let compares_partitions =
+            !partitions.is_empty() && terms.list.iter().any(|check| matches!(check.test, Test::Unique(_)));
+        Self {
+            database: names.database.clone(),
+            table,
+            target: names.target.clone(),
+            words,
+            partitions,
+            compares_partitions,
+        }
     }
 }
 
@@ -98,8 +114,11 @@ pub struct MemberContent {
     pub rows_in_parts: u64,
     /// The live table; none = absent.
     pub target: Option<TableContent>,
-    /// A hash of the UUIDs of the other tables that [`ContentAsk::words`] name.
+    /// A hash of the UUIDs of the other tables that [`ContentAsk::words`] name. With [`ContentAsk::compares_partitions`] it also
+    /// covers the lowest block number of each other partition of the target, which a publication raises and an insert does not.
     pub other_tables: String,
+    /// T-1: the target's rows outside [`ContentAsk::partitions`]; 0 if the whole target is replaced.
+    pub kept_rows: u64,
 }
 
 impl MemberContent {

@@ -158,7 +158,7 @@ fn found(
 
 fn change(content: &Content<'_>) -> Change {
     let first = content.first;
-    let rows = content.total(|member| member.table.rows);
+    let rows = content.total(|member| member.table.rows.saturating_add(member.kept_rows));
     let previous = content.total(|member| member.target.as_ref().map_or(0, |target| target.rows));
     let old = first.target.as_ref().map(|target| (previous, target.columns.as_slice()));
     Change::of((rows, &first.table.columns), old)

@@ -15,7 +15,7 @@ pub use content::{ContentAnswer, ContentAsk, MemberContent, Subject, TableConten
 pub use judge::{Audit, audit, recheck};
 pub(crate) use judge::{approval, unapproved};
 pub use orphans::{Keys, Orphans};
-pub use queries::{Job, Measured, Measurement, Query, Reading, Scan, Source, Unmeasured};
+pub use queries::{Job, Measured, Measurement, Query, Reading, Rest, Scan, Source, Unmeasured};
 pub(crate) use unmeasured::explain;
 
 use crate::record::{Approval, CheckKind, CheckOutcome, CheckResult};
@@ -112,6 +112,8 @@ pub struct CheckTerms {
     pub measured: Option<Measured>,
     /// S: the table is one of a set, and is bound to its content version even without checks of its own.
     pub bound: bool,
+    /// the partitions that the candidate replaces. Built-in checks then see the target's other partitions too.
+    pub partitions: Vec<String>,
 }
 
 impl CheckTerms {

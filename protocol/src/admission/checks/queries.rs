@@ -21,6 +21,35 @@ pub struct Source {
     pub table: TableName,
     /// Its engine merges rows, so it is read with FINAL.
     pub merged: bool,
+    /// further rows that belong to the table as it will be.
+    pub rest: Option<Rest>,
+}
+
+/// The rows of the target that a publication of partitions leaves as they are.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Rest {
+    /// The live table.
+    pub target: TableName,
+    /// The ids of the partitions that do not count.
+    pub replaced: Vec<String>,
+}
+
+impl Source {
+    /// One table.
+    pub fn new(table: TableName, merged: bool) -> Self {
+        Self { table, merged, rest: None }
+    }
+
+    /// The target as it will be when this table has replaced these partitions. Without any, it is this table.
+    #[must_use]
+    pub fn over(self, target: &str, partitions: &[String]) -> Self {
+        let target = TableName { database: self.table.database.clone(), table: target.to_owned() };
+        Self {
+            rest: (!partitions.is_empty()).then(|| Rest { target, replaced: partitions.to_vec() }),
+            ..self
+        }
+    }
 }
 
 /// What one query computes inside ClickHouse. Its answer is one [`Reading`], whatever the size of the table.
@@ -129,6 +158,7 @@ impl Planned<'_> {
     pub(super) fn queries(&self) -> Vec<Query> {
         let (first, groups) = (self.content.first, &self.content.groups);
         let table = self.source(&self.ask.table, &first.table);
+        let future = table.clone().over(&self.ask.target, &self.ask.partitions);
         let on = |member: &Member, scan: &Scan| Query {
             server: member.server_uuid.clone(),
             member: self.content.inventory.name_of(member),
@@ -139,13 +169,13 @@ impl Planned<'_> {
         match (&self.check.test, &first.target) {
             (Test::Unique(columns), _) => {
                 let cluster = (groups.len() > 1).then(|| self.cluster.to_owned());
-                let scan = Scan::Duplicates(table, columns.clone(), cluster);
+                let scan = Scan::Duplicates(future, columns.clone(), cluster);
                 groups.iter().take(1).map(|group| on(group.first.0, &scan)).collect()
             }
-            (Test::NotNull(columns), _) => on_each_group(Scan::Nulls(table, columns.clone())),
+            (Test::NotNull(columns), _) => on_each_group(Scan::Nulls(future, columns.clone())),
             (Test::MaxShrinkPercent(_), Some(target)) => {
                 let live = Scan::Rows(self.source(&self.ask.target, target));
-                [on_each_group(Scan::Rows(table)), on_each_group(live)].concat()
+                [on_each_group(Scan::Rows(future)), on_each_group(live)].concat()
             }
             (Test::ReplicasAgree, _) => {
                 let stored = first.table.columns.iter().filter(|column| column.is_stored());
@@ -197,7 +227,8 @@ impl Planned<'_> {
         let (read, missed) = match self.check.test {
             Test::Unique(_) | Test::NotNull(_) if !self.content.first.table.merges_rows() => {
                 let read = read(readings);
-                (read, read != stored)
+                // The target's other partitions may change at any time.
+                (read, if self.ask.partitions.is_empty() { read != stored } else { read < stored })
             }
             Test::Sql(_) => {
                 // Merges may have removed rows since they were counted.
@@ -215,7 +246,7 @@ impl Planned<'_> {
 
     fn source(&self, name: &str, table: &TableContent) -> Source {
         let name = TableName { database: self.ask.database.clone(), table: name.to_owned() };
-        Source { table: name, merged: table.merges_rows() }
+        Source::new(name, table.merges_rows())
     }
 }
 

@@ -170,6 +170,32 @@ pub(super) fn missing(
         .map(|missing| refused(format!("grants: on {member} the operator's user lacks {missing}")))
 }
 
+/// T-3, T-4: the rights that only a publication of partitions needs, on the target and on its twin.
+pub(super) fn missing_for_partitions(
+    names: &Names,
+    replicated: bool,
+    grants: &[Grant],
+    member: &str,
+) -> Option<Finding> {
+    let tables = [names.target.clone(), format!("{}{RETIRED_EXAMPLE}", names.target)]
+        .map(|table| TableName { database: names.database.clone(), table });
+    let is_held = |spellings: &[&str]| {
+        tables
+            .iter()
+            .all(|on| granted(grants, |access| access == "ALL" || spellings.contains(&access), Some(on)))
+    };
+    let needs = [["ALTER DELETE", "ALTER TABLE", "ALTER"].as_slice(), &["SYSTEM SYNC REPLICA", "SYSTEM"]];
+    let needs = needs.into_iter().take(if replicated { 2 } else { 1 });
+    let missing: Vec<&str> =
+        needs.filter(|spellings| !is_held(spellings)).map(|spellings| spellings[0]).collect();
+    (!missing.is_empty()).then(|| {
+        let (rights, database) = (missing.join(", "), crate::sql::quoting::identifier(&names.database));
+        refused(format!(
+            "grants: on {member} the operator's user lacks what partitions need; run there: GRANT {rights} ON {database}.* TO <user>"
+        ))
+    })
+}
+
 /// Whether the user, or one of its roles, holds a right, or one that gives it.
 fn held(grants: &[Grant], right: Right, on: Option<&TableName>) -> bool {
     given_by(right).into_iter().any(|giving| held_whole(grants, giving, on))
@@ -177,7 +203,11 @@ fn held(grants: &[Grant], right: Right, on: Option<&TableName>) -> bool {
 
 /// Granted, and no part of it revoked. A grant overrides a revocation of a wider scope, as it does on the server.
 fn held_whole(grants: &[Grant], right: Right, on: Option<&TableName>) -> bool {
-    let about = || grants.iter().filter(|grant| grant.own && is_in(right, &grant.access));
+    granted(grants, |access| is_in(right, access), on)
+}
+
+fn granted(grants: &[Grant], gives: impl Fn(&str) -> bool, on: Option<&TableName>) -> bool {
+    let about = || grants.iter().filter(|grant| grant.own && gives(&grant.access));
     about().filter(|g| !g.revoked && g.column.is_none() && covers(g, on)).any(|given| {
         // Without a table: any revocation takes a part of everything.
         let mut revoked =

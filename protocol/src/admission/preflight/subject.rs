@@ -29,6 +29,8 @@ pub struct Subject {
     pub(super) replaces: bool,
     /// P-6: the statements have `ON CLUSTER`.
     pub(super) on_cluster: bool,
+    /// T-1: the target stays, and the candidate is dropped.
+    partial: bool,
     /// The target on each member; none = it is not one table on every member.
     target: Option<Vec<GenerationIdentity>>,
     /// The same of the candidate.
@@ -51,6 +53,7 @@ impl Subject {
             retention: crate::record::Retention::default(),
             checked: None,
             assessed: None,
+            partial: None,
         })
     }
 
@@ -62,6 +65,7 @@ impl Subject {
             others: admitted.others.clone(),
             replaces: admitted.predecessor.is_some(),
             on_cluster: admitted.database.is_none(),
+            partial: admitted.partial.is_some(),
             target: tables().map(|tables| tables.predecessor.clone()).collect(),
             candidate: Some(tables().map(|tables| tables.desired.clone()).collect()),
             empty_shards: admitted.empty_shards.clone(),
@@ -91,6 +95,7 @@ impl Subject {
             others: Others::default(),
             replaces,
             on_cluster: !is_replicated(answer),
+            partial: names.is_partial(),
             target,
             candidate,
             empty_shards,
@@ -100,7 +105,8 @@ impl Subject {
     /// P-2: with what the author allows.
     #[must_use]
     pub fn under(mut self, rows: RowExpectation, terms: &Terms) -> Self {
-        if allows_empty_shards(rows, terms) {
+        self.partial = terms.partitions.apply();
+        if allows_empty_shards(rows, terms) || self.partial {
             self.empty_shards.clear();
         }
         self
@@ -128,7 +134,7 @@ impl Subject {
             target: names.target.clone(),
             candidate: names.candidate.clone(),
             zookeeper_path: path(&self.candidate).unwrap_or_default(),
-            replaced_path: path(&self.target),
+            replaced_path: path(if self.partial { &self.candidate } else { &self.target }),
             backlog: false,
         }
     }
@@ -151,6 +157,8 @@ impl Subject {
         let (members, holders) = (facts_of(&cluster), facts_of(&self.inventory));
         findings.extend(dependents::findings(names, &accepted.dependents, &members));
         findings.extend(super::distributed::findings(names, &accepted.dependents, &members));
+        let dropped = if self.partial { &names.candidate } else { &names.target };
+        let dropping = Names { target: dropped.clone(), ..names.clone() };
         for (member, facts) in &members {
             findings.extend(grants::missing(names, self, &to, facts, member));
             if self.candidate.is_some() {
@@ -161,8 +169,12 @@ impl Subject {
                 findings.push(old_entries(member));
             }
             if self.replaces {
-                findings.extend(below_target(names, facts, member));
-                findings.extend(too_large(names, facts, member));
+                findings.extend(below_target(&dropping, facts, member));
+                findings.extend(too_large(&dropping, facts, member));
+            }
+            if self.partial {
+                let replicated = self.candidate.iter().flatten().any(GenerationIdentity::is_replicated);
+                findings.extend(grants::missing_for_partitions(names, replicated, &facts.grants, member));
             }
         }
         let tables = [

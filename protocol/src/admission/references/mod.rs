@@ -56,7 +56,7 @@ impl Publishing {
             table: TableName { database: names.database.clone(), table: names.target.clone() },
             candidate: names.candidate.clone(),
             restores: terms.retention.restores,
-            partitions: Vec::new(),
+            partitions: terms.partitions.list.clone(),
             parents: terms.references.declared.iter().flatten().map(|it| it.parent.clone()).collect(),
         }
     }

@@ -118,7 +118,7 @@ impl<'a> Table<'a> {
     /// The values of these columns in all groups, outside these partitions.
     pub(super) fn keys(&self, cluster: &str, columns: Vec<String>, without: &[String]) -> Keys {
         Keys {
-            source: Source { table: self.name.clone(), merged: self.first.table.merges_rows() },
+            source: Source::new(self.name.clone(), self.first.table.merges_rows()),
             columns,
             cluster: (self.groups.len() > 1).then(|| cluster.to_owned()),
             without_partitions: without.to_vec(),

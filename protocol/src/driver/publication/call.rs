@@ -3,8 +3,9 @@
 use super::Report;
 use crate::admission::checks::{ContentAnswer, ContentAsk};
 use crate::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
+use crate::admission::partitions::{PartitionAnswer, PartitionAsk};
 use crate::admission::preflight::{PreflightAnswer, PreflightAsk};
-use crate::authority::local::{LocalOutcome, LocalPermit};
+use crate::authority::local::{LocalOutcome, LocalPermit, SyncAsk};
 use crate::authority::read::AuthorityRead;
 use crate::authority::{DispatchPermit, Mutation, MutationAnswer, Now};
 use crate::driver::ports::{Order, SendOutcome};
@@ -84,6 +85,10 @@ pub(crate) enum Next {
     Contents(ContentAsk),
     /// [`crate::driver::ports::Ddl::send_local`].
     SendLocal(Vec<LocalPermit>),
+    /// [`crate::driver::ports::Catalog::partitions`].
+    Partitions(PartitionAsk),
+    /// [`crate::driver::ports::Catalog::sync`].
+    Sync(Vec<SyncAsk>),
 }
 
 /// The result of the last [`Next`].
@@ -96,6 +101,8 @@ pub(crate) enum Reply {
     Database(DatabaseAnswer),
     Contents(ContentAnswer),
     SentLocal(Vec<LocalOutcome>),
+    Partitions(PartitionAnswer),
+    Synced(Vec<LocalOutcome>),
 }
 
 impl From<Call> for Next {

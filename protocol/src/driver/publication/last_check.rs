@@ -25,7 +25,7 @@ impl Driver {
         let against = self.judge_activity(answer).into_iter().next().or(self.engine_changed(answer));
         let declared = self.intent.declared_internal_replication;
         match revalidate_with(&slot.record, &self.extension, declared, &self.terms, answer).and(against) {
-            Revalidation::Holds => self.confirm_distribution(slot),
+            Revalidation::Holds => self.confirm_partitions(slot),
             Revalidation::Changed(finding) => self.release(&slot, Some(finding), tick),
             Revalidation::Unreadable(finding) => self.give_up(finding, tick),
         }

@@ -35,7 +35,7 @@ impl Driver {
         match state {
             State::SendingLocal(slot) if !outcomes.contains(&LocalOutcome::OneShotViolation) => {
                 self.note_repair_answers(outcomes);
-                self.observe(slot, tick)
+                self.partitions_sent(&slot, outcomes, tick).unwrap_or_else(|| self.observe(slot, tick))
             }
             _ => self.halt(),
         }

@@ -24,6 +24,7 @@ mod observe;
 mod orphan;
 mod overdue;
 mod part;
+mod partitions;
 mod placed;
 mod prepare;
 mod queue_check;
@@ -239,6 +240,8 @@ impl Driver {
             Reply::Input(input) => self.take(state, input, tick),
             Reply::Contents(answer) => self.contents_read(state, &answer, tick),
             Reply::SentLocal(outcomes) => self.sent_local(state, &outcomes, tick),
+            Reply::Partitions(answer) => self.partitions_read(state, &answer, tick),
+            Reply::Synced(outcomes) => self.partitions_synced(state, &outcomes, tick),
             Reply::Database(answer) => self.database_read(state, answer, tick),
         };
         self.through_database_log(next)
@@ -265,6 +268,10 @@ impl Driver {
                 self.looked_first(findings, &answer, tick)
             }
             (State::Moving(planned), Input::Members(answer)) => self.move_observed(planned, answer, tick),
+            (State::Partitions(step), Input::Slot(read)) => self.own_record_read(*step, &read, tick),
+            (State::Partitions(step), Input::Members(answer)) => {
+                self.partition_members_read(*step, answer, tick)
+            }
             (State::AskingOwner(slot), Input::OwnerGone(gone)) => self.owner_answered(slot, gone, tick),
             (State::Swapping(cas, after), Input::Mutated(answer)) => {
                 self.swap_answered(cas, after, answer, tick)

@@ -28,6 +28,9 @@ impl Driver {
         if matches!(slot.record.phase, Phase::Prepared | Phase::Released) {
             return self.finish(End::Waiting, vec![], Requeue::Now);
         }
+        if let Some(next) = self.observe_partitions(&slot, tick) {
+            return next;
+        }
         self.observed += 1;
         if self.observed > OBSERVATIONS_PER_PASS_MAX {
             return self.finish(End::Waiting, vec![], Requeue::Now);

@@ -201,7 +201,11 @@ impl Driver {
 
     /// S-4, Q-1: stores the set's direction in this table's record, unless it is there. The repair does the rest.
     fn order_revert(&mut self, slot: &Slot, verdict: &VerdictNote, tick: &Tick) -> Option<Next> {
-        if self.extension.repair.as_ref().is_some_and(|repair| repair.ordered_by == Orderer::Set) {
+        // T-5: partitions go back by their own strategy.
+        let is_partial = slot.record.is_partial() && slot.record.phase.is_dispatched();
+        if is_partial
+            || self.extension.repair.as_ref().is_some_and(|repair| repair.ordered_by == Orderer::Set)
+        {
             return None;
         }
         let (direction, seed) = (Direction::Revert, verdict.evidence);
@@ -328,7 +332,8 @@ impl Driver {
     /// D-6: the queue result would have been stored with the first step of the cleanup, which may now be days away.
     fn keep_receipt(&mut self, write: &Write, tick: &Tick) -> Next {
         let Write { from, record: next, .. } = write;
-        let published = next.payload.dispatches.first().filter(|first| first.is_accounted());
+        let published =
+            next.payload.dispatches.first().filter(|first| first.is_accounted() && !next.is_partial());
         let Some(published) = published.filter(|known| from.record.last_dispatch() != Some(known)) else {
             return self.finish(End::Waiting, vec![], Requeue::Never);
         };

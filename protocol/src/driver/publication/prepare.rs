@@ -142,6 +142,9 @@ impl Driver {
         if let Some(next) = self.refused_by_generations(slot.as_ref(), tick) {
             return next;
         }
+        if let Some(next) = self.refused_partitions(slot.as_ref(), tick) {
+            return next;
+        }
         if let Err(finding) = self.intent.check_slot(slot.as_ref()) {
             if finding.code == ErrorCode::Superseded {
                 return self.finish(End::Failed, vec![finding], Requeue::Never);
@@ -211,7 +214,7 @@ impl Driver {
         }
         let bound =
             Admitted { database: self.admitted_database.take(), others: self.others().clone(), ..bound };
-        self.prove_distribution(slot, bound)
+        self.admit_partitions(slot, bound)
     }
 
     pub(super) fn preflight(&mut self, slot: Option<Slot>, bound: Admitted) -> Next {

@@ -224,6 +224,11 @@ impl Driver {
 
     /// Why the operation in the record is ABANDONED.
     pub(super) fn abandoned(&self) -> Finding {
+        if self.extension.partial.as_ref().is_some_and(|partial| partial.reverts) {
+            let message =
+                "the set was reverted, so the table has its old partitions; the candidate was not dropped";
+            return Rule::T5.blocks(ErrorCode::OutcomeUnknown, message);
+        }
         let reverted = self.extension.repair.as_deref().filter(|repair| repair.is_reverted());
         let Some(home) = reverted.and_then(Repair::home) else { return super::prepare::abandoned() };
         let message = match self.extension.retention.restores {

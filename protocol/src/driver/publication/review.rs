@@ -161,7 +161,7 @@ pub fn where_retained(intent: &Intent, terms: &Terms, read: &AuthorityRead) -> (
         }
         other => other.err(),
     };
-    (located, against)
+    (located, against.or_else(|| super::partitions::refusal(intent, terms, slot.as_ref(), &extension)))
 }
 
 /// V-4: leaves in the answer of an admission what the holders show, if the target is placed. [`review_with`] does that itself.

@@ -18,6 +18,8 @@ pub(super) enum State {
     Admitting(Option<Slot>),
     /// P-5.
     Distribution(Box<distribution::Step>),
+    /// T.
+    Partitions(Box<super::partitions::Step>),
     /// P-6: the same, after the members have shown a `Replicated` database.
     LocatingDatabase(Option<Slot>, MembersAnswer),
     /// Admitted so far: what would stand in the way later (B-9).

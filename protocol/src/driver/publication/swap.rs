@@ -66,6 +66,9 @@ impl Driver {
         if allowed.is_none() || dispatches != (allowed == Some(Edge::Dispatch)) {
             return self.halt();
         }
+        if dispatches && record.phase.is_dispatched() && record.is_partial() {
+            return self.begin_partitions(from, record, extension, tick);
+        }
         let Some(server) = self.server.clone() else { return self.halt() };
         let last = record.last_dispatch().filter(|_| dispatches);
         let statement = last.and_then(|last| strategy::of(&record).statement(&record, last));

@@ -2,6 +2,7 @@
 
 use crate::admission::Terms;
 use crate::admission::checks::CheckTerms;
+use crate::admission::partitions::PartitionTerms;
 use crate::driver::intent::Intent;
 use crate::record::{Extension, Owner, Record};
 use crate::sql::parse::TableName;
@@ -40,8 +41,10 @@ pub(super) fn recorded(like: &Intent, record: &Record) -> Intent {
 
 /// Admission has judged the layout, and the last check compares the tables with those that it bound.
 pub(super) fn recorded_terms(extension: &Extension) -> Terms {
+    let list = extension.partial.as_ref().map(|partial| partial.partitions.clone()).unwrap_or_default();
     Terms {
         automatic_repair: true,
+        partitions: PartitionTerms { may_be_empty: list.clone(), list },
         allow_empty_shards: true,
         unreplicated_targets: true,
         retention: extension.retention.clone(),

@@ -6,7 +6,6 @@ use crate::driver::ports::{ControlTable, Environment, Processes};
 use crate::driver::set::standing::{Change, Standing, View, standing};
 use crate::record::{Extension, Record, SetEnding, Slot, VerdictNote};
 use crate::sql::parse::TableName;
-use crate::strategy::repair::applies;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -95,10 +94,7 @@ fn irreversible(record: &Record, extension: &Extension) -> Option<&'static str> 
         return None;
     }
     let is_created = record.payload.predecessor.is_none() && extension.database.is_some();
-    let whole = applies(record, extension);
-    (!whole)
-        .then_some("replaced partitions")
-        .or(is_created.then_some("a first publication in a Replicated database"))
+    is_created.then_some("a first publication in a Replicated database")
 }
 
 async fn read<C: ControlTable>(like: &SlotName, table: &TableName, control: &C) -> Result<Stored, Finding> {

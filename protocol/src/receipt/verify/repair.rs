@@ -11,7 +11,8 @@ pub(super) fn check(document: &ExtendedDocument, flaws: &mut Flaws) {
     let Some(repair) = document.extension.repair.as_deref() else {
         // S-4: a reverted set only releases a table that has sent nothing.
         let unsent = document.extension.set.is_some() && account.phase == Phase::Released;
-        flaws.unless(last_order.is_none() || unsent, "RepairMissing", || {
+        let restored = document.extension.partial.as_ref().is_some_and(|partial| partial.reverts);
+        flaws.unless(last_order.is_none() || unsent || restored, "RepairMissing", || {
             "a verdict ordered a repair, but none is listed (Q-1)".into()
         });
         return;

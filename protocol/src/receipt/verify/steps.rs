@@ -19,7 +19,8 @@ pub(super) fn check(account: &Account, extension: &Extension, flaws: &mut Flaws)
     });
     names(account, extension.aside(&account.names), flaws);
     results(account, repair.is_some_and(Repair::is_finished), flaws);
-    verdicts(account, repair.is_some_and(Repair::is_reverted), flaws);
+    let restored = extension.partial.as_ref().is_some_and(|partial| partial.reverts);
+    verdicts(account, restored || repair.is_some_and(Repair::is_reverted), flaws);
 }
 
 fn epochs(account: &Account, flaws: &mut Flaws) {
@@ -92,6 +93,10 @@ fn names(account: &Account, aside: &str, flaws: &mut Flaws) {
             account.dispatches[..at].iter().any(|d| d.action == Action::Retire && d.to.as_ref() == Some(name))
         };
         let fits = match (sent.action, &sent.to) {
+            // T-4: the source of partitions may have been renamed since.
+            (Action::Publish, Some(to)) if names.is_partial() => {
+                names.is_source(&sent.from) && *to == names.target
+            }
             (Action::Publish, Some(to)) => sent.from == names.candidate && *to == names.target,
             (Action::Retire, Some(to)) => {
                 (sent.from == aside || given(&sent.from)) && to.starts_with(&retired_prefix)
@@ -115,7 +120,9 @@ fn results(account: &Account, repaired: bool, flaws: &mut Flaws) {
     let members: BTreeSet<&ServerUuid> = account.members.iter().map(|m| &m.server_uuid).collect();
     for sent in &account.dispatches {
         let Some(result) = &sent.result else { continue };
-        flaws.unless(sent.entry.is_some(), "ResultWithoutEntry", || {
+        // T-3: REPLACE PARTITION goes to single replicas.
+        let is_local = sent.action == Action::Publish && account.names.is_partial();
+        flaws.unless(sent.entry.is_some() || is_local, "ResultWithoutEntry", || {
             format!("epoch {} has a result but no DDL entry (D-4)", sent.epoch)
         });
         let complete = match result.folded {

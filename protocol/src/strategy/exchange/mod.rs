@@ -43,6 +43,10 @@ impl Strategy for Exchange {
     }
 
     fn statement(&self, record: &Record, dispatch: &Dispatch) -> Option<Statement> {
+        // T-1: some partitions are never swapped in as the whole table.
+        if dispatch.action == Action::Publish && record.payload.names.is_partial() {
+            return None;
+        }
         let target_exists = record.payload.predecessor.is_some();
         Some(statements::of(&record.payload.names, target_exists, &record.effect(dispatch)?))
     }

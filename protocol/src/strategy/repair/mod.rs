@@ -27,7 +27,7 @@ const STEPS_PER_ORDER: usize = 1 + 2 * REPAIR_ATTEMPTS_MAX;
 /// whether the record's only statement is the swap of a whole table, and the operation has not ended.
 pub(crate) fn applies(record: &Record, _extension: &Extension) -> bool {
     let swaps = matches!(&record.payload.dispatches[..], [only] if only.action == Action::Publish);
-    swaps && (record.phase.is_dispatched() || record.phase == Phase::Committed)
+    swaps && !record.is_partial() && (record.phase.is_dispatched() || record.phase == Phase::Committed)
 }
 
 /// the record that stores a direction. The steps of an earlier order stay, because their statements may still arrive.

@@ -2,6 +2,7 @@
 
 pub(super) mod checks;
 mod evidence;
+mod partitions;
 pub(crate) mod phase_time;
 mod progress;
 mod repair;

@@ -255,7 +255,8 @@ fn holding(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>, room: Roo
     // Whoever dies between the record and the statement leaves no entry.
     let known_before = c.old_message_if_true(ConditionType::Dispatched).unwrap_or(MAY_BE_SENT);
     let text = if evidence::was_sent(record, facts.report) { SENT } else { known_before };
-    c.set(ConditionType::Dispatched, true, Word::Dispatched, text);
+    let partial = super::partitions::dispatched(facts.extension);
+    c.set(ConditionType::Dispatched, true, Word::Dispatched, partial.as_deref().unwrap_or(text));
     let (completed, outcomes) = (record.phase == Phase::Completed, outcomes(record, facts, room));
     let published = !report.states.is_empty() && report.states.values().all(MemberState::is_published);
     if completed || published {
@@ -274,6 +275,9 @@ fn holding(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>, room: Roo
 }
 
 fn cleaned_up(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>) {
+    if let Some((reason, text)) = super::partitions::cleaned_up(record, facts.extension) {
+        return c.set(ConditionType::CleanedUp, true, reason, &text);
+    }
     if let Some(name) = record.kept_as(facts.extension) {
         return c.set(
             ConditionType::CleanedUp,

@@ -1,0 +1,47 @@
+//! T-5, S-4: partitions of one table and the whole of another, in one set.
+
+use super::{AFTER, BEFORE, SHARDED, SPACE, TARGET, command, expect_rows, grant, tables, usual};
+use crate::setkind::ended;
+use crate::stage::{SOON, Stage};
+use publication_e2e::Result;
+use publication_e2e::manifests::{self, CLUSTER_OBJECT, PLATFORM, Publication};
+use publication_e2e::proxy::{Fault, StatementKind};
+use serde_json::{Value, json};
+
+async fn set(s: &Stage, name: &str, candidate: &str) -> Result<Value> {
+    s.env.cluster.table_with_rows(&s.database, candidate, 5, 100).await?;
+    let whole = Publication::new(SPACE, "", &s.database, "items", 5).candidate(candidate);
+    Ok(manifests::set(name, &[usual(s, 4), whole]))
+}
+
+// proves: T-5
+pub async fn in_a_set(s: &mut Stage) -> Result<()> {
+    tables(s, SHARDED, &[0]).await?;
+    s.env.cluster.table_with_rows(&s.database, "items", 3, 0).await?;
+    grant(s).await?;
+
+    // The other table's statement is lost, and its candidate changes before a repair can publish it.
+    let lost =
+        s.env.rule(s.fault(Fault::CutBeforeSend, StatementKind::Exchange).containing("items__pub_1"))?;
+    let name = s.database.clone();
+    s.env.apply(&set(s, &name, "items__pub_1").await?).await?;
+    lost.reached(1, SOON).await?;
+    s.env.cluster.sql(0, &format!("TRUNCATE TABLE `{name}`.items__pub_1 SETTINGS alter_sync = 2")).await?;
+    ended(s, &name, "Blocked").await?;
+    expect_rows(s, TARGET, AFTER).await?;
+    let cluster = format!("{PLATFORM}/{CLUSTER_OBJECT}");
+    let revert =
+        ["repair", "--cluster", &cluster, "--database", &name, "--target", TARGET, "--revert", "--yes"];
+    command(s, &revert, "", 0).await?;
+    ended(s, &name, "Failed").await?;
+    expect_rows(s, TARGET, BEFORE).await?;
+
+    let again = format!("{name}-again");
+    let mut retaining = set(s, &again, "items__pub_2").await?;
+    retaining["spec"]["retain"] = json!({"seconds": 3600});
+    s.env.apply(&retaining).await?;
+    ended(s, &again, "Succeeded").await?;
+    expect_rows(s, TARGET, AFTER).await?;
+    command(s, &["rollback", &format!("set/{again}"), "-n", SPACE, "--timeout", "60s"], "", 0).await?;
+    expect_rows(s, TARGET, BEFORE).await
+}

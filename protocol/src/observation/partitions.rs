@@ -1,0 +1,167 @@
+//! T: what the replicas report about the partitions of the target, the source and the twin.
+
+use super::failure::ReadFailure;
+use super::inventory::{Inventory, Member};
+use super::unread::read_failures;
+use crate::types::canonical::{Canonical, Digest};
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::{Names, ServerUuid};
+use crate::types::rule::Rule;
+use std::collections::BTreeMap;
+
+/// What to read of every member, each at its own endpoint.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct PartitionAsk {
+    /// Database of the tables.
+    pub database: String,
+    /// The live table. Only its listed partitions are read.
+    pub target: String,
+    /// The table with the new partitions.
+    pub source: String,
+    /// T-5.
+    pub twin: Option<String>,
+    /// The listed partitions.
+    pub partitions: Vec<String>,
+    /// How the `log_comment` of the operation's statements begins, if running ones are to be counted.
+    pub running: Option<String>,
+    /// T-4: the Keeper path of the target, for each member that is to read its log.
+    pub logs: BTreeMap<ServerUuid, String>,
+    /// T-4: the source's name before it was renamed. A log entry may have either name.
+    pub former_source: Option<String>,
+    /// T-4: whether to look for parts that the target shares with the source.
+    pub links: bool,
+}
+
+impl PartitionAsk {
+    /// The parts of both tables.
+    pub fn new(names: &Names, partitions: &[String]) -> Self {
+        Self {
+            database: names.database.clone(),
+            target: names.target.clone(),
+            source: names.candidate.clone(),
+            partitions: partitions.to_vec(),
+            ..Self::default()
+        }
+    }
+}
+
+/// The active parts of one partition that have rows.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Parts {
+    /// Without FINAL.
+    pub rows: u64,
+    /// On disk.
+    pub bytes: u64,
+    /// The lowest block number. Only a drop or a replacement raises it.
+    pub lowest: i64,
+    /// The highest block number or mutation version.
+    pub highest: i64,
+}
+
+/// One table on one member.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct PartedTable {
+    /// Name of its engine.
+    pub engine: String,
+    /// Its storage policy.
+    pub storage_policy: String,
+    /// Partition key, sorting key and primary key.
+    pub keys: [String; 3],
+    /// Name and type of each column.
+    pub columns: Vec<(String, String)>,
+    /// By id. A partition without rows is left out.
+    pub partitions: BTreeMap<String, Parts>,
+}
+
+impl PartedTable {
+    /// Whether a merge can combine rows.
+    pub(crate) fn merges_rows(&self) -> bool {
+        !matches!(self.engine.as_str(), "MergeTree" | "ReplicatedMergeTree")
+    }
+
+    pub(crate) fn rows(&self, partition: &str) -> u64 {
+        self.partitions.get(partition).map_or(0, |parts| parts.rows)
+    }
+
+    /// merges do not change it.
+    pub(crate) fn version(&self) -> Digest {
+        let add = |version: Canonical, (id, parts): (&String, &Parts)| {
+            let rows = if self.merges_rows() { 0 } else { parts.rows };
+            version.text(id).text(&format!("{}-{}", parts.lowest, parts.highest)).number(rows)
+        };
+        self.partitions.iter().fold(Canonical::new("partitions/v1"), add).digest()
+    }
+}
+
+/// What the target's replication log in Keeper still holds.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct TableLog {
+    /// The number of every entry.
+    pub entries: Vec<u64>,
+    /// The REPLACE_RANGE entries: number, partition id, and whether the entry names the source.
+    pub replacements: Vec<(u64, String, bool)>,
+}
+
+/// What one member answered.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct MemberPartitions {
+    /// The live table.
+    pub target: PartedTable,
+    /// The table with the new partitions.
+    pub source: PartedTable,
+    /// T-5.
+    pub twin: PartedTable,
+    /// The target's engine clause, with a Keeper path that depends on the new table's UUID.
+    pub twin_engine: String,
+    /// The target's replica is read-only, or has no Keeper session.
+    pub readonly: bool,
+    /// REPLACE_RANGE entries in the target's replication queue.
+    pub queued_ranges: u64,
+    /// `max_partition_size_to_drop` as it holds for the user; 0 = no limit.
+    pub drop_bytes_max: u64,
+    /// See [`PartitionAsk::running`].
+    pub running: u64,
+    /// See [`PartitionAsk::logs`].
+    pub log: Option<TableLog>,
+    /// Parts of the target, outdated ones too, with the files of a part of the source: partition id, block number and rows.
+    pub links: Vec<(String, i64, u64)>,
+}
+
+/// What all members answered.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct PartitionAnswer {
+    /// Every answer.
+    pub members: Vec<(ServerUuid, MemberPartitions)>,
+    /// Endpoints that gave none, with why.
+    pub failures: Vec<(String, ReadFailure)>,
+}
+
+/// A member with its answer.
+pub(crate) type Replica<'a> = (&'a Member, &'a MemberPartitions);
+
+impl PartitionAnswer {
+    /// B-2: the answers of these groups, if every member gave one.
+    pub(crate) fn by_group<'a>(
+        &'a self,
+        inventory: &Inventory,
+        groups: &[Vec<&'a Member>],
+    ) -> Result<Vec<Vec<Replica<'a>>>, Finding> {
+        read_failures(&self.failures).map_or(Ok(()), Err)?;
+        let replica = |member: &&'a Member| {
+            let found = self.members.iter().find(|(server, _)| *server == member.server_uuid);
+            found.map(|(_, its)| (*member, its)).ok_or_else(|| {
+                let message =
+                    format!("{} returned no information about partitions", inventory.name_of(member));
+                Rule::B2.waits(ErrorCode::EndpointUnavailable, message)
+            })
+        };
+        groups.iter().map(|group| group.iter().map(replica).collect()).collect()
+    }
+}

@@ -1,0 +1,206 @@
+//! T-3 to T-5: what a record holds about a publication that replaces some partitions.
+//!
+//! Until COMMITTED the record binds the target as its old table and the source as its new one. From then on it binds them the
+//! other way round: the target stays, and the source is what the cleanup of section G drops.
+
+use super::retention::{is_candidate_name, is_retired_name};
+use super::{Extension, MemberTables, Payload, Record, RecordError, Retained};
+use crate::observation::generation::GenerationIdentity;
+use crate::types::canonical::Digest;
+use crate::types::identity::{Action, TableUuid};
+use crate::types::limits::RECENT_OPERATIONS_MAX;
+use crate::types::phase::Phase;
+use serde::{Deserialize, Serialize};
+
+/// A mark as JSON, with both numbers at their widest.
+const MARK_BYTES_MAX: usize = 80;
+/// The nonce, the error, and the name in the stage without the target's.
+const STEP_BYTES_MAX: usize = 200;
+/// The twin's identity on one member, without its Keeper path.
+const TWIN_BYTES_MAX: usize = 400;
+
+/// The partitions of an operation, and how far it is.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Partial {
+    /// Their ids.
+    pub partitions: Vec<String>,
+    /// T-5: how long the twin is kept. Without it there is no twin.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retain_seconds: Option<u64>,
+    /// The table that holds the old partitions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub twin: Option<Twin>,
+    /// S-4: the partitions go back to the twin's rows, and the twin is the source.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reverts: bool,
+    /// What may be on its way to the servers.
+    pub(crate) stage: Stage,
+    /// One for each replica group. Empty from COMMITTED on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) groups: Vec<Group>,
+    /// How often statements were sent again.
+    pub(crate) repeats: u32,
+    /// The last error code that a server gave.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) error: Option<u32>,
+    /// C-6: of the last write, so that no other pass takes that write for its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) nonce: Option<Digest>,
+}
+
+/// Each stage but `Idle` and the two that follow a rename is stored by the CAS that permits its statements.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Stage {
+    /// No REPLACE can still run.
+    Idle,
+    CreatingTwin,
+    FillingTwin,
+    /// The twin gets this name, so that no late statement can change it.
+    RenamingTwin(String),
+    CheckingTwin,
+    Replacing,
+    /// T-4: the source gets this name, so that a late REPLACE fails.
+    Fencing(String),
+    /// The source had this name when the statement was sent.
+    Judging(String),
+}
+
+/// One replica group.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Group {
+    /// Of its first member.
+    pub(crate) shard: u32,
+    /// T-3: the content version of the source when it was admitted.
+    pub(crate) source: Digest,
+    /// The newest entry of the target's log before the last REPLACE was sent.
+    pub(crate) log_index: u64,
+    /// In the order of [`Partial::partitions`].
+    pub(crate) marks: Vec<Mark>,
+}
+
+/// What the target held in one partition before a statement was sent.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Mark {
+    /// Its highest block number; none = it had no rows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) block: Option<i64>,
+    pub(crate) rows: u64,
+    /// The partition was replaced, and is never replaced again.
+    pub(crate) replaced: bool,
+}
+
+/// T-5: a table with hard links to the old partitions.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Twin {
+    /// A retired name.
+    pub name: String,
+    /// The UUID that it is created with in an `Atomic` database.
+    pub(crate) uuid: TableUuid,
+    /// In the order of the inventory. Empty until the twin is verified.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub identities: Vec<Option<GenerationIdentity>>,
+}
+
+/// The lowest and the highest partition id that an earlier operation replaced, compared as text.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Span {
+    pub(crate) operation: Digest,
+    pub(crate) first: String,
+    pub(crate) last: String,
+}
+
+impl Partial {
+    /// The twin, once it is known to hold the old partitions on every replica.
+    pub fn verified_twin(&self) -> Option<&Twin> {
+        self.twin.as_ref().filter(|twin| !twin.identities.is_empty())
+    }
+
+    /// C-9: by how much the record can grow. The list is counted once more, as that of the retained twin.
+    pub(super) fn room(&self, payload: &Payload) -> usize {
+        let marks = self.groups.len() * self.partitions.len() * MARK_BYTES_MAX;
+        let twin = TWIN_BYTES_MAX + payload.desired.zookeeper_path.len();
+        let list: usize = self.partitions.iter().map(|id| id.len() + 3).sum();
+        let step = STEP_BYTES_MAX + payload.names.target.len();
+        step + marks + self.retain_seconds.map_or(0, |_| list + twin * (payload.inventory.members.len() + 2))
+    }
+}
+
+impl Extension {
+    /// Binds the target as the table that stays, and the source as the table to drop.
+    pub(crate) fn turn(&mut self, payload: &mut Payload) {
+        let turned = self.tables(payload).into_iter().map(|own| match own.predecessor {
+            Some(target) => MemberTables { predecessor: Some(own.desired), desired: target },
+            None => own,
+        });
+        let turned = turned.collect();
+        self.bind(payload, turned);
+    }
+}
+
+impl Record {
+    /// Whether the operation replaces partitions instead of the whole table.
+    pub fn is_partial(&self) -> bool {
+        !self.is_move() && self.payload.names.is_partial()
+    }
+
+    /// The candidate name of the manifest. T-4 may have given the table another one since.
+    pub fn first_candidate(&self) -> &str {
+        let publish = self.payload.dispatches.first().filter(|first| first.action == Action::Publish);
+        publish.map_or(&self.payload.names.candidate, |publish| &publish.from)
+    }
+
+    /// T-5: the twin as a retained generation, however the operation has ended.
+    pub(super) fn retained_twin(&self, extension: &Extension) -> Option<Retained> {
+        let partial = extension.partial.as_deref().filter(|_| self.phase.is_final())?;
+        let twin = partial.verified_twin()?;
+        Some(Retained {
+            operation: self.operation,
+            name: twin.name.clone(),
+            until_ms: self.payload.updated_ms.saturating_add(partial.retain_seconds?.saturating_mul(1_000)),
+            identities: twin.identities.clone(),
+            partitions: partial.partitions.clone(),
+        })
+    }
+
+    /// The spans that the next operation inherits: those of the operations that the history still lists.
+    pub(crate) fn spans(&self, extension: &Extension) -> Vec<Span> {
+        let mut spans = extension.spans.clone();
+        spans.retain(|span| self.payload.recent.iter().any(|recent| recent.operation == span.operation));
+        let own = extension.partial.as_deref().filter(|_| self.phase == Phase::Completed);
+        let ids = own.map(|partial| partial.partitions.as_slice()).unwrap_or_default();
+        if let (Some(first), Some(last)) = (ids.iter().min(), ids.iter().max()) {
+            spans.push(Span { operation: self.operation, first: first.clone(), last: last.clone() });
+        }
+        spans.drain(..spans.len().saturating_sub(RECENT_OPERATIONS_MAX));
+        spans
+    }
+
+    /// C-9: the record must never give a statement another table's name.
+    pub(super) fn check_partial(&self, extension: &Extension) -> Result<(), RecordError> {
+        let Some(partial) = extension.partial.as_deref() else { return Ok(()) };
+        let names = &self.payload.names;
+        let is_twin = |name: &String| is_retired_name(&names.target, name);
+        let next_name = match &partial.stage {
+            Stage::RenamingTwin(name) => is_twin(name),
+            Stage::Fencing(name) if partial.reverts => is_twin(name),
+            Stage::Fencing(name) => is_candidate_name(names, name) && names.is_source(name),
+            _ => true,
+        };
+        let valid = self.is_partial()
+            && next_name
+            && self.payload.predecessor.is_some()
+            && extension.retention.seconds.is_none()
+            && !partial.partitions.is_empty()
+            && partial.twin.iter().all(|twin| is_twin(&twin.name))
+            && partial.groups.iter().all(|group| group.marks.len() == partial.partitions.len());
+        if valid { Ok(()) } else { Err(RecordError::Malformed("partial")) }
+    }
+}

@@ -1,0 +1,345 @@
+//! T: replaces some partitions of the target with those of the candidate, which is called the source here.
+//!
+//! The record stays DISPATCHING until every replica has applied every partition. Then section G drops the source.
+//!
+//! - `twin.rs` keeps the old partitions (T-5).
+//! - `replace.rs` sends REPLACE PARTITION, fences it, and commits (T-3, T-4).
+//! - `revert.rs` restores the old partitions when a set is reverted (T-5).
+//! - `evidence.rs` judges whether a statement without an answer was applied (T-4).
+
+mod evidence;
+mod replace;
+mod revert;
+mod twin;
+
+use crate::authority::Now;
+use crate::authority::local::{Local, LocalOrder, LocalOutcome, SyncAsk};
+use crate::observation::generation::{GenerationIdentity, TableFact};
+use crate::observation::inventory::Member;
+use crate::observation::members::MembersAnswer;
+use crate::observation::partitions::{PartitionAnswer, PartitionAsk, Replica};
+use crate::observation::unread::read_failures;
+use crate::record::{Extension, Group, Partial, Record, Stage, VerdictNote};
+use crate::sql::parse::TableName;
+use crate::strategy::exchange::classify::{Cause, Classification};
+use crate::strategy::exchange::replica::{MemberState, observe_extended};
+use crate::types::canonical::Digest;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::{Action, CorrelationToken, Random, ServerUuid, TOKEN_PREFIX};
+use crate::types::limits::STALLED_REOBSERVE_MS;
+use crate::types::rule::Rule;
+use crate::types::server_error::error_names;
+use std::collections::BTreeMap;
+
+/// How long a replica may take to catch up before the pass ends.
+const SYNC_SECONDS: u64 = 5;
+/// Statements are sent again at once, then after this pause, which doubles each time.
+const REPEAT_PAUSE_MS: u64 = 1_000;
+/// After so many repeats the outcome is Blocked. The operator still goes on trying.
+const REPEATS_QUIET: u32 = 3;
+const ACCESS_DENIED: u32 = 497;
+
+/// The next record, and the statements that its CAS permits.
+#[derive(Debug)]
+pub(crate) struct Write {
+    pub(crate) record: Record,
+    pub(crate) extension: Extension,
+    pub(crate) orders: Vec<LocalOrder>,
+}
+
+/// Why nothing is written now.
+#[derive(Debug)]
+pub(crate) struct Stop {
+    pub(crate) class: Classification,
+    pub(crate) finding: Finding,
+}
+
+impl From<Finding> for Stop {
+    fn from(finding: Finding) -> Self {
+        Self { class: Classification::InProgress, finding }
+    }
+}
+
+/// A dispatched record, and the moment at which it is looked at.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Replacement<'a> {
+    record: &'a Record,
+    extension: &'a Extension,
+    partial: &'a Partial,
+    now: Now,
+    random: &'a Random,
+    revert: Option<&'a VerdictNote>,
+}
+
+/// Each group's progress, with the answers of its replicas.
+type Groups<'a> = [(&'a Group, Vec<Replica<'a>>)];
+
+impl<'a> Replacement<'a> {
+    /// None unless the record replaces partitions and has not committed.
+    pub(crate) fn of(
+        record: &'a Record,
+        extension: &'a Extension,
+        now: Now,
+        random: &'a Random,
+    ) -> Option<Self> {
+        let partial = extension.partial.as_deref().filter(|_| record.phase.is_dispatched())?;
+        Some(Self { record, extension, partial, now, random, revert: None })
+    }
+
+    /// The names that every member is asked about.
+    pub(crate) fn names(&self) -> Vec<String> {
+        let mut names = self.record.all_names();
+        names.extend(self.partial.twin.as_ref().map(|twin| twin.name.clone()));
+        if let Stage::RenamingTwin(next) | Stage::Fencing(next) = &self.partial.stage {
+            names.push(next.clone());
+        }
+        names
+    }
+
+    /// What the answers to the last statements add to the record.
+    pub(crate) fn answered(&self, outcomes: &[LocalOutcome]) -> Option<Write> {
+        let mut partial = self.partial.clone();
+        let failure = outcomes.iter().find_map(|outcome| match outcome {
+            LocalOutcome::Failed(code) => Some(*code),
+            _ => None,
+        });
+        partial.error = failure.or(partial.error);
+        if partial.stage == Stage::Replacing && !self.is_spread() {
+            replace::acknowledge(&mut partial, outcomes);
+        }
+        (partial != *self.partial).then(|| self.write(partial, Vec::new()))
+    }
+
+    /// F: a member is `Pending` while it has the recorded target and source, whatever their partitions hold.
+    pub(crate) fn states(
+        &self,
+        members: &MembersAnswer,
+    ) -> (BTreeMap<ServerUuid, MemberState>, Option<Stop>) {
+        let mut renamed = members.clone();
+        if let Stage::Fencing(next) = &self.partial.stage {
+            for member in &mut renamed.members {
+                if let Some(source) = member.tables.remove(next).filter(|fact| *fact != TableFact::Absent) {
+                    member.tables.insert(self.record.payload.names.candidate.clone(), source);
+                }
+            }
+        }
+        let (states, drift) = observe_extended(self.record, self.extension, &renamed);
+        let unknown = |cause: Cause, message: String| Stop {
+            class: Classification::OutcomeUnknown(cause),
+            finding: Rule::T4.blocks(ErrorCode::OutcomeUnknown, format!("{}: {message}", cause.as_str())),
+        };
+        let odd = states.iter().find(|(_, state)| **state != MemberState::Pending);
+        let odd = odd.filter(|_| !(self.is_reverting() && self.has_target(members)));
+        let stop = drift.map(|drift| unknown(Cause::InventoryDrift, drift.0)).or_else(|| {
+            let (server, state) = odd?;
+            let member = self.record.payload.inventory.name_of_server(server);
+            let silent =
+                || Rule::B2.waits(ErrorCode::EndpointUnavailable, format!("{member} does not respond"));
+            let (target, source) = (self.target(), self.source());
+            Some(match state {
+                MemberState::Unobserved => read_failures(&members.failures).unwrap_or_else(silent).into(),
+                _ => unknown(
+                    Cause::MemberUnknown,
+                    format!("{target} or {source} is missing or changed on {member}"),
+                ),
+            })
+        });
+        (states, stop)
+    }
+
+    /// T-4: after a rename, the read that shows whether a statement which began before it is still running.
+    pub(crate) fn running(&self) -> Option<PartitionAsk> {
+        matches!(self.partial.stage, Stage::CheckingTwin | Stage::Judging(_)).then(|| PartitionAsk {
+            running: Some(format!("{TOKEN_PREFIX}:{}:", self.record.operation)),
+            ..PartitionAsk::new(&self.record.payload.names, &self.partial.partitions)
+        })
+    }
+
+    pub(crate) fn is_quiet(&self, answer: &PartitionAnswer) -> Result<(), Stop> {
+        let groups = self.groups(answer)?;
+        let busy = groups.iter().flat_map(|(_, replicas)| replicas).find(|(_, its)| its.running > 0);
+        busy.map_or(Ok(()), |(member, _)| {
+            let message =
+                format!("a statement of this publication is still running on {}", self.name_of(member));
+            Err(Rule::T4.waits(ErrorCode::OutcomeUnknown, message).into())
+        })
+    }
+
+    /// The replicas that must catch up before their parts are read.
+    pub(crate) fn syncs(&self) -> Vec<SyncAsk> {
+        let table = match (&self.partial.stage, &self.partial.twin) {
+            (Stage::CreatingTwin | Stage::Judging(_), _) => self.target(),
+            (Stage::Idle, _) if replace::is_replaced(self.partial) => self.target(),
+            (Stage::CheckingTwin, Some(twin)) => &twin.name,
+            _ => return Vec::new(),
+        };
+        let ask = |(server, _)| SyncAsk { server, table: self.table(table), wait_seconds: SYNC_SECONDS };
+        self.replicated().map(ask).collect()
+    }
+
+    pub(crate) fn is_synced(&self, outcomes: &[LocalOutcome]) -> Result<(), Stop> {
+        for (at, ask) in self.syncs().iter().enumerate() {
+            let (member, table) =
+                (self.record.payload.inventory.name_of_server(&ask.server), &ask.table.table);
+            return Err(match outcomes.get(at) {
+                Some(LocalOutcome::Done) => continue,
+                Some(LocalOutcome::Failed(ACCESS_DENIED)) => {
+                    let message = format!(
+                        "grants: on {member} the operator's user lacks SYSTEM SYNC REPLICA ON {table}"
+                    );
+                    Rule::B4.blocks(ErrorCode::AccessDenied, message).into()
+                }
+                _ => lagging(table, &member),
+            });
+        }
+        Ok(())
+    }
+
+    /// The last read before the decision.
+    pub(crate) fn ask(&self) -> PartitionAsk {
+        let mut ask = PartitionAsk::new(&self.record.payload.names, &self.partial.partitions);
+        self.source().clone_into(&mut ask.source);
+        ask.twin = self.partial.twin.as_ref().filter(|_| !self.partial.reverts).map(|twin| twin.name.clone());
+        if matches!(self.partial.stage, Stage::Replacing | Stage::Judging(_)) {
+            // `system.zookeeper` reads the default ensemble.
+            let readable = self.replicated().filter(|(_, target)| target.zookeeper_name == "default");
+            ask.logs = readable.map(|(server, target)| (server, target.zookeeper_path)).collect();
+            ask.links = true;
+        }
+        if let Stage::Judging(former) = &self.partial.stage {
+            ask.former_source = Some(former.clone());
+        }
+        ask
+    }
+
+    /// The next write. The reads were made in the order of the methods above.
+    pub(crate) fn decide(&self, members: &MembersAnswer, answer: &PartitionAnswer) -> Result<Write, Stop> {
+        let groups = self.groups(answer)?;
+        if let Some(turned) = self.turn_back(members, &groups) {
+            return turned;
+        }
+        let needs_twin = self.partial.retain_seconds.is_some() && self.partial.verified_twin().is_none();
+        match &self.partial.stage {
+            Stage::Idle if needs_twin && !self.partial.reverts => self.create_twin(members, &groups),
+            Stage::CreatingTwin => self.create_twin(members, &groups),
+            Stage::FillingTwin => self.rename_twin(members, None),
+            Stage::RenamingTwin(next) => self.rename_twin(members, Some(next)),
+            Stage::CheckingTwin => self.verify_twin(members, &groups),
+            Stage::Idle if replace::is_replaced(self.partial) => self.commit(&groups),
+            Stage::Idle => self.replace(members, &groups),
+            Stage::Replacing => Ok(self.settle_or_fence(members, &groups)),
+            Stage::Fencing(next) => self.fence(members, next),
+            Stage::Judging(_) => self.judge(&groups),
+        }
+    }
+
+    fn groups<'b>(&'b self, answer: &'b PartitionAnswer) -> Result<Vec<(&'b Group, Vec<Replica<'b>>)>, Stop> {
+        let payload = &self.record.payload;
+        let replicas = answer.by_group(&payload.inventory, &self.extension.groups(payload))?;
+        let shards = replicas.iter().map(|group| group.first().map(|(member, _)| member.shard));
+        if !shards.eq(self.partial.groups.iter().map(|group| Some(group.shard))) {
+            let finding =
+                Rule::T4.blocks(ErrorCode::OutcomeUnknown, "InventoryDrift: the shards have changed");
+            return Err(Stop { class: Classification::OutcomeUnknown(Cause::InventoryDrift), finding });
+        }
+        Ok(self.partial.groups.iter().zip(replicas).collect())
+    }
+
+    /// The members whose target is replicated, with that table.
+    fn replicated(&self) -> impl Iterator<Item = (ServerUuid, GenerationIdentity)> {
+        let payload = &self.record.payload;
+        let all = payload.inventory.members.iter().zip(self.extension.tables(payload));
+        all.filter_map(|(member, own)| {
+            Some((member.server_uuid.clone(), own.predecessor.filter(GenerationIdentity::is_replicated)?))
+        })
+    }
+
+    /// T-3: a `Replicated` database with several shards runs one REPLACE on every shard, on replicas of its own choice.
+    fn is_spread(&self) -> bool {
+        self.extension.database.is_some() && self.record.payload.inventory.is_sharded()
+    }
+
+    /// The members that do not have a table of this name.
+    fn lacking(&self, members: &MembersAnswer, name: &str) -> Vec<&'a Member> {
+        let all = self.record.payload.inventory.members.iter();
+        all.filter(|member| identity(members, member, name).is_none()).collect()
+    }
+
+    /// A CREATE or a RENAME for each of these members. A `Replicated` database passes one statement on to the others.
+    fn on_each<'m>(
+        &self,
+        members: &[&'m Member],
+        statement: impl Fn(&Member) -> Local,
+    ) -> Vec<(&'m Member, Local)> {
+        let count = if self.extension.database.is_some() { 1 } else { members.len() };
+        members.iter().take(count).map(|member| (*member, statement(member))).collect()
+    }
+
+    fn rename(&self, members: &[&'a Member], from: &str, to: &str) -> Vec<(&'a Member, Local)> {
+        self.on_each(members, |_| Local::Rename(vec![(self.table(from), self.table(to))]))
+    }
+
+    /// The record with one more repeat, once the pause after the last one is over.
+    fn repeating(&self, class: Classification, what: &str) -> Result<Partial, Stop> {
+        let repeats = self.partial.repeats;
+        let pause = repeats.checked_sub(1).map_or(0, |doublings| REPEAT_PAUSE_MS << doublings.min(10));
+        if self.now.wall_ms.saturating_sub(self.record.payload.updated_ms) >= pause.min(STALLED_REOBSERVE_MS)
+        {
+            return Ok(Partial { repeats: repeats.saturating_add(1), ..self.partial.clone() });
+        }
+        let error = self.partial.error.map(|code| format!("; the last error had code {code}"));
+        let legend: String = error_names(self.partial.error).map(|name| format!("; {name}")).collect();
+        let message = format!("{what}, and the operator will try again{}{legend}", error.unwrap_or_default());
+        let code = class.code().unwrap_or(ErrorCode::FailedUnchanged);
+        Err(match repeats {
+            ..REPEATS_QUIET => Rule::T4.waits(code, message).into(),
+            _ => Stop { class, finding: Rule::T4.blocks(code, message) },
+        })
+    }
+
+    fn write(&self, partial: Partial, statements: Vec<(&Member, Local)>) -> Write {
+        let mut record = self.record.clone();
+        record.payload.updated_ms = self.now.wall_ms;
+        let order = |(at, (member, statement)): (u64, (&Member, Local))| LocalOrder {
+            server: member.server_uuid.clone(),
+            statement,
+            token: CorrelationToken::draw(record.operation, Action::Publish, at, self.random),
+        };
+        let partial = Partial { nonce: Some(Digest::of_bytes(&self.random.0)), ..partial };
+        let orders = (1..).zip(statements).map(order).collect();
+        Write {
+            record,
+            extension: Extension { partial: Some(Box::new(partial)), ..self.extension.clone() },
+            orders,
+        }
+    }
+
+    fn target(&self) -> &'a str {
+        &self.record.payload.names.target
+    }
+
+    fn source(&self) -> &'a str {
+        let twin = self.partial.twin.as_ref().filter(|_| self.partial.reverts);
+        twin.map_or(&self.record.payload.names.candidate, |twin| &twin.name)
+    }
+
+    fn table(&self, name: &str) -> TableName {
+        TableName { database: self.record.payload.names.database.clone(), table: name.to_owned() }
+    }
+
+    fn name_of(&self, member: &Member) -> String {
+        self.record.payload.inventory.name_of(member)
+    }
+}
+
+fn identity<'a>(members: &'a MembersAnswer, member: &Member, name: &str) -> Option<&'a GenerationIdentity> {
+    members.members.iter().find(|its| its.server_uuid == member.server_uuid)?.tables.get(name)?.identity()
+}
+
+fn lagging(table: &str, member: &str) -> Stop {
+    const REMEDY: &str =
+        "Look at system.replication_queue on that replica. The publication continues when it has caught up.";
+    let message = format!("{member} has not caught up with the replication log of {table}");
+    Rule::T4.waits(ErrorCode::CandidateNotConverged, message).remedied(REMEDY).into()
+}

@@ -1,0 +1,250 @@
+//! T-3, T-4: REPLACE PARTITION, what follows when its answer is lost, and the commit.
+
+use super::evidence::Question;
+use super::{Groups, Replacement, Stop, Write, identity, lagging};
+use crate::admission::partitions::shown;
+use crate::authority::local::{Local, LocalOutcome};
+use crate::observation::inventory::Member;
+use crate::observation::members::MembersAnswer;
+use crate::observation::partitions::Replica;
+use crate::observation::queue::{QueueDoubt, Receipt};
+use crate::record::{Group, Mark, Partial, Stage};
+use crate::strategy::exchange::classify::{Cause, Classification};
+use crate::types::code::ErrorCode;
+use crate::types::phase::Phase;
+use crate::types::rule::Rule;
+
+const BY_HAND: &str = "Compare these partitions of both tables, and end the publication with a verdict: see docs/guides/partitions.md.";
+
+pub(super) fn is_replaced(partial: &Partial) -> bool {
+    !partial.groups.iter().any(is_open)
+}
+
+fn is_open(group: &Group) -> bool {
+    group.marks.iter().any(|mark| !mark.replaced)
+}
+
+/// The outcomes are those of one statement for each group that was not done.
+pub(super) fn acknowledge(partial: &mut Partial, outcomes: &[LocalOutcome]) {
+    for (group, outcome) in partial.groups.iter_mut().filter(|group| is_open(group)).zip(outcomes) {
+        if *outcome == LocalOutcome::Done {
+            group.marks.iter_mut().for_each(|mark| mark.replaced = true);
+        }
+    }
+    if is_replaced(partial) {
+        partial.stage = Stage::Idle;
+    }
+}
+
+/// What the group's replicas hold of a partition of the target now.
+pub(super) fn mark(replicas: &[Replica<'_>], partition: &str) -> Mark {
+    let held = || replicas.iter().filter_map(|(_, its)| its.target.partitions.get(partition));
+    let rows = held().map(|parts| parts.rows).max().unwrap_or(0);
+    Mark { block: held().map(|parts| parts.highest).max(), rows, replaced: false }
+}
+
+impl Replacement<'_> {
+    /// Stores the block numbers, and sends one statement to one replica of each group.
+    pub(super) fn replace(&self, members: &MembersAnswer, groups: &Groups<'_>) -> Result<Write, Stop> {
+        let mut partial = match self.record.first_candidate() == self.source() {
+            true => self.partial.clone(),
+            false => {
+                self.repeating(self.failure(), &format!("{} is not replaced yet", self.open_ones(groups)))?
+            }
+        };
+        let mut statements = Vec::new();
+        for (next, (group, replicas)) in
+            partial.groups.iter_mut().zip(groups).filter(|(next, _)| is_open(next))
+        {
+            if self.partial.reverts {
+                self.has_twin(members, replicas.iter().map(|(member, _)| *member))?;
+            }
+            let executor = self.executor(group, replicas, partial.repeats)?;
+            let mut partitions = Vec::new();
+            for (id, old) in
+                self.partial.partitions.iter().zip(&mut next.marks).filter(|(_, old)| !old.replaced)
+            {
+                *old = mark(replicas, id);
+                partitions.push(id.clone());
+            }
+            let health = members.members.iter().find(|its| its.server_uuid == executor.server_uuid);
+            next.log_index =
+                health.and_then(|its| its.health.as_ref()).map_or(0, |health| health.log_max_index);
+            let (table, from) = (self.table(self.target()), self.table(self.source()));
+            statements.push((executor, Local::ReplacePartitions { table, from, partitions }));
+        }
+        if self.is_spread() {
+            if statements.len() < groups.len() || statements.windows(2).any(|pair| pair[0].1 != pair[1].1) {
+                let message = format!(
+                    "{} is not replaced, and the Replicated database would repeat a statement on the other shards too; the new rows are in {}",
+                    self.open_ones(groups),
+                    self.source()
+                );
+                let finding = Rule::T4.blocks(ErrorCode::PartialTerminal, message).remedied(BY_HAND);
+                return Err(Stop { class: Classification::PartialTerminal, finding });
+            }
+            statements.truncate(1);
+        }
+        partial.stage = Stage::Replacing;
+        Ok(self.write(partial, statements))
+    }
+
+    /// T-3: a replica that lacks a part of the source would take that part from every replica of the target.
+    fn executor<'m>(&self, group: &Group, replicas: &[Replica<'m>], turn: u32) -> Result<&'m Member, Stop> {
+        let is_whole = |(_, its): &&Replica<'m>| its.source.version() == group.source;
+        let whole: Vec<&Replica<'m>> = replicas.iter().filter(is_whole).collect();
+        if let Some((other, _)) = replicas.iter().find(|replica| !is_whole(replica))
+            && (whole.is_empty() || self.is_spread())
+        {
+            let message = format!(
+                "candidate: {} on {} no longer has the parts that were admitted",
+                self.source(),
+                self.name_of(other)
+            );
+            let finding = Rule::T3.blocks(ErrorCode::CandidateInvalid, message).remedied(BY_HAND);
+            return Err(Stop { class: self.failure(), finding });
+        }
+        let writable: Vec<&Member> =
+            whole.iter().filter(|(_, its)| !its.readonly).map(|(member, _)| *member).collect();
+        writable.get(turn as usize % writable.len().max(1)).copied().ok_or_else(|| {
+            let message =
+                format!("target: {} is read-only on every replica of shard {}", self.target(), group.shard);
+            Rule::T3.waits(ErrorCode::TargetInvalid, message).into()
+        })
+    }
+
+    /// The statement is not known to be done. Unless that is proved now, the source is renamed so that it cannot run late.
+    pub(super) fn settle_or_fence(&self, members: &MembersAnswer, groups: &Groups<'_>) -> Write {
+        let mut partial = self.partial.clone();
+        for (group, at, question) in self.open_questions(groups) {
+            partial.groups[group].marks[at].replaced = question.is_proved();
+        }
+        if is_replaced(&partial) {
+            return self.write(Partial { stage: Stage::Idle, ..partial }, Vec::new());
+        }
+        let names = &self.record.payload.names;
+        let next = if partial.reverts { self.fresh_twin() } else { names.fresh_source(self.random) };
+        let statements = self.rename(&self.lacking(members, &next), self.source(), &next);
+        self.write(Partial { stage: Stage::Fencing(next), ..partial }, statements)
+    }
+
+    /// The old name is never used again, so a RENAME that comes twice or late only fails.
+    pub(super) fn fence(&self, members: &MembersAnswer, next: &str) -> Result<Write, Stop> {
+        let (source, mut lacking) = (self.source(), self.lacking(members, next));
+        if self.is_reverting() {
+            // A source that is gone is fenced too.
+            lacking.retain(|member| identity(members, member, source).is_some());
+        }
+        if let Some(member) = lacking.first() {
+            let what = format!("{source} is not renamed to {next} on {}", self.name_of(member));
+            let partial = self.repeating(unknown(), &what)?;
+            return Ok(self.write(partial, self.rename(&lacking, source, next)));
+        }
+        let mut write = self
+            .write(Partial { stage: Stage::Judging(source.to_owned()), ..self.partial.clone() }, Vec::new());
+        let reverting = write.extension.partial.as_mut().filter(|partial| partial.reverts);
+        match reverting.and_then(|partial| partial.twin.as_mut()) {
+            Some(twin) => next.clone_into(&mut twin.name),
+            None => next.clone_into(&mut write.record.payload.names.candidate),
+        }
+        // a rollback's source is a retained generation.
+        for kept in write.extension.retained.iter_mut().filter(|kept| kept.name == source) {
+            next.clone_into(&mut kept.name);
+        }
+        Ok(write)
+    }
+
+    /// No statement can run any more, so what the replicas show is final.
+    pub(super) fn judge(&self, groups: &Groups<'_>) -> Result<Write, Stop> {
+        let mut partial = Partial { stage: Stage::Idle, ..self.partial.clone() };
+        for (group, at, question) in self.open_questions(groups) {
+            // In doubt, a revert restores the partition.
+            let doubt = (self.revert.is_some() && !self.partial.reverts).then_some(true);
+            partial.groups[group].marks[at].replaced = question.was_replaced().or(doubt).ok_or_else(|| {
+                let message = format!(
+                    "EntryNotFound: the operator cannot tell whether partition {} of {} was replaced on {}, and a second REPLACE would erase later inserts; the new rows are in {}",
+                    question.partition,
+                    self.target(),
+                    self.first_of(question.replicas),
+                    self.source()
+                );
+                Stop { class: unknown(), finding: Rule::T4.blocks(ErrorCode::OutcomeUnknown, message).remedied(BY_HAND) }
+            })?;
+        }
+        Ok(self.write(partial, Vec::new()))
+    }
+
+    /// T-4: every replica has applied every range. From here on the source is the table to drop.
+    pub(super) fn commit(&self, groups: &Groups<'_>) -> Result<Write, Stop> {
+        for (_, _, question) in self.questions(groups) {
+            for (member, its) in question.replicas {
+                if its.queued_ranges > 0 || question.has_old_parts(its) {
+                    return Err(lagging(self.target(), &self.name_of(member)));
+                }
+                if its.target.rows(question.partition) == 0 && its.source.rows(question.partition) > 0 {
+                    let message = format!(
+                        "partition {} of {} is empty on {} although it was replaced; {} is kept",
+                        question.partition,
+                        self.target(),
+                        self.name_of(member),
+                        self.source()
+                    );
+                    let finding = Rule::T4.blocks(ErrorCode::PartialTerminal, message).remedied(BY_HAND);
+                    return Err(Stop { class: Classification::PartialTerminal, finding });
+                }
+            }
+        }
+        if self.partial.reverts {
+            return Ok(self.abandon());
+        }
+        let mut write = self.write(Partial { groups: Vec::new(), ..self.partial.clone() }, Vec::new());
+        let payload = &mut write.record.payload;
+        write.extension.turn(payload);
+        let codes = payload.inventory.members.iter().map(|member| (member.server_uuid.clone(), 0)).collect();
+        if let Some(publish) = payload.dispatches.first_mut() {
+            publish.receipt = Some(Receipt::of(codes));
+        }
+        write.record.phase = Phase::Committed;
+        Ok(write)
+    }
+
+    /// Each partition of each group, with the positions of both.
+    fn questions<'g>(&'g self, groups: &'g Groups<'g>) -> impl Iterator<Item = (usize, usize, Question<'g>)> {
+        groups.iter().enumerate().flat_map(move |(number, (group, replicas))| {
+            let marks = self.partial.partitions.iter().zip(&group.marks).enumerate();
+            marks.map(move |(at, (partition, mark))| {
+                (number, at, Question { partition, mark: *mark, log_index: group.log_index, replicas })
+            })
+        })
+    }
+
+    fn open_questions<'g>(
+        &'g self,
+        groups: &'g Groups<'g>,
+    ) -> impl Iterator<Item = (usize, usize, Question<'g>)> {
+        self.questions(groups).filter(|(_, _, question)| !question.mark.replaced)
+    }
+
+    /// The first group that is not done, for people.
+    fn open_ones(&self, groups: &Groups<'_>) -> String {
+        let open: Vec<_> = self.open_questions(groups).collect();
+        let Some((first, _, question)) = open.first() else { return self.target().to_owned() };
+        let ids: Vec<&str> =
+            open.iter().filter(|(group, ..)| group == first).map(|(.., it)| it.partition).collect();
+        format!("{} ({}) on {}", self.target(), shown(&ids), self.first_of(question.replicas))
+    }
+
+    fn first_of(&self, replicas: &[Replica<'_>]) -> String {
+        replicas.first().map(|(member, _)| self.name_of(member)).unwrap_or_default()
+    }
+
+    /// What it means if no further partition can be replaced.
+    fn failure(&self) -> Classification {
+        let some = self.partial.groups.iter().flat_map(|group| &group.marks).any(|mark| mark.replaced);
+        if some { Classification::PartialTerminal } else { Classification::FailedUnchanged }
+    }
+}
+
+fn unknown() -> Classification {
+    Classification::OutcomeUnknown(Cause::Queue(QueueDoubt::NotFound))
+}

@@ -1,0 +1,87 @@
+//! T-5, S-4: a set is reverted. The partitions that were replaced are replaced once more, by the same rules, from the twin.
+
+use super::{Groups, Replacement, Stop, Write, identity};
+use crate::observation::inventory::Member;
+use crate::observation::members::MembersAnswer;
+use crate::record::{Mark, Partial, Stage, VerdictNote};
+use crate::strategy::exchange::classify::{Cause, Classification};
+use crate::types::code::ErrorCode;
+use crate::types::phase::Phase;
+use crate::types::rule::Rule;
+
+impl<'a> Replacement<'a> {
+    /// The set's verdict, if it is to revert.
+    pub(crate) fn under(self, revert: Option<&'a VerdictNote>) -> Self {
+        Self { revert, ..self }
+    }
+
+    pub(super) fn is_reverting(&self) -> bool {
+        self.revert.is_some() || self.partial.reverts
+    }
+
+    /// A revert needs the recorded target, but not the candidate.
+    pub(super) fn has_target(&self, members: &MembersAnswer) -> bool {
+        let payload = &self.record.payload;
+        let mut all = payload.inventory.members.iter().zip(self.extension.tables(payload));
+        all.all(|(member, own)| identity(members, member, self.target()) == own.predecessor.as_ref())
+    }
+
+    /// Stores the direction. None while a REPLACE from the candidate may still run.
+    pub(super) fn turn_back(
+        &self,
+        members: &MembersAnswer,
+        groups: &Groups<'_>,
+    ) -> Option<Result<Write, Stop>> {
+        let verdict = self.revert.filter(|_| !self.partial.reverts)?;
+        if matches!(self.partial.stage, Stage::Replacing | Stage::Fencing(_) | Stage::Judging(_)) {
+            return None;
+        }
+        let mut partial = Partial { reverts: true, stage: Stage::Idle, repeats: 0, ..self.partial.clone() };
+        for (group, (_, replicas)) in partial.groups.iter_mut().zip(groups) {
+            if group.marks.iter().any(|mark| mark.replaced)
+                && let Err(stop) = self.has_twin(members, replicas.iter().map(|(member, _)| *member))
+            {
+                return Some(Err(stop));
+            }
+            let twins = replicas.iter().map(|(_, its)| &its.twin);
+            let fullest = twins.max_by_key(|twin| twin.partitions.values().map(|it| it.rows).sum::<u64>());
+            group.source = fullest?.version();
+            group
+                .marks
+                .iter_mut()
+                .for_each(|mark| *mark = Mark { replaced: !mark.replaced, ..Mark::default() });
+        }
+        let mut write = self.write(partial, Vec::new());
+        write.record.note_once(verdict, self.now.wall_ms);
+        Some(Ok(write))
+    }
+
+    /// A table that only has the twin's name could have any rows, or none.
+    pub(super) fn has_twin<'m>(
+        &self,
+        members: &MembersAnswer,
+        mut group: impl Iterator<Item = &'m Member>,
+    ) -> Result<(), Stop> {
+        let inventory = &self.record.payload.inventory;
+        let is_there = |member: &Member| {
+            let twin = self.partial.verified_twin()?;
+            let at = inventory.members.iter().position(|its| its == member)?;
+            Some(identity(members, member, &twin.name)? == twin.identities.get(at)?.as_ref()?)
+        };
+        let Some(member) = group.find(|member| is_there(member) != Some(true)) else { return Ok(()) };
+        let message = format!(
+            "MemberUnknown: the table with the old partitions of {} is missing or changed on {}, so they cannot be restored",
+            self.target(),
+            self.name_of(member)
+        );
+        let finding = Rule::T5.blocks(ErrorCode::OutcomeUnknown, message);
+        Err(Stop { class: Classification::OutcomeUnknown(Cause::MemberUnknown), finding })
+    }
+
+    /// Every replica has the old partitions again.
+    pub(super) fn abandon(&self) -> Write {
+        let mut write = self.write(Partial { groups: Vec::new(), ..self.partial.clone() }, Vec::new());
+        write.record.phase = Phase::Abandoned;
+        write
+    }
+}

@@ -1,0 +1,154 @@
+//! T-5: the old partitions are hard-linked into a twin of the target before anything is replaced.
+//!
+//! Nothing here changes the target, so any statement may be repeated. A late one would fill the twin with the new rows, so the
+//! twin is renamed before it is verified.
+
+use super::replace::mark;
+use super::{ACCESS_DENIED, Groups, Replacement, Stop, Write, identity};
+use crate::authority::local::{Local, LocalOutcome};
+use crate::observation::inventory::Member;
+use crate::observation::members::MembersAnswer;
+use crate::record::{Partial, Stage, Twin};
+use crate::strategy::exchange::classify::Classification;
+use crate::types::canonical::Digest;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::{Random, TableUuid};
+use crate::types::rule::Rule;
+
+const UNCHANGED: Classification = Classification::FailedUnchanged;
+
+impl Replacement<'_> {
+    pub(super) fn fresh_twin(&self) -> String {
+        let Self { record, random, .. } = self;
+        record.payload.names.retired(random)
+    }
+
+    /// B-4: admission cannot see a missing grant on an engine. If every server has refused the first CREATE for it, nothing was done.
+    pub(crate) fn twin_is_denied(&self, outcomes: &[LocalOutcome]) -> Option<Finding> {
+        let first = self.partial.stage == Stage::CreatingTwin && self.partial.repeats == 0;
+        let denied = outcomes.iter().all(|outcome| *outcome == LocalOutcome::Failed(ACCESS_DENIED));
+        (first && denied && !outcomes.is_empty()).then(|| {
+            let message = format!(
+                "grants: the operator's user lacks TABLE ENGINE on the engine of {}, so it cannot retain the old partitions; see `grants --partitions`",
+                self.target()
+            );
+            Rule::B4.blocks(ErrorCode::AccessDenied, message)
+        })
+    }
+
+    /// Creates the twin where it is missing, and fills it once every replica has it.
+    pub(super) fn create_twin(&self, members: &MembersAnswer, groups: &Groups<'_>) -> Result<Write, Stop> {
+        let twin = match &self.partial.twin {
+            Some(twin) => twin.clone(),
+            None => Twin {
+                name: self.fresh_twin(),
+                uuid: uuid(self.random).ok_or_else(no_twin)?,
+                identities: Vec::new(),
+            },
+        };
+        let lacking = self.lacking(members, &twin.name);
+        let partial = match (lacking.first(), &self.partial.twin) {
+            (None, _) => return self.fill_twin(self.partial.clone(), groups),
+            (Some(member), Some(_)) => self
+                .repeating(UNCHANGED, &format!("{} is not created on {}", twin.name, self.name_of(member)))?,
+            (Some(_), None) => self.partial.clone(),
+        };
+        let create = |member: &Member| {
+            let own = groups.iter().flat_map(|(_, replicas)| replicas).find(|(its, _)| *its == member);
+            Local::CreateTwin {
+                table: self.table(&twin.name),
+                of: self.table(self.target()),
+                // A Replicated database gives every replica the same UUID by itself.
+                uuid: self.extension.database.is_none().then(|| twin.uuid.clone()),
+                engine: own.map(|(_, its)| its.twin_engine.clone()).unwrap_or_default(),
+            }
+        };
+        let statements = self.on_each(&lacking, create);
+        Ok(self.write(Partial { stage: Stage::CreatingTwin, twin: Some(twin), ..partial }, statements))
+    }
+
+    /// Every replica of the target has just caught up, so any of them has the old rows.
+    fn fill_twin(&self, mut partial: Partial, groups: &Groups<'_>) -> Result<Write, Stop> {
+        let twin = self.partial.twin.as_ref().ok_or_else(no_twin)?;
+        let mut statements = Vec::new();
+        for (next, (_, replicas)) in partial.groups.iter_mut().zip(groups) {
+            next.marks = self.partial.partitions.iter().map(|id| mark(replicas, id)).collect();
+            let (table, from) = (self.table(&twin.name), self.table(self.target()));
+            let statement =
+                Local::ReplacePartitions { table, from, partitions: self.partial.partitions.clone() };
+            statements.extend(replicas.first().map(|(member, _)| (*member, statement)));
+        }
+        if self.is_spread() {
+            statements.truncate(1);
+        }
+        Ok(self.write(Partial { stage: Stage::FillingTwin, ..partial }, statements))
+    }
+
+    pub(super) fn rename_twin(&self, members: &MembersAnswer, next: Option<&String>) -> Result<Write, Stop> {
+        let twin = self.partial.twin.as_ref().ok_or_else(no_twin)?;
+        let name = next.cloned().unwrap_or_else(|| self.fresh_twin());
+        let lacking = self.lacking(members, &name);
+        let partial = match (lacking.first(), next) {
+            (None, _) => {
+                let twin = Some(Twin { name, ..twin.clone() });
+                return Ok(self.write(
+                    Partial { stage: Stage::CheckingTwin, twin, ..self.partial.clone() },
+                    Vec::new(),
+                ));
+            }
+            (Some(member), Some(_)) => self.repeating(
+                UNCHANGED,
+                &format!("{} is not renamed to {name} on {}", twin.name, self.name_of(member)),
+            )?,
+            (Some(_), None) => self.partial.clone(),
+        };
+        let statements = self.rename(&lacking, &twin.name, &name);
+        Ok(self.write(Partial { stage: Stage::RenamingTwin(name), ..partial }, statements))
+    }
+
+    /// Every replica of the twin has the rows that the target had, unless merges have removed some from the target too.
+    pub(super) fn verify_twin(&self, members: &MembersAnswer, groups: &Groups<'_>) -> Result<Write, Stop> {
+        let twin = self.partial.twin.as_ref().ok_or_else(no_twin)?;
+        for (group, replicas) in groups {
+            for (member, its) in replicas {
+                let short = self.partial.partitions.iter().zip(&group.marks).find(|(id, before)| {
+                    let wanted = before.rows.min(its.target.rows(id));
+                    its.twin.rows(id) < if its.target.merges_rows() { wanted.min(1) } else { wanted }
+                });
+                let lacks = match short {
+                    Some((id, _)) => format!("lacks rows of partition {id}"),
+                    None if identity(members, member, &twin.name).is_none() => "is missing".to_owned(),
+                    None => continue,
+                };
+                let partial =
+                    self.repeating(UNCHANGED, &format!("{} {lacks} on {}", twin.name, self.name_of(member)))?;
+                return Ok(self.write(Partial { stage: Stage::CreatingTwin, ..partial }, Vec::new()));
+            }
+        }
+        let all = self.record.payload.inventory.members.iter();
+        let identities = all.map(|member| identity(members, member, &twin.name).cloned()).collect();
+        let twin = Some(Twin { identities, ..twin.clone() });
+        Ok(self.write(
+            Partial { stage: Stage::Idle, twin, repeats: 0, error: None, ..self.partial.clone() },
+            Vec::new(),
+        ))
+    }
+}
+
+/// In the form of version 4.
+fn uuid(random: &Random) -> Option<TableUuid> {
+    let hex = Digest::of_bytes(&random.0).to_string();
+    TableUuid::parse(&format!(
+        "{}-{}-4{}-8{}-{}",
+        &hex[..8],
+        &hex[8..12],
+        &hex[12..15],
+        &hex[15..18],
+        &hex[18..30]
+    ))
+}
+
+fn no_twin() -> Stop {
+    Rule::C9.blocks(ErrorCode::AuthorityMalformed, "the Keeper record does not name the twin").into()
+}

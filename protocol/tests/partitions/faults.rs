@@ -1,0 +1,193 @@
+//! Lost answers, late statements, crashes and lagging replicas.
+
+use super::servers::{Fate, SOURCE, Servers};
+use super::{
+    Object, PUBLISHED, assert_refused, assert_rows, object, put, retained, stored, tables_left, usual,
+};
+use crate::support::build::{self, NEW, OLD, TARGET};
+use crate::support::ports::Worker;
+use crate::support::verdicts::{rename_on_cluster, slot_name};
+use crate::support::world::Fault;
+use futures::executor::block_on;
+use publication_protocol::adjudicate::{Outcome, Ports, look_extended, pass_extended};
+use publication_protocol::code::ErrorCode;
+use publication_protocol::driver::{End, Memory};
+use publication_protocol::phase::Phase;
+use publication_protocol::verdict::{Decision, Verdict};
+
+const FATES: [Fate; 7] =
+    [Fate::Done, Fate::AnswerLost, Fate::Lost, Fate::Late, Fate::Running, Fate::Half, Fate::Refused];
+
+/// The publication ends, and each partition was replaced exactly once, also after everything late has arrived.
+fn assert_replaced_once(servers: &Servers, object: &Object, arrives_after: usize, story: &str) {
+    let report = object.run_with(servers, |pass| {
+        servers.finish();
+        if pass == arrives_after {
+            servers.deliver();
+        }
+    });
+    servers.deliver();
+    servers.finish();
+    assert_eq!(report.end, End::Succeeded, "{story}: {:?}", report.findings);
+    let counts: Vec<u32> = servers.state().replaced.values().copied().collect();
+    assert_eq!(counts, vec![1; 2 * servers.shards], "{story}");
+    assert_rows(servers, TARGET, PUBLISHED);
+    let twins = retained(servers);
+    assert_eq!(twins.len(), usize::from(object.terms.retention.seconds.is_some()), "{story}");
+    assert_eq!(tables_left(servers), 1 + twins.len(), "{story}");
+    twins.iter().for_each(|twin| assert_rows(servers, &twin.name, "a:old"));
+}
+
+// proves: T-4
+#[test]
+fn no_fate_of_two_statements_replaces_a_partition_twice() {
+    for (first, second) in FATES.into_iter().flat_map(|first| FATES.map(|second| (first, second))) {
+        for shards in [1, 2] {
+            let servers = Servers::new(shards);
+            servers.state().fates.extend([first, second]);
+            assert_replaced_once(&servers, &usual(), 0, &format!("{first:?}, {second:?} on {shards} shards"));
+        }
+    }
+}
+
+// proves: T-5
+#[test]
+fn no_fate_of_a_statement_spoils_the_twin() {
+    // Two CREATEs, the copy, two RENAMEs and the REPLACE.
+    for (before, fate) in (0..6).flat_map(|before| FATES.map(|fate| (before, fate))) {
+        for arrives_after in [0, usize::MAX] {
+            let servers = Servers::new(1);
+            servers.state().any_statement = true;
+            servers.state().fates.extend(vec![Fate::Done; before].into_iter().chain([fate]));
+            assert_replaced_once(
+                &servers,
+                &usual().retaining(),
+                arrives_after,
+                &format!("{fate:?} after {before}"),
+            );
+        }
+    }
+}
+
+// proves: T-3, T-4, T-5
+#[test]
+fn a_crash_at_any_call_before_the_cleanup_is_recovered() {
+    let object = usual().retaining();
+    for fate in [Fate::Done, Fate::Late] {
+        for (call, fault) in (0..).flat_map(|call| [(call, Fault::CrashBefore), (call, Fault::CrashAfter)]) {
+            let servers = Servers::new(1);
+            servers.state().fates.extend([Fate::Done, fate]);
+            servers.world.lock().faults.insert(call, fault);
+            assert!(object.pass(&servers).is_none(), "call {call} is never made");
+            if servers.world.phase() == Some(Phase::RetireDispatching) {
+                break;
+            }
+            assert_replaced_once(&servers, &object, 0, &format!("{fault:?} at call {call}, {fate:?}"));
+        }
+    }
+}
+
+/// A record in which the operator has committed to the list and has sent nothing.
+fn committed_to_the_list(servers: &Servers) {
+    let has_committed = |call: &u32| {
+        let trial = Servers::new(servers.shards);
+        trial.world.lock().faults.insert(*call, Fault::CrashAfter);
+        usual().pass(&trial);
+        trial.world.phase() == Some(Phase::Dispatching)
+    };
+    servers.world.lock().faults.insert((0..50).find(has_committed).expect("a commit"), Fault::CrashAfter);
+    assert!(usual().pass(servers).is_none());
+}
+
+// proves: T-3
+#[test]
+fn a_replica_that_lacks_the_source_never_executes() {
+    let servers = Servers::new(1);
+    servers.state().stale.insert((NEW, 0), Default::default());
+    assert_refused(&servers, &usual(), ErrorCode::CandidateNotConverged, "do not have the same parts");
+
+    // It loses the parts after the last check.
+    let servers = Servers::new(1);
+    committed_to_the_list(&servers);
+    servers.state().stale.insert((NEW, 0), Default::default());
+    assert_replaced_once(&servers, &usual(), 0, "the first replica is empty");
+
+    let servers = Servers::new(1);
+    committed_to_the_list(&servers);
+    servers.remove(NEW, 0, "a");
+    let report = usual().run(&servers);
+    assert_eq!((report.end, report.findings[0].rule), (End::Stalled, "T-3"));
+    assert_rows(&servers, TARGET, "a:old z:old");
+}
+
+// proves: T-4
+#[test]
+fn the_source_stays_until_every_replica_has_the_new_partitions() {
+    let servers = Servers::new(1);
+    servers.stop_fetching(OLD, 1);
+    let report = usual().run(&servers);
+    assert!(
+        report.findings[0].message.contains("h2:9000 (replica 2) has not caught up"),
+        "{:?}",
+        report.findings
+    );
+    assert_eq!(
+        (servers.world.phase(), servers.world.at(SOURCE)),
+        (Some(Phase::Dispatching), vec![Some(NEW); 2])
+    );
+    servers.state().stale.clear();
+    assert_replaced_once(&servers, &usual(), 0, "it has caught up");
+}
+
+// proves: T-4
+#[test]
+fn a_statement_that_keeps_failing_blocks_and_is_still_tried() {
+    let servers = Servers::new(1);
+    servers.state().fates.extend([Fate::Refused; 30]);
+    let report = usual().run(&servers);
+    assert_eq!((report.end, report.findings[0].code), (End::Stalled, ErrorCode::FailedUnchanged));
+    assert!(report.findings[0].message.contains("code 241"), "{:?}", report.findings);
+    servers.state().fates.clear();
+    assert_replaced_once(&servers, &usual(), 0, "the server has memory again");
+    put(&servers, SOURCE, build::ALIEN);
+    let mut again = object(SOURCE, &["a"]);
+    again.intent = build::intent_of("another object", again.intent.names);
+    assert_refused(&servers, &again, ErrorCode::CandidateNameSpent, SOURCE);
+}
+
+/// A verdict on what is there now, once every deadline has passed.
+fn decide(servers: &Servers, decision: Decision) -> Outcome {
+    let (w, memory) = (Worker::new(&servers.world), &mut Memory::default());
+    let ports = Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
+    let found = block_on(look_extended(&slot_name(), build::DEADLINES, memory, &ports));
+    let (afresh, _) = found.expect("everybody answers").expect("a record");
+    servers.world.advance(2 * build::DEADLINES.visibility_wait_ms());
+    let verdict = Verdict {
+        uid: "v".into(),
+        operation: afresh.slot.record.operation,
+        decision,
+        evidence: afresh.digest(),
+    };
+    block_on(pass_extended(&slot_name(), &verdict, build::DEADLINES, memory, &ports)).0
+}
+
+// proves: T-4, J-2
+#[test]
+fn without_proof_nothing_is_sent_again_and_a_verdict_ends_it() {
+    let servers = Servers::new(1);
+    servers.state().fates.push_back(Fate::Running);
+    usual().pass(&servers);
+    servers.finish();
+    servers.insert(OLD, "a", "later");
+    servers.trim_logs();
+    let report = usual().run(&servers);
+    assert_eq!((report.end, report.findings[0].code), (End::Stalled, ErrorCode::OutcomeUnknown));
+    assert_rows(&servers, TARGET, "a:new a:later b:new z:old");
+
+    let decide = || decide(&servers, Decision::Committed);
+    assert!(matches!(decide(), Outcome::Refused(_)), "the source still has its name");
+    rename_on_cluster(&servers.world, &stored(&servers).0.payload.names.candidate, "mine");
+    assert!(matches!(decide(), Outcome::Applied(_)));
+    assert_eq!(usual().run(&servers).end, End::Succeeded);
+    assert_eq!(stored(&servers).0.payload.desired, build::generation(OLD));
+}

@@ -1,0 +1,126 @@
+//! T: reads the partitions of each member. Numbers only: the protocol judges.
+
+use crate::clickhouse::engine::Engine;
+use crate::clickhouse::rows::{Attributed, Read};
+use crate::clickhouse::sql::partitions as sql;
+use crate::clickhouse::transport::Endpoint;
+use crate::clickhouse::transport::connection::Connection;
+use clickhouse::Row;
+use futures::future::join_all;
+use publication_protocol::admission::partitions::{
+    MemberPartitions, PartedTable, PartitionAnswer, PartitionAsk, Parts, TableLog,
+};
+use publication_protocol::identity::ServerUuid;
+use publication_protocol::ports::ReadFailure;
+use serde::Deserialize;
+
+/// [`sql::parts`]
+#[derive(Row, Deserialize)]
+struct PartsRow {
+    server: String,
+    found_tables: Vec<(String, String, String, String, String, String, String)>,
+    found_columns: Vec<(String, String, String)>,
+    found_parts: Vec<(String, String, u64, u64, i64, i64)>,
+    unwritable: u64,
+    queued_ranges: u64,
+    drop_bytes_max: u64,
+    running: u64,
+    links: Vec<(String, i64, u64)>,
+}
+
+/// [`sql::log`]
+#[derive(Row, Deserialize)]
+struct LogRow {
+    server: String,
+    entries: Vec<u64>,
+    replacements: Vec<(u64, String, u8)>,
+}
+
+impl Read for PartsRow {
+    const OF: &'static str = "the partitions of the target and the candidate";
+}
+
+impl Read for LogRow {
+    const OF: &'static str = "the target's replication log";
+}
+
+impl Attributed for PartsRow {
+    fn server(&self) -> &str {
+        &self.server
+    }
+}
+
+impl Attributed for LogRow {
+    fn server(&self) -> &str {
+        &self.server
+    }
+}
+
+impl PartsRow {
+    /// The table, and its `engine_full`.
+    fn table(&self, wanted: &str) -> Option<(PartedTable, String)> {
+        let (_, engine, full, policy, partition_key, sorting_key, primary_key) =
+            self.found_tables.iter().find(|(name, ..)| name == wanted)?.clone();
+        let mut table = PartedTable::default();
+        (table.engine, table.storage_policy, table.keys) =
+            (engine, policy, [partition_key, sorting_key, primary_key]);
+        let columns = self.found_columns.iter().filter(|(of, ..)| of == wanted).cloned();
+        table.columns = columns.map(|(_, name, data_type)| (name, data_type)).collect();
+        for (_, id, rows, bytes, lowest, highest) in
+            self.found_parts.iter().filter(|(of, ..)| of == wanted).cloned()
+        {
+            let mut parts = Parts::default();
+            (parts.rows, parts.bytes, parts.lowest, parts.highest) = (rows, bytes, lowest, highest);
+            table.partitions.insert(id, parts);
+        }
+        Some((table, full))
+    }
+}
+
+pub(super) async fn read(connection: &Connection, ask: &PartitionAsk) -> PartitionAnswer {
+    let endpoints = connection.endpoints();
+    let found = join_all(endpoints.iter().map(|endpoint| member(connection, endpoint, ask))).await;
+    let mut answer = PartitionAnswer::default();
+    for (endpoint, found) in endpoints.iter().zip(found) {
+        match found {
+            Ok(member) => answer.members.push(member),
+            Err(failure) => answer.failures.push((endpoint.label().to_owned(), failure)),
+        }
+    }
+    answer
+}
+
+async fn member(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    ask: &PartitionAsk,
+) -> Result<(ServerUuid, MemberPartitions), ReadFailure> {
+    let (server, rows) = connection.read::<PartsRow>(endpoint, &sql::parts(ask)).await?;
+    let [row] = <[_; 1]>::try_from(rows).map_err(|_| ReadFailure::Malformed)?;
+    let mut its = MemberPartitions::default();
+    let (target, engine) = row.table(&ask.target).unwrap_or_default();
+    (its.target, its.twin_engine) = (target, Engine::parse(&engine).with_fresh_path());
+    its.source = row.table(&ask.source).unwrap_or_default().0;
+    its.twin = ask.twin.as_ref().and_then(|twin| row.table(twin)).unwrap_or_default().0;
+    (its.readonly, its.queued_ranges, its.drop_bytes_max) =
+        (row.unwritable > 0, row.queued_ranges, row.drop_bytes_max);
+    (its.running, its.links) = (row.running, row.links);
+    if let Some(path) = ask.logs.get(&server) {
+        its.log = log(connection, endpoint, path, ask).await;
+    }
+    Ok((server, its))
+}
+
+/// A log that cannot be read proves nothing, and the parts may still decide.
+async fn log(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    path: &str,
+    ask: &PartitionAsk,
+) -> Option<TableLog> {
+    let row = connection.read::<LogRow>(endpoint, &sql::log(path, ask)).await.ok()?.1.pop()?;
+    let mut log = TableLog::default();
+    log.entries = row.entries;
+    log.replacements = row.replacements.into_iter().map(|(entry, id, own)| (entry, id, own != 0)).collect();
+    Some(log)
+}
