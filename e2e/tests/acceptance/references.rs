@@ -17,6 +17,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("references_hold_on_both_sides", 2, |s| Box::pin(both_sides(s))),
     ("references_survive_a_racing_parent_and_child", 2, |s| Box::pin(race(s))),
     ("references_clear_a_dead_claim", 2, |s| Box::pin(dead_claim(s))),
+    ("references_judge_partitions", 2, |s| Box::pin(partitions(s))),
     ("references_see_every_shard", TWO_BY_TWO, |s| Box::pin(across_shards(s))),
 ];
 
@@ -37,7 +38,9 @@ async fn create(s: &Stage, table: &str, engine: &str) -> Result<()> {
         true => format!(
             "(customer Nullable(UInt32), day UInt8, note String) ENGINE = {engine} PARTITION BY day ORDER BY day"
         ),
-        false => format!("(id UInt64, day UInt8, note String) ENGINE = {engine} ORDER BY id"),
+        false => {
+            format!("(id UInt64, day UInt8, note String) ENGINE = {engine} PARTITION BY day ORDER BY id")
+        }
     };
     s.env.cluster.create_table(&s.database, table, &layout).await
 }
@@ -314,6 +317,31 @@ async fn across_shards(s: &mut Stage) -> Result<()> {
     delete(s, &refused).await?;
     on_shards("customers__pub_2", "3, 5", "1, 4").await?;
     published(s, "customers__pub_2", json!({})).await.map(drop)
+}
+
+/// The partitions that stay count, and those that are replaced do not.
+// proves: U-1, U-2
+async fn partitions(s: &mut Stage) -> Result<()> {
+    let first = || json!({"partitions": ["1"]});
+    build(s, "customers", "1, 2, 100").await?;
+    build(s, "orders__pub_1", "1, 100").await?;
+    published(s, "orders__pub_1", json!({"references": [reference()]})).await?;
+    build(s, "customers__part_1", "3").await?;
+    let refused = start(s, "customers__part_1", first()).await?;
+    violated(s, &refused, "1 row of").await?;
+    delete(s, &refused).await?;
+    build(s, "customers__part_2", "1, 3").await?;
+    published(s, "customers__part_2", first()).await?;
+
+    insert(s, 0, "orders", "50, 51, 150").await?;
+    build(s, "orders__part_1", "3").await?;
+    let child = start(s, "orders__part_1", first()).await?;
+    violated(s, &child, "1 row of").await?;
+    insert(s, 0, "customers", "150").await?;
+    look_again(s, &child).await?;
+    succeeded(s, &child).await?;
+    expect("rows of the child", &s.env.cluster.counts(&s.database, "orders").await?, &vec![3, 3])?;
+    expect_no_orphan(s).await
 }
 
 /// The operator dies with both records taken, and the child's object goes.

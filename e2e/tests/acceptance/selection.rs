@@ -109,6 +109,7 @@ const FULL_ONLY: &[&str] = &[
     "repair_command_blocked_without_the_object",
     "repair_command_overrides_a_changed_table",
     "references_clear_a_dead_claim",
+    "references_judge_partitions",
     "references_see_every_shard",
     "replicated_initiator_lags",
     "replicated_log_trimmed",
