@@ -5,6 +5,8 @@ use crate::types::limits;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
+mod source;
+
 /// Separates a target's name from the free part of its candidates.
 pub const CANDIDATE_INFIX: &str = "__pub_";
 /// T-1: the same for a candidate that replaces partitions.
@@ -66,26 +68,6 @@ impl Names {
         Self::checked([cluster, database, target, candidate], CANDIDATE_INFIX)
     }
 
-    /// Like [`Self::new`], and also takes a candidate that replaces partitions (T-1).
-    ///
-    /// # Errors
-    /// [`NameError`], naming the field and the remedy.
-    pub fn of_either(
-        cluster: &str,
-        database: &str,
-        target: &str,
-        candidate: &str,
-    ) -> Result<Self, NameError> {
-        let Some(suffix) = source_suffix(target, candidate) else {
-            return Self::new(cluster, database, target, candidate);
-        };
-        // `orders__part_eu` may be a target too, and the tables of its publications are not candidates of `orders`.
-        if [CANDIDATE_INFIX, RETIRED_INFIX, PARTITION_INFIX].iter().any(|infix| suffix.contains(infix)) {
-            return Err(NameError::NotACandidate);
-        }
-        Self::checked([cluster, database, target, candidate], PARTITION_INFIX)
-    }
-
     fn checked([cluster, database, target, candidate]: [&str; 4], infix: &str) -> Result<Self, NameError> {
         let fields =
             [("clusterName", cluster), ("database", database), ("target", target), ("candidate", candidate)];
@@ -120,24 +102,6 @@ impl Names {
     pub fn retired(&self, random: &Random) -> String {
         format!("{}{RETIRED_INFIX}{}", self.target, encode_hex(&random.0[..RETIRED_RANDOM_BYTES]))
     }
-
-    /// T-1: whether the candidate replaces partitions.
-    pub fn is_partial(&self) -> bool {
-        self.is_source(&self.candidate)
-    }
-
-    pub(crate) fn is_source(&self, name: &str) -> bool {
-        source_suffix(&self.target, name).is_some()
-    }
-
-    /// T-4: a name for the candidate that no statement has used. It is shorter than a retired name.
-    pub(crate) fn fresh_source(&self, random: &Random) -> String {
-        format!("{}{PARTITION_INFIX}{}", self.target, encode_hex(&random.0[..RETIRED_RANDOM_BYTES]))
-    }
-}
-
-fn source_suffix<'a>(target: &str, name: &'a str) -> Option<&'a str> {
-    name.strip_prefix(target)?.strip_prefix(PARTITION_INFIX)
 }
 
 const RETIRED_RANDOM_BYTES: usize = 8;

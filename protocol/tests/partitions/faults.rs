@@ -191,3 +191,15 @@ fn without_proof_nothing_is_sent_again_and_a_verdict_ends_it() {
     assert_eq!(usual().run(&servers).end, End::Succeeded);
     assert_eq!(stored(&servers).0.payload.desired, build::generation(OLD));
 }
+
+// proves: T-5, B-4
+#[test]
+fn a_twin_that_may_not_be_created_frees_the_record() {
+    let (servers, object) = (Servers::new(1), usual().retaining());
+    servers.state().any_statement = true;
+    servers.state().fates.extend([Fate::Denied; 2]);
+    let report = object.pass(&servers).expect("no crash");
+    assert!(report.findings[0].message.contains("lacks TABLE ENGINE"), "{:?}", report.findings);
+    assert_eq!(stored(&servers).0.phase, Phase::Released);
+    assert_replaced_once(&servers, &object, 0, "the grant was given");
+}

@@ -2,6 +2,7 @@
 
 mod faults;
 mod servers;
+mod sets;
 
 use crate::support::build::{self, ALIEN, NEW, OLD, TARGET};
 use crate::support::ports::Worker;

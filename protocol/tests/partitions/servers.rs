@@ -35,6 +35,8 @@ pub enum Fate {
     /// It replaces one partition, and then fails.
     Half,
     Refused,
+    /// For lack of a grant.
+    Denied,
 }
 
 /// One table in one shard. A part has a block number and one row.
@@ -253,6 +255,7 @@ impl Servers {
         let fate = fated.then(|| self.state().fates.pop_front()).flatten().unwrap_or(Fate::Done);
         match fate {
             Fate::Refused => return LocalOutcome::Failed(241),
+            Fate::Denied => return LocalOutcome::Failed(497),
             Fate::Lost => {}
             Fate::Late => self.state().late.push((member, statement)),
             _ if !self.run(member, &statement, fate) => return LocalOutcome::Failed(60),
