@@ -6,7 +6,7 @@ use crate::setkind::{ended, set_is};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::evidence::check_one_shot;
 use publication_e2e::kubernetes::Kind;
-use publication_e2e::manifests::{self, CLUSTER_OBJECT, PLATFORM, Publication};
+use publication_e2e::manifests::{self, Publication};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use publication_e2e::{Error, Result};
@@ -157,11 +157,10 @@ async fn reverted(s: &mut Stage) -> Result<()> {
     expect("rows of the blocked set", &rows(s).await?, &vec![NEW_ROWS, OLD_ROWS, NEW_ROWS])?;
     expect_tables(s, 6).await?;
 
-    let cluster = format!("{PLATFORM}/{CLUSTER_OBJECT}");
-    let args =
-        ["repair", "--cluster", &cluster, "--database", &name, "--target", "items", "--revert", "--yes"];
+    let args = ["repair", &name, "-n", SPACE, "--revert", "--yes"];
     let output = run(s.env.control_plane.kubeconfig(), &args, "").await?;
     expect(&text(&output), &output.status.code(), &Some(0))?;
+    crate::checks::expect_in(&text(&output), "EVERY table of the set is reverted")?;
     ended(s, &name, "Failed").await?;
     expect("rows", &rows(s).await?, &vec![OLD_ROWS; 3])?;
     expect_tables(s, 6).await

@@ -81,7 +81,12 @@ impl Following<'_> {
         }
         if let Some(ending) = self.ending(&slot) {
             let recent = self.ended_at.get_or_insert_with(Instant::now).elapsed() < STATUS_WITHIN;
+            let reverts = self.direction == Direction::Revert;
             return Ok(match publication {
+                // S-4: a table of a set shows that it failed only when every table is back.
+                Some(table) if reverts && table.is_of_set() && !table.is_finished() => Seen::Running(
+                    "this table is reverted; waiting for the other tables of the set".to_owned(),
+                ),
                 Some(object) if recent && !object.is_finished() => {
                     Seen::Running("waiting for the status".to_owned())
                 }

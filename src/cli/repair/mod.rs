@@ -29,7 +29,7 @@ pub(super) const EXIT_CODES: &str = "Exit code: 0 repaired, 1 refused or not con
 #[derive(Debug, ClapArgs)]
 #[command(group = ArgGroup::new("direction").required(true), group = ArgGroup::new("subject").required(true))]
 pub(super) struct Args {
-    /// Name of the ClusterPublication. If it is gone, and for a table of a set, use --cluster, --database and --target.
+    /// Name of the ClusterPublication, or of a PublicationSet for its first blocked table. If the object is gone, use --cluster, --database and --target.
     #[arg(group = "subject")]
     name: Option<String>,
     /// Make every replica serve the new table, then clean up as usual.

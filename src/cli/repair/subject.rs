@@ -1,11 +1,12 @@
-//! Which target is repaired: that of a ClusterPublication, or one that is named directly.
+//! Which target is repaired: that of a ClusterPublication, a table of a set, or one that is named directly.
 
 use super::Args;
-use crate::api::ClusterPublication;
+use crate::api::{ClusterPublication, ExtendedPublication, ExtendedSet};
 use crate::cli::Failure;
 use crate::cli::access::stated;
 use crate::cli::inspect::Cluster;
-use kube::{Api, Client};
+use crate::cli::named::{self, Named};
+use kube::{Client, ResourceExt};
 use publication_protocol::adjudicate::SlotName;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
@@ -75,15 +76,47 @@ impl Subject {
 }
 
 async fn publication(client: &Client, namespace: &str, name: &str) -> Result<ClusterPublication, Failure> {
-    let found = Api::<ClusterPublication>::namespaced(client.clone(), namespace).get_opt(name).await?;
-    Ok(found.ok_or_else(|| {
-        format!(
-            "there is no ClusterPublication {namespace}/{name}. Use -n to choose the namespace. If it was deleted, \
-             and for a table of a set, use --cluster, --database and --target"
+    match named::find(client, namespace, name).await? {
+        Some(Named::Publication(object)) => Ok(*object),
+        Some(Named::Set(set)) => Ok(table_to_repair(&set).ok_or_else(|| {
+            format!("set/{} has finished or has not started, so there is nothing to repair", set.name_any())
+        })?),
+        None => Err(format!(
+            "there is no ClusterPublication {namespace}/{name}, and no such PublicationSet. Use -n to choose the namespace. \
+             If it was deleted, use --cluster, --database and --target"
         )
-    })?)
+        .into()),
+    }
+}
+
+/// S-4: a verdict names one record. A revert of any table reverts the set, and a finish is for the one that is blocked.
+fn table_to_repair(set: &ExtendedSet) -> Option<ClusterPublication> {
+    let open = set.tables().into_iter().filter(|table| table.holds_slot() && !table.is_finished());
+    let blocked =
+        |table: &ClusterPublication| table.status.as_ref().is_some_and(|status| status.outcome.is_some());
+    open.map(ExtendedPublication::into_released).min_by_key(|table| !blocked(table))
 }
 
 fn refusal(message: String) -> Finding {
     Rule::J1.blocks(ErrorCode::VerdictStale, message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::set_tables::tests::set;
+    use serde_json::{Value, json};
+
+    #[test]
+    fn of_a_set_the_blocked_table_is_repaired() {
+        let chosen = |outcome: Value| {
+            let row = |target: &str, outcome: &Value| json!({"database": "shop", "target": target, "authorityVersion": 3, "outcome": outcome});
+            let status =
+                json!({"outcome": outcome, "tables": [row("orders", &Value::Null), row("items", &outcome)]});
+            table_to_repair(&set(&json!({}), &status)).map(|table| table.spec.target)
+        };
+        assert_eq!(chosen("Blocked".into()).as_deref(), Some("items"));
+        assert_eq!(chosen(Value::Null).as_deref(), Some("orders"));
+        assert_eq!(chosen("Succeeded".into()), None);
+    }
 }

@@ -10,7 +10,7 @@ use super::reconcile::{is_given_up, next_look, within_limit};
 use super::resolve::{Resolved, resolve};
 use super::scheduling::turns::wake_next;
 use super::{Context, expiry, gate, log, reprobe};
-use crate::api::{ExtendedPublication, ExtendedSet};
+use crate::api::{ExtendedPublication, ExtendedSet, SetTable};
 use crate::environment::{System, now};
 use crate::kubernetes::writes::{Finalizer, Version, has_finalizer, set_finalizer};
 use futures::TryFutureExt;
@@ -95,7 +95,12 @@ async fn advance(set: &SetInput, ctx: &Context) -> kube::Result<Action> {
         tracing::warn!(
             "deleting an unresolved set, as the orphan annotation allows; its Keeper records stay"
         );
-        return let_go(set, ctx).await;
+        let action = let_go(set, ctx).await;
+        // S-4: the upkeep now has to carry it on.
+        for SetTable { database, target, .. } in set.object.spec.tables.iter().cloned() {
+            ctx.shared.agenda.look_after(set.whole.cluster.clone(), (database, target), 0);
+        }
+        return action;
     }
     Ok(next_look(whole.report.requeue, set.whole.deadline_ms.map(|at| at.saturating_sub(now().wall_ms))))
 }

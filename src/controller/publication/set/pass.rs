@@ -39,6 +39,9 @@ pub(super) async fn run(set: &SetInput, ctx: &Context, resolved: &[Resolved]) ->
     ctx.set_trackers.set(&set.whole.uid, tracker);
     for (table, conclusion) in set.tables.iter().zip(&conclusion.tables) {
         retention::tell_upkeep(table, ctx, conclusion);
+        if let Some(slot) = &conclusion.report.slot {
+            ctx.shared.served_waits.note(&table.cluster, &slot.record);
+        }
     }
     ctx.shared.metrics.record(&conclusion.set.report);
     ctx.shared.metrics.references.record(&conclusion.tables);
