@@ -120,8 +120,14 @@ async fn two_tables(s: &mut Stage) -> Result<()> {
 // proves: S-1, R-4, R-6
 async fn reviewed(s: &mut Stage) -> Result<()> {
     let (mut set, name) = (built(s).await?, s.database.clone());
-    // Only the second table has a check, and the approval covers both.
-    let more = json!({"approval": "Required", "retain": {"seconds": 3600}, "tables": [{}, {"checks": [{"name": "key", "unique": ["id"]}]}]});
+    // Only the second table has checks. Its warning asks for an approval, which covers both.
+    let alike =
+        format!("ALTER TABLE {name}.items__pub_1 UPDATE value = 'same' WHERE 1 SETTINGS mutations_sync = 2");
+    s.env.cluster.sql(0, &alike).await?;
+    let checks =
+        json!([{"name": "key", "unique": ["id"]}, {"name": "tag", "unique": ["value"], "severity": "Warn"}]);
+    let more =
+        json!({"approval": "OnWarning", "retain": {"seconds": 3600}, "tables": [{}, {"checks": checks}]});
     manifests::merge(&mut set["spec"], &more);
     let (author, approver) =
         (person(s, "publication-author").await?, person(s, "publication-approver").await?);
@@ -135,7 +141,7 @@ async fn reviewed(s: &mut Stage) -> Result<()> {
         set["status"]["error"]["code"] == "APPROVAL_REQUIRED" && set["status"]["approvalDigest"].is_string()
     };
     let waiting = set_is(s, &name, "it waits for an approval", waits).await?;
-    expect_results(&waiting["status"]["tables"][1]["checks"], &["key Passed 0"])?;
+    expect_results(&waiting["status"]["tables"][1]["checks"], &["key Passed 0", "tag Warned 4"])?;
     let digest = waiting["status"]["approvalDigest"].as_str().context("approvalDigest")?;
     expect_in(&command(&author, &["approve", &name, "--yes"], "", 1).await?, "publication-approver")?;
     expect("statements with an effect", &s.effects(), &0)?;

@@ -95,7 +95,8 @@ fn operation(
     let root = cluster_access::root(&cluster)?;
     let intent = cluster_access::intent(&ctx.shared.kube_uid, object, &cluster, root, input.begun_ms)?;
     log::identify(object, &intent.operation.to_string());
-    if terms.checks.apply() {
+    // A set may need an approval because of another table.
+    if terms.checks.apply() || object.is_of_set() {
         terms.checks.approvals = crate::controller::approval::of(object, &ctx.shared);
         terms.checks.approvals_unread = !ctx.shared.caches.approvals_ready.is_ready();
     }
