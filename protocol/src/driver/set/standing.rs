@@ -50,14 +50,16 @@ pub(crate) enum Standing<'a> {
 /// `first` is a read of the set's first record, which may be `member` itself.
 pub(crate) fn standing<'a>(member: &View, first: Option<&'a View>) -> Standing<'a> {
     let (Some(first), Some(membership)) = (first, &member.set) else { return Standing::Stale };
-    if let Some(taken) = &membership.first {
-        if first.version < taken.version || (first.version == taken.version && first.fence != taken.fence) {
-            return Standing::Stale;
-        }
-        // S-5: a committed set frees its first record last, so this one was left by an abort.
-        if first.fence != taken.fence {
-            return Standing::Aborted;
-        }
+    let (version, fence) = membership
+        .first
+        .as_ref()
+        .map_or((member.version, member.fence), |taken| (taken.version, taken.fence));
+    if first.version < version || (first.version == version && first.fence != fence) {
+        return Standing::Stale;
+    }
+    // S-5: a committed set frees its first record last, so this one was left by an abort.
+    if first.fence != fence {
+        return Standing::Aborted;
     }
     match first.set.as_ref().and_then(|set| set.commit.as_ref()) {
         Some(commit) if commit.slots.iter().any(|slot| slot.fence == member.fence) => {
