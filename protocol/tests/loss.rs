@@ -109,7 +109,12 @@ fn nothing_ends_while_a_statement_of_ours_may_still_run() {
 // proves: B-6
 #[test]
 fn nothing_ends_while_a_late_statement_could_move_a_table() {
-    for name in ["orders__pub_1", "orders__retired_0123456789abcdef", "orders__retired_"] {
+    for name in [
+        "orders__pub_1",
+        "orders__retired_0123456789abcdef",
+        "orders__retired_",
+        "orders__pub_fix_0123456789abcdef",
+    ] {
         let message = refused(may_end(&[relying()], &[], &[borne("db", name)]));
         for part in [&format!("db.{name}")[..], "shop/orders", "replica 2", "unused names"] {
             assert!(message.contains(part), "{part} in {message}");

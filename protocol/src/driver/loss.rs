@@ -13,7 +13,7 @@ use crate::observation::queue::{HostResult, QueueRow, host_result};
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
-use crate::types::identity::{Names, RETIRED_INFIX, RootId, TOKEN_PREFIX};
+use crate::types::identity::{Names, REPAIR_INFIX, RETIRED_INFIX, RootId, TOKEN_PREFIX};
 use crate::types::limits::STALE_READ_MS_MAX;
 use crate::types::rule::Rule;
 use std::collections::BTreeSet;
@@ -120,7 +120,9 @@ fn is_open(row: &QueueRow) -> bool {
 
 /// a name tells its target.
 fn is_of(names: &Names, table: &TableName) -> bool {
-    let retired = table.table.strip_prefix(&names.target).is_some_and(|rest| rest.starts_with(RETIRED_INFIX));
+    // a late EXCHANGE of a repair can move the target too.
+    let is_given = |rest: &str| rest.starts_with(RETIRED_INFIX) || rest.starts_with(REPAIR_INFIX);
+    let retired = table.table.strip_prefix(&names.target).is_some_and(is_given);
     table.database == names.database && (table.table == names.candidate || retired)
 }
 

@@ -337,10 +337,12 @@ fn network_steps(steps: &mut Steps<'_>) {
 pub(crate) fn wait_matters(engine: &mut Engine, state: &State) -> Result<bool, String> {
     let Some(row) = state.row() else { return Ok(false) };
     let record = engine.record(row)?;
-    Ok(!record.phase.is_final() && open_unseen(engine, state, &record))
+    // a repair does not wait for the swap.
+    let skipped = usize::from(super::repair::stored(engine, state).is_some());
+    Ok(!record.phase.is_final() && open_unseen(engine, state, &record, skipped))
 }
 
-fn open_unseen(engine: &Engine, state: &State, record: &Record) -> bool {
+fn open_unseen(engine: &Engine, state: &State, record: &Record, skipped: usize) -> bool {
     let seen = |token: &str| state.queue.iter().any(|e| !e.gone && engine.stmts.get(e.stmt).token == token);
-    record.open_tokens().iter().any(|token| !seen(token.as_str()))
+    record.payload.dispatches.iter().skip(skipped).any(|d| !d.is_accounted() && !seen(d.token.as_str()))
 }

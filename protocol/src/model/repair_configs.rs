@@ -39,22 +39,21 @@ pub(super) fn light() -> Vec<Config> {
 
 pub(super) fn heavy() -> Vec<Config> {
     let stops = |repairs| Repairs { may_stop: true, ..repairs };
+    let failing = |name, repairs| Config { refuse: true, twice: true, ..config(name, repairs) };
     let database = |name, repairs| Config { replicated: true, recovery: true, ..late(name, repairs) };
+    let power_loss = Repairs { power_loss: true, ..stops(AUTOMATIC) };
     vec![
-        Config { coarse: false, refuse: true, removal: true, ..late("n2_repair_late_and_twice", AUTOMATIC) },
+        late("n2_repair_late_and_twice", AUTOMATIC),
+        Config { coarse: false, removal: true, ..failing("n2_repair_double_execution", AUTOMATIC) },
         Config { loss: true, crash: true, down: true, ..config("n2_repair_crash", AUTOMATIC) },
-        Config { snapshot: false, split: true, delay: true, ..config("n2_repair_split", AUTOMATIC) },
-        Config { members: 3, sharded: true, refuse: true, ..late("n3_repair_two_shards", AUTOMATIC) },
-        Config { refuse: true, ..late("n2_repair_verdicts", TURNED) },
-        Config { absent_target: true, refuse: true, twice: false, ..late("n2_repair_guards", TURNED) },
+        Config { snapshot: false, split: true, ..failing("n2_repair_split", AUTOMATIC) },
+        Config { members: 3, sharded: true, ..failing("n3_repair_two_shards", AUTOMATIC) },
+        Config { faults: 1, refuse: true, ..late("n2_repair_verdicts", TURNED) },
+        Config { faults: 1, absent_target: true, ..late("n2_repair_guards", TURNED) },
         Config { faults: 1, workers: vec![0, 0], refuse: true, ..config("n2_w2_repair", stops(AUTOMATIC)) },
-        Config {
-            refuse: true,
-            delay: true,
-            ..config("n2_repair_power_loss", stops(Repairs { power_loss: true, ..AUTOMATIC }))
-        },
-        Config { refuse: true, removal: true, ..database("n2_repair_database_log", AUTOMATIC) },
-        Config { faults: 1, removal: true, ..database("n2_repair_database_log_verdicts", TURNED) },
+        Config { delay: true, ..config("n2_repair_power_loss", power_loss) },
+        Config { refuse: true, removal: true, delay: false, ..database("n2_repair_database_log", AUTOMATIC) },
+        Config { faults: 1, removal: true, ..database("n2_repair_database_log_verdicts", ORDERED) },
         Config { absent_target: true, ..database("n2_repair_database_log_absent_target", stops(ORDERED)) },
         Config {
             members: 1,

@@ -131,7 +131,8 @@ pub(super) fn judge_effect(
 ) -> Result<(), String> {
     let (Some(retains), Some(row)) = (engine.retains, state.row()) else { return Ok(()) };
     let record = engine.record(row)?;
-    let holds = record.payload.dispatches.iter().any(|dispatch| dispatch.token.as_str() == stmt.token);
+    let holds = record.payload.dispatches.iter().any(|dispatch| dispatch.token.as_str() == stmt.token)
+        || (stmt.action == Action::Bootstrap && super::repair::stored(engine, state).is_some());
     if record.phase.is_final() || !holds {
         return Err(format!("R-5: a late {:?} changed generation {generation}", stmt.action));
     }

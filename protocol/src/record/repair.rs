@@ -6,14 +6,13 @@
 use super::retention::is_retired_name;
 use super::{Extension, Record, RecordError};
 use crate::types::canonical::{Canonical, Digest};
-use crate::types::identity::{Action, Names};
+use crate::types::identity::{Action, Names, REPAIR_INFIX};
 use crate::types::limits::REPAIR_STEPS_MAX;
 use crate::types::phase::Phase;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// With 16 hex digits, each of these is as long as the ending of a retired name.
-const FRESH_INFIX: &str = "__pub_fix_";
+/// With 16 hex digits, each of these and [`REPAIR_INFIX`] is as long as the ending of a retired name.
 const GUARD_INFIX: &str = "__pub_key_";
 const USED_GUARD_INFIX: &str = "__pub_off_";
 const SUFFIX_DIGITS: usize = 16;
@@ -232,7 +231,7 @@ impl Record {
 }
 
 fn infix(action: RepairAction) -> &'static str {
-    if action == RepairAction::Guard { GUARD_INFIX } else { FRESH_INFIX }
+    if action == RepairAction::Guard { GUARD_INFIX } else { REPAIR_INFIX }
 }
 
 fn has_form(target: &str, infix: &str, name: &str) -> bool {
@@ -242,7 +241,7 @@ fn has_form(target: &str, infix: &str, name: &str) -> bool {
 
 /// Whether a repair of this target can have given one of its tables the name.
 pub(crate) fn is_fresh_name(target: &str, name: &str) -> bool {
-    has_form(target, FRESH_INFIX, name)
+    has_form(target, REPAIR_INFIX, name)
 }
 
 /// The name that a guard gets from the statement that it guards. A target's name never contains the infix.

@@ -13,6 +13,8 @@ pub const CANDIDATE_INFIX: &str = "__pub_";
 pub const PARTITION_INFIX: &str = "__part_";
 /// Separates a target's name from the random part of a retired predecessor.
 pub const RETIRED_INFIX: &str = "__retired_";
+/// Separates a target's name from the rest of a name that a repair gives.
+pub const REPAIR_INFIX: &str = "__pub_fix_";
 /// Begins every correlation token, whatever the operation.
 pub const TOKEN_PREFIX: &str = "chpub1";
 

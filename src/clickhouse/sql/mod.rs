@@ -6,7 +6,7 @@
 
 use publication_protocol::authority::Mutation;
 use publication_protocol::facade::{BINDING_KEY, FACADE_TABLE};
-use publication_protocol::identity::{RETIRED_INFIX, RootId};
+use publication_protocol::identity::{REPAIR_INFIX, RETIRED_INFIX, RootId};
 use publication_protocol::quoting::{identifier, literal};
 use publication_protocol::sqltext::{Ddl, Statement, TableName};
 use std::collections::BTreeSet;
@@ -234,7 +234,8 @@ pub fn tables(database: &str, names: &[&str]) -> Inner {
 pub fn borne(database: &str, names: &[&str], targets: &[&str]) -> Inner {
     let retired: Vec<String> = targets
         .iter()
-        .map(|target| format!(" OR startsWith(name, {})", literal(&format!("{target}{RETIRED_INFIX}"))))
+        .flat_map(|target| [RETIRED_INFIX, REPAIR_INFIX].map(|infix| format!("{target}{infix}")))
+        .map(|prefix| format!(" OR startsWith(name, {})", literal(&prefix)))
         .collect();
     Inner(format!(
         "SELECT {SERVER}, name FROM system.tables WHERE database = {} AND (name IN ({}){})",
