@@ -146,6 +146,7 @@ fn nothing_is_repaired_while_a_replica_is_away_or_has_another_table_or_dispatch_
             assert!(ms <= 10_000, "the end of a fault must be noticed soon: {ms}");
             world.advance(ms);
         }
+        assert_eq!(repairer.pass().report.end, End::Stalled);
         assert_eq!((world.phases().len(), repairer.servers.extras().sent.len()), (versions, 0));
         change(&mut repairer, false);
         succeeds(&mut repairer);

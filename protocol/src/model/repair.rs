@@ -300,6 +300,23 @@ pub(super) fn allows_faults(engine: &mut Engine, state: &State) -> bool {
     (!automatic && orders == 0) || state.row().and_then(|row| engine.record(row).ok()).is_some_and(swaps)
 }
 
+/// A second repairer begins a pass only between the swap's queue result and the proof. Each pass costs a fault.
+pub(super) fn stands_back(steps: &mut Steps<'_>, at: usize) -> bool {
+    let state = steps.state;
+    if !steps.config.repairs.automatic || at == 0 {
+        return false;
+    }
+    let record = state.row().and_then(|row| steps.engine.record(row).ok());
+    let has_stopped = record.is_some_and(|it| it.epoch == 1 && it.open_tokens().is_empty());
+    !has_stopped || stored(steps.engine, state).is_some_and(|repair| repair.proved_ms.is_some())
+}
+
+/// After the proof it only sends what it has permits for. Other configurations have two workers in a cleanup.
+pub(super) fn is_dismissed(steps: &mut Steps<'_>, at: usize, busy: &Busy) -> bool {
+    let may_send = matches!(*steps.engine.calls.get(busy.call), CallData::Local(_) | CallData::ReadExact(_));
+    !may_send && stands_back(steps, at)
+}
+
 /// Liveness: to report `Blocked` is no end for a swap that is being repaired, or should be.
 pub(super) fn is_settled(engine: &mut Engine, state: &State) -> bool {
     let config = engine.repair.config;

@@ -50,10 +50,10 @@ pub(super) fn heavy() -> Vec<Config> {
         Config { members: 3, sharded: true, ..failing("n3_repair_two_shards", AUTOMATIC) },
         Config { faults: 1, refuse: true, ..late("n2_repair_verdicts", TURNED) },
         Config { faults: 1, absent_target: true, ..late("n2_repair_guards", TURNED) },
-        Config { faults: 1, workers: vec![0, 0], refuse: true, ..config("n2_w2_repair", stops(AUTOMATIC)) },
+        Config { faults: 3, workers: vec![0, 0], refuse: true, ..config("n2_w2_repair", AUTOMATIC) },
         Config { delay: true, ..config("n2_repair_power_loss", power_loss) },
-        Config { refuse: true, removal: true, delay: false, ..database("n2_repair_database_log", AUTOMATIC) },
-        Config { faults: 1, removal: true, ..database("n2_repair_database_log_verdicts", ORDERED) },
+        Config { refuse: true, removal: true, ..database("n2_repair_database_log", AUTOMATIC) },
+        Config { faults: 1, removal: true, ..database("n2_repair_database_log_verdicts", TURNED) },
         Config { absent_target: true, ..database("n2_repair_database_log_absent_target", stops(ORDERED)) },
         Config {
             members: 1,

@@ -24,6 +24,16 @@ pub(crate) fn steps(steps: &mut Steps<'_>, at: usize) {
     let state = steps.state;
     match &state.workers[at].stage {
         Stage::Idle(_) if super::retention::stands_back(steps, at) => {}
+        Stage::Idle(_) if steps.config.repairs.automatic && at > 0 => {
+            let may = !super::repair::stands_back(steps, at);
+            steps.fault(may, Label("joins the repair: worker", at, 0), |e, s| pass(e, s, at, false));
+        }
+        Stage::Busy(busy) if super::repair::is_dismissed(steps, at, busy) => {
+            steps.fair(Label("leaves the cleanup to the other: worker", at, 0), |_, next| {
+                crash(next, at);
+                Ok(())
+            });
+        }
         Stage::Idle(Last::Succeeded | Last::Over)
             if !super::retention::is_upkeep(steps.config, state.workers[at].op) =>
         {

@@ -148,7 +148,7 @@ impl Driver {
             return self.confirm_refusal(slot, next);
         }
         if let Some(found) = repairing {
-            return self.repair(slot, found, (allowance, seen_for), tick);
+            return self.repair(slot, found, seen_for, tick);
         }
         match decided.decision {
             Decision::Store(next) => self.swap(&slot, *next, After::Stored, tick),

@@ -7,7 +7,7 @@ use crate::authority::local::{LocalOrder, LocalOutcome};
 use crate::observation::members::MembersAnswer;
 use crate::observation::queue::QueueDoubt;
 use crate::record::{Direction, Extension, Orderer, Record, Repair, Slot};
-use crate::strategy::decision::{Allowance, Decision, Evidence, Step};
+use crate::strategy::decision::{Decision, Evidence, Step};
 use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::strategy::repair::{self, Batch, Holding, Turn};
 use crate::types::canonical::{Canonical, Digest};
@@ -65,6 +65,11 @@ impl Driver {
         self.terms.automatic_repair || self.extension.repair.is_some()
     }
 
+    /// A half-swapped target must show as blocked meanwhile, not as waiting for the platform.
+    fn is_forbidden(&self) -> bool {
+        self.intent.suspended || self.intent.denied.is_some()
+    }
+
     /// whether a statement without an entry is no longer waited for. Safety does not depend on it, so any clock will do.
     fn is_given_up(&self, record: &Record, seen_for_ms: u64, tick: &Tick) -> bool {
         record.last_dispatch().is_some_and(|last| {
@@ -97,6 +102,7 @@ impl Driver {
                 self.retries.refused = None;
                 (**stored).clone()
             }
+            None if self.is_forbidden() => return None,
             None if held.is_ok() && has_stopped(decided, self.is_given_up(record, seen_for_ms, tick)) => {
                 let (seed, finish) = (Digest::of_bytes(&tick.random.0), Direction::Finish);
                 match repair::order(&next, &self.extension, finish, Orderer::Operator, seed, tick.now) {
@@ -123,7 +129,7 @@ impl Driver {
         &mut self,
         slot: Slot,
         found: Result<Repairing, Finding>,
-        (allowance, seen_for_ms): (Allowance, u64),
+        seen_for_ms: u64,
         tick: &Tick,
     ) -> Next {
         let Repairing { mut record, repair, held, turn } = match found {
@@ -147,8 +153,10 @@ impl Driver {
         if seen_for_ms < batch.pause_ms {
             return self.pause_repair(&slot, &batch, batch.pause_ms - seen_for_ms);
         }
-        if allowance.suspended {
-            return self.held_back(tick);
+        if self.is_forbidden() {
+            let message =
+                "no statement is sent while the cluster is suspended, or the namespace has no access";
+            return self.repair_waits(Rule::Q1.blocks(ErrorCode::VerdictStale, message), tick);
         }
         let Some(orders) = orders(&record, &batch, tick) else { return self.halt() };
         let checks = batch.publishes && repair.ordered_by != Orderer::Verdict;
