@@ -225,6 +225,62 @@ spec:
                 maxItems: 256
                 minItems: 1
                 type: array
+              references:
+                description: Foreign keys from the target to other tables. They stay in force for later publications of both sides. Omit the field to keep the stored list, or give an empty list to remove it.
+                items:
+                  description: 'A foreign key: every row of the target must have a row with the same key in another table. Keys with a NULL pass.'
+                  properties:
+                    columns:
+                      description: Columns of the target.
+                      items:
+                        maxLength: 200
+                        minLength: 1
+                        type: string
+                      maxItems: 8
+                      minItems: 1
+                      type: array
+                    database:
+                      description: Database of the other table. Defaults to that of the target. The platform must allow this namespace to publish there.
+                      maxLength: 200
+                      minLength: 1
+                      type: string
+                    name:
+                      description: Name of the reference in the status.
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[A-Za-z0-9][A-Za-z0-9_.-]*$
+                      type: string
+                    referencedColumns:
+                      description: Columns of the other table, in the order of `columns`.
+                      items:
+                        maxLength: 200
+                        minLength: 1
+                        type: string
+                      maxItems: 8
+                      minItems: 1
+                      type: array
+                    table:
+                      description: The other table. On a sharded cluster this is the local table.
+                      maxLength: 200
+                      minLength: 1
+                      type: string
+                    validate:
+                      description: '`false` publishes the target without a scan for orphans. The other table may still not create new ones. Defaults to `true`.'
+                      type: boolean
+                  required:
+                  - columns
+                  - name
+                  - referencedColumns
+                  - table
+                  type: object
+                  x-kubernetes-validations:
+                  - message: 'references: columns and referencedColumns must have the same length: name one referenced column for each column'
+                    rule: size(self.columns) == size(self.referencedColumns)
+                maxItems: 8
+                type: array
+                x-kubernetes-validations:
+                - message: 'references: each name may be used only once: rename one of the references'
+                  rule: self.all(a, self.exists_one(b, a.name == b.name))
               restore:
                 description: Makes this a rollback, which publishes a retained table. `candidate` must then be a name that no table has. The table that it replaces is retained, for a day unless `retain` applies.
                 properties:
@@ -599,6 +655,33 @@ spec:
                     maxLength: 64
                     type: string
                 type: object
+              references:
+                description: The references from and to the target, those that did not pass first. `Skipped` means that there was nothing to scan.
+                items:
+                  description: The result of one check. It never contains row values or SQL text.
+                  properties:
+                    count:
+                      description: How many rows, columns or replicas the check found. Absent if it found none.
+                      format: int64
+                      type: integer
+                    message:
+                      description: What the count means, or why the check could not run.
+                      maxLength: 256
+                      type: string
+                    name:
+                      description: Name of the check.
+                      maxLength: 63
+                      type: string
+                    result:
+                      description: '`Running`, `Passed`, `Warned`, `Failed` or `NotRun`.'
+                      maxLength: 64
+                      type: string
+                  required:
+                  - name
+                  - result
+                  type: object
+                maxItems: 16
+                type: array
               repair:
                 description: Set when an interrupted swap is being repaired, or was.
                 properties:

@@ -101,7 +101,7 @@ spec:
                   description: One table.
                   properties:
                     candidate:
-                      description: Fully built table that replaces the target, named `<target>__pub_<suffix>`. Each name can be used only once.
+                      description: Fully built table that replaces the target, named `<target>__pub_<suffix>`, or `<target>__part_<suffix>` with `partitions`. Each name can be used only once.
                       maxLength: 200
                       minLength: 1
                       type: string
@@ -203,6 +203,83 @@ spec:
                       required:
                       - table
                       type: object
+                    emptyPartitions:
+                      description: Those of `partitions` that may have no rows in the candidate. They are then emptied in the target.
+                      items:
+                        description: A partition id, as in the `_partition_id` column, such as `"202611"`. Quote it in YAML.
+                        maxLength: 64
+                        minLength: 1
+                        pattern: ^[0-9a-z-]+$
+                        type: string
+                      maxItems: 256
+                      type: array
+                    partitions:
+                      description: Replaces only these partitions of the target, which must exist. `candidate` is then named `<target>__part_<suffix>`, has the target's structure, and has rows in no other partition.
+                      items:
+                        description: A partition id, as in the `_partition_id` column, such as `"202611"`. Quote it in YAML.
+                        maxLength: 64
+                        minLength: 1
+                        pattern: ^[0-9a-z-]+$
+                        type: string
+                      maxItems: 256
+                      minItems: 1
+                      type: array
+                    references:
+                      description: Foreign keys from the target to other tables. They stay in force for later publications of both sides. Omit the field to keep the stored list, or give an empty list to remove it.
+                      items:
+                        description: 'A foreign key: every row of the target must have a row with the same key in another table. Keys with a NULL pass.'
+                        properties:
+                          columns:
+                            description: Columns of the target.
+                            items:
+                              maxLength: 200
+                              minLength: 1
+                              type: string
+                            maxItems: 8
+                            minItems: 1
+                            type: array
+                          database:
+                            description: Database of the other table. Defaults to that of the target. The platform must allow this namespace to publish there.
+                            maxLength: 200
+                            minLength: 1
+                            type: string
+                          name:
+                            description: Name of the reference in the status.
+                            maxLength: 63
+                            minLength: 1
+                            pattern: ^[A-Za-z0-9][A-Za-z0-9_.-]*$
+                            type: string
+                          referencedColumns:
+                            description: Columns of the other table, in the order of `columns`.
+                            items:
+                              maxLength: 200
+                              minLength: 1
+                              type: string
+                            maxItems: 8
+                            minItems: 1
+                            type: array
+                          table:
+                            description: The other table. On a sharded cluster this is the local table.
+                            maxLength: 200
+                            minLength: 1
+                            type: string
+                          validate:
+                            description: '`false` publishes the target without a scan for orphans. The other table may still not create new ones. Defaults to `true`.'
+                            type: boolean
+                        required:
+                        - columns
+                        - name
+                        - referencedColumns
+                        - table
+                        type: object
+                        x-kubernetes-validations:
+                        - message: 'references: columns and referencedColumns must have the same length: name one referenced column for each column'
+                          rule: size(self.columns) == size(self.referencedColumns)
+                      maxItems: 8
+                      type: array
+                      x-kubernetes-validations:
+                      - message: 'references: each name may be used only once: rename one of the references'
+                        rule: self.all(a, self.exists_one(b, a.name == b.name))
                     restore:
                       description: Makes this a rollback, which publishes a retained table. `candidate` must then be a name that no table has. The table that it replaces is retained, for a day unless `retain` applies.
                       properties:
@@ -264,11 +341,19 @@ spec:
                   - fieldPath: .candidate
                     message: 'candidate: must begin with the target''s name followed by ''__pub_'' (A-8): build the new table as TARGET__pub_SUFFIX'
                     messageExpression: '"table %s.%s: candidate: must begin with the target''s name followed by ''__pub_'' (A-8): build the new table as TARGET__pub_SUFFIX".format([self.database, self.target])'
-                    rule: self.candidate.startsWith(self.target + '__pub_')
+                    rule: self.candidate.startsWith(self.target + '__pub_') || self.candidate.startsWith(self.target + '__part_')
                   - fieldPath: .candidate
                     message: 'candidate: the suffix after ''__pub_'' must begin with a letter or a digit (A-8): use a date or a counter, for example'
                     messageExpression: '"table %s.%s: candidate: the suffix after ''__pub_'' must begin with a letter or a digit (A-8): use a date or a counter, for example".format([self.database, self.target])'
                     rule: '!self.candidate.startsWith(self.target + ''__pub_'') || self.candidate.substring(size(self.target) + 6).matches(''^[\\p{L}\\p{N}]'')'
+                  - fieldPath: .partitions
+                    message: 'partitions: a list of partitions and a candidate named TARGET__part_SUFFIX require each other (T-1): give both, or neither'
+                    messageExpression: '"table %s.%s: partitions: a list of partitions and a candidate named TARGET__part_SUFFIX require each other (T-1): give both, or neither".format([self.database, self.target])'
+                    rule: has(self.partitions) == self.candidate.startsWith(self.target + '__part_')
+                  - fieldPath: .emptyPartitions
+                    message: 'emptyPartitions: needs partitions (T-2): list each id in both'
+                    messageExpression: '"table %s.%s: emptyPartitions: needs partitions (T-2): list each id in both".format([self.database, self.target])'
+                    rule: has(self.partitions) || !has(self.emptyPartitions)
                 maxItems: 32
                 minItems: 1
                 type: array
@@ -671,6 +756,56 @@ spec:
                           maxLength: 64
                           type: string
                       type: object
+                    references:
+                      description: The references from and to the target, those that did not pass first. `Skipped` means that there was nothing to scan.
+                      items:
+                        description: The result of one check. It never contains row values or SQL text.
+                        properties:
+                          count:
+                            description: How many rows, columns or replicas the check found. Absent if it found none.
+                            format: int64
+                            type: integer
+                          message:
+                            description: What the count means, or why the check could not run.
+                            maxLength: 256
+                            type: string
+                          name:
+                            description: Name of the check.
+                            maxLength: 63
+                            type: string
+                          result:
+                            description: '`Running`, `Passed`, `Warned`, `Failed` or `NotRun`.'
+                            maxLength: 64
+                            type: string
+                        required:
+                        - name
+                        - result
+                        type: object
+                      maxItems: 16
+                      type: array
+                    repair:
+                      description: Set when an interrupted swap is being repaired, or was.
+                      properties:
+                        direction:
+                          description: '`Finish` or `Revert`.'
+                          maxLength: 32
+                          type: string
+                        done:
+                          description: Whether the operator has proved that every replica serves the intended table.
+                          type: boolean
+                        newTable:
+                          description: After a revert, the name of the new table. The operator never drops it.
+                          maxLength: 256
+                          type: string
+                        orderedBy:
+                          description: '`Verdict`, `Operator` under `recovery: Automatic`, or `Set`.'
+                          maxLength: 32
+                          type: string
+                      required:
+                      - direction
+                      - done
+                      - orderedBy
+                      type: object
                     replicas:
                       description: State of each replica, ordered by shard and replica number.
                       items:
@@ -748,6 +883,20 @@ spec:
                             description: The operation that replaced the table. A rollback names it in `restore.operationId`.
                             maxLength: 128
                             type: string
+                          partitionCount:
+                            description: 'Set if the table holds only some partitions of the target: how many.'
+                            format: int64
+                            type: integer
+                          partitions:
+                            description: 'Their ids, which a rollback must list. A long list is left out: `history --live` reads it from Keeper.'
+                            items:
+                              description: A partition id, as in the `_partition_id` column, such as `"202611"`. Quote it in YAML.
+                              maxLength: 64
+                              minLength: 1
+                              pattern: ^[0-9a-z-]+$
+                              type: string
+                            maxItems: 256
+                            type: array
                           table:
                             description: Name of the table.
                             maxLength: 256

@@ -11,7 +11,9 @@ use publication_protocol::admission::partitions::{
 use publication_protocol::authority::local::{Local, LocalOutcome, LocalPermit, SyncAsk};
 use publication_protocol::authority::{DispatchPermit, Mutation};
 use publication_protocol::identity::{CorrelationToken, ServerUuid};
-use publication_protocol::ports::{Catalog, Ddl, MembersAnswer, MembersAsk, Order, ReadFailure, SendOutcome};
+use publication_protocol::ports::{
+    Catalog, Ddl, MembersAnswer, MembersAsk, Order, Processes, ReadFailure, SendOutcome,
+};
 use publication_protocol::preflight::rights::Right;
 use publication_protocol::preflight::{Backlog, PreflightAnswer, PreflightAsk};
 use publication_protocol::queue::QueueRow;
@@ -333,6 +335,12 @@ impl Catalog for Servers {
             Some(_) => LocalOutcome::Done,
         };
         asks.iter().map(outcome).collect()
+    }
+}
+
+impl Processes for Servers {
+    async fn running(&self, _: &[String]) -> Option<bool> {
+        None
     }
 }
 

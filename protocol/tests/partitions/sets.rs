@@ -86,7 +86,8 @@ fn no_fate_of_a_statement_keeps_a_reverted_set_from_its_old_partitions() {
         let ended = (report.end, record.phase);
         assert_eq!(ended, (End::Failed, Phase::Abandoned), "{forth:?}, {back:?}: {:?}", report.findings);
         assert_rows(&servers, TARGET, "a:old z:old");
-        let scene = Scene::of_slot(&Slot { record, version: 40 }, "p/c".into(), "0", 1);
+        let slot = Slot { record, version: 40 };
+        let scene = Scene::of_slot(&slot, "p/c".into(), "0", 1);
         assert_eq!(verify_extended(&of_extended(scene, &extension, None)), []);
     }
 }
