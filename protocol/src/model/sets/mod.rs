@@ -246,7 +246,7 @@ impl Explorer<'_> {
 fn explore(config: &Config) {
     let workers = config.workers.iter().map(|(_, passes)| (*passes, None)).collect();
     let mut explorer = Explorer { config, seen: HashSet::new(), steps: BTreeSet::new(), trace: Vec::new() };
-    explorer.visit(State { world: World::default(), workers, faults: config.faults, late: Vec::new() });
+    explorer.visit(State { world: World::new(), workers, faults: config.faults, late: Vec::new() });
     println!("{}: {} unique states", config.name, explorer.seen.len());
     let faults = ["crash", "stale read", "lost answer", "late write", "failed last check"];
     for step in faults.into_iter().chain(config.verdict.then_some("verdict")) {

@@ -2,6 +2,7 @@
 
 use crate::driver::set::standing::View;
 use crate::record::Ending;
+use crate::types::canonical::Digest;
 use crate::types::phase::Phase;
 use std::collections::BTreeMap;
 
@@ -65,6 +66,20 @@ pub(super) struct World {
 }
 
 impl World {
+    /// An earlier publication has left a record for table 0. The others have none.
+    pub(super) fn new() -> Self {
+        let view = View {
+            version: 0,
+            fence: Digest::of_bytes(&[]),
+            phase: Phase::Completed,
+            set: None,
+            ruled: None,
+        };
+        let mut world = Self::default();
+        world.rows[0].push(Row { view, job: usize::MAX, ended: [None; 3] });
+        world
+    }
+
     pub(super) fn row(&self, table: usize) -> Option<&Row> {
         self.rows[table].last()
     }
