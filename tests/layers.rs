@@ -134,6 +134,7 @@ fn clickhouse_folders_import_only_earlier_ones() {
         "sql",
         "rows",
         "nested",
+        "engine",
         "facade",
         "transport",
         "ddl",

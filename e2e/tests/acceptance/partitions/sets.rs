@@ -1,6 +1,6 @@
 //! T-5, S-4: partitions of one table and the whole of another, in one set.
 
-use super::{AFTER, BEFORE, SHARDED, SPACE, TARGET, command, expect_rows, grant, tables, usual};
+use super::{AFTER, BEFORE, SHARDED, SOURCE, SPACE, TARGET, command, expect_rows, grant, tables, usual};
 use crate::setkind::ended;
 use crate::stage::{SOON, Stage};
 use publication_e2e::Result;
@@ -8,10 +8,11 @@ use publication_e2e::manifests::{self, CLUSTER_OBJECT, PLATFORM, Publication};
 use publication_e2e::proxy::{Fault, StatementKind};
 use serde_json::{Value, json};
 
-async fn set(s: &Stage, name: &str, candidate: &str) -> Result<Value> {
+async fn set(s: &Stage, name: &str, suffix: u32) -> Result<Value> {
+    let candidate = &format!("items__pub_{suffix}");
     s.env.cluster.table_with_rows(&s.database, candidate, 5, 100).await?;
     let whole = Publication::new(SPACE, "", &s.database, "items", 5).candidate(candidate);
-    Ok(manifests::set(name, &[usual(s, 4), whole]))
+    Ok(manifests::set(name, &[usual(s, 4).candidate(&format!("orders__part_{suffix}")), whole]))
 }
 
 // proves: T-5
@@ -24,7 +25,7 @@ pub async fn in_a_set(s: &mut Stage) -> Result<()> {
     let lost =
         s.env.rule(s.fault(Fault::CutBeforeSend, StatementKind::Exchange).containing("items__pub_1"))?;
     let name = s.database.clone();
-    s.env.apply(&set(s, &name, "items__pub_1").await?).await?;
+    s.env.apply(&set(s, &name, 1).await?).await?;
     lost.reached(1, SOON).await?;
     s.env.cluster.sql(0, &format!("TRUNCATE TABLE `{name}`.items__pub_1 SETTINGS alter_sync = 2")).await?;
     ended(s, &name, "Blocked").await?;
@@ -36,8 +37,10 @@ pub async fn in_a_set(s: &mut Stage) -> Result<()> {
     ended(s, &name, "Failed").await?;
     expect_rows(s, TARGET, BEFORE).await?;
 
+    let rename = format!("RENAME TABLE {name}.{SOURCE} TO {name}.orders__part_2");
+    s.env.cluster.sql_everywhere(&rename).await?;
     let again = format!("{name}-again");
-    let mut retaining = set(s, &again, "items__pub_2").await?;
+    let mut retaining = set(s, &again, 2).await?;
     retaining["spec"]["retain"] = json!({"seconds": 3600});
     s.env.apply(&retaining).await?;
     ended(s, &again, "Succeeded").await?;
