@@ -35,7 +35,7 @@ const BEFORE: &str = "1:old=3 3:old=3";
 const AFTER: &str = "1:new=2 2:new=2 3:old=3";
 
 /// Runs the statements that `grants --partitions` adds. 24.8 has no grants on a prefix.
-async fn grant(s: &Stage) -> Result<()> {
+pub async fn grant(s: &Stage) -> Result<()> {
     let args = ["grants", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM, "--partitions"];
     let said = command(s, &args, "", 0).await?;
     for engine in
