@@ -27,7 +27,7 @@ use publication_protocol::phase::Phase;
 use publication_protocol::ports::{Catalog, ControlTable, MembersAnswer, MembersAsk};
 use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::publisher::{Ports, Request, reconcile};
-use publication_protocol::receipt::{Scene, of_extended, verify_extended};
+use publication_protocol::receipt::{ExtendedDocument, Scene, of_extended, verify_extended};
 use publication_protocol::record::{Extension, Placement, Record, Retention, VersionedRow};
 use publication_protocol::sqltext::{Ddl, Statement};
 use publication_protocol::verdict::{Decision, Verdict};
@@ -185,6 +185,15 @@ fn tables(world: &World) -> Vec<Vec<u64>> {
     world.lock().members.iter().map(|member| member.tables.values().copied().collect()).collect()
 }
 
+/// Of a table with a holder, a surplus copy and another member.
+pub fn receipt() -> ExtendedDocument {
+    let world = placed(&[1, 3], &Retention::default());
+    place(&world, &[1], &[3]);
+    let report = publish(&world);
+    let scene = Scene::of_report(&report, "platform/analytics".into(), "0.1.0", world.lock().now.wall_ms);
+    of_extended(scene.expect("a record"), &stored(&world).1, None)
+}
+
 /// The EXCHANGE is queued, and only these members have run it.
 fn exchanged_on(world: &World, members: &[u32]) -> Report {
     world.lock().execution = Execution::Manual;
@@ -236,6 +245,7 @@ fn a_copy_that_the_placement_does_not_know_blocks_admission() {
 fn a_surplus_copy_that_still_serves_is_replaced_too() {
     let world = placed(&[1], &Retention::default());
     place(&world, &[1], &[3]);
+    says(&publish(&world).findings[0], &["is missing on", THIRD, "not reclaimed yet"]);
     put(&world, SECOND, NEWER, &[1, 3]);
     let report = pass(&world, &intent(SECOND), &Retention::default(), &mut Tracker::default());
     assert_eq!((report.end, tables(&world)), (End::Succeeded, vec![vec![NEWER], vec![], vec![NEWER]]));

@@ -168,6 +168,7 @@ fn every_receipt_is_of_the_published_schema_and_uses_all_of_it() {
             crate::check_gate::approved_receipt(),
             crate::repair::receipt_of_a_repair(),
             crate::partitions::receipt(),
+            crate::placed::receipt(),
             sharded,
             replicated.sealed(),
         ])

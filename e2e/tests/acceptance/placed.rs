@@ -12,13 +12,14 @@ use publication_e2e::Result;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{self, CLUSTER_OBJECT, PLATFORM, Publication, condition};
 use publication_e2e::poll::{Seen, eventually};
-use publication_e2e::proxy::StatementKind;
+use publication_e2e::proxy::{Fault, StatementKind};
 use serde_json::{Value, json};
 
 pub const CASES: &[(&str, usize, Case)] = &[
     ("placed_publish_move_and_roll_back", 3, |s| Box::pin(publish_and_roll_back(s))),
     ("placed_query_and_drift", 3, |s| Box::pin(query_and_drift(s))),
     ("placed_in_a_set_and_repaired", 3, |s| Box::pin(in_a_set(s))),
+    ("placed_reclaim_outlives_its_publication", 3, |s| Box::pin(reclaim_outlives(s))),
     ("placed_on_shards", TWO_BY_TWO, |s| Box::pin(on_shards(s))),
 ];
 
@@ -199,6 +200,30 @@ async fn in_a_set(s: &mut Stage) -> Result<()> {
         s.env.slots().await?.into_iter().filter(|slot| slot.payload["names"]["database"] == *s.database);
     expect("records with a repair", &own.filter(|slot| slot.payload["repair"].is_object()).count(), &1)?;
     expect_rows(s, [&[], &[6], &[6]], 6).await
+}
+
+/// No TablePlacement is left that could finish the reclaim of the candidate's third copy.
+// proves: V-4, V-3
+async fn reclaim_outlives(s: &mut Stage) -> Result<()> {
+    placed(s, &[0, 1]).await?;
+    let name = s.name();
+    s.env.control_plane.delete(Kind::Placement, PLATFORM, &name).await?;
+    s.env.control_plane.wait_gone(Kind::Placement, PLATFORM, &name, SOON).await?;
+    s.tables(false, 5).await?;
+    let cut =
+        s.env.rule(s.fault(Fault::CutBeforeSend, StatementKind::Drop).containing("__surplus_").lasting())?;
+    s.env.publish(&s.publication(5)).await?;
+    cut.reached(1, SOON).await?;
+    s.env.operator(0)?.kill9().await?;
+    s.env.control_plane.forget_publications().await?;
+    cut.remove();
+    s.env.operator(0)?.restart().await?;
+    expect("phase in Keeper", &s.slot().await?.phase.as_str(), &"COMMITTED")?;
+    s.expect_entries(0, 0, 0).await?;
+
+    s.env.publish(&s.publication(5)).await?;
+    s.env.wait_outcome(SPACE, &name, "Succeeded", SOON).await?;
+    expect_rows(s, [&[5], &[5], &[]], 5).await
 }
 
 // proves: V-4, P-5

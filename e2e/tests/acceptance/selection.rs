@@ -92,6 +92,7 @@ const FULL_ONLY: &[&str] = &[
     "placement_server_killed_at_every_step",
     "placed_in_a_set_and_repaired",
     "placed_on_shards",
+    "placed_reclaim_outlives_its_publication",
     "partitions_in_a_replicated_database",
     "partitions_in_a_sharded_replicated_database",
     "partitions_lost_answer_on_one_server",

@@ -14,6 +14,7 @@ use crate::types::rule::Rule;
 
 const APPLY: &str = "Apply a TablePlacement for the table, and wait until it is Ready.";
 const RECLAIM: &str = "Apply the table's TablePlacement, and run `kubectl publication reclaim` for it. To keep the copy, add the replica to the placement.";
+const RECLAIM_OR_CREATE: &str = "Have the platform run `kubectl publication reclaim` for the table's TablePlacement, or create the candidate on that replica too.";
 
 /// What the members' answer shows of a placed table. The default is that of a table on every member.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
@@ -23,7 +24,7 @@ pub struct Located {
     pub others: Others,
     /// Those of them that have the candidate. A transition reclaims these copies first.
     pub surplus: Vec<Member>,
-    /// The holders that lack the candidate, although some member has it.
+    /// the holders that lack the table of a rollback, although some member has it. A transition copies it to them first.
     pub lacking: Vec<Member>,
     /// What stands against the publication.
     pub against: Vec<Finding>,
@@ -34,7 +35,7 @@ pub struct Located {
 /// Leaves in the answer of an admission what the holders will show once the candidate's surplus copies are reclaimed.
 pub(crate) fn locate(
     names: &Names,
-    declared: bool,
+    (declared, restores): (bool, bool),
     placement: &Placement,
     answer: &mut MembersAnswer,
 ) -> Located {
@@ -53,9 +54,13 @@ pub(crate) fn locate(
         let message = format!("target: {target} has a copy on {other}, which its placement does not know");
         Rule::V4.blocks(ErrorCode::TargetInvalid, message).remedied(RECLAIM)
     });
-    let against =
+    let mut against: Vec<Finding> =
         shard_without_holder(&names.target, &cluster, &holders).into_iter().chain(unplaced).collect();
     let warnings = unreclaimed(&names.target, placement, &cluster).into_iter().collect();
+    // An author's candidate may still be being created, so it is never copied.
+    if !restores {
+        against.extend(only_on_wanted(names, &std::mem::take(&mut lacking), placement, &cluster));
+    }
     leave_out(others.members(), names, answer);
     others.narrow(answer);
     Located { others, surplus, lacking, against, warnings }
@@ -85,6 +90,24 @@ fn unreclaimed(target: &str, placement: &Placement, cluster: &Inventory) -> Opti
         );
         Rule::V4.warns(ErrorCode::TargetInvalid, message).remedied(RECLAIM)
     })
+}
+
+/// The candidate is missing only where the target is surplus.
+fn only_on_wanted(
+    names: &Names,
+    lacking: &[Member],
+    placement: &Placement,
+    cluster: &Inventory,
+) -> Option<Finding> {
+    let holders = placement.holders_in(cluster);
+    let first = lacking.first().filter(|_| !lacking.iter().any(|member| holders.contains(&member)))?;
+    let message = format!(
+        "candidate: {} is missing on {}, whose surplus copy of {} is not reclaimed yet and still serves readers",
+        names.candidate,
+        cluster.name_of(first),
+        names.target
+    );
+    Some(Rule::V4.waits(ErrorCode::CandidateInvalid, message).remedied(RECLAIM_OR_CREATE))
 }
 
 /// Takes these members out, also from the number of replicas that the holders' candidates report.
@@ -131,9 +154,8 @@ impl Located {
     }
 
     /// What `plan` says about the transition that comes before the publication, if one does.
-    pub(crate) fn transition(&self, cluster: &Inventory, restores: bool) -> Vec<Finding> {
-        let lacking = if restores { self.lacking.as_slice() } else { &[] };
-        let steps = [("copies it to", lacking), ("reclaims its copy on", self.surplus.as_slice())];
+    pub(crate) fn transition(&self, cluster: &Inventory) -> Vec<Finding> {
+        let steps = [("copies it to", &self.lacking), ("reclaims its copy on", &self.surplus)];
         let told = steps.into_iter().filter(|(_, members)| !members.is_empty()).map(|(step, members)| {
             let names: Vec<String> = members.iter().map(|member| cluster.name_of(member)).collect();
             let message =

@@ -219,7 +219,7 @@ async fn judge(
         None => None,
     };
     let mut holders = answer.clone();
-    let others = where_placed(intent, &read, &mut holders).others;
+    let others = where_placed(intent, terms, &read, &mut holders).others;
     // There is nothing to admit any more.
     if !matches!(first.standing, Standing::Over(_) | Standing::UnderWay) {
         preflight(&intent.names, intent.declared_internal_replication, &catalog, (&holders, others), seen)

@@ -44,7 +44,8 @@ impl Driver {
         let moving = moving.filter(|record| record.is_move() && !record.phase.is_final());
         match (state, reply, moving) {
             (State::Admitting(_), Reply::Input(Input::Members(answer)), _) => {
-                self.placed.located = Some(Box::new(locate(names, declared, placement, answer)));
+                let asked = (declared, self.terms.retention.restores.is_some());
+                self.placed.located = Some(Box::new(locate(names, asked, placement, answer)));
             }
             (State::Moving(_), Reply::Input(Input::Members(answer)), _) => {
                 if let Ok(cluster) = inventory(&names.cluster, declared, answer) {
@@ -68,9 +69,8 @@ impl Driver {
         if !against.is_empty() {
             return Some(self.give_up_all(against, tick));
         }
-        // the holders have changed since the table was retained. An author's candidate may still be being created.
-        (!lacking.is_empty() && self.terms.retention.restores.is_some())
-            .then(|| self.fit_candidate(slot, tick))
+        // the holders have changed since the table was retained.
+        (!lacking.is_empty()).then(|| self.fit_candidate(slot, tick))
     }
 
     /// The candidate is complete on the holders, and nothing writes to it. Its other copies go now.

@@ -82,7 +82,7 @@ pub fn review_with(
 ) -> Review {
     let mut findings = Vec::new();
     let mut answer = answer.clone();
-    let located = where_placed(intent, read, &mut answer);
+    let located = where_placed(intent, terms, read, &mut answer);
     let answer = &answer;
     let (slot, extension, standing) = match judge(intent, read, 0) {
         Ok(found) => {
@@ -104,11 +104,10 @@ pub fn review_with(
     }
     findings.extend(expired(intent));
     let declared = intent.declared_internal_replication;
-    let restores = terms.retention.restores.is_some();
     let bound = match admit_with(&intent.names, intent.rows, declared, terms, answer) {
         Ok(bound) => Some(Admitted { others: located.others.clone(), ..bound }),
-        // V-4: the table can only be judged when the holders have it.
-        Err(_) if restores && !located.lacking.is_empty() => None,
+        // V-4: the tables can only be judged when they are on the holders.
+        Err(_) if !located.lacking.is_empty() || !located.against.is_empty() => None,
         Err(found) => {
             // While another operation's statement is on its way the target may differ between members: nobody's fault,
             // and nothing to mend by hand.
@@ -122,7 +121,7 @@ pub fn review_with(
     let subject = subject.map(|subject| subject.beside(located.others.clone()));
     if let (Some(subject), true) = (&subject, standing != Standing::Unread) {
         findings.extend(bound_to(&subject.cluster(), &read.facades).err());
-        findings.extend(located.transition(&subject.cluster(), restores));
+        findings.extend(located.transition(&subject.cluster()));
     }
     if let (Some(subject), Some(answer)) = (&subject, preflight) {
         findings.extend(subject.judge(&intent.names, &intent.accepted, answer));
@@ -165,10 +164,15 @@ pub fn where_retained(intent: &Intent, terms: &Terms, read: &AuthorityRead) -> (
 }
 
 /// V-4: leaves in the answer of an admission what the holders show, if the target is placed. [`review_with`] does that itself.
-pub fn where_placed(intent: &Intent, read: &AuthorityRead, answer: &mut MembersAnswer) -> Located {
+pub fn where_placed(
+    intent: &Intent,
+    terms: &Terms,
+    read: &AuthorityRead,
+    answer: &mut MembersAnswer,
+) -> Located {
     let placement = judge(intent, read, 0).ok().and_then(|found| found.extension.placement);
-    let declared = intent.declared_internal_replication;
-    placement.map(|placement| locate(&intent.names, declared, &placement, answer)).unwrap_or_default()
+    let asked = (intent.declared_internal_replication, terms.retention.restores.is_some());
+    placement.map(|placement| locate(&intent.names, asked, &placement, answer)).unwrap_or_default()
 }
 
 /// As [`super::Driver`] takes it: own, foreign or free.
