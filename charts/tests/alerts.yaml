@@ -26,7 +26,7 @@ tests:
           - exp_labels: {severity: critical, namespace: publication-system}
             exp_annotations:
               summary: A table was replaced on some replicas, but the statement failed on others.
-              description: Readers see the old or the new table, depending on the replica. The operator will not retry. Follow the PARTIAL_TERMINAL runbook.
+              description: Readers see the old or the new table, depending on the replica. Run kubectl publication repair with --finish or --revert.
               runbook: docs/errors/PARTIAL_TERMINAL.md
       - eval_time: 31m
         alertname: PublicationPartialTerminal
@@ -34,7 +34,7 @@ tests:
           - exp_labels: {severity: critical, namespace: publication-system}
             exp_annotations:
               summary: A table was replaced on some replicas, but the statement failed on others.
-              description: Readers see the old or the new table, depending on the replica. The operator will not retry. Follow the PARTIAL_TERMINAL runbook.
+              description: Readers see the old or the new table, depending on the replica. Run kubectl publication repair with --finish or --revert.
               runbook: docs/errors/PARTIAL_TERMINAL.md
       - eval_time: 61m
         alertname: PublicationPartialTerminal
@@ -42,7 +42,7 @@ tests:
           - exp_labels: {severity: critical, namespace: publication-system}
             exp_annotations:
               summary: A table was replaced on some replicas, but the statement failed on others.
-              description: Readers see the old or the new table, depending on the replica. The operator will not retry. Follow the PARTIAL_TERMINAL runbook.
+              description: Readers see the old or the new table, depending on the replica. Run kubectl publication repair with --finish or --revert.
               runbook: docs/errors/PARTIAL_TERMINAL.md
       - eval_time: 63m
         alertname: PublicationPartialTerminal
