@@ -249,9 +249,9 @@ fn nobody_is_asked_to_approve_orphans() {
 // proves: U-3
 #[test]
 fn the_claim_of_a_dead_child_is_waited_for_and_then_cleared() {
-    let t = related();
+    let t = Tables::new(&[1, 2]);
     let mut dead = t.begin(&{
-        let mut child = t.object(CHILD, &[2], None);
+        let mut child = t.object(CHILD, &[2], Some(vec![reference(true)]));
         pass(&t, &mut child);
         child
     });
@@ -261,9 +261,9 @@ fn the_claim_of_a_dead_child_is_waited_for_and_then_cleared() {
     drop(dead);
     let mut parent = t.object(PARENT, &[1], None);
     let waiting = pass(&t, &mut parent);
-    assert_eq!((waiting.waits_for_reference(), waiting.reference_resets()), (true, 0));
+    assert_eq!((waiting.waits_for_reference(), waiting.met.reference_resets), (true, 0));
     t.world.advance(61_000);
-    assert_eq!(pass(&t, &mut parent).reference_resets(), 1);
+    assert_eq!(pass(&t, &mut parent).met.reference_resets, 1);
     published(&t, parent);
 }
 

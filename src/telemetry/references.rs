@@ -19,10 +19,10 @@ impl ReferenceMetrics {
         registry.register("publication_reference_stale_resets", help, self.resets.clone());
     }
 
-    /// One pass, by its tables.
-    pub(crate) fn record(&self, tables: &[Conclusion]) {
-        self.waits.inc_by(tables.iter().any(Conclusion::waits_for_reference).into());
-        self.cleared(tables.iter().map(Conclusion::reference_resets).sum());
+    /// One pass over a publication, or over a set with these tables.
+    pub(crate) fn record(&self, whole: &Conclusion, tables: &[Conclusion]) {
+        self.waits.inc_by(tables.iter().chain([whole]).any(Conclusion::waits_for_reference).into());
+        self.cleared(whole.met.reference_resets);
     }
 
     pub(crate) fn cleared(&self, claims: u32) {

@@ -323,6 +323,7 @@ async fn across_shards(s: &mut Stage) -> Result<()> {
 // proves: U-1, U-2
 async fn partitions(s: &mut Stage) -> Result<()> {
     crate::partitions::grant(s).await?;
+    crate::partitions::grant(s).await?;
     let first = || json!({"partitions": ["1"]});
     build(s, "customers", "1, 2, 100").await?;
     build(s, "orders__pub_1", "1, 100").await?;

@@ -67,6 +67,7 @@ where
     if driver.needs_set() {
         let mut conclusion = Box::pin(set::reconcile_alone(request, tracker, ports, hold, written)).await;
         conclusion.met.reset += driver.met().reset;
+        conclusion.met.reference_resets += driver.met().reference_resets;
         return conclusion;
     }
     if report.held == Some(Held::Stopping) {

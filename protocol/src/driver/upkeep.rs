@@ -106,7 +106,7 @@ where
     let mut driver = Driver::new(intent.clone(), memory).with_retries(retries).with_upkeep(upkeep);
     let mut report = drive(&mut driver, ports, &stopping, |_| {}).await;
     *remembered = Remembered { memory: report.memory.clone(), retries: driver.retries().clone(), set, waits };
-    let reference_resets = if driver.extension().references.is_default() { 0 } else { driver.met().reset };
+    let reference_resets = driver.met().reference_resets;
     if let Some(membership) = driver.extension().set.as_ref().filter(|_| driver.needs_set()) {
         let carried = Box::pin(carry((membership.id, intent), &mut remembered.set, ports, stopping)).await;
         // When the set has ended, the next pass looks at what the target retains.

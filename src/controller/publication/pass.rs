@@ -36,7 +36,7 @@ pub(super) async fn run(input: &Input, ctx: &Context, resolved: &Resolved) -> Co
         ctx.shared.served_waits.note(&input.cluster, &slot.record);
     }
     ctx.shared.metrics.record(&conclusion.report);
-    ctx.shared.metrics.references.record(std::slice::from_ref(&conclusion));
+    ctx.shared.metrics.references.record(&conclusion, &[]);
     if conclusion.report.end == End::Halted {
         ctx.shared.halt();
     }

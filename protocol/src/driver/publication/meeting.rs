@@ -21,6 +21,10 @@ pub struct Met {
     pub waited_for: Option<TableName>,
     /// S-3: undecided sets that the pass has aborted.
     pub reset: u32,
+    /// U-3: those of them that held the record of a guest, or of a table with references from or to it.
+    pub reference_resets: u32,
+    /// U-3: the record of a guest is held by another operation.
+    pub(crate) guest_is_held: bool,
     writes: u32,
 }
 
@@ -75,8 +79,11 @@ impl Driver {
                 }
             },
             (Meeting::ReadingBack(cas, aborts), Input::Exact(read)) => {
-                self.met.reset +=
-                    u32::from(aborts && matches!(cas.after_read(read), CasResult::Verified(..)));
+                let reset = u32::from(aborts && matches!(cas.after_read(read), CasResult::Verified(..)));
+                self.met.reset += reset;
+                if self.is_guest() || !self.extension.references.is_default() {
+                    self.met.reference_resets += reset;
+                }
                 self.read_slot(State::ReadingSlot)
             }
             (Meeting::AskingOwner(slot), Input::OwnerGone(Some(false))) => self.wait_for_set(&slot, tick),

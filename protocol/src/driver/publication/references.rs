@@ -41,25 +41,12 @@ impl Conclusion {
     /// U-3: whether the pass waits for an operation on the other side of a reference.
     pub fn waits_for_reference(&self) -> bool {
         // A pass that has judged references found its own record free.
-        let is_other_side =
-            self.has_judged_references() || self.extension.set.as_ref().is_some_and(|set| set.guest);
+        let is_other_side = self.audit.as_ref().is_some_and(|audit| !audit.references.is_empty())
+            || self.extension.set.as_ref().is_some_and(|set| set.guest);
         let waits = |finding: &Finding| {
             finding.code == ErrorCode::AuthorityConflict && (is_other_side || finding.is_about(Rule::U3))
         };
-        self.report.findings.iter().any(waits)
-    }
-
-    /// U-3, S-3: the dead claims that the pass has cleared for a table with references from or to it.
-    pub fn reference_resets(&self) -> u32 {
-        if self.has_judged_references() || !self.extension.references.is_default() {
-            self.met.reset
-        } else {
-            0
-        }
-    }
-
-    fn has_judged_references(&self) -> bool {
-        self.audit.as_ref().is_some_and(|audit| !audit.references.is_empty())
+        self.met.guest_is_held || self.report.findings.iter().any(waits)
     }
 }
 

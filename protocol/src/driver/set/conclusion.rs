@@ -89,6 +89,10 @@ impl Pass {
         let mut met = Met::default();
         met.waited_for = all.iter().find_map(|table| table.met.waited_for.clone());
         met.reset = all.iter().map(|table| table.met.reset).sum();
+        met.reference_resets = all.iter().map(|table| table.met.reference_resets).sum();
+        let conflicts =
+            |at: usize| all[at].report.findings.iter().any(|it| it.code == ErrorCode::AuthorityConflict);
+        met.guest_is_held = (0..all.len()).any(|at| self.role(at) == Role::Guest && conflicts(at));
 
         all.truncate(asked.len());
         for table in &mut all {

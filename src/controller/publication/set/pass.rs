@@ -44,7 +44,7 @@ pub(super) async fn run(set: &SetInput, ctx: &Context, resolved: &[Resolved]) ->
         }
     }
     ctx.shared.metrics.record(&conclusion.set.report);
-    ctx.shared.metrics.references.record(&conclusion.tables);
+    ctx.shared.metrics.references.record(&conclusion.set, &conclusion.tables);
     if conclusion.set.report.end == End::Halted {
         ctx.shared.halt();
     }
