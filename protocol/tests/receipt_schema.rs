@@ -75,6 +75,7 @@ impl Validator {
                     self.check(known, field, &path)?;
                 }
                 (None, Value::Bool(false)) => return Err(format!("{path} is not in the schema")),
+                (None, Value::Null) => {}
                 (None, any) => self.check(&any.clone(), field, &path)?,
             }
         }
