@@ -32,10 +32,10 @@ pub(super) async fn build_and_create(
     let (target, route, query) =
         submission.unless_interrupted(check(args, submission, &session, &name, query)).await?;
     let candidate = Candidate::new(&session, &target, &route, &name);
-    note(&format!("Loading {}.", candidate.shown()));
     let built = async {
         // Not interrupted: the CREATE could otherwise reach the servers after the DROP.
         candidate.create().await?;
+        note(&format!("Loading {}.", candidate.shown()));
         submission.unless_interrupted(load(args, &candidate, &query)).await
     };
     let rows = match built.await {
