@@ -5,6 +5,7 @@ use publication_protocol::canonical::Digest;
 use publication_protocol::driver::Report;
 use publication_protocol::finding::Finding;
 use publication_protocol::identity::Action;
+use publication_protocol::queue::QueueView;
 use publication_protocol::queue::{Binding, Receipt};
 use publication_protocol::record::{Slot, VerdictNote};
 use std::collections::BTreeMap;
