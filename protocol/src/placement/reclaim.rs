@@ -98,7 +98,7 @@ pub(super) fn dispose(
         match (droppable(now, replica, (name, found), &holders), behind) {
             (Err(finding), _) => round.findings.push(finding),
             (Ok(()), None) => {
-                round.send.push((at.0.clone(), Local::DropSync(now.survey.subject.table(name))))
+                round.send.push((at.0.clone(), Local::DropSync(now.survey.subject.table(name))));
             }
             (Ok(()), Some((holder, _))) => {
                 sync_holders(now, &holders, round);

@@ -43,13 +43,13 @@ impl Driver {
     }
 
     /// C-11 does not apply: only the set's first record tells whether this one may be freed.
-    pub(super) fn meet_set(&mut self, slot: Slot, missing: Option<Finding>, tick: &Tick) -> Next {
+    pub(super) fn meet_set(&mut self, slot: Slot, missing: Option<&Finding>, tick: &Tick) -> Next {
         if missing.is_some() || self.met.writes >= WRITES_PER_PASS_MAX {
             return self.wait_for_set(&slot, tick);
         }
         let Some(first) = self.extension.set.as_ref().and_then(|set| set.first.as_ref()) else {
             let first = (slot.clone(), self.extension.clone());
-            return self.judge_set(slot, Some(first), tick);
+            return self.judge_set(slot, Some(&first), tick);
         };
         let TableName { database, table } = &first.target;
         let key = target_key(self.intent.root, &self.intent.names.cluster, database, table);
@@ -66,7 +66,9 @@ impl Driver {
             (Meeting::ReadingFirst(slot), Input::Slot(read)) => {
                 let reader = Intent { witnessed: None, ..self.intent.clone() };
                 match authority_read::judge(&reader, &read, 0) {
-                    Ok(found) => self.judge_set(slot, found.slot.map(|first| (first, found.extension)), tick),
+                    Ok(found) => {
+                        self.judge_set(slot, found.slot.map(|first| (first, found.extension)).as_ref(), tick)
+                    }
                     Err(_) => self.wait_for_set(&slot, tick),
                 }
             }
@@ -92,12 +94,12 @@ impl Driver {
         }
     }
 
-    fn judge_set(&mut self, slot: Slot, first: Option<(Slot, Extension)>, tick: &Tick) -> Next {
-        let first_view = first.as_ref().map(|(first, extension)| View::of(first, extension));
+    fn judge_set(&mut self, slot: Slot, first: Option<&(Slot, Extension)>, tick: &Tick) -> Next {
+        let first_view = first.map(|(first, extension)| View::of(first, extension));
         let view = View::of(&slot, &self.extension);
-        let stood_still = first.as_ref().is_some_and(|(first, _)| self.has_stood_still(first, tick));
+        let stood_still = first.is_some_and(|(first, _)| self.has_stood_still(first, tick));
         let is_committed = matches!(standing(&view, first_view.as_ref()), Standing::Committed(_));
-        match (clearing(&view, first_view.as_ref(), stood_still), &first) {
+        match (clearing(&view, first_view.as_ref(), stood_still), first) {
             (Some(Clearing::Release), _) => self.clear(&slot, &self.extension.clone(), false, tick),
             (Some(Clearing::Abort), Some((first, extension))) => self.clear(first, extension, true, tick),
             _ if is_committed && self.is_upkeep() => self.carry_set(slot, tick),

@@ -75,6 +75,7 @@ pub(super) struct Part {
 
 /// What a driver was about to do when it stopped.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[allow(clippy::large_enum_variant, reason = "a driver has one at most")]
 pub(super) enum Pending {
     Take(Option<Slot>, Admitted),
     Check(Slot),
@@ -193,7 +194,7 @@ impl Driver {
             (Stage::Alone, Some(_)) => Some(self.leave_to_set()),
             // Another process is working on the same set.
             (Stage::Joining { .. }, Some(slot)) if !slot.record.phase.is_final() => {
-                Some(self.meet_set(slot.clone(), missing.cloned(), tick))
+                Some(self.meet_set(slot.clone(), missing, tick))
             }
             _ => None,
         }

@@ -34,6 +34,7 @@ pub(super) enum Step {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[allow(clippy::large_enum_variant, reason = "a driver has one at most")]
 pub(super) enum Gate {
     Admission(Option<Slot>, Admitted),
     /// D-1.

@@ -55,7 +55,7 @@ impl Driver {
             (_, Reply::Input(Input::Members(answer)), Some(record)) => self.extension.narrow(record, answer),
             (_, Reply::Input(Input::Members(answer)), None) => self.others().narrow(answer),
             (_, Reply::Input(Input::Scan(Ok(rows))), None) => {
-                self.placed.awaited = self.others().narrow_queue(rows)
+                self.placed.awaited = self.others().narrow_queue(rows);
             }
             _ => {}
         }

@@ -83,7 +83,7 @@ impl Driver {
             return self.may_take(Some(slot), missing, tick);
         }
         if self.extension.set.is_some() {
-            return self.meet_set(slot, missing, tick);
+            return self.meet_set(slot, missing.as_ref(), tick);
         }
         let owner = slot.record.payload.owner.clone();
         // B-5: nothing is taken over while a member's view of the slot is missing.

@@ -74,7 +74,7 @@ impl Driver {
         if let Some(slot) =
             slot.filter(|slot| self.is_upkeep() && slot.record.is_held_by_set(&self.extension))
         {
-            return Some(self.meet_set(slot.clone(), missing.cloned(), tick));
+            return Some(self.meet_set(slot.clone(), missing, tick));
         }
         if self.moves.upkeep.is_some() {
             return Some(self.keep_up(slot, missing, None, tick));

@@ -178,7 +178,11 @@ where
         asked.push((object, inputs_digest));
     }
     let count = asked.len();
-    let written = |at: usize, phase: Phase| (at < count).then(|| written(at, phase)).unwrap_or_default();
+    let written = |at: usize, phase: Phase| {
+        if at < count {
+            written(at, phase);
+        }
+    };
     let outcome = shell::run(&mut pass, ports, &|| hold().is_some(), &written).await;
     let (conclusion, kept) = pass.conclude(outcome, &asked, (alone, hold()), &tick(ports.environment));
     *tracker = kept;

@@ -28,11 +28,13 @@ fn number(name: &TableName) -> usize {
 }
 
 /// What a worker asks of Keeper.
+#[allow(clippy::large_enum_variant, reason = "it is never stored")]
 pub(super) enum Request {
     Read(usize),
     Write(Cas),
 }
 
+#[allow(clippy::large_enum_variant, reason = "it is never stored")]
 pub(super) enum Answer {
     Read(Option<Row>),
     Verified(bool),
@@ -153,7 +155,7 @@ impl Pass {
             (task, Answer::Read(row), _) => self.read(config, at, &task, row),
             (Task::Clear(_), ..) => {}
             (task, Answer::Verified(true), Some(Request::Write(cas))) => {
-                self.written(config, at, &task, cas.view)
+                self.written(config, at, &task, cas.view);
             }
             (Task::Decide(_), ..) => self.coordinator.fail(),
             _ => self.coordinator.tables[at].run = Run::Ended,
@@ -208,7 +210,7 @@ impl Pass {
             }
             Task::Decide(_) => {}
             Task::Take(Some(_)) => {
-                (driver.from, self.coordinator.tables[at].run) = (Some(view), Run::At(Gate::Taken))
+                (driver.from, self.coordinator.tables[at].run) = (Some(view), Run::At(Gate::Taken));
             }
             _ => {
                 driver.from = Some(view);
