@@ -37,7 +37,7 @@ pub async fn measure() -> Result<Vec<Figure>> {
             let tables: Vec<_> = targets.iter().map(|target| bed::publication(target, generation)).collect();
             // Each way finds the same short queue.
             let entries = env.keeper().all_ddl_entries().await?;
-            let finished = entries.into_iter().filter(|entry| entry.is_terminal_everywhere());
+            let finished = entries.into_iter().filter(publication_e2e::ddl::DdlEntry::is_terminal_everywhere);
             env.keeper().forget_in_queue(finished.map(|entry| entry.name)).await?;
             times.push(ms(if read {
                 mixed(&env, way, &tables).await?

@@ -87,7 +87,7 @@ mod tests {
         })
     }
 
-    fn ended(rows: [Value; 2]) -> ExtendedSet {
+    fn ended(rows: &[Value; 2]) -> ExtendedSet {
         set(&json!({}), &json!({"outcome": "Succeeded", "tables": rows}))
     }
 
@@ -98,13 +98,13 @@ mod tests {
     // proves: R-6
     #[test]
     fn a_set_is_rolled_back_whole_or_not_at_all() {
-        let whole = ended([row("orders", "a", 1, true), row("items", "b", 1, true)]);
+        let whole = ended(&[row("orders", "a", 1, true), row("items", "b", 1, true)]);
         let tables = restoring(&whole, &views(&[&whole])).unwrap();
         assert_eq!([&tables[0]["restore"]["operationId"], &tables[1]["restore"]["operationId"]], ["a", "b"]);
 
-        let half = ended([row("orders", "a", 1, true), row("items", "b", 1, false)]);
+        let half = ended(&[row("orders", "a", 1, true), row("items", "b", 1, false)]);
         assert!(restoring(&half, &views(&[&half])).unwrap_err().starts_with("shop.items was new, or"));
-        let later = ended([row("orders", "c", 2, true), row("items", "d", 2, true)]);
+        let later = ended(&[row("orders", "c", 2, true), row("items", "d", 2, true)]);
         let refused = restoring(&whole, &views(&[&whole, &later])).unwrap_err();
         assert!(refused.starts_with("set/nightly has published shop.orders since"), "{refused}");
     }
