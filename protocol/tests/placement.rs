@@ -76,6 +76,23 @@ fn copies_stay_until_a_reclaim_and_a_count_prefers_the_holders() {
     assert_eq!(world.lock().record().unwrap().1.placement, None);
 }
 
+// proves: C-3, V-1
+#[test]
+fn two_passes_at_the_same_instant_never_write_the_same_row() {
+    let written = |other_randomness: u64| {
+        let world = on(&[0]);
+        world.with_faults(|statement| statement.map(|_| Fault::Lost));
+        let pass = || block_on(world.pass(pinned(&[1], true), &mut Remembered::default()));
+        pass();
+        world.lock().counter += other_randomness;
+        assert_eq!(pass().writes, 1);
+        world.lock().row.clone().unwrap()
+    };
+    let (first, second) = (written(0), written(100));
+    assert_eq!((first.version, &first.row.fence_token), (second.version, &second.row.fence_token));
+    assert_ne!(first.row.payload, second.row.payload);
+}
+
 // proves: V-1
 #[test]
 fn bad_input_writes_and_sends_nothing() {

@@ -5,6 +5,7 @@
 
 use super::{Extension, Record, RecordError};
 use crate::observation::inventory::{Inventory, Member};
+use crate::types::canonical::Digest;
 use crate::types::identity::ServerUuid;
 use crate::types::phase::Phase;
 use serde::{Deserialize, Serialize};
@@ -44,6 +45,9 @@ pub struct Transition {
     pub lost: Vec<Lost>,
     /// How many writes have permitted statements. The name of a table that one of them creates is derived from this number.
     pub round: u64,
+    /// C-3: drawn for each write. Two passes could otherwise write the same row, and both would get its permits.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub nonce: Option<Digest>,
 }
 
 /// A former holder that is gone for good.

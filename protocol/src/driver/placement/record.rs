@@ -98,7 +98,8 @@ impl Change {
         record.payload.inventory_digest = survey.inventory.digest();
         record.payload.updated_ms = now.wall_ms;
         extension.bind(&mut record.payload, tables);
-        extension.transition = Some(Box::new(self.transition.clone()));
+        let nonce = Some(Digest::of_bytes(&random.0));
+        extension.transition = Some(Box::new(Transition { nonce, ..self.transition.clone() }));
         if open.is_none() {
             let largest = Placement { holders: survey.inventory.members.clone(), ..Placement::default() };
             check_size(&record, &Extension { placement: Some(Box::new(largest)), ..extension.clone() })?;
