@@ -144,7 +144,12 @@ async fn unproved(s: &Stage, cause: &str) -> Result<Vec<Record>> {
     let stored = slot.payload["steps"][0]["receipt"].is_object();
     expect(&format!("{cause}: phase and receipt"), &(slot.phase.as_str(), stored), &("IN_PROGRESS", false))?;
     expect(&format!("{cause}: RENAME requests"), &s.requests(StatementKind::Rename).len(), &0)?;
-    Ok(s.env.records().split_off(before))
+    // The operator may meanwhile look up the entry of an earlier case, to clear its fenced name.
+    let is_own = |record: &Record| {
+        let text = &record.statement.text;
+        !text.contains(QUEUE_TABLE) || text.contains(&slot.operation_id)
+    };
+    Ok(s.env.records().into_iter().skip(before).filter(is_own).collect())
 }
 
 /// The EXCHANGE is through on every member, and its nodes in Keeper say one thing after another that does not prove it. Each
