@@ -131,7 +131,7 @@ async fn after_a_killed_operator(s: &mut Stage) -> Result<()> {
     after(s, KilledBeforeArrival).await?;
     expect("members swapped again", &swapped_again(s), &vec![0, 1])?;
     let reader = s.reader();
-    s.env.proxies.iter().for_each(|proxy| proxy.clear_rules());
+    s.env.proxies.iter().for_each(publication_e2e::proxy::FaultProxy::clear_rules);
     eventually(SOON, "the late EXCHANGE has ended", || async {
         let entries = s.own_entries().await?;
         let ended = |entry: &DdlEntry| entry.kind() == "EXCHANGE" && entry.is_terminal_everywhere();

@@ -246,7 +246,7 @@ impl Servers {
                 }
                 true
             }
-            other => panic!("{other:?}"),
+            other => unreachable!("{other:?}"),
         }
     }
 

@@ -49,7 +49,7 @@ impl Watch for Judge {
     fn queued(&mut self, inner: &mut Inner, _: &str, statement: &Statement) {
         match &statement.ddl {
             Ddl::Exchange { candidate, .. } => {
-                assert!(self.published.insert(candidate.table.clone()), "{candidate:?} twice")
+                assert!(self.published.insert(candidate.table.clone()), "{candidate:?} twice");
             }
             Ddl::Rename { from, to }
                 if to.table.contains("__retired_") && from.table.ends_with("__pub_1") =>

@@ -214,7 +214,7 @@ fn the_receipt_of_a_set_shows_a_missing_table_and_a_torn_set() {
     assert_eq!(flaws(|tables| drop(tables.pop())), ["SetIncomplete"]);
     assert!(flaws(|tables| tables[0].document.account.phase = Phase::Released).contains(&"SetTorn"));
     let uncommitted = flaws(|tables| {
-        tables.iter_mut().for_each(|table| table.extension.set.as_mut().unwrap().commit = None)
+        tables.iter_mut().for_each(|table| table.extension.set.as_mut().unwrap().commit = None);
     });
     assert_eq!(uncommitted, ["CommitMissing"]);
     let mut reordered = receipt.clone();

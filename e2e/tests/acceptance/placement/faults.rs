@@ -52,7 +52,7 @@ pub async fn operator_killed(s: &mut Stage) -> Result<()> {
         held.push(rule);
     }
     // What the dead operators sent arrives only now, when every replica is wanted again.
-    held.iter().for_each(|rule| rule.release());
+    held.iter().for_each(publication_e2e::proxy::Installed::release);
     eventually(SOON, "the late statements arrive", || async {
         let is_open = |record: &publication_e2e::proxy::Record| record.outcome == Outcome::InFlight;
         Ok(Seen::when(!s.env.records().iter().any(is_open), "on their way"))

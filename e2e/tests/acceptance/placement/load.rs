@@ -30,7 +30,7 @@ pub struct Load {
 impl Load {
     pub fn start(s: &Stage) -> Self {
         let (seen, mut tasks) = (Arc::<Mutex<Observed>>::default(), JoinSet::new());
-        let clients = s.env.cluster.members.iter().map(|member| member.client()).collect();
+        let clients = s.env.cluster.members.iter().map(publication_e2e::cluster::Member::client).collect();
         tasks.spawn(work(clients, format!("{}.{TARGET}", s.database), Arc::clone(&seen)));
         Self { seen, tasks }
     }
