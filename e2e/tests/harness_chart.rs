@@ -59,7 +59,7 @@ async fn stored(control_plane: &ControlPlane) -> Vec<Value> {
     let objects = [
         (Kind::Publication, "shop", "orders-20261130"),
         (Kind::Cluster, "platform", "analytics"),
-        (Kind::Verdict, "platform", "orders-20261130-not-applied"),
+        (Kind::Verdict, "platform", "orders-20261130-revert"),
     ];
     let mut found = Vec::new();
     for (kind, namespace, name) in objects {
