@@ -163,7 +163,8 @@ pub(super) fn heavy() -> Vec<Config> {
             verdicts: true,
             loss: true,
             refuse: true,
-            delay: true,
+            coarse: true,
+            recovery: false,
             ..database("n2_w1_database_log_verdict")
         },
         Config {
