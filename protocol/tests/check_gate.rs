@@ -2,14 +2,14 @@
 //! writers, approvers, the platform and crashes come between any two port calls.
 #![allow(clippy::unwrap_used)]
 
-use crate::support::contents::{Contents, Rows};
+use crate::support::contents::{Contents, Rows, approval};
 use futures::task::noop_waker;
 use publication_protocol::admission::checks::{ApprovalNeed, Audit, Check, CheckTerms, Test};
 use publication_protocol::canonical::Digest;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{Conclusion, End};
 use publication_protocol::receipt::{ExtendedDocument, Scene, of_extended};
-use publication_protocol::record::{Approval, CheckOutcome};
+use publication_protocol::record::CheckOutcome;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
@@ -35,10 +35,6 @@ fn finish(mut pass: Pass) -> Conclusion {
 
 fn code(conclusion: &Conclusion) -> Option<ErrorCode> {
     conclusion.report.findings.first().map(|finding| finding.code)
-}
-
-fn approval(digest: Digest) -> Approval {
-    Approval::new("yes".into(), "uid".into(), digest)
 }
 
 /// One pass that asks for the queries, and their results for the next one.

@@ -266,6 +266,32 @@ fn the_upkeep_repairs_only_what_has_no_object() {
     }
 }
 
+// proves
+#[test]
+fn the_upkeep_goes_on_with_an_automatic_repair_only_when_it_knows_that_the_object_is_gone() {
+    let world = World::new(2, true);
+    let mut repairer = automatic(Repairer::checked_and_half_swapped(&world));
+    repairer.terms.checks.approvals.clear();
+    assert_eq!(blocked(&repairer.settle()).0, ErrorCode::ApprovalRequired);
+    world.lock().owner_gone = None;
+    assert_eq!((repairer.keep_up().writes, world.at(TARGET)), (0, vec![Some(NEW), Some(OLD)]));
+    // The upkeep does not know the check, nor the other table that it read.
+    world.lock().owner_gone = Some(true);
+    repairer.keep_up();
+    repairer.assert_tables(&[(TARGET, NEW)]);
+}
+
+// proves: Q-1
+#[test]
+fn the_upkeep_goes_on_with_an_ordered_repair_whose_object_it_cannot_look_up() {
+    let world = World::new(2, true);
+    let mut repairer = Repairer::half_swapped(&world);
+    repairer.order(Direction::Finish);
+    world.lock().owner_gone = None;
+    repairer.keep_up();
+    repairer.assert_tables(&[(TARGET, NEW)]);
+}
+
 // proves: Q-5
 #[test]
 fn the_operator_clears_a_fence_when_a_verdict_could() {

@@ -149,10 +149,12 @@ fn a_verdict_changes_nothing_on_stale_evidence_a_foreign_table_or_a_silent_repli
 // proves: Q-2
 #[test]
 fn a_person_is_told_what_a_finish_would_accept() {
-    let repairer = Repairer::half_swapped(&World::new(2, true));
+    let repairer = Repairer::checked_and_half_swapped(&World::new(2, true));
     let (afresh, extension) = repairer.look();
     let found = || block_on(differences(&slot_name(), &afresh, &extension, &repairer.servers));
     assert_eq!(found(), []);
+    repairer.servers.extras().version = 1;
+    assert_eq!(found()[0].message, "checks: the tables changed after they were checked");
     repairer.servers.extras().inserted = 5;
     assert_eq!(found()[0].code, ErrorCode::RowCountMismatch);
 }

@@ -9,7 +9,7 @@ use publication_protocol::repair::{Direction, Orderer, Progress};
 pub(crate) fn doing(direction: Direction, by: Orderer) -> String {
     let what = if direction == Direction::Finish { "finishing" } else { "reverting" };
     let why = match by {
-        Orderer::Operator => "because the PublicationCluster has `recovery: Automatic`",
+        Orderer::Operator => "as it does under `recovery: Automatic`, in sets and with references",
         Orderer::Verdict => "as a verdict has ordered",
         _ => "as its set has decided",
     };

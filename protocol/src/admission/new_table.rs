@@ -3,12 +3,14 @@
 //! The members are read once for each name. The answers are put together as they would be if nothing had been renamed.
 
 use super::Terms;
-use super::checks::{CheckTerms, ContentAnswer, ContentAsk};
+use super::checks::{CheckTerms, ContentAnswer, ContentAsk, recheck};
 use super::revalidation::{Revalidation, revalidate_with};
 use crate::observation::generation::TableFact;
 use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
 use crate::record::{Extension, Record};
+use crate::types::code::ErrorCode;
 use crate::types::identity::{Names, ServerUuid};
+use crate::types::rule::Rule;
 
 /// Members that have the two tables under the same names.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -81,4 +83,19 @@ pub(crate) fn judge(
 ) -> Revalidation {
     let terms = Terms { unreplicated_targets: true, ..terms.clone() };
     revalidate_with(record, extension, declared_internal_replication, &terms, collected)
+}
+
+/// Whether the new table still has the content that was checked and approved. The checks do not run again.
+pub(crate) fn judge_content(
+    record: &Record,
+    extension: &Extension,
+    checks: &CheckTerms,
+    answer: &ContentAnswer,
+) -> Revalidation {
+    match recheck(record, extension.checked.as_deref(), checks, answer) {
+        Revalidation::Changed(finding) if finding.code == ErrorCode::ChecksRunning => Revalidation::Changed(
+            Rule::Q2.blocks(ErrorCode::CheckNotRun, "checks: the tables changed after they were checked"),
+        ),
+        other => other,
+    }
 }

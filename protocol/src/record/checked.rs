@@ -101,7 +101,7 @@ impl Approval {
 pub struct Checked {
     /// digest of the operation, the identities and the content version that the results are about.
     pub binding: Digest,
-    /// S-4: in a set, the same without the other tables that SQL checks name.
+    /// S-4, Q-2: the same without the other tables that SQL checks name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub own: Option<Digest>,
     /// In the order of the spec.

@@ -7,7 +7,7 @@ use crate::observation::queue::QueueView;
 use crate::record::{Direction, Extension, Orderer, Record};
 use crate::sql::local::Local;
 use crate::sql::parse::{Ddl, Statement};
-use crate::strategy::repair::{Holding, holdings, order, refuse, rehearse};
+use crate::strategy::repair::{Holding, holdings, is_ordered_by_set, order, refuse, rehearse};
 use crate::strategy::{self, planned_statements};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -93,8 +93,9 @@ fn ordered(
     direction: Direction,
     now: Now,
 ) -> Result<(Record, Extension, Plan), Finding> {
-    let (record, mut next) =
-        order(&afresh.slot.record, extension, direction, Orderer::Verdict, afresh.digest(), now)?;
+    // S-4: a further verdict gives a set's revert new attempts. It stays the set's, so that nobody turns it around.
+    let by = if is_ordered_by_set(extension) { Orderer::Set } else { Orderer::Verdict };
+    let (record, mut next) = order(&afresh.slot.record, extension, direction, by, afresh.digest(), now)?;
     let held = held(afresh, extension)?;
     if extension.repair.is_none() {
         has_stopped(afresh)?;

@@ -11,15 +11,19 @@ use publication_protocol::adjudicate::{Outcome, Ports, look_extended, pass_repai
 use publication_protocol::driver::{End, Memory};
 use publication_protocol::phase::Phase;
 use publication_protocol::receipt::verify_set;
-use publication_protocol::repair::{Direction, RepairVerdict, plan};
+use publication_protocol::repair::{Direction, Orderer, RepairVerdict, plan};
 
 fn revert(world: &World, target: &str) -> Outcome {
+    revert_by("v", world, target)
+}
+
+fn revert_by(uid: &str, world: &World, target: &str) -> Outcome {
     let (w, name, mut memory) = (Worker::new(world), bed::slot_name(target), Memory::default());
     let ports = Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
     let (afresh, extension) =
         finish(look_extended(&name, DEADLINES, &mut memory, &ports)).unwrap().unwrap().unwrap();
     let verdict =
-        RepairVerdict::new("v".into(), afresh.slot.record.operation, Direction::Revert, afresh.digest());
+        RepairVerdict::new(uid.into(), afresh.slot.record.operation, Direction::Revert, afresh.digest());
     let outcome = finish(pass_repair(&name, &verdict, DEADLINES, &mut memory, &ports)).unwrap().0;
     if matches!(outcome, Outcome::Applied(_)) {
         assert!(plan(&afresh, &extension, Direction::Revert).unwrap().whole_set);
@@ -82,6 +86,23 @@ fn a_verdict_on_any_table_reverts_the_whole_set_for_good() {
             (End::Failed, writes)
         );
     }
+}
+
+// proves: S-4, Q-3
+#[test]
+fn a_revert_that_has_used_its_attempts_goes_on_after_another_verdict() {
+    let (world, mut set) = torn("set");
+    world.lock().members[1].refuses.insert("repair", 241);
+    revert(&world, "b");
+    let report = set.run(&world).set.report;
+    assert!(report.findings[0].message.contains("3 attempts"), "{:?}", report.findings);
+    world.lock().members[1].refuses.clear();
+    assert_eq!((set.run(&world).set.report.end, world.at("a")[1]), (End::Stalled, Some(NEW[0])));
+
+    assert!(matches!(revert_by("again", &world, "a"), Outcome::Applied(_)));
+    assert_eq!(bed::record(&world, "a").unwrap().1.repair.unwrap().ordered_by, Orderer::Set);
+    assert_eq!((set.run(&world).set.report.end, live(&world)), (End::Failed, OLD));
+    assert_eq!(verify_set(&set.receipt()), []);
 }
 
 // proves: S-4

@@ -17,7 +17,7 @@ use publication_protocol::queue::QueueRow;
 use publication_protocol::refusal::Refusal;
 use publication_protocol::sqltext::Ddl as Text;
 
-/// A table's content version is the generation of `version of <table>`.
+/// A table's content version is the generation of `version of <table>`. A member that refuses `repair` fails its EXCHANGE.
 pub struct Reader(pub Worker);
 
 impl Catalog for Reader {
@@ -82,6 +82,9 @@ impl Ddl for Reader {
             let member =
                 inner.members.iter_mut().find(|member| build::server(member.number) == order.server).unwrap();
             let text = match order.statement {
+                Local::Exchange(..) if member.refuses.contains_key("repair") => {
+                    return LocalOutcome::Failed(241);
+                }
                 Local::Exchange(target, candidate) => Text::Exchange { target, candidate },
                 Local::Rename(pairs) if pairs.len() == 1 => {
                     Text::Rename { from: pairs[0].0.clone(), to: pairs[0].1.clone() }

@@ -8,11 +8,13 @@ use publication_protocol::admission::Terms;
 use publication_protocol::admission::checks::{
     Audit, CheckTerms, Column, ContentAnswer, ContentAsk, Measured, MemberContent, TableContent,
 };
+use publication_protocol::canonical::Digest;
 use publication_protocol::driver::{Conclusion, ObjectState, Tracker};
 use publication_protocol::intent::Intent;
 use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk};
 use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::publisher::{Ports, Request, reconcile};
+use publication_protocol::record::Approval;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -42,6 +44,10 @@ pub fn table(uuid: u64, rows: u64, columns: &[(&str, &str, &str)]) -> TableConte
         |(name, of, kind): &(&str, &str, &str)| Column::new((*name).into(), (*of).into(), (*kind).into());
     table.columns = columns.iter().map(column).collect();
     table
+}
+
+pub fn approval(digest: Digest) -> Approval {
+    Approval::new("yes".into(), "uid".into(), digest)
 }
 
 impl Contents {
@@ -85,7 +91,7 @@ impl Contents {
         let intent = Intent { witnessed: self.world.lock().witnesses.get(&worker.uid).copied(), ..intent };
         let mut terms = Terms::default();
         terms.checks = checks.clone();
-        let catalog = Reader { worker: worker.clone(), contents: self.clone() };
+        let catalog = Reader(worker.clone(), self.clone());
         Box::pin(async move {
             let ports = Ports {
                 control: &worker,
@@ -101,29 +107,38 @@ impl Contents {
     }
 }
 
-struct Reader {
-    worker: Worker,
-    contents: Contents,
+/// What a test knows of the tables' contents.
+pub trait Content: Sync {
+    fn read(&self, ask: &ContentAsk) -> ContentAnswer;
 }
 
-impl Catalog for Reader {
+/// A worker that can read contents too.
+pub struct Reader<C>(pub Worker, pub C);
+
+impl<C: Content> Catalog for Reader<C> {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
-        self.worker.members(ask).await
+        self.0.members(ask).await
     }
 
     async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
-        self.worker.preflight(ask).await
+        self.0.preflight(ask).await
     }
 
     async fn activity(&self) -> ActivityAnswer {
-        self.worker.activity().await
+        self.0.activity().await
     }
 
-    async fn contents(&self, _: &ContentAsk) -> ContentAnswer {
-        *self.contents.reads.lock().expect("no panic while locked") += 1;
-        let rows = self.contents.rows().clone();
+    async fn contents(&self, ask: &ContentAsk) -> ContentAnswer {
+        self.1.read(ask)
+    }
+}
+
+impl Content for Contents {
+    fn read(&self, _: &ContentAsk) -> ContentAnswer {
+        *self.reads.lock().expect("no panic while locked") += 1;
+        let rows = self.rows().clone();
         let mut answer = ContentAnswer::default();
-        for member in self.contents.world.lock().members.iter().filter(|member| member.up) {
+        for member in self.world.lock().members.iter().filter(|member| member.up) {
             let of =
                 |name: &str| member.tables.get(name).map(|uuid| table(*uuid, 10, &[("id", "UInt64", "")]));
             let mut content = MemberContent::default();

@@ -1,10 +1,9 @@
 //! A world of tables that hold keys, and publications that scan them for orphans.
 
 use super::build;
-use super::contents::table;
+use super::contents::{Content, Reader, table};
 use super::ports::Worker;
 use super::world::{Fault, Inner, Watch, World};
-use publication_protocol::activity::ActivityAnswer;
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::checks::{
     Audit, ContentAnswer, ContentAsk, Keys, Measured, MemberContent, Scan,
@@ -14,8 +13,7 @@ use publication_protocol::driver::set::{self, SetTracker};
 use publication_protocol::driver::{Conclusion, End, ObjectState, Tracker};
 use publication_protocol::identity::{Names, target_key};
 use publication_protocol::intent::Intent;
-use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk, ReadFailure};
-use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
+use publication_protocol::ports::ReadFailure;
 use publication_protocol::publisher::{Ports, Request, reconcile};
 use publication_protocol::record::{Extension, Record, Reference, VersionedRow};
 use publication_protocol::sqltext::{Ddl, Statement, TableName};
@@ -83,6 +81,11 @@ impl Tables {
         *self.reads.lock().expect("no panic while locked")
     }
 
+    /// Gives one more target a place for its record.
+    pub fn add_target(&self, name: &str) {
+        self.world.lock().others.insert(key(name), Vec::new());
+    }
+
     pub fn create(&self, name: &str, keys: &[u64]) {
         let number = 10 + self.all().len() as u64;
         self.all().insert(number, Rows { keys: keys.to_vec(), data_type: "UInt64" });
@@ -140,7 +143,7 @@ impl Tables {
     /// Passes of one set, with the scans that they ask for, until it no longer waits.
     pub fn publish_together(&self, objects: &mut [Object]) -> Conclusion {
         let worker = Worker::new(&self.world);
-        let catalog = Reader { worker: worker.clone(), tables: self.clone() };
+        let catalog = Reader(worker.clone(), self.clone());
         let ports = Ports {
             control: &worker,
             catalog: &catalog,
@@ -179,7 +182,7 @@ impl Tables {
         let Object { mut intent, terms, mut tracker } = object.clone();
         let worker = Worker { uid: intent.owner.uid.clone(), ..Worker::yielding(&self.world) };
         intent.witnessed = self.world.lock().witnesses.get(&worker.uid).copied();
-        let catalog = Reader { worker: worker.clone(), tables: self.clone() };
+        let catalog = Reader(worker.clone(), self.clone());
         Box::pin(async move {
             let ports = Ports {
                 control: &worker,
@@ -195,29 +198,12 @@ impl Tables {
     }
 }
 
-struct Reader {
-    worker: Worker,
-    tables: Tables,
-}
-
-impl Catalog for Reader {
-    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
-        self.worker.members(ask).await
-    }
-
-    async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
-        self.worker.preflight(ask).await
-    }
-
-    async fn activity(&self) -> ActivityAnswer {
-        self.worker.activity().await
-    }
-
-    async fn contents(&self, ask: &ContentAsk) -> ContentAnswer {
-        *self.tables.reads.lock().expect("no panic while locked") += 1;
-        let all = self.tables.all().clone();
+impl Content for Tables {
+    fn read(&self, ask: &ContentAsk) -> ContentAnswer {
+        *self.reads.lock().expect("no panic while locked") += 1;
+        let all = self.all().clone();
         let mut answer = ContentAnswer::default();
-        for member in &self.tables.world.lock().members {
+        for member in &self.world.lock().members {
             let of = |number: &u64| {
                 table(*number, all[number].keys.len() as u64, &[("id", all[number].data_type, "")])
             };
@@ -235,8 +221,8 @@ impl Catalog for Reader {
     }
 }
 
-/// The world's own judge knows one target only. These tests judge from the keys.
-struct Unjudged;
+/// For tests that read the tables themselves. The world's own judge knows one target only, and expects it on every member.
+pub struct Unjudged;
 
 impl Watch for Unjudged {
     fn fault(&mut self, _: u32, _: &'static str, _: usize) -> Option<Fault> {

@@ -1,7 +1,7 @@
 //! An operator that can repair: servers that run statements for themselves alone, and passes with and without an object.
 
 use super::build::{self, CANDIDATE, DEADLINES, NEW, OLD, TARGET};
-use super::contents::table;
+use super::contents::{approval, table};
 use super::ddl_queue::execute_on;
 use super::ports::Worker;
 use super::verdicts::slot_name;
@@ -10,9 +10,12 @@ use futures::executor::block_on;
 use publication_protocol::activity::ActivityAnswer;
 use publication_protocol::adjudicate::{self, Outcome};
 use publication_protocol::admission::Terms;
-use publication_protocol::admission::checks::{ContentAnswer, ContentAsk, MemberContent};
+use publication_protocol::admission::checks::{
+    ApprovalNeed, Check, ContentAnswer, ContentAsk, Measured, MemberContent, Test,
+};
 use publication_protocol::authority::DispatchPermit;
 use publication_protocol::authority::local::{Local, LocalOutcome, LocalPermit};
+use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::upkeep::{self, Remembered, Upkeep};
 use publication_protocol::driver::{Conclusion, End, Memory, ObjectState, Requeue, Tracker};
 use publication_protocol::generation::{NotAGeneration, TableFact};
@@ -112,6 +115,7 @@ impl Catalog for Servers {
             let mut content = MemberContent::default();
             (content.keeper_path, content.version) = (found.uuid.clone(), self.extras().version.to_string());
             (content.table, content.target) = (found, of(&ask.target));
+            content.other_tables = ask.words.iter().filter(|word| *word == "other").cloned().collect();
             answer.members.push((build::server(member.number), content));
         }
         answer
@@ -215,6 +219,23 @@ impl Repairer {
             self.receipt = Some(receipt);
         }
         conclusion
+    }
+
+    /// Under `Manual`, after a swap that was checked and approved has failed on the last member.
+    pub fn checked_and_half_swapped(world: &World) -> Self {
+        world.lock().members.last_mut().expect("a member").refuses.insert("publish", 48);
+        let mut repairer = Self::new(world, false);
+        let checks = &mut repairer.terms.checks;
+        checks.list = vec![Check::new("joined".into(), Test::Sql("SELECT 1 FROM other".into()), false)];
+        (checks.sql_user, checks.approval) = (Some("checker".into()), ApprovalNeed::Always);
+        let audit = repairer.pass().audit.expect("checks to run");
+        let mut measured = Measured::new(audit.binding());
+        measured.by_check.insert("joined".into(), Ok(vec![(10, 0); audit.jobs[0].queries.len()]));
+        repairer.terms.checks.measured = Some(measured);
+        let digest = repairer.pass().audit.and_then(|audit| audit.approval_digest).expect("checks pass");
+        repairer.terms.checks.approvals.push(approval(digest));
+        assert_eq!(repairer.settle().report.findings[0].code, ErrorCode::PartialTerminal);
+        repairer
     }
 
     /// Passes and their pauses, until one does not wait.

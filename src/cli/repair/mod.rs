@@ -19,6 +19,7 @@ use kube::ResourceExt;
 use publication_protocol::repair::{self, Direction};
 use publication_protocol::verdict::Afresh;
 use report::{Answer, End};
+use std::io::IsTerminal;
 use std::process::ExitCode;
 use std::time::Duration;
 use subject::Subject;
@@ -172,6 +173,9 @@ fn withheld(args: &Args, evidence: &str, answer: &Answer) -> Result<Option<Strin
             "there are warnings about the new table. To finish all the same, leave out --yes or pass --evidence-digest {evidence}"
         )),
         Consent::Given => None,
+        Consent::Ask if !std::io::stdin().is_terminal() => {
+            Some(format!("there is no terminal to confirm on. Pass --yes or --evidence-digest {evidence}"))
+        }
         Consent::Ask => {
             let word = args.direction().as_str().to_lowercase();
             let agreed = typed(&format!("\nType \"{word}\" to confirm: "))?.eq_ignore_ascii_case(&word);

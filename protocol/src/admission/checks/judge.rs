@@ -61,7 +61,7 @@ pub fn audit(subject: &Subject<'_>, terms: &CheckTerms, answer: &ContentAnswer) 
         references: Vec::new(),
         findings: Vec::new(),
     };
-    if terms.bound && !ask.words.is_empty() {
+    if !ask.words.is_empty() {
         audit.checked.own = Some(content.own);
     }
     for check in &terms.list {
@@ -196,7 +196,8 @@ pub fn recheck(
         Err(finding) if finding.is_about(Rule::R2) => return Revalidation::Changed(finding),
         Err(finding) => return Revalidation::Unreadable(finding),
     };
-    // S-4: a committed set goes on without its checks, and may itself have replaced the other tables that they read.
+    // Without the checks, the other tables that they read are not known: in a committed set (S-4), which may itself have
+    // replaced them, and in a repair without its object.
     let holds = |checked: &&Checked| {
         checked.binding == binding || (terms.list.is_empty() && checked.own == Some(own))
     };

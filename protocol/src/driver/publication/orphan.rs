@@ -2,12 +2,18 @@
 
 use super::{Call, Driver, End, Next, Requeue, State, Tick};
 use crate::driver::chores::Upkeep;
-use crate::record::Slot;
+use crate::record::{Orderer, Slot};
 
 /// How often the upkeep asks whether the object is still there.
 const OWNER_AGAIN_MS: u64 = 15_000;
 
 impl Driver {
+    /// a repair that a person has ordered goes on although its object may still exist; two passes may work on it. An
+    /// automatic one does not, because only the object knows whether its approval and its access still hold.
+    pub(super) fn needs_no_object(&self) -> bool {
+        self.extension.repair.as_ref().is_some_and(|repair| repair.ordered_by != Orderer::Operator)
+    }
+
     /// None if the upkeep has something else to do or to report. `owner_gone` is none until the owner has been asked for.
     pub(super) fn carry_on(
         &mut self,
@@ -19,7 +25,7 @@ impl Driver {
         let record = &slot.record;
         // Another Kubernetes cluster's object looks gone from here, and that cluster may not repair automatically.
         let is_ours = record.payload.owner.kube_uid == self.intent.owner.kube_uid;
-        if !upkeep.carries_on(record, &self.extension) || !(is_ours || self.extension.repair.is_some()) {
+        if !upkeep.carries_on(record, &self.extension) || !(is_ours || self.needs_no_object()) {
             return None;
         }
         match owner_gone {

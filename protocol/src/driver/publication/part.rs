@@ -204,9 +204,7 @@ impl Driver {
     fn order_revert(&mut self, slot: &Slot, verdict: &VerdictNote, tick: &Tick) -> Option<Next> {
         // T-5: partitions go back by their own strategy.
         let is_partial = slot.record.is_partial() && slot.record.phase.is_dispatched();
-        if is_partial
-            || self.extension.repair.as_ref().is_some_and(|repair| repair.ordered_by == Orderer::Set)
-        {
+        if is_partial || repair::is_ordered_by_set(&self.extension) {
             return None;
         }
         let (direction, seed) = (Direction::Revert, verdict.evidence);

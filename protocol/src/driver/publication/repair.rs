@@ -1,6 +1,6 @@
 //! Q: the steps of a pass that repairs a swap. From the stored direction to the stored proof, they replace those of section F.
 
-use super::repair_check::{Then, places};
+use super::repair_check::places;
 use super::{After, Driver, End, Next, Requeue, Tick};
 use crate::admission::revalidation::Revalidation;
 use crate::authority::local::{LocalOrder, LocalOutcome};
@@ -91,7 +91,7 @@ impl Driver {
         seen_for_ms: u64,
         tick: &Tick,
     ) -> Option<Result<Repairing, Finding>> {
-        if !self.repairs() || !repair::applies(record, &self.extension) {
+        if !self.repairs() || !repair::applies(record) {
             return None;
         }
         let held = repair::holdings(record, &self.extension, evidence, answer);
@@ -164,7 +164,7 @@ impl Driver {
         let write = Write { record, extension, orders };
         if checks {
             let places = places(&slot.record.payload.names, &held);
-            return self.check_new_table(slot, places, Then::Swap(Box::new(write)), tick);
+            return self.check_new_table(slot, places, write, tick);
         }
         self.swap_if_unchanged(&slot, write, Revalidation::Holds, tick)
     }
@@ -186,14 +186,8 @@ impl Driver {
             Revalidation::Unreadable(finding) => finding,
             Revalidation::Changed(finding) if finding.code == ErrorCode::CandidateNotConverged => finding,
             Revalidation::Changed(finding) => {
-                let (code, what) = match finding.code {
-                    ErrorCode::ChecksRunning => {
-                        (ErrorCode::CheckNotRun, "checks: the tables changed after they were checked")
-                    }
-                    code => (code, finding.message.as_str()),
-                };
                 let remedy = "run `repair --finish` to publish it as it is, or `repair --revert`";
-                Rule::Q2.blocks(code, format!("{what}; {remedy}"))
+                Rule::Q2.blocks(finding.code, format!("{}; {remedy}", finding.message))
             }
         };
         self.repair_waits(finding, tick)

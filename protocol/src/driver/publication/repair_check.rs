@@ -2,7 +2,7 @@
 
 use super::repair::Write;
 use super::{Call, Driver, Next, State, Tick};
-use crate::admission::checks::{ContentAnswer, recheck};
+use crate::admission::checks::ContentAnswer;
 use crate::admission::new_table::{self, Place};
 use crate::admission::revalidation::Revalidation;
 use crate::observation::members::MembersAnswer;
@@ -10,18 +10,12 @@ use crate::record::Slot;
 use crate::strategy::repair::Holding;
 use crate::types::identity::Names;
 
-/// What follows the check.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) enum Then {
-    /// The swap of a repair.
-    Swap(Box<Write>),
-}
-
 /// A check in progress.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Checking {
     slot: Slot,
-    then: Then,
+    /// What follows if the table is unchanged.
+    write: Write,
     places: Vec<Place>,
     /// Reads so far: first the members of each place, then the contents of each.
     reads: usize,
@@ -51,11 +45,11 @@ impl Driver {
         &mut self,
         slot: Slot,
         places: Vec<Place>,
-        then: Then,
+        write: Write,
         tick: &Tick,
     ) -> Next {
         let (members, contents) = (MembersAnswer::default(), ContentAnswer::default());
-        self.read_new_table(Box::new(Checking { slot, then, places, reads: 0, members, contents }), tick)
+        self.read_new_table(Box::new(Checking { slot, write, places, reads: 0, members, contents }), tick)
     }
 
     pub(super) fn new_table_read(
@@ -100,8 +94,12 @@ impl Driver {
         } else if let Some(place) = check.places.get(check.reads - check.places.len()) {
             Next::Contents(place.content_ask(names, &self.terms.checks))
         } else {
-            let checked = self.extension.checked.as_deref();
-            let found = recheck(&check.slot.record, checked, &self.terms.checks, &check.contents);
+            let found = new_table::judge_content(
+                &check.slot.record,
+                &self.extension,
+                &self.terms.checks,
+                &check.contents,
+            );
             return self.new_table_checked(*check, found, tick);
         };
         self.state = State::CheckingNewTable(check);
@@ -109,8 +107,6 @@ impl Driver {
     }
 
     fn new_table_checked(&mut self, check: Checking, found: Revalidation, tick: &Tick) -> Next {
-        match check.then {
-            Then::Swap(write) => self.swap_if_unchanged(&check.slot, *write, found, tick),
-        }
+        self.swap_if_unchanged(&check.slot, check.write, found, tick)
     }
 }

@@ -115,8 +115,7 @@ impl Driver {
         gone: Option<bool>,
         tick: &Tick,
     ) -> Option<Next> {
-        // two passes may work on one repair, so an owner that cannot be looked up does not hold it up.
-        let gone = gone.unwrap_or(self.extension.repair.is_some());
+        let gone = gone.unwrap_or(self.needs_no_object());
         self.moves.upkeep.is_some().then(|| self.keep_up(Some(slot), None, Some(gone), tick))
     }
 

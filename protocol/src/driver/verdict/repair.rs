@@ -1,6 +1,7 @@
 //! one pass over a `Finish` or `Revert` verdict, and what a person should know before giving one.
 
 use super::{Outcome, Ports, SlotName, already_applied, look_extended, no_record, store, undecided, wait};
+use crate::admission::checks::ContentAnswer;
 use crate::admission::revalidation::Revalidation;
 use crate::admission::{Terms, activity, new_table};
 use crate::driver::Memory;
@@ -8,6 +9,7 @@ use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
 use crate::driver::publication::places;
 use crate::observation::members::MembersAnswer;
 use crate::record::{Direction, Extension};
+use crate::strategy::repair::is_ordered_by_set;
 use crate::types::finding::{Finding, Severity};
 use crate::types::limits::Deadlines;
 use crate::verdict::Afresh;
@@ -36,7 +38,8 @@ where
     if let Some(outcome) = already_applied(&afresh.slot, &verdict.uid) {
         return (outcome, extension);
     }
-    if verdict.direction == Direction::Revert && afresh.slot.record.is_held_by_set(&extension) {
+    let is_for_set = afresh.slot.record.is_held_by_set(&extension) && !is_ordered_by_set(&extension);
+    if verdict.direction == Direction::Revert && is_for_set {
         return (super::set::revert(name, verdict, (&afresh, &extension), memory, ports).await, extension);
     }
     let now = ports.environment.now();
@@ -46,7 +49,7 @@ where
     }
 }
 
-/// the writers of the new table, and where it misses convergence or `rows`. A `Finish` verdict accepts all of that.
+/// the writers of the new table, and where it misses convergence, `rows` or what was checked. A `Finish` verdict accepts all of that.
 ///
 /// Empty if every member serves the new table already, or if a verdict would be refused anyway.
 pub async fn differences<K: Catalog>(
@@ -64,13 +67,23 @@ pub async fn differences<K: Catalog>(
     let mut findings =
         activity::judge(names, &extension.whole(&record.payload.inventory), &catalog.activity().await);
     findings.retain(|finding| finding.severity != Severity::Warn);
-    let mut all = MembersAnswer::default();
-    for place in places(names, &held) {
+    let (places, mut all) = (places(names, &held), MembersAnswer::default());
+    for place in &places {
         let mut answer = catalog.members(&place.ask(names)).await;
         extension.narrow(record, &mut answer);
         place.collect(names, &answer, &mut all);
     }
-    match new_table::judge(record, extension, name.declared_internal_replication, &Terms::default(), &all) {
+    let terms = Terms::default();
+    let mut found = new_table::judge(record, extension, name.declared_internal_replication, &terms, &all);
+    if found == Revalidation::Holds && extension.checked.is_some() {
+        let mut contents = ContentAnswer::default();
+        for place in &places {
+            let answer = catalog.contents(&place.content_ask(names, &terms.checks)).await;
+            place.collect_contents(&answer, &mut contents);
+        }
+        found = new_table::judge_content(record, extension, &terms.checks, &contents);
+    }
+    match found {
         Revalidation::Holds => {}
         Revalidation::Changed(finding) | Revalidation::Unreadable(finding) => findings.push(finding),
     }

@@ -93,7 +93,9 @@ fn unexpected(name: &str, found: Found, on: &str) -> Finding {
             format!("the definition of {name} on {on} has changed; undo that, or apply a Rebaselined verdict")
         }
         Found::Nothing | Found::Misplaced => {
-            format!("{on} does not have the old and the new table under the operation's names; see {name}")
+            format!(
+                "on {on} the old or the new table is missing or has another name; `inspect` shows the names, so put it back"
+            )
         }
     };
     refuse(Rule::Q1, what)

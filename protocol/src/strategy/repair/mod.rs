@@ -25,9 +25,14 @@ use crate::types::rule::Rule;
 const STEPS_PER_ORDER: usize = 1 + 2 * REPAIR_ATTEMPTS_MAX;
 
 /// whether the record's only statement is the swap of a whole table, and the operation has not ended.
-pub(crate) fn applies(record: &Record, _extension: &Extension) -> bool {
+pub(crate) fn applies(record: &Record) -> bool {
     let swaps = matches!(&record.payload.dispatches[..], [only] if only.action == Action::Publish);
     swaps && !record.is_partial() && (record.phase.is_dispatched() || record.phase == Phase::Committed)
+}
+
+/// S-4: whether the record has its set's decision to revert.
+pub(crate) fn is_ordered_by_set(extension: &Extension) -> bool {
+    extension.repair.as_ref().is_some_and(|repair| repair.ordered_by == Orderer::Set)
 }
 
 /// the record that stores a direction. The steps of an earlier order stay, because their statements may still arrive.
@@ -42,11 +47,11 @@ pub(crate) fn order(
     seed: Digest,
     now: Now,
 ) -> Result<(Record, Extension), Finding> {
-    if !applies(record, extension) {
+    if !applies(record) {
         return Err(refuse(Rule::Q1, why_not(record)));
     }
     let earlier = extension.repair.as_deref();
-    if direction == Direction::Finish && earlier.is_some_and(|repair| repair.ordered_by == Orderer::Set) {
+    if direction == Direction::Finish && is_ordered_by_set(extension) {
         return Err(refuse(Rule::Q1, "the operation's set is being reverted, which cannot be undone"));
     }
     let steps = earlier.map(|repair| repair.steps.clone()).unwrap_or_default();
