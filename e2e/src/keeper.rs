@@ -134,6 +134,13 @@ impl Keeper {
         self.forget_in_queue(children(&self.client().await?, DDL_QUEUE).await?).await
     }
 
+    /// Makes Keeper list no part for the table's replica with this path.
+    pub async fn forget_parts(&self, replica_path: &str) -> Result<()> {
+        let parts = format!("{replica_path}/parts");
+        let names = children(&self.client().await?, &parts).await?;
+        self.delete(names.into_iter().map(|name| format!("{parts}/{name}")).collect()).await
+    }
+
     /// Deletes these nodes of the DDL queue (an entry's name, or a path below it) with their children.
     pub async fn forget_in_queue(&self, nodes: impl IntoIterator<Item = String>) -> Result<()> {
         self.finished.lock().unwrap_or_else(PoisonError::into_inner).clear();

@@ -184,11 +184,51 @@ fn a_new_replica_needs_both_a_sync_and_every_part() {
     let filling = run(&world, &pinned(&[1], true));
     assert_eq!((filling.view.unwrap().bytes_to_fetch, world.lock().serving()), (200, vec![0]));
 
-    // A process that cannot list the source's parts has only the sync to go by.
-    world.lock().unawaited.clear();
+    // It has the parts that the source had at first, but cannot sync the insert that came since.
+    let (lagging, mut remembered) = (on(&[0]), Remembered::default());
+    lagging.lock().all[1].fetches_stopped = true;
+    block_on(lagging.pass(pinned(&[1], true), &mut remembered));
+    lagging.lock().all[1].blocks = [1, 2].into();
+    lagging.lock().begin_insert(0);
+    lagging.lock().end_insert(0);
+    block_on(lagging.pass(pinned(&[1], true), &mut remembered));
+    assert_eq!(lagging.lock().serving(), [0]);
+
+    // The sync succeeds, as after SYSTEM DROP REPLICA for the source, and nobody lists the missing parts.
     world.lock().crash(0);
-    run(&world, &pinned(&[1], true));
+    let waits = run(&world, &pinned(&[1], true)).findings;
+    assert!(waits.iter().any(|finding| finding.message.contains("may lack rows")), "{waits:?}");
     assert_eq!(world.lock().serving(), [0]);
+}
+
+// proves: V-2
+#[test]
+fn a_new_replica_that_is_read_only_starts_over_only_if_it_has_no_part() {
+    for (blocks, serving) in [(vec![], vec![0, 1]), (vec![1], vec![0])] {
+        let (world, goal) = (on(&[0]), pinned(&[0, 1], true));
+        world.lock().all[1].fetches_stopped = true;
+        run(&world, &goal);
+        let mut servers = world.lock();
+        (servers.all[1].blocks, servers.all[1].fetches_stopped) = (blocks.into_iter().collect(), false);
+        servers.registered.remove(&1);
+        drop(servers);
+        run(&world, &goal);
+        assert_eq!(world.lock().serving(), serving);
+    }
+}
+
+// proves: V-1
+#[test]
+fn a_holder_that_is_down_is_waited_for_and_a_pin_that_is_down_is_forgotten() {
+    let world = on(&[0]);
+    world.lock().crash(0);
+    let waits = run(&world, &pinned(&[1], true)).findings;
+    assert!(waits.iter().all(|finding| finding.code == ErrorCode::EndpointUnavailable), "{waits:?}");
+
+    let world = on(&[0]);
+    world.lock().crash(1);
+    assert_eq!(run(&world, &pinned(&[1], true)).open, Some(true));
+    assert_eq!(run(&world, &copies(1, true)).view.unwrap().wanted, [build::member(1)]);
 }
 
 // proves: V-3
@@ -234,8 +274,14 @@ fn a_copy_with_a_view_a_detached_part_or_no_place_in_keeper_is_kept_and_holds_up
         assert_eq!((outcome.open, world.lock().statements.len()), (Some(false), 0));
     };
     kept("db.feed writes to it", |world| world.lock().all[1].fed = true);
+    kept("db.totals reads from it there; create that view on h1:9000", |world| {
+        world.lock().all[1].read = true
+    });
     kept("detached part all_7_7_0", |world| world.lock().all[1].detached = vec!["all_7_7_0".into()]);
     kept("read-only", |world| world.lock().registered = [0].into());
+    let world = on(&[0, 1]);
+    world.lock().all[..2].iter_mut().for_each(|server| server.read = true);
+    settled(&world, &pinned(&[0], true), &[0]);
 }
 
 // proves: V-1

@@ -20,6 +20,8 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("placed_query_and_drift", 3, |s| Box::pin(query_and_drift(s))),
     ("placed_in_a_set_and_repaired", 3, |s| Box::pin(in_a_set(s))),
     ("placed_reclaim_outlives_its_publication", 3, |s| Box::pin(reclaim_outlives(s))),
+    ("placed_candidate_is_dropped_during_its_reclaim", 3, |s| Box::pin(dropped_in_reclaim(s))),
+    ("placed_roll_back_after_the_return_to_every_replica", 3, |s| Box::pin(back_everywhere(s))),
     ("placed_on_shards", TWO_BY_TWO, |s| Box::pin(on_shards(s))),
 ];
 
@@ -202,9 +204,8 @@ async fn in_a_set(s: &mut Stage) -> Result<()> {
     expect_rows(s, [&[], &[6], &[6]], 6).await
 }
 
-/// No TablePlacement is left that could finish the reclaim of the candidate's third copy.
-// proves: V-4, V-3
-async fn reclaim_outlives(s: &mut Stage) -> Result<()> {
+/// No TablePlacement and no publication is left that could finish the reclaim of the candidate's third copy.
+async fn abandon_reclaim(s: &mut Stage) -> Result<()> {
     placed(s, &[0, 1]).await?;
     let name = s.name();
     s.env.control_plane.delete(Kind::Placement, PLATFORM, &name).await?;
@@ -219,11 +220,42 @@ async fn reclaim_outlives(s: &mut Stage) -> Result<()> {
     cut.remove();
     s.env.operator(0)?.restart().await?;
     expect("phase in Keeper", &s.slot().await?.phase.as_str(), &"COMMITTED")?;
-    s.expect_entries(0, 0, 0).await?;
+    s.expect_entries(0, 0, 0).await
+}
 
+// proves: V-4, V-3
+async fn reclaim_outlives(s: &mut Stage) -> Result<()> {
+    abandon_reclaim(s).await?;
     s.env.publish(&s.publication(5)).await?;
-    s.env.wait_outcome(SPACE, &name, "Succeeded", SOON).await?;
+    s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     expect_rows(s, [&[5], &[5], &[]], 5).await
+}
+
+// proves: V-4
+async fn dropped_in_reclaim(s: &mut Stage) -> Result<()> {
+    abandon_reclaim(s).await?;
+    for member in 0..3 {
+        for name in s.tables_of(member).await?.keys().filter(|name| name.starts_with("orders__")) {
+            s.env.cluster.sql(member, &format!("DROP TABLE {}.{name} SYNC", s.database)).await?;
+        }
+    }
+    s.env.cluster.table_with_rows(&s.database, "orders__pub_2", 6, 100).await?;
+    s.env.publish(&s.publication(6).candidate("orders__pub_2")).await?;
+    s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
+    expect_rows(s, [&[6], &[6], &[]], 6).await
+}
+
+/// The record has no placement any more, and the retained table is on one replica.
+// proves: V-4, R-6
+async fn back_everywhere(s: &mut Stage) -> Result<()> {
+    placed(s, &[1]).await?;
+    s.tables(false, 5).await?;
+    s.env.publish(&s.publication(5).with(json!({"retain": {"seconds": 86_400}}))).await?;
+    s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
+    s.place(&json!({"replication": 3})).await?;
+    s.placed_on(&[0, 1, 2]).await?;
+    command(s, &["rollback", TARGET, "-n", SPACE, "--timeout", "60s"], "", 0, &[]).await?;
+    expect_rows(s, [&[3, 5]; 3], 3).await
 }
 
 // proves: V-4, P-5

@@ -5,7 +5,8 @@ use crate::observation::generation::TableFact;
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::MembersAnswer;
 use crate::observation::others::Others;
-use crate::record::Placement;
+use crate::record::{Extension, Placement, Slot};
+use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::Names;
@@ -30,6 +31,22 @@ pub struct Located {
     pub against: Vec<Finding>,
     /// What it goes ahead with.
     pub warnings: Vec<Finding>,
+}
+
+/// The placement that an admission goes by. A table that is back on every replica stores none, but the generation that a rollback
+/// `restores` may be from a time when it had fewer holders.
+pub(crate) fn in_force(
+    slot: Option<&Slot>,
+    extension: &Extension,
+    restores: Option<Digest>,
+) -> Option<Placement> {
+    if let Some(stored) = &extension.placement {
+        return Some((**stored).clone());
+    }
+    let (record, restores) = (&slot?.record, restores?);
+    let is_placed =
+        record.generations(extension).iter().any(|kept| kept.operation == restores && kept.placed);
+    is_placed.then(|| Placement::new(record.payload.inventory.members.clone(), Vec::new(), false))
 }
 
 /// Leaves in the answer of an admission what the holders will show once the candidate's surplus copies are reclaimed.

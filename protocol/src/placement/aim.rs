@@ -60,10 +60,15 @@ impl Aim {
         let (chosen, pinned, reclaim) = match goal {
             Goal::Place { wish: Wish::Members(names), reclaim } => (named(names, survey)?, true, *reclaim),
             Goal::Place { wish: Wish::Copies(copies), reclaim } => {
+                // A pin that was never reached says nothing about where the table should be now.
+                let before = if open.is_some_and(|open| open.pinned) { &[] } else { before };
                 (counted(*copies, survey, &holders, before)?, false, *reclaim)
             }
             Goal::Candidate(_) => {
-                (placement.map_or_else(all, |stored| stored.serving_in(inventory)), false, true)
+                let mut serving = placement.map_or_else(all, |stored| stored.serving_in(inventory));
+                // Somebody has dropped the candidate during its transition, which must still end.
+                serving.retain(|member| open.is_none() || !survey.is_gone(member.shard));
+                (serving, false, true)
             }
             Goal::End => (staying(survey, &holders, before), placement.is_some_and(|p| p.pinned), false),
         };

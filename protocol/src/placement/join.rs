@@ -42,6 +42,10 @@ pub(super) fn create(
     let cannot = |why: &str| blocked(Rule::V2, format!("{} cannot be added to {at}: {why}", subject.live()));
     let Some(source) = survey.sources(replica.member.shard).first().copied() else {
         let (database, table, shard) = (subject.database(), subject.live(), replica.member.shard);
+        if !all_answer {
+            let message = format!("no replica of shard {shard} that has {database}.{table} responds");
+            return Err(Rule::V2.waits(ErrorCode::EndpointUnavailable, message));
+        }
         let message = format!(
             "table: no replica of shard {shard} that responds has {database}.{table}; check the name and the grants, or create or restore the table on one replica"
         );
@@ -81,11 +85,25 @@ fn fill(
     proofs: &mut Proofs,
     round: &mut Round,
 ) {
+    let (subject, sources) = (now.survey.subject, now.survey.sources(replica.member.shard));
+    let others = || sources.iter().map(|source| source.found).filter(|other| other.writable);
+    let is_new = |name: &str| subject.role_of(name).is_some_and(|(role, _)| role == Role::Staging);
+    let has_source = sources.iter().any(|source| source.found.writable && !is_new(source.name));
     if !found.writable {
+        // A server that died while it committed its first part refuses to load the table for good. It starts over.
+        if is_new(name) && has_source && found.parts.iter().next().is_none() {
+            round.send.push((replica.server().clone(), Local::DropSync(subject.table(name))));
+        }
         return round.findings.push(now.read_only(replica, name));
     }
-    let sources = now.survey.sources(replica.member.shard);
-    let others = || sources.iter().map(|source| source.found).filter(|other| other.writable);
+    // Once Keeper no longer lists the source, ClickHouse gives up the parts that it could not fetch, and a sync succeeds.
+    if is_new(name) && !has_source {
+        let message = format!(
+            "{name} on {} may lack rows, and no replica that it could fetch them from is available; restore one",
+            now.name(replica)
+        );
+        return round.findings.push(Rule::V2.waits(ErrorCode::PlacementBlocked, message));
+    }
     let owed = proofs.filling.entry((replica.server().clone(), name.to_owned())).or_insert_with(|| {
         others()
             .flat_map(|other| other.parts.iter())
@@ -98,7 +116,6 @@ fn fill(
     round.filling |= lacks;
     let synced = now.is_synced(replica, name, round);
     if synced && !lacks {
-        let subject = now.survey.subject;
         let rename = Local::Rename(vec![(subject.table(name), subject.table(subject.live()))]);
         return round.send.push((replica.server().clone(), rename));
     }

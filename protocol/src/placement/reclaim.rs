@@ -6,6 +6,7 @@ use super::{Found, Part, Proofs, Round, Situation, blocked};
 use crate::admission::activity::{MemberActivity, feeders};
 use crate::admission::read_failures;
 use crate::sql::local::Local;
+use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -39,20 +40,8 @@ pub(super) fn take_name(now: &Situation<'_>, replica: &Replica<'_>, round: &mut 
     let Some(live) = replica.live else { return false };
     let subject = now.survey.subject;
     let Some(holders) = now.holders(replica.member.shard) else { return false };
-    let fed = activity(now, replica).and_then(|its| match feeders(its, &subject.table(subject.live())).first() {
-        None => Ok(()),
-        Some(feeder) => Err(blocked(
-            Rule::V3,
-            format!(
-                "{} is kept on {}, because {}.{} writes to it there; drop that table or view on this replica",
-                subject.live(),
-                now.name(replica),
-                feeder.database,
-                feeder.table
-            ),
-        )),
-    });
-    if let Err(finding) = fed.and_then(|()| droppable(now, replica, (subject.live(), live), &holders)) {
+    let unneeded = no_view_needs(now, replica, &holders);
+    if let Err(finding) = unneeded.and_then(|()| droppable(now, replica, (subject.live(), live), &holders)) {
         round.findings.push(finding);
         return false;
     }
@@ -71,6 +60,36 @@ pub(super) fn take_name(now: &Situation<'_>, replica: &Replica<'_>, round: &mut 
         round.progress.push(format!("the holders are catching up with {}", now.name(replica)));
     }
     true
+}
+
+/// A view that writes to the copy would fail without it. One that reads from it would miss the inserts into a holder that lacks
+/// the view.
+fn no_view_needs(
+    now: &Situation<'_>,
+    replica: &Replica<'_>,
+    holders: &[(&Replica<'_>, &Found)],
+) -> Result<(), Finding> {
+    let (subject, its) = (now.survey.subject, activity(now, replica)?);
+    let live = subject.table(subject.live());
+    let kept = |TableName { database, table }: &TableName, why: &str| {
+        let at = now.name(replica);
+        Err(blocked(Rule::V3, format!("{} is kept on {at}, because {database}.{table} {why}", live.table)))
+    };
+    if let Some(feeder) = feeders(its, &live).first() {
+        return kept(feeder, "writes to it there; drop that table or view on this replica");
+    }
+    for trigger in its.triggers.iter().filter(|(source, _)| *source == live) {
+        for (holder, _) in holders {
+            if !activity(now, holder)?.triggers.contains(trigger) {
+                let holder = now.name(holder);
+                return kept(
+                    &trigger.1,
+                    &format!("reads from it there; create that view on {holder}, or drop it"),
+                );
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Works on dropping a spare copy.

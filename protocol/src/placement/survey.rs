@@ -139,6 +139,12 @@ impl<'a> Survey<'a> {
         self.replica(server).is_some_and(|replica| replica.live.is_some() || !replica.spares.is_empty())
     }
 
+    /// Whether every member of the shard has answered, and none has a copy.
+    pub(super) fn is_gone(&self, shard: u32) -> bool {
+        let mut members = self.inventory.members.iter().filter(|member| member.shard == shard);
+        members.all(|member| self.answers(&member.server_uuid) && !self.has_copy(&member.server_uuid))
+    }
+
     /// Whether the member has a copy or a guard.
     pub(crate) fn has_tables(&self, server: &ServerUuid) -> bool {
         self.replica(server).is_some_and(|replica| replica.live.is_some() || replica.has_leftovers())

@@ -85,6 +85,9 @@ pub struct Retained {
     /// T-5: the partitions that it holds, if it is a twin. Empty for a whole table.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub partitions: Vec<String>,
+    /// V-4: only the holders of a placed table have it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) placed: bool,
 }
 
 impl Extension {

@@ -167,6 +167,7 @@ impl Record {
             until_ms: self.payload.updated_ms.saturating_add(partial.retain_seconds?.saturating_mul(1_000)),
             identities: twin.identities.clone(),
             partitions: partial.partitions.clone(),
+            placed: false,
         })
     }
 

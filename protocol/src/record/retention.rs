@@ -138,6 +138,7 @@ impl Record {
                 until_ms: retired_ms.saturating_add(seconds.saturating_mul(1_000)),
                 identities: extension.tables(&self.payload).into_iter().map(|t| t.predecessor).collect(),
                 partitions: Vec::new(),
+                placed: !extension.others.is_empty(),
             }));
         } else if let Some(repair) = extension.repair.as_deref().filter(|repair| repair.is_reverted()) {
             // a rollback that was reverted leaves its table under the repair's last name.

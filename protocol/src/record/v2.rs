@@ -130,6 +130,8 @@ struct Retained {
     identities: Vec<Option<GenerationIndex>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     partitions: Vec<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    placed: bool,
 }
 
 impl Stored {
@@ -148,6 +150,7 @@ impl Stored {
             operation: kept.operation,
             name: kept.name.clone(),
             partitions: kept.partitions.clone(),
+            placed: kept.placed,
             until_ms: kept.until_ms,
             identities: kept.identities.iter().map(|identity| identity.as_ref().map(&mut index)).collect(),
         });
@@ -217,6 +220,7 @@ impl TryFrom<Stored> for (Payload, Extension) {
             operation: kept.operation,
             name: kept.name,
             partitions: kept.partitions,
+            placed: kept.placed,
             until_ms: kept.until_ms,
             identities: kept.identities.into_iter().map(|index| index.map(generation)).collect(),
         });
@@ -292,6 +296,7 @@ impl Stored {
                 name: name.to_owned(),
                 until_ms: u64::MAX,
                 partitions: Vec::new(),
+                placed: !self.others.is_empty(),
                 identities: vec![self.generations.len().checked_sub(1); self.desired.len()],
             });
         }

@@ -1,189 +1,30 @@
 //! V-4: publications, verdicts, expiry and drift of a table that only some members hold, over the real drivers.
 
+mod bed;
+
 use crate::support::build::{self, ALIEN, NEW, OLD, TARGET};
 use crate::support::facts::says;
 use crate::support::ports::Worker;
-use crate::support::repair::Repairer;
-use crate::support::verdicts::slot_name;
-use crate::support::world::{Execution, Fault, Inner, MemberSim, Watch, World};
+use crate::support::world::{Execution, Fault, MemberSim};
+use bed::*;
 use futures::executor::block_on;
-use publication_protocol::activity::ActivityAnswer;
-use publication_protocol::adjudicate::{self, Outcome};
+use publication_protocol::adjudicate::Outcome;
 use publication_protocol::admission::Terms;
-use publication_protocol::authority::Mutation;
 use publication_protocol::classify::Classification;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::drift::{Difference, Published};
-use publication_protocol::driver::upkeep::{self, Upkeep};
-use publication_protocol::driver::{
-    End, Memory, ObjectState, Report, Requeue, Tracker, admission_ask, review,
-};
+use publication_protocol::driver::{End, Tracker, admission_ask, review};
 use publication_protocol::facade::FacadeBinding;
 use publication_protocol::finding::Severity;
 use publication_protocol::generation::TableFact;
-use publication_protocol::identity::Names;
-use publication_protocol::intent::Intent;
 use publication_protocol::phase::Phase;
-use publication_protocol::ports::{Catalog, ControlTable, MembersAnswer, MembersAsk};
-use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
-use publication_protocol::publisher::{Ports, Request, reconcile};
-use publication_protocol::receipt::{ExtendedDocument, Scene, of_extended, verify_extended};
-use publication_protocol::record::{Extension, Placement, Record, Retention, VersionedRow};
-use publication_protocol::sqltext::{Ddl, Statement};
-use publication_protocol::verdict::{Decision, Verdict};
+use publication_protocol::ports::{Catalog, ControlTable};
+use publication_protocol::receipt::{ExtendedDocument, Scene, of_extended};
+use publication_protocol::record::Retention;
+use publication_protocol::verdict::Decision;
 
-const SECOND: &str = "t__pub_2";
-const NEWER: u64 = 3;
 const DAY_MS: u64 = 86_400_000;
 const THIRD: &str = "h3:9000 (replica 3)";
-
-/// The world's own judge expects every table on every member. These tests read the tables themselves.
-struct Unjudged;
-
-impl Watch for Unjudged {
-    fn fault(&mut self, _: u32, _: &'static str, _: usize) -> Option<Fault> {
-        None
-    }
-    fn gone(&self, _: &str) -> bool {
-        false
-    }
-    fn row(&mut self, _: &mut Inner, _: &VersionedRow) {}
-    fn acknowledged(&mut self, _: u32, _: &Mutation) {}
-    fn sent(&mut self, _: &mut Inner, _: &str) {}
-    fn queued(&mut self, _: &mut Inner, _: &str, _: &Statement) {}
-    fn runs(&mut self, _: &mut Inner, _: u32, _: &str, _: &Ddl) {}
-}
-
-/// A catalog in which Keeper lists the members that have a table as its replicas.
-struct Counted(Worker);
-
-impl Counted {
-    fn having(&self, name: &str) -> Vec<u32> {
-        let inner = self.0.world.lock();
-        inner
-            .members
-            .iter()
-            .filter(|member| member.tables.contains_key(name))
-            .map(|member| member.number)
-            .collect()
-    }
-}
-
-impl Catalog for Counted {
-    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
-        let mut answer = self.0.members(ask).await;
-        let replicas = ask.health_of.as_ref().map_or(0, |name| self.having(name).len() as u64);
-        for health in answer.members.iter_mut().filter_map(|member| member.health.as_mut()) {
-            (health.total_replicas, health.active_replicas) = (replicas, replicas);
-        }
-        answer
-    }
-
-    async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
-        let mut answer = self.0.preflight(ask).await;
-        for facts in &mut answer.members {
-            let own = facts.replicas[0].clone();
-            facts.replicas.clear();
-            for name in [&ask.target, &ask.candidate] {
-                let mut set = own.clone();
-                set.names = self.having(name).iter().map(|number| format!("r{number}")).collect();
-                (set.table, set.total) = (name.clone(), set.names.len() as u64);
-                facts.replicas.push(set);
-            }
-        }
-        answer
-    }
-
-    async fn activity(&self) -> ActivityAnswer {
-        self.0.activity().await
-    }
-}
-
-fn stored(world: &World) -> (Record, Extension) {
-    Record::decode_extended(&world.lock().slot.last().expect("a record").row).expect("decodable")
-}
-
-fn put(world: &World, name: &str, generation: u64, on: &[u32]) {
-    for member in &mut world.lock().members {
-        member.tables.remove(name);
-        member.tables.extend(on.contains(&member.number).then(|| (name.to_owned(), generation)));
-    }
-}
-
-/// What a finished transition leaves.
-fn place(world: &World, holders: &[u32], surplus: &[u32]) {
-    let live = world.at(TARGET).into_iter().flatten().next().expect("a target");
-    put(world, TARGET, live, &[holders, surplus].concat());
-    let members = |numbers: &[u32]| numbers.iter().copied().map(build::member).collect();
-    let (record, mut extension) = stored(world);
-    extension.placement = Some(Box::new(Placement::new(members(holders), members(surplus), true)));
-    let mut inner = world.lock();
-    let version = inner.slot.len() as u64;
-    inner.slot.push(VersionedRow { row: record.encode_extended(&extension), version });
-}
-
-/// Three members. `NEW` was published everywhere and is now on the holders, which have the next candidate.
-fn placed(holders: &[u32], retention: &Retention) -> World {
-    let world = World::new(3, true);
-    world.lock().watch = Some(Box::new(Unjudged));
-    assert_eq!(run(&world, &build::intent(), retention).end, End::Succeeded);
-    place(&world, holders, &[]);
-    put(&world, SECOND, NEWER, holders);
-    world
-}
-
-fn intent(candidate: &str) -> Intent {
-    build::intent_of(candidate, Names::new("c", "db", TARGET, candidate).expect("valid names"))
-}
-
-fn pass(world: &World, intent: &Intent, retention: &Retention, tracker: &mut Tracker) -> Report {
-    let mut terms = Terms::default();
-    terms.retention = retention.clone();
-    pass_under(world, intent, terms, tracker)
-}
-
-/// One pass. Its receipt must hold.
-fn pass_under(world: &World, intent: &Intent, terms: Terms, tracker: &mut Tracker) -> Report {
-    let worker = Worker { uid: intent.owner.uid.clone(), ..Worker::new(world) };
-    let intent = Intent { witnessed: world.lock().witnesses.get(&worker.uid).copied(), ..intent.clone() };
-    let (catalog, ddl) = (&Counted(worker.clone()), &Repairer::new(world, false).servers);
-    let ports = Ports { control: &worker, catalog, ddl, owners: &worker, environment: &worker };
-    let request = Request { object: &ObjectState::default(), intent, terms, inputs_digest: String::new() };
-    let conclusion = block_on(reconcile(request, tracker, &ports, || None, |_| {}));
-    let now_ms = world.lock().now.wall_ms;
-    if let Some(scene) = Scene::of_report(&conclusion.report, "p/c".into(), "0", now_ms)
-        && conclusion.report.end != End::Waiting
-    {
-        assert_eq!(verify_extended(&of_extended(scene, &conclusion.extension, None)), []);
-    }
-    conclusion.report
-}
-
-/// Passes and their pauses, until one does not wait.
-fn until_end(world: &World, mut pass: impl FnMut() -> Report) -> Report {
-    for _ in 0..8 {
-        let report = pass();
-        match (report.end, report.requeue) {
-            (End::Waiting, Requeue::AfterMs(ms)) => world.advance(ms),
-            (End::Waiting, _) => {}
-            _ => return report,
-        }
-    }
-    pass()
-}
-
-fn run(world: &World, intent: &Intent, retention: &Retention) -> Report {
-    let mut tracker = Tracker::default();
-    until_end(world, || pass(world, intent, retention, &mut tracker))
-}
-
-fn publish(world: &World) -> Report {
-    run(world, &intent(SECOND), &Retention::default())
-}
-
-fn tables(world: &World) -> Vec<Vec<u64>> {
-    world.lock().members.iter().map(|member| member.tables.values().copied().collect()).collect()
-}
 
 /// Of a table with a holder, a surplus copy and another member.
 pub fn receipt() -> ExtendedDocument {
@@ -192,15 +33,6 @@ pub fn receipt() -> ExtendedDocument {
     let report = publish(&world);
     let scene = Scene::of_report(&report, "platform/analytics".into(), "0.1.0", world.lock().now.wall_ms);
     of_extended(scene.expect("a record"), &stored(&world).1, None)
-}
-
-/// The EXCHANGE is queued, and only these members have run it.
-fn exchanged_on(world: &World, members: &[u32]) -> Report {
-    world.lock().execution = Execution::Manual;
-    publish(world);
-    let last = world.lock().queue.len() - 1;
-    members.iter().for_each(|member| world.lock().execute(last, *member));
-    publish(world)
 }
 
 // proves: V-4
@@ -333,23 +165,6 @@ fn a_partial_swap_is_repaired_on_the_holders() {
     assert_eq!((report.end, tables(&world)), (End::Succeeded, vec![vec![NEWER], vec![], vec![NEWER]]));
 }
 
-fn decide(world: &World, decision: Decision, quoted: Option<&Report>) -> Outcome {
-    let worker = Worker::new(world);
-    let ports = adjudicate::Ports {
-        control: &worker,
-        catalog: &worker,
-        ddl: &worker,
-        processes: &worker,
-        environment: &worker,
-    };
-    let (name, mut memory) = (slot_name(), Memory::default());
-    let looked = block_on(adjudicate::look_extended(&name, build::DEADLINES, &mut memory, &ports));
-    let (afresh, _) = looked.expect("everybody answers").expect("a record");
-    let evidence = quoted.map_or_else(|| afresh.digest(), |report| report.evidence.expect("evidence"));
-    let verdict = Verdict { uid: "v".into(), operation: afresh.slot.record.operation, decision, evidence };
-    block_on(adjudicate::pass_extended(&name, &verdict, build::DEADLINES, &mut memory, &ports)).0
-}
-
 // proves: V-4, J-1, J-2
 #[test]
 fn a_verdict_judges_the_holders() {
@@ -379,16 +194,6 @@ fn a_member_that_joins_in_the_middle_is_no_holder() {
     );
     assert_eq!(publish(&world).end, End::Succeeded);
     assert_eq!(tables(&world), [vec![NEWER], vec![NEWER], vec![], vec![]]);
-}
-
-fn keep_up(world: &World) -> Report {
-    let worker = Worker::new(world);
-    let ports =
-        Ports { control: &worker, catalog: &worker, ddl: &worker, owners: &worker, environment: &worker };
-    let (slot, owner, upkeep) = (slot_name(), build::owner(), Upkeep::new(Vec::new()));
-    let request = upkeep::Request { slot, owner, deadlines: build::DEADLINES, retry: false, upkeep };
-    let mut remembered = upkeep::Remembered::default();
-    until_end(world, || block_on(upkeep::pass(request.clone(), &mut remembered, &ports, || false)).report)
 }
 
 // proves: V-4, R-5

@@ -225,6 +225,8 @@ impl Catalog for World {
                     name: TableName { database: "db".into(), table: "feed".into() },
                     clause: "CREATE MATERIALIZED VIEW db.feed TO db.t".into(),
                 }));
+                let named = |table: &str| TableName { database: "db".into(), table: table.into() };
+                its.triggers.extend(servers.all[at].read.then(|| (named(TARGET), named("totals"))));
                 its
             };
             let (down, up): (Vec<usize>, Vec<usize>) = (0..SERVERS).partition(|at| servers.all[*at].down);

@@ -39,6 +39,8 @@ pub struct Server {
     pub detached: Vec<String>,
     /// A materialized view writes to the table.
     pub fed: bool,
+    /// A materialized view reads from it.
+    pub read: bool,
 }
 
 impl Server {

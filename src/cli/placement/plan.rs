@@ -118,10 +118,13 @@ async fn look(client: &Client, object: &TablePlacement) -> Result<Result<Preview
     };
     let all =
         Api::<TablePlacement>::namespaced(client.clone(), &namespace).list(&ListParams::default()).await?;
+    // The older of two objects counts.
+    let own = all.items.iter().find(|other| other.name_any() == object.name_any());
     let is_rival = |other: &&TablePlacement| {
         (&other.spec.cluster_ref, &other.spec.database, &other.spec.table)
             == (&spec.cluster_ref, &spec.database, &spec.table)
             && other.name_any() != object.name_any()
+            && own.is_none_or(|own| other.creation_timestamp() <= own.creation_timestamp())
     };
     if let Some(rival) = all.items.iter().find(is_rival) {
         let message =

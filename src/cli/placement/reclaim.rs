@@ -77,7 +77,7 @@ async fn reclaim(args: &Args) -> Result<Result<(), Left>, Failure> {
         return report(
             args,
             &view,
-            if view.is(ConditionType::Stalled) { Err(stalled(&view)) } else { Ok(()) },
+            if view.is(ConditionType::Stalled) { Err(Left::Refused(stalled(&view))) } else { Ok(()) },
         );
     }
     let request = object.reclaim_request();
@@ -96,7 +96,8 @@ async fn reclaim(args: &Args) -> Result<Result<(), Left>, Failure> {
         } else if view.status.surplus.is_empty() && view.is_settled() {
             Ok(())
         } else if view.is(ConditionType::Stalled) {
-            Err(stalled(&view))
+            let open = "The request stays open, so the operator goes on when that is fixed, unless you change the spec";
+            Err(Left::Refused(format!("{}. {open}", stalled(&view))))
         } else if is_late() {
             Err(Left::NotFinished("the operator continues. Follow it with status --watch"))
         } else {
@@ -108,9 +109,9 @@ async fn reclaim(args: &Args) -> Result<Result<(), Left>, Failure> {
     report(args, &view, ending)
 }
 
-fn stalled(view: &View) -> Left {
+fn stalled(view: &View) -> String {
     let why = view.status.error.as_ref().map(|error| format!("{}: {}", error.code, error.message));
-    Left::Refused(why.unwrap_or_else(|| "the TablePlacement is stalled".to_owned()))
+    why.unwrap_or_else(|| "the TablePlacement is stalled".to_owned())
 }
 
 fn report(args: &Args, view: &View, ending: Result<(), Left>) -> Result<Result<(), Left>, Failure> {

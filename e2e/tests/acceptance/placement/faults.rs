@@ -85,6 +85,29 @@ pub async fn server_killed(s: &mut Stage) -> Result<()> {
     load.judge(s, &[0, 1, 2]).await
 }
 
+/// The new holder has a part on disk that Keeper does not list for it, as after a crash while it committed its first fetch.
+// proves: V-2
+pub async fn unloadable(s: &mut Stage) -> Result<()> {
+    s.cold_table().await?;
+    s.pin(&[0]).await?;
+    s.placed_on(&[0]).await?;
+    let rename = s.env.rule(s.fault(Fault::HoldRequest, StatementKind::Rename).containing("__staging_"))?;
+    s.pin(&[0, 1]).await?;
+    rename.reached(1, SOON).await?;
+    s.env.operator(0)?.kill9().await?;
+    let own = format!("SELECT replica_path FROM system.replicas WHERE database = '{}'", s.database);
+    let replica = s.env.cluster.sql(1, &own).await?;
+    s.env.kill_member(1).await?;
+    s.env.keeper().forget_parts(replica.trim()).await?;
+    s.env.restart_member(1).await?;
+    let state = format!("SELECT is_readonly FROM system.replicas WHERE database = '{}'", s.database);
+    expect("read-only", &s.env.cluster.sql(1, &state).await?.trim(), &"1")?;
+    s.env.operator(0)?.restart().await?;
+    s.placed_on(&[0, 1]).await?;
+    let count = s.env.cluster.sql(1, &format!("SELECT count() FROM {}.{TARGET}", s.database)).await?;
+    expect("rows", &count.trim(), &ROWS.to_string().as_str())
+}
+
 // proves: V-3
 pub async fn last_copies(s: &mut Stage) -> Result<()> {
     s.cold_table().await?;

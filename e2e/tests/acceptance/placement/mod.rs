@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 pub const CASES: &[(&str, usize, Case)] = &[
     ("placement_shrinks_moves_and_grows_under_load", 3, |s| Box::pin(under_load(s))),
     ("placement_bad_input_moves_nothing", 3, |s| Box::pin(bad_input(s))),
+    ("placement_of_a_replica_that_cannot_load", 3, |s| Box::pin(faults::unloadable(s))),
     ("placement_on_shards", crate::shapes::TWO_BY_TWO, |s| Box::pin(on_shards(s))),
     ("placement_operator_killed_at_every_step", 3, |s| Box::pin(faults::operator_killed(s))),
     ("placement_server_killed_at_every_step", 3, |s| Box::pin(faults::server_killed(s))),

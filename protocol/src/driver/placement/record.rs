@@ -119,6 +119,7 @@ impl Change {
     ) -> Result<(Record, Extension), Finding> {
         let last = held.slot.as_ref();
         let fenced = last.map(|slot| slot.record.fences()).unwrap_or_default();
+        // A transition fences no name itself, so it needs no free place.
         if fenced.len() > FENCED_NAMES_MAX {
             let message = format!(
                 "the Keeper record has {} fenced names; clear them with NameCleared verdicts",

@@ -4,7 +4,7 @@
 
 use super::overdue::Ended;
 use super::{Call, Driver, End, Input, Next, Reply, Requeue, State, Tick};
-use crate::admission::placed::{Located, appeared, locate};
+use crate::admission::placed::{Located, appeared, in_force, locate};
 use crate::admission::{inventory, read_failures};
 use crate::driver::placement::{self, Goal, Outcome};
 use crate::driver::verdict::SlotName;
@@ -38,15 +38,18 @@ impl Driver {
 
     /// Every answer passes through here before a rule sees it.
     pub(super) fn narrow(&mut self, state: &State, reply: &mut Reply) {
-        let Some(placement) = self.extension.placement.as_deref() else { return };
         let (names, declared) = (&self.intent.names, self.intent.declared_internal_replication);
+        if let (State::Admitting(slot), Reply::Input(Input::Members(answer))) = (state, &mut *reply) {
+            let restores = self.terms.retention.restores;
+            let placement = in_force(slot.as_ref(), &self.extension, restores);
+            let located = placement.map(|it| locate(names, (declared, restores.is_some()), &it, answer));
+            self.placed.located = located.map(Box::new);
+            return;
+        }
+        let Some(placement) = self.extension.placement.as_deref() else { return };
         let moving = self.seen_slot.as_ref().map(|slot| &slot.record);
         let moving = moving.filter(|record| record.is_move() && !record.phase.is_final());
         match (state, reply, moving) {
-            (State::Admitting(_), Reply::Input(Input::Members(answer)), _) => {
-                let asked = (declared, self.terms.retention.restores.is_some());
-                self.placed.located = Some(Box::new(locate(names, asked, placement, answer)));
-            }
             (State::Moving(_), Reply::Input(Input::Members(answer)), _) => {
                 if let Ok(cluster) = inventory(&names.cluster, declared, answer) {
                     placement.others_in(&cluster).lend_target(&names.target, answer);

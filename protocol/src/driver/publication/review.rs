@@ -2,7 +2,7 @@
 
 use super::authority_read::{SlotRead, judge};
 use super::prepare::abandoned;
-use crate::admission::placed::{Located, locate};
+use crate::admission::placed::{Located, in_force, locate};
 use crate::admission::preflight::{PreflightAnswer, Subject};
 use crate::admission::retention::restored;
 use crate::admission::{Admitted, Bound, Terms, admit_with, read_failures};
@@ -170,7 +170,9 @@ pub fn where_placed(
     read: &AuthorityRead,
     answer: &mut MembersAnswer,
 ) -> Located {
-    let placement = judge(intent, read, 0).ok().and_then(|found| found.extension.placement);
+    let placement = judge(intent, read, 0)
+        .ok()
+        .and_then(|found| in_force(found.slot.as_ref(), &found.extension, terms.retention.restores));
     let asked = (intent.declared_internal_replication, terms.retention.restores.is_some());
     placement.map(|placement| locate(&intent.names, asked, &placement, answer)).unwrap_or_default()
 }
