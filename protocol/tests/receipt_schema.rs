@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 use crate::support::build::{intent, record_in};
+use crate::support::keys::{CHILD, PARENT};
 use crate::support::run::{Receipts, until_quiet};
 use crate::support::verdicts::{applied, decide, make_private, swap_with_private};
 use crate::support::world::World;
@@ -162,6 +163,12 @@ fn every_receipt_is_of_the_published_schema_and_uses_all_of_it() {
     let sharded = crate::shard_records::receipt_of_two_shards().1;
     let mut replicated = sharded.clone();
     replicated.extension.database = serde_json::from_value(json!({"keeperPath": "/databases/db"})).unwrap();
+    let (mut referring, tables) = (sharded.clone(), crate::references::related());
+    let references = &mut referring.extension.references;
+    *references = tables.record(CHILD).unwrap().1.references;
+    references.standing = references.wanted().to_vec();
+    references.children = tables.record(PARENT).unwrap().1.references.children;
+    references.scanned.as_mut().unwrap().busy = true;
     for document in receipts()
         .into_iter()
         .map(Into::into)
@@ -172,6 +179,7 @@ fn every_receipt_is_of_the_published_schema_and_uses_all_of_it() {
             crate::placed::receipt(),
             sharded,
             replicated.sealed(),
+            referring.sealed(),
         ])
         .chain(crate::sets::receipts())
     {

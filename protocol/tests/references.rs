@@ -4,6 +4,7 @@
 use crate::support::keys::{CHILD, Object, PARENT, Pass, Tables, named, reference};
 use futures::task::noop_waker;
 use publication_protocol::admission::checks::ApprovalNeed;
+use publication_protocol::admission::references::CHILDREN_MAX;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{Conclusion, End, Tracker};
 use publication_protocol::phase::Phase;
@@ -59,7 +60,7 @@ fn refused(t: &Tables, mut object: Object) -> String {
 }
 
 /// The parent has 1, 2 and 3, and the child refers to 1.
-fn related() -> Tables {
+pub fn related() -> Tables {
     let t = Tables::new(&[1, 2, 3]);
     published(&t, t.object(CHILD, &[1], Some(vec![reference(true)])));
     t
@@ -331,4 +332,19 @@ fn a_racing_parent_and_child_never_leave_an_orphan() {
         winners[usize::from(won[1])] += 1;
     }
     assert!(winners.iter().all(|won| *won > 5) && waits > 10, "{winners:?} won, {waits} waits");
+}
+
+// proves: U-1
+#[test]
+fn a_dropped_child_gives_its_place_to_another_when_the_parent_is_published() {
+    let t = Tables::new(&[1]);
+    let child = |number: usize| {
+        t.add_target(&format!("month{number}"));
+        t.object(&format!("month{number}"), &[1], Some(vec![reference(true)]))
+    };
+    (0..CHILDREN_MAX).for_each(|number| drop(published(&t, child(number))));
+    t.world.lock().members.iter_mut().for_each(|member| _ = member.tables.remove("month0"));
+    assert!(refused(&t, child(CHILDREN_MAX)).contains("at most 32 tables"));
+    published(&t, t.object(PARENT, &[1, 2], None));
+    published(&t, child(CHILDREN_MAX));
 }

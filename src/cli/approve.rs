@@ -89,8 +89,9 @@ async fn approve(args: &Args) -> Result<Result<(), String>, Failure> {
     let table = args.output == Format::Table;
     if table {
         let spec = &object.spec;
-        let title =
-            format!("{publication}: {0}.{1} becomes {0}.{2}\n", spec.database, spec.candidate, spec.target);
+        let [candidate, target] =
+            [&spec.candidate, &spec.target].map(|name| format!("{}.{name}", spec.database));
+        let title = format!("{publication}: {}\n", super::named::effect(&candidate, &target));
         let review = set.as_ref().map_or_else(|| title + &audit.screen(), |set| set.title() + &set.review());
         put(&for_people(&screen(&review)))?;
     }

@@ -56,9 +56,10 @@ pub(super) async fn carry(
         }
         Fault::Around(hook) => {
             let statement = Statement::read(request.uri(), request.body());
-            let answer = hook.around(statement, forward(upstream, request, &entry)).await?;
+            let answer = hook.around(statement, forward(upstream, request, &entry)).await;
+            // A server breaks off an answer that it has begun to stream, if the statement then fails.
             rule.reach();
-            Ok(answered(&entry, answer))
+            Ok(answered(&entry, answer?))
         }
         Fault::HoldRequest => {
             rule.reach();

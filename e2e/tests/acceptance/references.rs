@@ -206,17 +206,19 @@ async fn both_sides(s: &mut Stage) -> Result<()> {
     // An omitted field keeps the list.
     build(s, "orders__pub_2", "1, 8").await?;
     expect_results(&published(s, "orders__pub_2", json!({})).await?["references"], &["who Passed 0"])?;
-    let rollback =
-        start(s, "customers__pub_back", json!({"restore": {"operationId": parent["operationId"]}})).await?;
+    let restore = json!({"restore": {"operationId": parent["operationId"]}});
+    let rollback = start(s, "customers__pub_back", restore.clone()).await?;
     violated(s, &rollback, "1 row of").await?;
     expect_no_orphan(s).await?;
+    // It would scan again whenever the child changes.
+    delete(s, &rollback).await?;
+    s.env.control_plane.wait_gone(Kind::Publication, SPACE, &rollback, SOON).await?;
 
     // An empty list removes it, and the parent's next operation forgets the child.
     build(s, "orders__pub_3", "9").await?;
     let scans = check_queries(s);
     published(s, "orders__pub_3", json!({"references": []})).await?;
-    look_again(s, &rollback).await?;
-    succeeded(s, &rollback).await?;
+    published(s, "customers__pub_again", restore).await?;
     expect("scans without a reference", &check_queries(s), &scans)?;
     expect(
         "references of the parent",

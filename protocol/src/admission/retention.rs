@@ -46,17 +46,14 @@ pub(crate) fn restored<'a>(
         );
         return Err(Rule::R6.blocks(ErrorCode::CandidateNameSpent, message));
     }
-    match generations {
-        [oldest, ..] if generations.len() > RETAINED_MAX => {
-            let message = format!(
-                "the target retains {} generations; waiting for the operator to drop the oldest, {}",
-                generations.len(),
-                oldest.name
-            );
-            Err(Rule::R5.waits(ErrorCode::AuthorityConflict, message).remedied(remedies::EXPIRY_FIRST))
-        }
-        _ => Ok(wanted),
+    if generations.len() > RETAINED_MAX {
+        let message = format!(
+            "the target retains {} generations; waiting for the operator to drop one",
+            generations.len()
+        );
+        return Err(Rule::R5.waits(ErrorCode::AuthorityConflict, message).remedied(remedies::EXPIRY_FIRST));
     }
+    Ok(wanted)
 }
 
 fn not_retained(names: &Names, operation: Digest) -> Finding {

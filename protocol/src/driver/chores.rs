@@ -58,7 +58,9 @@ impl Upkeep {
         let expiry = |due_ms, kept: &Retained| (due_ms, Chore::Move(kept.clone(), Destination::Dropped));
         let is_open = |(_, chore): &(u64, Chore)| !except.contains(chore);
         if generations.len() > RETAINED_MAX {
-            return generations.first().map(|oldest| expiry(0, oldest)).filter(is_open);
+            // A set's twin that nobody asked to keep must not push out a table that somebody did.
+            let due = generations.iter().find(|kept| kept.until_ms <= record.payload.updated_ms);
+            return due.or(generations.first()).map(|kept| expiry(0, kept)).filter(is_open);
         }
         let given_up_ms = record.payload.updated_ms.saturating_add(self.grace_ms);
         let given_up = (generations.iter())

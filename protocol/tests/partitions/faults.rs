@@ -11,7 +11,7 @@ use crate::support::world::Fault;
 use futures::executor::block_on;
 use publication_protocol::adjudicate::{Outcome, Ports, look_extended, pass_extended};
 use publication_protocol::code::ErrorCode;
-use publication_protocol::driver::{End, Memory};
+use publication_protocol::driver::{End, Memory, Requeue, Tracker};
 use publication_protocol::phase::Phase;
 use publication_protocol::verdict::{Decision, Verdict};
 
@@ -197,9 +197,14 @@ fn without_proof_nothing_is_sent_again_and_a_verdict_ends_it() {
 fn a_twin_that_may_not_be_created_frees_the_record() {
     let (servers, object) = (Servers::new(1), usual().retaining());
     servers.state().any_statement = true;
-    servers.state().fates.extend([Fate::Denied; 2]);
-    let report = object.pass(&servers).expect("no crash");
-    assert!(report.findings[0].message.contains("lacks TABLE ENGINE"), "{:?}", report.findings);
-    assert_eq!(stored(&servers).0.phase, Phase::Released);
+    let mut tracker = Tracker::default();
+    for seconds in [2, 4, 8, 16, 32, 60, 60] {
+        servers.state().fates.extend([Fate::Denied; 2]);
+        let report = object.pass_of(&mut tracker, &servers).expect("no crash");
+        assert!(report.findings[0].message.contains("lacks TABLE ENGINE"), "{:?}", report.findings);
+        assert_eq!((report.end, report.requeue), (End::Stalled, Requeue::AfterMs(seconds * 1_000)));
+        assert_eq!(stored(&servers).0.phase, Phase::Released);
+        servers.world.advance(seconds * 1_000);
+    }
     assert_replaced_once(&servers, &object, 0, "the grant was given");
 }

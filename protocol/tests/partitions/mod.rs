@@ -12,6 +12,7 @@ use futures::executor::block_on;
 use publication_protocol::admission::Terms;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::drift::Published;
+use publication_protocol::driver::upkeep::{self, Upkeep};
 use publication_protocol::driver::{End, ObjectState, Report, Tracker};
 use publication_protocol::identity::{Names, target_key};
 use publication_protocol::intent::Intent;
@@ -48,6 +49,10 @@ impl Object {
 
     /// One pass of a new process; none = it crashed. Its receipt must hold.
     fn pass(&self, servers: &Servers) -> Option<Report> {
+        self.pass_of(&mut Tracker::default(), servers)
+    }
+
+    fn pass_of(&self, tracker: &mut Tracker, servers: &Servers) -> Option<Report> {
         let worker = Worker { uid: self.intent.owner.uid.clone(), ..Worker::new(&servers.world) };
         let witnessed = servers.world.lock().witnesses.get(&worker.uid).copied();
         let ports =
@@ -55,8 +60,7 @@ impl Object {
         let (intent, terms) = (Intent { witnessed, ..self.intent.clone() }, self.terms.clone());
         let request =
             Request { object: &ObjectState::default(), intent, terms, inputs_digest: String::new() };
-        let mut tracker = Tracker::default();
-        let conclusion = reconcile(request, &mut tracker, &ports, || None, |_| {}).now_or_never()?;
+        let conclusion = reconcile(request, tracker, &ports, || None, |_| {}).now_or_never()?;
         let now_ms = servers.world.lock().now.wall_ms;
         if let Some(scene) = Scene::of_report(&conclusion.report, "p/c".into(), "0", now_ms)
             && conclusion.report.end != End::Waiting
@@ -100,6 +104,20 @@ pub fn receipt() -> ExtendedDocument {
 fn retained(servers: &Servers) -> Vec<Retained> {
     let (record, extension) = stored(servers);
     record.generations(&extension)
+}
+
+fn keep_up(servers: &Servers) {
+    let worker = Worker::new(&servers.world);
+    let ports =
+        Ports { control: &worker, catalog: servers, ddl: servers, owners: &worker, environment: &worker };
+    let request = upkeep::Request {
+        slot: slot_name(),
+        owner: build::owner(),
+        deadlines: build::DEADLINES,
+        retry: false,
+        upkeep: Upkeep::new(Vec::new()),
+    };
+    block_on(upkeep::pass(request, &mut upkeep::Remembered::default(), &ports, || false));
 }
 
 /// Every member has these rows under the name.
@@ -229,7 +247,6 @@ fn only_a_newer_publication_of_the_same_partitions_supersedes() {
 // proves: T-5
 #[test]
 fn a_twin_is_restored_only_as_its_partitions_and_expires() {
-    use publication_protocol::driver::upkeep::{self, Upkeep};
     let (servers, first) = (Servers::new(1), usual().retaining());
     assert_eq!(first.run(&servers).end, End::Succeeded);
     let twin = retained(&servers).pop().expect("a twin");
@@ -250,17 +267,7 @@ fn a_twin_is_restored_only_as_its_partitions_and_expires() {
     assert_rows(&servers, &kept.name, "a:new b:new");
 
     servers.world.advance(2 * 86_400_000);
-    let worker = Worker::new(&servers.world);
-    let ports =
-        Ports { control: &worker, catalog: &servers, ddl: &servers, owners: &worker, environment: &worker };
-    let request = upkeep::Request {
-        slot: slot_name(),
-        owner: build::owner(),
-        deadlines: build::DEADLINES,
-        retry: false,
-        upkeep: Upkeep::new(Vec::new()),
-    };
-    block_on(upkeep::pass(request, &mut upkeep::Remembered::default(), &ports, || false));
+    keep_up(&servers);
     assert_eq!((retained(&servers), tables_left(&servers)), (vec![], 1));
     assert_rows(&servers, TARGET, "a:old z:old");
 }

@@ -2,22 +2,29 @@
 
 use super::servers::{Fate, Servers};
 use super::{Object, PUBLISHED, assert_rows, stored, usual};
-use crate::support::build::{DEADLINES, OLD, TARGET};
+use crate::support::build::{DEADLINES, NEW, OLD, TARGET};
 use crate::support::ports::Worker;
 use crate::support::verdicts::slot_name;
+use crate::support::world::Fault;
+use futures::FutureExt;
 use futures::executor::block_on;
 use publication_protocol::adjudicate::{self, Outcome, look_extended, pass_repair};
+use publication_protocol::canonical::Digest;
 use publication_protocol::driver::set::{SetTracker, reconcile};
 use publication_protocol::driver::{End, Memory, ObjectState, Report};
 use publication_protocol::intent::Intent;
 use publication_protocol::phase::Phase;
 use publication_protocol::publisher::{Ports, Request};
 use publication_protocol::receipt::{Scene, of_extended, verify_extended};
-use publication_protocol::record::Slot;
+use publication_protocol::record::{Slot, VersionedRow};
 use publication_protocol::repair::{Direction, RepairVerdict};
 
-/// One pass over a set that has only this table.
 fn pass(servers: &Servers) -> Report {
+    attempt(servers).expect("no crash")
+}
+
+/// One pass over a set that has only this table; none = it crashed.
+fn attempt(servers: &Servers) -> Option<Report> {
     let Object { intent, terms } = usual();
     let worker = Worker { uid: intent.owner.uid.clone(), ..Worker::new(&servers.world) };
     let witnessed = servers.world.lock().witnesses.get(&worker.uid).copied();
@@ -25,7 +32,12 @@ fn pass(servers: &Servers) -> Report {
         Ports { control: &worker, catalog: servers, ddl: servers, owners: &worker, environment: &worker };
     let (object, intent) = (ObjectState::default(), Intent { witnessed, ..intent });
     let requests = vec![Request { object: &object, intent, terms, inputs_digest: String::new() }];
-    block_on(reconcile(requests, &mut SetTracker::default(), &ports, || None, |_, _| {})).set.report
+    Some(
+        reconcile(requests, &mut SetTracker::default(), &ports, || None, |_, _| {})
+            .now_or_never()?
+            .set
+            .report,
+    )
 }
 
 /// Up to twelve passes. Whatever is late arrives between them.
@@ -69,6 +81,48 @@ fn a_torn_set_finishes_by_itself() {
     let report = run(&servers);
     assert_eq!(report.end, End::Succeeded, "{:?}", report.findings);
     assert_rows(&servers, TARGET, PUBLISHED);
+}
+
+// proves: T-5, R-5
+#[test]
+fn a_twin_that_nobody_asked_for_pushes_out_no_retained_table() {
+    let servers = Servers::new(1);
+    run(&servers);
+    let (record, mut extension) = stored(&servers);
+    let [twin] = <[_; 1]>::try_from(record.generations(&extension)).expect("one twin");
+    for number in 0..4 {
+        let mut kept = twin.clone();
+        (kept.name, kept.until_ms) = (format!("t__retired_{number}"), u64::MAX);
+        kept.operation = Digest::of_bytes(&[number]);
+        extension.retained.push(kept);
+    }
+    let mut inner = servers.world.lock();
+    let version = inner.slot.len() as u64;
+    inner.slot.push(VersionedRow { row: record.encode_extended(&extension), version });
+    drop(inner);
+    super::keep_up(&servers);
+    assert_eq!(super::retained(&servers), extension.retained);
+    assert_eq!(servers.world.at(&twin.name), [None, None]);
+}
+
+// proves: T-3, S-4
+#[test]
+fn a_source_that_changes_after_the_commit_blocks_the_set() {
+    let is_committed = |servers: &Servers| {
+        let written = !servers.world.lock().slot.is_empty();
+        written && stored(servers).1.set.is_some_and(|set| set.commit.is_some())
+    };
+    let killed_after = |call: u32| {
+        let servers = Servers::new(1);
+        servers.world.lock().faults.insert(call, Fault::CrashAfter);
+        drop(attempt(&servers));
+        servers
+    };
+    let servers = (0..200).map(killed_after).find(is_committed).expect("the set commits");
+    assert_eq!(stored(&servers).0.phase, Phase::Prepared);
+    servers.insert(NEW, "a", "late");
+    let report = run(&servers);
+    assert_eq!((report.end, report.findings[0].rule), (End::Stalled, "S-4"), "{:?}", report.findings);
 }
 
 // proves: T-5, S-4

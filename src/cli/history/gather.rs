@@ -70,7 +70,7 @@ impl Which {
         tables.pop_first().or(given).ok_or_else(|| {
             Stop::Refused(format!(
                 "namespace {namespace} has no ClusterPublication of {}. Choose the namespace with -n, \
-                 or read the Keeper record with --live, --cluster and --database",
+                 or read the Keeper record with --live, --cluster and --database. To roll back a set, write set/NAME",
                 self.target
             ))
         })

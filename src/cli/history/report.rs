@@ -112,6 +112,17 @@ pub(super) fn replaced_since(
     (uuid(last) != uuid(status)).then(|| named::shown(object))
 }
 
+/// An object that has replaced partitions of the table after `status`. That leaves the table's UUID as it was.
+pub(super) fn partitions_replaced_since(
+    status: &ClusterPublicationStatus,
+    objects: &[ClusterPublication],
+) -> Option<String> {
+    let later = published(objects).into_iter().skip_while(|(_, its)| its.operation_id != status.operation_id);
+    let mut partial =
+        later.skip(1).filter(|(object, _)| named::is_partial(&object.spec.candidate, &object.spec.target));
+    partial.next().map(|(object, _)| named::shown(object))
+}
+
 impl History {
     pub(super) fn of_status(
         table: Table,

@@ -55,6 +55,11 @@ fn restoring(set: &ExtendedSet, objects: &[ClusterPublication]) -> Result<Vec<Va
         if let Some(later) = super::report::replaced_since(&status, &own) {
             return Err(format!("{later} has published {name} since. Roll that back first"));
         }
+        if let Some(later) = super::report::partitions_replaced_since(&status, &own) {
+            return Err(format!(
+                "{later} has replaced partitions of {name} since. To go back all the same, roll back each table with --to"
+            ));
+        }
         let operation = status.operation_id.unwrap_or_default();
         if !status.retained.iter().any(|kept| kept.operation_id == operation) {
             return Err(format!(
@@ -107,5 +112,15 @@ mod tests {
         let later = ended(&[row("orders", "c", 2, true), row("items", "d", 2, true)]);
         let refused = restoring(&whole, &views(&[&whole, &later])).unwrap_err();
         assert!(refused.starts_with("set/nightly has published shop.orders since"), "{refused}");
+
+        let mut all = views(&[&whole]);
+        let mut day = all[0].clone();
+        day.spec.candidate = "orders__part_1".to_owned();
+        day.status
+            .iter_mut()
+            .for_each(|it| (it.operation_id, it.authority_version) = (Some("e".into()), Some(2)));
+        all.push(day);
+        let refused = restoring(&whole, &all).unwrap_err();
+        assert!(refused.contains("has replaced partitions of shop.orders since"), "{refused}");
     }
 }

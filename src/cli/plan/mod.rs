@@ -102,7 +102,7 @@ async fn planned(
 ) -> Audited<ShardedReport> {
     let mut audit = AuditView::default();
     let (seen, terms) = gather::gather(client, object, set, (!skip_checks).then_some(&mut audit)).await;
-    let keeping = retention::Keeping::of(&seen, terms);
+    let keeping = retention::Keeping::of(&seen, terms, !set.is_empty());
     let mut report = assemble_sharded(seen);
     keeping.restate(&mut report.report.statements);
     Audited { report, audit }

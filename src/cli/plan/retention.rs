@@ -21,7 +21,11 @@ pub(super) struct Keeping {
 
 impl Keeping {
     /// For a rollback, `seen.names` has the table's present name and `seen.tables` the candidate name of the manifest.
-    pub(super) fn of(seen: &Seen, terms: Terms) -> Self {
+    pub(super) fn of(seen: &Seen, mut terms: Terms, in_set: bool) -> Self {
+        // T-5: a table of a set always gets a twin.
+        if in_set && terms.partitions.apply() {
+            terms.retention.seconds.get_or_insert(0);
+        }
         let renames = seen.names.as_ref().zip(seen.tables.as_ref()).and_then(|(names, [.., candidate])| {
             let wanted = Names { candidate: candidate.clone(), ..names.clone() };
             (wanted != *names).then(|| (wanted, names.candidate.clone()))

@@ -2,6 +2,7 @@
 
 use super::report::{Generation, MemberView, Report, SlotView, Verdict};
 use super::shards::Shards;
+use crate::cli::named::is_partial;
 use crate::cli::output::columns;
 use publication_protocol::identity::Action;
 
@@ -19,11 +20,18 @@ pub(super) fn sharded_table(report: &Report, shards: &Shards) -> String {
         out.push_str(text.trim_end());
         out.push('\n');
     };
+    let partial =
+        report.candidate.as_ref().zip(report.target.as_ref()).is_some_and(|(c, t)| is_partial(c, t));
     if let (Some(candidate), Some(target)) = (&report.candidate, &report.target) {
         let cluster = report.cluster.as_deref().unwrap_or("an unknown cluster");
         line(format!("{} on {cluster}", report.publication));
         let rows = report.rows.as_ref().map(|rows| format!(", rows: {rows}")).unwrap_or_default();
-        let becomes = if report.verdict == Verdict::Done { "became" } else { "becomes" };
+        let becomes = match (report.verdict == Verdict::Done, partial) {
+            (false, false) => "becomes",
+            (true, false) => "became",
+            (false, true) => "replaces partitions of",
+            (true, true) => "replaced partitions of",
+        };
         line(format!("  {candidate} {becomes} {target}{rows}"));
     } else {
         line(format!("{}: no valid ClusterPublication found", report.publication));
@@ -54,10 +62,10 @@ pub(super) fn sharded_table(report: &Report, shards: &Shards) -> String {
             report.statements.iter().map(|s| [s.step.to_owned(), s.sql.clone()]).collect();
         line(columns("  ", &rows));
         if report.statements.iter().any(|statement| statement.step == Action::Drop.as_str()) {
-            line(
-                "  The operator drops the old table only after it has verified that every replica serves the new table."
-                    .to_owned(),
-            );
+            let (old, new) = if partial { ("candidate", "partitions") } else { ("old table", "table") };
+            line(format!(
+                "  The operator drops the {old} only after it has verified that every replica serves the new {new}."
+            ));
         }
     }
     line(format!("\n{}", closing(report.verdict)));

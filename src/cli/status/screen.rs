@@ -2,9 +2,9 @@
 
 use super::view::{ConditionView, View};
 use crate::api::{ConditionType, Outcome, ReplicaStatus, StatementStatus};
+use crate::cli::named;
 use crate::cli::output::{columns, wrapped};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use publication_protocol::identity::PARTITION_INFIX;
 
 const WIDTH: usize = 110;
 
@@ -30,9 +30,7 @@ pub fn table(view: &View) -> String {
 
 /// What it is about.
 pub(super) fn title(view: &View) -> String {
-    let partial = view.candidate.starts_with(&format!("{}{PARTITION_INFIX}", view.target));
-    let verb = if partial { "replaces partitions of" } else { "becomes" };
-    format!("{}: {} {verb} {}\n", view.publication, view.candidate, view.target)
+    format!("{}: {}\n", view.publication, named::effect(&view.candidate, &view.target))
 }
 
 /// The error, and what a person does about it.

@@ -68,7 +68,7 @@ impl SetView {
             if body.is_empty() {
                 body
             } else {
-                format!("\n{} becomes {}\n{body}", report.candidate, report.target)
+                format!("\n{}\n{body}", crate::cli::named::effect(&report.candidate, &report.target))
             }
         };
         self.tables.iter().map(table).chain([self.approval.screen()]).collect()

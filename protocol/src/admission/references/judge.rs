@@ -82,7 +82,10 @@ impl Survey {
         if listed.len() < CHILDREN_MAX || listed.contains(link.child) {
             return Ok(());
         }
-        Err(Unusable::Wrong(format!("at most {CHILDREN_MAX} tables may refer to {}", shown(parent))))
+        Err(Unusable::Wrong(format!(
+            "at most {CHILDREN_MAX} tables may refer to {}; its next publication forgets those that were dropped",
+            shown(parent)
+        )))
     }
 
     /// Returns whether the result is older than the rows of a live table.
@@ -246,7 +249,7 @@ fn orphans(link: Link<'_>, count: u64) -> String {
         format!("{rows} of {child} would have no parent in {parent}")
     } else {
         format!(
-            "{rows} of {child} would be orphaned in {parent}; keep the keys, or publish both tables in one set"
+            "{rows} of {child} would lose their parent in {parent}; keep the keys, or publish both tables in one set"
         )
     }
 }

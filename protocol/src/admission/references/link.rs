@@ -65,7 +65,7 @@ pub(super) struct Resolved {
 }
 
 impl Survey {
-    fn table(&self, name: &TableName) -> Result<Option<Table<'_>>, Unusable> {
+    pub(super) fn table(&self, name: &TableName) -> Result<Option<Table<'_>>, Unusable> {
         let unread = || Unusable::Wrong(format!("{} was not read", shown(name)));
         Table::of(name.clone(), &self.inventory, self.contents.get(name).ok_or_else(unread)?)
     }

@@ -1,6 +1,6 @@
 //! What is read before references are judged: the other tables' records, and then the tables on both sides.
 
-use super::{Publishing, shown};
+use super::{CHILDREN_MAX, Publishing, shown};
 use crate::admission::Terms;
 use crate::admission::checks::{ContentAnswer, ContentAsk};
 use crate::observation::inventory::Inventory;
@@ -180,6 +180,12 @@ impl Survey {
         let mut references = self.standing.references.clone();
         let refers = |child: &TableName| links.iter().any(|link| link.child == child);
         references.children.retain(|child| self.publishing(child).is_some() || refers(child));
+        // A missing table may only be detached, so it keeps its place until the list is full.
+        if references.children.len() >= CHILDREN_MAX {
+            references.children.retain(|child| {
+                !(self.contents.contains_key(child) && matches!(self.table(child), Ok(None)))
+            });
+        }
         for sibling in self.siblings.iter().filter(|sibling| sibling.parents.contains(&self.own.table)) {
             references.list_child(&sibling.table);
         }

@@ -153,7 +153,12 @@ impl Driver {
                     return self.confirm_distribution(slot);
                 }
                 let message = "candidate: its parts changed after the publication was admitted";
-                self.release(&slot, Some(Rule::T3.waits(ErrorCode::CandidateNotConverged, message)), tick)
+                // S-4: a committed set admits nothing again, so waiting would not help.
+                let code = match self.is_committed_to_set() {
+                    true => ErrorCode::CandidateInvalid,
+                    false => ErrorCode::CandidateNotConverged,
+                };
+                self.release(&slot, Some(Rule::T3.waits(code, message)), tick)
             }
         }
     }
@@ -214,6 +219,7 @@ impl Driver {
     ) -> Option<Next> {
         let replacement = self.replacement(slot, tick)?;
         if let Some(denied) = replacement.twin_is_denied(outcomes).filter(|_| self.extension.set.is_none()) {
+            self.retries.refusals = self.retries.refusals.saturating_add(1);
             return Some(self.release(slot, Some(denied), tick));
         }
         let write = replacement.answered(outcomes)?;

@@ -343,6 +343,10 @@ impl Driver {
             Some(finding) if finding.code == ErrorCode::AdmissionDeadline => {
                 self.finish(End::Failed, vec![finding], Requeue::Never)
             }
+            // T-5: each attempt writes the record, which resets the usual backoff.
+            Some(finding) if finding.code == ErrorCode::AccessDenied && self.retries.refusals > 0 => {
+                self.finish(End::Stalled, vec![finding], Requeue::AfterMs(self.refusal_pause_ms()))
+            }
             Some(finding) => self.give_up(finding, tick),
             // Not sent: a send path that stays broken must not spin through admissions (F-3).
             None => {

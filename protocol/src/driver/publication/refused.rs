@@ -120,9 +120,13 @@ impl Driver {
         self.pause_after_refusal(findings)
     }
 
-    fn pause_after_refusal(&mut self, findings: Vec<Finding>) -> Next {
+    pub(super) fn refusal_pause_ms(&self) -> u64 {
         let factor = 2_u64.saturating_pow(self.retries.refusals.saturating_sub(1));
-        let pause = PAUSE_FIRST_MS.saturating_mul(factor).min(PAUSE_MAX_MS);
+        PAUSE_FIRST_MS.saturating_mul(factor).min(PAUSE_MAX_MS)
+    }
+
+    fn pause_after_refusal(&mut self, findings: Vec<Finding>) -> Next {
+        let pause = self.refusal_pause_ms();
         let end = if pause == PAUSE_MAX_MS { End::Stalled } else { End::Waiting };
         self.finish(end, findings, Requeue::AfterMs(pause))
     }

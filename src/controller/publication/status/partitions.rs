@@ -18,6 +18,10 @@ pub(super) fn cleaned_up(record: &Record, extension: &Extension) -> Option<(Word
     let by_verdict = record.payload.verdicts.iter().any(|verdict| verdict.decision == "Committed");
     let partial = extension.partial.as_ref().filter(|_| record.phase == Phase::Completed && !by_verdict)?;
     Some(match partial.verified_twin() {
+        Some(twin) if partial.retain_seconds == Some(0) => (
+            Word::Completed,
+            format!("the old partitions are in {}, which the operator drops next", twin.name),
+        ),
         Some(twin) => (Word::Retained, format!("the old partitions are kept in {}", twin.name)),
         None => {
             (Word::Completed, "the old partitions and the candidate are gone from every replica".to_owned())
