@@ -275,7 +275,7 @@ fn a_copy_with_a_view_a_detached_part_or_no_place_in_keeper_is_kept_and_holds_up
     };
     kept("db.feed writes to it", |world| world.lock().all[1].fed = true);
     kept("db.totals reads from it there; create that view on h1:9000", |world| {
-        world.lock().all[1].read = true
+        world.lock().all[1].read = true;
     });
     kept("detached part all_7_7_0", |world| world.lock().all[1].detached = vec!["all_7_7_0".into()]);
     kept("read-only", |world| world.lock().registered = [0].into());
