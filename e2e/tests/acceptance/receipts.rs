@@ -5,10 +5,13 @@ use crate::cli::{run, text as shown};
 use crate::looks::{TARGET, text};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use crate::verdicts::{applied, ends, partial};
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::api::{Api, DeleteParams};
 use publication_e2e::Result;
 use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
-use publication_e2e::manifests::{PLATFORM, Publication};
+use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication};
+use publication_operator::receipts::list_name;
 use serde_json::{Value, json};
 
 pub const CASES: &[(&str, usize, Case)] = &[
@@ -160,7 +163,18 @@ async fn of_a_verdict(s: &mut Stage) -> Result<()> {
 async fn bounded(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
     s.env.cluster.table_with_rows(&s.database, "items__pub_1", 5, 100).await?;
-    s.platform(|cluster| cluster["spec"]["history"] = json!({"receiptsMax": 1})).await?;
+    // Earlier cases must not count: their receipts would go first, and clearing their fenced names writes new ones.
+    let databases = json!([{"name": s.database}]);
+    s.platform(|cluster| {
+        cluster["spec"]["history"] = json!({"receiptsMax": 1});
+        cluster["spec"]["access"][0]["databases"] = databases;
+    })
+    .await?;
+    let maps = Api::<ConfigMap>::namespaced(s.env.control_plane.client(), PLATFORM);
+    let list = list_name(CLUSTER_OBJECT);
+    if maps.get_opt(&list).await.context(list.clone())?.is_some() {
+        maps.delete(&list, &DeleteParams::default()).await.context(list)?;
+    }
     s.env.publish(&s.publication(5)).await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     receipt(s, &s.name(), &[]).await?;

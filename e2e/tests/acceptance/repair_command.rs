@@ -8,6 +8,7 @@ use crate::repair_automatic::{ROWS, automatic, succeeds, swapped_again, tables};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use crate::verdicts::{inspected, settled, slot_is, spec, verdicts};
 use publication_e2e::Result;
+use publication_e2e::cluster::PUBLISHER;
 use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
@@ -19,6 +20,7 @@ use std::collections::BTreeMap;
 pub const CASES: &[(&str, usize, Case)] = &[
     ("repair_command_refuses_and_finishes", 2, |s| Box::pin(refuses_and_finishes(s))),
     ("repair_command_reverts", 2, |s| Box::pin(reverts(s))),
+    ("repair_command_reverts_a_first_publication", 2, |s| Box::pin(reverts_the_first(s))),
     ("repair_command_after_a_failure_everywhere", 2, |s| Box::pin(failed_everywhere(s))),
     ("repair_command_without_the_object", 2, |s| Box::pin(without_the_object(s))),
     ("repair_command_overrides_a_changed_table", 2, |s| Box::pin(changed_table(s))),
@@ -151,6 +153,20 @@ async fn reverts(s: &mut Stage) -> Result<()> {
     s.env.wait_outcome(SPACE, &again.name, "Succeeded", SOON).await?;
     s.published(ROWS[1]).await?;
     reader.saw_only(&ROWS).await
+}
+
+// proves: Q-4
+async fn reverts_the_first(s: &mut Stage) -> Result<()> {
+    s.tables(false, ROWS[1]).await?;
+    let new = s.env.cluster.generation(0, &s.database, CANDIDATE).await?.context("the candidate")?;
+    s.env.cluster.sql_everywhere(&format!("GRANT TABLE ENGINE ON `Null` TO {PUBLISHER}")).await?;
+    s.env.fail_next(StatementKind::Rename, &[1])?;
+    s.env.publish(&s.publication(ROWS[1])).await?;
+    s.blocked("PARTIAL_TERMINAL").await?;
+    s.run_sh("repair-revert", &[]).await?;
+    let object = s.env.wait_outcome(SPACE, &s.name(), "Failed", SOON).await?;
+    let kept = BTreeMap::from([(text(&object["status"]["repair"]["newTable"]).to_owned(), new)]);
+    s.expect_tables(&[kept.clone(), kept]).await
 }
 
 // way out: FAILED_UNCHANGED

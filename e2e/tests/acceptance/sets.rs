@@ -3,6 +3,7 @@
 use crate::Case;
 use crate::cli::{run, text};
 use crate::setkind::{ended, set_is};
+use crate::shapes::TWO_BY_TWO;
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::evidence::check_one_shot;
 use publication_e2e::kubernetes::Kind;
@@ -18,6 +19,8 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("sets_that_overlap_both_finish", 2, |s| Box::pin(overlapping(s))),
     ("sets_are_reverted_as_a_whole", 2, |s| Box::pin(reverted(s))),
     ("sets_finish_without_their_object", 2, |s| Box::pin(without_object(s))),
+    ("sets_on_shards", TWO_BY_TWO, |s| Box::pin(on_shards(s, false))),
+    ("sets_in_a_sharded_replicated_database", TWO_BY_TWO, |s| Box::pin(on_shards(s, true))),
 ];
 
 const TARGETS: [&str; 3] = ["orders", "items", "prices"];
@@ -181,4 +184,32 @@ async fn without_object(s: &mut Stage) -> Result<()> {
     })
     .await?;
     expect("rows", &rows(s).await?, &vec![NEW_ROWS; 3])
+}
+
+/// One statement is lost and repaired, and the set is then rolled back.
+// proves: S-4, S-6, R-6
+async fn on_shards(s: &mut Stage, replicated: bool) -> Result<()> {
+    if replicated {
+        s.replicated_database().await?;
+    }
+    let (cluster, name) = (&s.env.cluster, &s.database);
+    let mut tables = Vec::new();
+    for target in TARGETS {
+        let candidate = format!("{target}__pub_1");
+        cluster.sharded_with_rows(name, target, &[OLD_ROWS; 2], 0).await?;
+        cluster.sharded_with_rows(name, &candidate, &[NEW_ROWS; 2], 100).await?;
+        tables.push(Publication { candidate, ..Publication::new(SPACE, "", name, target, 2 * NEW_ROWS) });
+    }
+    let mut set = manifests::set(name, &tables);
+    set["spec"]["retain"] = json!({"seconds": 3_600});
+    s.env.rule(s.fault(Fault::CutBeforeSend, StatementKind::Exchange).containing("items__pub_1"))?;
+    s.env.apply(&set).await?;
+    ended(s, name, "Succeeded").await?;
+    expect("rows", &rows(s).await?, &vec![NEW_ROWS; 3])?;
+
+    let args = ["rollback", &format!("set/{name}"), "-n", SPACE, "--timeout", "2m"];
+    let output = run(s.env.control_plane.kubeconfig(), &args, "").await?;
+    expect(&text(&output), &output.status.code(), &Some(0))?;
+    expect("rows", &rows(s).await?, &vec![OLD_ROWS; 3])?;
+    expect_tables(s, 6).await
 }
