@@ -163,13 +163,8 @@ async fn of_a_verdict(s: &mut Stage) -> Result<()> {
 async fn bounded(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
     s.env.cluster.table_with_rows(&s.database, "items__pub_1", 5, 100).await?;
-    // Earlier cases must not count: their receipts would go first, and clearing their fenced names writes new ones.
-    let databases = json!([{"name": s.database}]);
-    s.platform(|cluster| {
-        cluster["spec"]["history"] = json!({"receiptsMax": 1});
-        cluster["spec"]["access"][0]["databases"] = databases;
-    })
-    .await?;
+    s.platform(|cluster| cluster["spec"]["history"] = json!({"receiptsMax": 1})).await?;
+    // The receipts of earlier cases would go first.
     let maps = Api::<ConfigMap>::namespaced(s.env.control_plane.client(), PLATFORM);
     let list = list_name(CLUSTER_OBJECT);
     if maps.get_opt(&list).await.context(list.clone())?.is_some() {

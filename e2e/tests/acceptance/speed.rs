@@ -73,10 +73,10 @@ impl Stage {
     /// Whether the operator also read a record of an earlier case meanwhile, to clear its fenced name for example.
     async fn has_upkeep(&self, records: &[Record]) -> Result<bool> {
         let slots = self.env.slots().await?;
-        let mut others = slots
+        let others = slots
             .iter()
             .filter(|slot| slot.payload["names"]["database"].as_str().is_some_and(|it| it != self.database));
-        Ok(others.any(|slot| reads(records, &slot.target_key) > 0))
+        Ok(others.map(|slot| &slot.target_key).chain(&self.forgotten).any(|key| reads(records, key) > 0))
     }
 
     async fn cost_in_time(&mut self) -> Result<Cost> {

@@ -4,6 +4,7 @@
 use crate::shapes::replicas_by_shard;
 use publication_e2e::cluster::{External, HOLD_TABLE, Lane};
 use publication_e2e::ddl::{DdlEntry, count_kind};
+use publication_e2e::evidence::Slot;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, condition};
 use publication_e2e::poll::{Seen, eventually};
@@ -30,6 +31,8 @@ pub struct Stage {
     platform_changed: bool,
     /// A case did what no other can play on: this stage is its last.
     pub spoilt: bool,
+    /// Keys of the records that were removed after earlier cases. The operator may look for each once more.
+    pub forgotten: Vec<String>,
     /// Database of the present case.
     pub database: String,
     /// Whether that database is `Replicated`.
@@ -56,6 +59,7 @@ impl Stage {
             prefix,
             platform_changed: false,
             spoilt: false,
+            forgotten: Vec::new(),
             database,
             replicated: false,
         })
@@ -77,6 +81,7 @@ impl Stage {
         self.one_operator().await?;
         self.env.control_plane.forget_publications().await?;
         self.tidy_servers().await?;
+        self.forget_records().await?;
         if std::mem::take(&mut self.platform_changed) {
             self.forget_patches().await?;
             self.env.apply_platform().await?;
@@ -106,6 +111,24 @@ impl Stage {
             }
         }
         cluster.reset_publisher().await
+    }
+
+    /// Removes the Keeper records of what earlier cases finished. The operator would clear their fenced names and expire their
+    /// tables in the middle of a later case, which counts writes and receipts.
+    async fn forget_records(&mut self) -> Result<()> {
+        let keeper = self.env.keeper();
+        for root in keeper.keeper_map_roots().await? {
+            for row in keeper.keeper_map_rows(&root).await? {
+                let Ok(slot) = Slot::decode(&row) else { continue };
+                let database = slot.payload["names"]["database"].as_str().unwrap_or_default();
+                let is_final = ["COMPLETED", "RELEASED", "ABANDONED"].contains(&slot.phase.as_str());
+                if is_final && database.starts_with(&self.prefix) {
+                    keeper.forget_row(&root, &row).await?;
+                    self.forgotten.push(slot.target_key);
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Takes out of the PublicationCluster the fields that its manifest does not have. Applying it again would leave those of
