@@ -217,6 +217,18 @@ fn a_new_replica_that_is_read_only_starts_over_only_if_it_has_no_part() {
     }
 }
 
+// proves: V-2
+#[test]
+fn a_detached_table_is_in_the_way_only_while_keeper_lists_its_replica() {
+    let (world, goal) = (on(&[0]), pinned(&[0, 1], true));
+    world.lock().all[1].hidden = vec![TARGET.into()];
+    world.lock().registered.insert(1);
+    says(&run(&world, &goal), ErrorCode::PlacementBlocked, "is detached there");
+    assert_eq!(world.lock().statements.len(), 0);
+    world.lock().registered.remove(&1);
+    settled(&world, &goal, &[0, 1]);
+}
+
 // proves: V-1
 #[test]
 fn a_holder_that_is_down_is_waited_for_and_a_pin_that_is_down_is_forgotten() {

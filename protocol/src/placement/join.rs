@@ -54,11 +54,6 @@ pub(super) fn create(
     if replica.facts.database_engine.is_none() {
         return Err(cannot(&format!("the database {} does not exist there; create it", subject.database())));
     }
-    if let Some(name) = replica.facts.hidden.first() {
-        return Err(cannot(&format!(
-            "{name} is detached there, or was dropped without SYNC; attach it, or wait until the server has removed it"
-        )));
-    }
     let (definition, replica_name) =
         definition::for_replica(&source.found.definition, &source.facts.macros, &replica.facts.macros)
             .map_err(cannot)?;
@@ -66,6 +61,12 @@ pub(super) fn create(
     let create = Local::CreateReplica(subject.named(Role::Staging, unique), uuid, definition);
     if !source.found.replicas.contains_key(&replica_name) {
         return Ok(Creation { forget: None, create });
+    }
+    // Only such a replica can be a detached table's. 24.8 also lists every table that was renamed or dropped as detached.
+    if let Some(name) = replica.facts.hidden.first() {
+        return Err(cannot(&format!(
+            "{name} is detached there, or was dropped without SYNC; attach it, or wait until the server has removed it"
+        )));
     }
     // A rebuilt server finds its predecessor's name in Keeper. It may also be that of a member that did not answer.
     if !all_answer || !survey.unclaimed(source.found).contains(&(replica_name.as_str(), false)) {

@@ -205,6 +205,7 @@ impl Catalog for World {
             }
             let mut its = MemberCopies::empty(servers.uuid(at), build::view(SERVERS as u32, at as u32 + 1));
             its.macros.insert("replica".into(), format!("r{}", at + 1));
+            its.hidden.clone_from(&servers.all[at].hidden);
             its.tables = servers.all[at]
                 .tables
                 .iter()

@@ -41,6 +41,8 @@ pub struct Server {
     pub fed: bool,
     /// A materialized view reads from it.
     pub read: bool,
+    /// The tables that the server lists as detached.
+    pub hidden: Vec<String>,
 }
 
 impl Server {
