@@ -115,15 +115,24 @@ pub(super) fn as_it_will_be(source: &Source, columns: &[String]) -> String {
     )
 }
 
+/// V-4: given a table, `cluster` skips the replicas that lack it, which it does not for a `view`. None where only a view will do:
+/// `cluster` parses the names once more, and splits them at dots.
+pub(super) fn across_shards(cluster: &str, source: &Source) -> Option<String> {
+    let names = [source.table.database.as_str(), source.table.table.as_str()];
+    let is_plain = |name: &&str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+    (source.rest.is_none() && names.iter().all(is_plain)).then(|| {
+        let merged = if source.merged { " FINAL" } else { "" };
+        format!("cluster({}, {}){merged}", literal(cluster), literals(names))
+    })
+}
+
 fn duplicates(source: &Source, columns: &[String], cluster: Option<&str>) -> String {
     let key = columns.iter().map(|column| identifier(column)).collect::<Vec<_>>().join(", ");
     let rows = match cluster {
-        // Given a table, `cluster` splits its name at dots.
-        Some(cluster) => format!(
-            "cluster({}, view(SELECT {key} FROM {}))",
-            literal(cluster),
-            as_it_will_be(source, columns)
-        ),
+        Some(cluster) => across_shards(cluster, source).unwrap_or_else(|| {
+            let local = as_it_will_be(source, columns);
+            format!("cluster({}, view(SELECT {key} FROM {local}))", literal(cluster))
+        }),
         None => as_it_will_be(source, columns),
     };
     format!(

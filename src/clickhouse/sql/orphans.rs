@@ -2,6 +2,7 @@
 //!
 //! The keys of both sides are grouped together. Unlike a join or an IN, that goes to disk when the keys outgrow the memory limit.
 
+use super::checks::across_shards;
 use super::{identifier, literal, literals, table};
 use publication_protocol::admission::checks::{Keys, Orphans};
 
@@ -34,7 +35,7 @@ pub(super) fn count(orphans: &Orphans, (rows, found): (&str, &str)) -> String {
     )
 }
 
-/// Each key once for each shard, with its number of rows.
+/// Each key at most once for each shard, with its number of rows.
 fn grouped(keys: &Keys, names: &[String], widen: &[bool]) -> String {
     let column = |((column, name), widen): ((&String, &String), &bool)| {
         let column = identifier(column);
@@ -49,13 +50,16 @@ fn grouped(keys: &Keys, names: &[String], widen: &[bool]) -> String {
         let replaced = literals(keys.without_partitions.iter().map(String::as_str));
         from.push_str(&format!(" WHERE _partition_id NOT IN ({replaced})"));
     }
-    let local = format!(
-        "SELECT {}, count() AS {COPIES} FROM {from} GROUP BY {}",
-        columns.join(", "),
-        names.join(", ")
-    );
-    match &keys.cluster {
-        Some(cluster) => format!("cluster({}, view({local}))", literal(cluster)),
-        None => format!("({local})"),
+    let over = |from: &str| {
+        format!(
+            "SELECT {}, count() AS {COPIES} FROM {from} GROUP BY {}",
+            columns.join(", "),
+            names.join(", ")
+        )
+    };
+    let Some(cluster) = &keys.cluster else { return format!("({})", over(&from)) };
+    match across_shards(cluster, &keys.source).filter(|_| keys.without_partitions.is_empty()) {
+        Some(all) => format!("({})", over(&all)),
+        None => format!("cluster({}, view({}))", literal(cluster), over(&from)),
     }
 }
