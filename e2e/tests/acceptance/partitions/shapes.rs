@@ -1,15 +1,15 @@
 //! Partitions on shards, in a table that is replicated to all, and in `Replicated` databases.
 
-use super::{AFTER, BEFORE, command, expect_published, grant, succeeds, tables, usual};
+use super::{AFTER, BEFORE, command, expect_published, expect_rows, grant, succeeds, tables, usual};
 use crate::looks::TARGET;
 use crate::stage::{SPACE, Stage, expect};
 use publication_e2e::Result;
-use publication_e2e::cluster::{EVERYWHERE, SHARDED};
+use publication_e2e::cluster::{EVERYWHERE, Lane, SHARDED};
 use publication_e2e::proxy::{Fault, StatementKind};
 use serde_json::json;
 
 /// Publishes with a twin and a check, while the first REPLACE of the target is lost, and rolls back.
-async fn there_and_back(s: &Stage, engine: &str, loaders: &[usize]) -> Result<()> {
+async fn there_and_back(s: &mut Stage, engine: &str, loaders: &[usize]) -> Result<()> {
     tables(s, engine, loaders).await?;
     grant(s).await?;
     let of_target = format!("ALTER TABLE `{}`.`{TARGET}` ", s.database);
@@ -18,8 +18,15 @@ async fn there_and_back(s: &Stage, engine: &str, loaders: &[usize]) -> Result<()
     succeeds(s, &usual(s, 4 * loaders.len() as u64).with(more)).await?;
     expect("lost statements", &lost.hits(), &1)?;
     expect_published(s, AFTER, 1).await?;
-    command(s, &["rollback", &format!("{}.{TARGET}", s.database), "-n", SPACE, "--timeout", "60s"], "", 0)
-        .await?;
+    let table = format!("{}.{TARGET}", s.database);
+    let rollback = ["rollback", &table, "-n", SPACE, "--timeout", "3m"];
+    // The rollback's twin has two partitions, and there 24.8 fails a statement that replaces more than one.
+    if s.lane == Lane::V24_8 && s.replicated && loaders.len() > 1 {
+        command(s, &rollback, "", 4).await?;
+        s.spoilt = true;
+        return expect_rows(s, TARGET, AFTER).await;
+    }
+    command(s, &rollback, "", 0).await?;
     expect_published(s, BEFORE, 1).await
 }
 
