@@ -88,7 +88,21 @@ impl Stage {
             self.set_statement_timeout(STATEMENT_TIMEOUT_DEFAULT).await?;
             self.examined().await?;
         }
+        self.ready_again().await?;
         self.fresh_database().await
+    }
+
+    /// The operator may have examined the cluster while the last case had an obstacle in place.
+    async fn ready_again(&self) -> Result<()> {
+        let plane = &self.env.control_plane;
+        let stored = plane.object(Kind::Cluster, PLATFORM, CLUSTER_OBJECT).await?;
+        let ready = stored.as_ref().and_then(|cluster| condition(cluster, "Ready"));
+        if ready.is_none_or(|ready| ready["status"] == "True") {
+            return Ok(());
+        }
+        let look = json!({"metadata": {"labels": {"look": format!("after-{}", self.databases)}}});
+        plane.merge_patch(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, &look).await?;
+        self.env.wait_cluster_ready(SOON).await.map(drop)
     }
 
     /// Removes what earlier cases left: each table has background tasks, and each queue entry slows every read of the queue.
