@@ -2,6 +2,7 @@
 
 use crate::support::build::{self, ALIEN, CANDIDATE, NEW, OLD, TARGET};
 use crate::support::ports::Worker;
+use crate::support::run::until_end;
 use crate::support::world::{Fault, Inner, Watch, World};
 use futures::executor::block_on;
 use publication_protocol::adjudicate::SlotName;
@@ -89,19 +90,6 @@ fn pass(world: &World, intent: &Intent, retention: &Retention, tracker: &mut Tra
         assert_eq!(verify_extended(&of_extended(scene, &conclusion.extension, None)), []);
     }
     conclusion.report
-}
-
-/// Passes and their pauses, until one does not wait.
-fn until_end(world: &World, mut pass: impl FnMut() -> Report) -> Report {
-    for _ in 0..20 {
-        let report = pass();
-        match (report.end, report.requeue) {
-            (End::Waiting, Requeue::AfterMs(ms)) => world.advance(ms),
-            (End::Waiting, _) => {}
-            _ => return report,
-        }
-    }
-    pass()
 }
 
 fn run(world: &World, intent: &Intent, retention: &Retention) -> Report {

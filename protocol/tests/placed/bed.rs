@@ -4,6 +4,7 @@ use crate::support::build::{self, TARGET};
 use crate::support::keys::Unjudged;
 use crate::support::ports::Worker;
 use crate::support::repair::Repairer;
+use crate::support::run::until_end;
 use crate::support::verdicts::slot_name;
 use crate::support::world::{Execution, World};
 use futures::executor::block_on;
@@ -11,7 +12,7 @@ use publication_protocol::activity::ActivityAnswer;
 use publication_protocol::adjudicate::{self, Outcome};
 use publication_protocol::admission::Terms;
 use publication_protocol::driver::upkeep::{self, Upkeep};
-use publication_protocol::driver::{End, Memory, ObjectState, Report, Requeue, Tracker};
+use publication_protocol::driver::{End, Memory, ObjectState, Report, Tracker};
 use publication_protocol::identity::Names;
 use publication_protocol::intent::Intent;
 use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk};
@@ -127,19 +128,6 @@ pub fn pass_under(world: &World, intent: &Intent, terms: Terms, tracker: &mut Tr
         assert_eq!(verify_extended(&of_extended(scene, &conclusion.extension, None)), []);
     }
     conclusion.report
-}
-
-/// Passes and their pauses, until one does not wait.
-pub fn until_end(world: &World, mut pass: impl FnMut() -> Report) -> Report {
-    for _ in 0..8 {
-        let report = pass();
-        match (report.end, report.requeue) {
-            (End::Waiting, Requeue::AfterMs(ms)) => world.advance(ms),
-            (End::Waiting, _) => {}
-            _ => return report,
-        }
-    }
-    pass()
 }
 
 pub fn run(world: &World, intent: &Intent, retention: &Retention) -> Report {

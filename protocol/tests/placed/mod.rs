@@ -5,6 +5,7 @@ mod bed;
 use crate::support::build::{self, ALIEN, NEW, OLD, TARGET};
 use crate::support::facts::says;
 use crate::support::ports::Worker;
+use crate::support::run::until_end;
 use crate::support::world::{Execution, Fault, MemberSim};
 use bed::*;
 use futures::executor::block_on;

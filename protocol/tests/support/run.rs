@@ -194,3 +194,16 @@ pub fn until_quiet_with(world: &World, intent: &Intent, mut between: impl FnMut(
     }
     panic!("not quiet after {PASSES_MAX} passes: {:?}", world.phases());
 }
+
+/// Passes and their pauses, until one does not wait.
+pub fn until_end(world: &World, mut pass: impl FnMut() -> Report) -> Report {
+    for _ in 0..20 {
+        let report = pass();
+        match (report.end, report.requeue) {
+            (End::Waiting, Requeue::AfterMs(ms)) => world.advance(ms),
+            (End::Waiting, _) => {}
+            _ => return report,
+        }
+    }
+    pass()
+}
