@@ -114,10 +114,15 @@ pub async fn last_copies(s: &mut Stage) -> Result<()> {
     let (name, table) = (s.name(), format!("{}.{TARGET}", s.database));
     let (cluster, view) = (&s.env.cluster, format!("{}.feed", s.database));
     cluster.sql(2, &format!("CREATE TABLE {table}_in (id UInt64, value String) ENGINE = Null")).await?;
+    let reads = format!("CREATE MATERIALIZED VIEW {view}_out ENGINE = Null AS SELECT * FROM {table}");
+    cluster.sql(2, &reads).await?;
+    s.pin(&[0, 1]).await?;
+    s.placement_says(&name, "PLACEMENT_BLOCKED", "feed_out reads from it there").await?;
     cluster
         .sql(2, &format!("CREATE MATERIALIZED VIEW {view} TO {table} AS SELECT * FROM {table}_in"))
         .await?;
-    s.pin(&[0, 1]).await?;
+    cluster.sql(2, &format!("DROP VIEW {view}_out SYNC")).await?;
+    s.poke_placement().await?;
     s.placement_says(&name, "PLACEMENT_BLOCKED", "feed writes to it").await?;
 
     // An insert that began under the live name commits after the rename, and one holder cannot fetch it.
