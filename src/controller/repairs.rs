@@ -9,7 +9,9 @@ use publication_protocol::repair::{Direction, Orderer, Progress};
 pub(crate) fn doing(direction: Direction, by: Orderer) -> String {
     let what = if direction == Direction::Finish { "finishing" } else { "reverting" };
     let why = match by {
-        Orderer::Operator => "as it does under `recovery: Automatic`, in sets and with references",
+        Orderer::Operator => {
+            "because of `recovery: Automatic`, or because the table has references or is in a set"
+        }
         Orderer::Verdict => "as a verdict has ordered",
         _ => "as its set has decided",
     };

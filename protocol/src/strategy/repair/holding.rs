@@ -94,7 +94,7 @@ fn unexpected(name: &str, found: Found, on: &str) -> Finding {
         }
         Found::Nothing | Found::Misplaced => {
             format!(
-                "on {on} the old or the new table is missing or has another name; `inspect` shows the names, so put it back"
+                "the old or the new table is missing or renamed on {on}; run `inspect` to see which, and put it back"
             )
         }
     };
