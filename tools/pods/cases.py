@@ -136,7 +136,8 @@ def compare_and_swap(bed):
     for what in ("the swap", "a stale one"):
         sql("ch-0", swap, keeper_map_strict_mode=1, insert_keeper_max_retries=0)
         seen.append(check(f"after {what}", sql("ch-0", f"SELECT v, phase, _version FROM {table}"), "b\tDISPATCHING\t1"))
-    sql("ch-0", f"DROP TABLE {table}")
+    # Without SYNC its row stays in Keeper for minutes, where later cases would read it as a record.
+    sql("ch-0", f"DROP TABLE {table} SYNC")
     return seen
 
 

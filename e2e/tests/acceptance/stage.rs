@@ -12,6 +12,7 @@ use publication_e2e::{Environment, Error, Options, Result};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::{Mutex, Semaphore};
@@ -39,9 +40,14 @@ pub struct Stage {
     pub replicated: bool,
 }
 
+/// How many stages were started on servers that are not ours.
+static STARTED: AtomicUsize = AtomicUsize::new(0);
+
 impl Stage {
     async fn start(shape: usize, lane: Lane, external: Option<External>) -> Result<Self> {
         let run = external.as_ref().map(|_| format!("{:08x}x", std::process::id())).unwrap_or_default();
+        // Servers that are not ours keep the records and the query log of a stage that failed.
+        let databases = external.as_ref().map_or(0, |_| 200 * STARTED.fetch_add(1, Ordering::Relaxed));
         let name = format!("acceptance-{shape}");
         let replicas_by_shard = Some(replicas_by_shard(shape));
         let options = Options { name, replicas_by_shard, lane, external, ..Options::default() };
@@ -55,7 +61,7 @@ impl Stage {
             env,
             lane,
             shape,
-            databases: 0,
+            databases,
             prefix,
             platform_changed: false,
             spoilt: false,
