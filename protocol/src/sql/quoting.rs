@@ -35,7 +35,6 @@ fn quoted(text: &str, quote: char) -> String {
 mod tests {
     use super::*;
 
-    // proves: K01
     #[test]
     fn nothing_in_a_name_or_a_text_ends_it() {
         assert_eq!(identifier("a`b'c.d\\"), r"`a\`b'c.d\\`");
