@@ -108,6 +108,9 @@ async fn publish_and_roll_back(s: &mut Stage) -> Result<()> {
     plan(s, &s.placement(&name, &json!({"members": ["nowhere:9000"]})), 1, &["is not a replica"]).await?;
     plan(s, &s.placement(&name, &json!({"replicas": 1})), 1, &["spec.replicas: unknown field"]).await?;
     plan(s, &s.placement("second", &moved), 1, &["already places it"]).await?;
+    s.env.apply(&s.placement("second", &moved)).await?;
+    plan(s, &s.placement(&name, &moved), 0, &steps).await?;
+    s.env.control_plane.delete(Kind::Placement, PLATFORM, "second").await?;
     s.place(&moved).await?;
     let watch = ["status", &format!("tpl/{name}"), "-n", PLATFORM, "--watch"];
     command(s, &watch, "", 0, &["surplus; serves the table until it is reclaimed"]).await?;

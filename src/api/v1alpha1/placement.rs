@@ -152,4 +152,39 @@ impl TablePlacement {
         let requested = self.metadata.annotations.as_ref().and_then(|all| all.get(RECLAIM_ANNOTATION));
         self.spec.reclaim == Some(Reclaim::Automatic) || requested == Some(&self.reclaim_request())
     }
+
+    /// Whether the finalizer of an open transition is set.
+    pub(crate) fn is_held(&self) -> bool {
+        self.metadata.finalizers.iter().flatten().any(|finalizer| finalizer == TRANSITION_FINALIZER)
+    }
+
+    /// V-1: of two objects for one table, the one with the lower rank counts. That is the older one. Creation times count whole
+    /// seconds, and within one second the object that is already at work goes first.
+    pub(crate) fn rank(&self) -> impl Ord + use<> {
+        let is_new = self.status.as_ref().is_none_or(|status| status.wanted.is_empty()) && !self.is_held();
+        let metadata = &self.metadata;
+        (metadata.creation_timestamp.clone(), is_new, metadata.namespace.clone(), metadata.name.clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    // proves: V-1
+    #[test]
+    fn of_objects_created_in_one_second_exactly_one_counts() {
+        let rank = |name: &str, second: u8, finalizers: &[&str]| {
+            let created = format!("2026-01-01T00:00:0{second}Z");
+            let object = json!({
+                "metadata": {"name": name, "creationTimestamp": created, "finalizers": finalizers},
+                "spec": {"clusterRef": {"name": "analytics"}, "database": "shop", "table": "archive"},
+            });
+            serde_json::from_value::<TablePlacement>(object).unwrap().rank()
+        };
+        assert!(rank("a", 1, &[]) < rank("b", 1, &[]));
+        assert!(rank("b", 1, &[TRANSITION_FINALIZER]) < rank("a", 1, &[]));
+        assert!(rank("b", 0, &[]) < rank("a", 1, &[TRANSITION_FINALIZER]));
+    }
 }

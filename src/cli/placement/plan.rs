@@ -118,15 +118,14 @@ async fn look(client: &Client, object: &TablePlacement) -> Result<Result<Preview
     };
     let all =
         Api::<TablePlacement>::namespaced(client.clone(), &namespace).list(&ListParams::default()).await?;
-    // The older of two objects counts.
     let own = all.items.iter().find(|other| other.name_any() == object.name_any());
     let is_rival = |other: &&TablePlacement| {
         (&other.spec.cluster_ref, &other.spec.database, &other.spec.table)
             == (&spec.cluster_ref, &spec.database, &spec.table)
             && other.name_any() != object.name_any()
-            && own.is_none_or(|own| other.creation_timestamp() <= own.creation_timestamp())
+            && own.is_none_or(|own| other.rank() < own.rank())
     };
-    if let Some(rival) = all.items.iter().find(is_rival) {
+    if let Some(rival) = all.items.iter().filter(is_rival).min_by_key(|rival| rival.rank()) {
         let message =
             format!("table: TablePlacement {} already places it; change that object", rival.name_any());
         return Ok(Err(refused(Rule::V1.blocks(ErrorCode::SpecInvalid, message))));

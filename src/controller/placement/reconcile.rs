@@ -37,13 +37,13 @@ async fn reconciled(object: &TablePlacement, ctx: &Context) -> kube::Result<Acti
         return Ok(caches.retry());
     }
     let deleted = object.metadata.deletion_timestamp.is_some();
-    if deleted && !is_held(object) {
+    if deleted && !object.is_held() {
         return Ok(Action::await_change());
     }
-    let mut outcome = pass(object, ctx, is_held(object)).await;
+    let mut outcome = pass(object, ctx, object.is_held()).await;
     let mut latest = object.clone();
     // Without its object nobody would end the transition, and publications would wait for ever.
-    if !is_held(object) && (outcome.state == State::WouldOpen || outcome.open == Some(true)) {
+    if !object.is_held() && (outcome.state == State::WouldOpen || outcome.open == Some(true)) {
         latest = patch(ctx, &latest, true, false).await?;
         outcome = pass(object, ctx, true).await;
     }
@@ -71,15 +71,11 @@ async fn reconciled(object: &TablePlacement, ctx: &Context) -> kube::Result<Acti
     let asked = |object: &TablePlacement| object.annotations().get(RECLAIM_ANNOTATION).cloned();
     let reclaimed = outcome.state == State::Settled && new.surplus.is_empty();
     let answered = reclaimed && asked(object).is_some() && asked(object) == asked(&latest);
-    let held = is_held(&latest) && outcome.open != Some(false);
-    if answered || held != is_held(&latest) {
+    let held = latest.is_held() && outcome.open != Some(false);
+    if answered || held != latest.is_held() {
         patch(ctx, &latest, held, answered).await?;
     }
     Ok(Action::requeue(Duration::from_millis(outcome.requeue_ms)))
-}
-
-fn is_held(object: &TablePlacement) -> bool {
-    object.finalizers().iter().any(|finalizer| finalizer == TRANSITION_FINALIZER)
 }
 
 /// Sets our finalizer, and removes a reclaim request that is `answered`. A list of finalizers is replaced as a whole, so this
@@ -173,13 +169,8 @@ fn is_first(object: &TablePlacement, cluster: &ExtendedCluster, ctx: &Context) -
             && (cluster_of(other) == cluster_of(object)
                 || its().is_some_and(|its| Some(its) == root(cluster)))
     };
-    // Creation times count whole seconds. Within one, the object that is already at work stays so.
-    let rank = |it: &TablePlacement| {
-        let is_new = it.status.as_ref().is_none_or(|status| status.wanted.is_empty()) && !is_held(it);
-        (it.creation_timestamp(), is_new, it.namespace(), it.name_any())
-    };
     let all = ctx.placements.state();
-    match all.iter().filter(|other| is_rival(other)).min_by_key(|other| rank(other)) {
+    match all.iter().filter(|other| is_rival(other)).min_by_key(|other| other.rank()) {
         Some(first) if first.uid() != object.uid() => {
             let (namespace, name) = (first.namespace().unwrap_or_default(), first.name_any());
             let message = format!(
