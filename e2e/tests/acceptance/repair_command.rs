@@ -26,6 +26,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("repair_command_overrides_a_changed_table", 2, |s| Box::pin(changed_table(s))),
     ("repair_command_after_a_blocked_repair", 2, |s| Box::pin(blocked_repair(s))),
     ("repair_command_blocked_without_the_object", 2, |s| Box::pin(blocked_without_the_object(s))),
+    ("repair_command_after_a_replica_went_back", 2, |s| Box::pin(went_back(s))),
     ("repair_command_after_a_lost_statement", 2, |s| Box::pin(lost_statement(s))),
     ("repair_automatic_without_the_object", 2, |s| Box::pin(automatic_without_the_object(s))),
 ];
@@ -179,6 +180,22 @@ async fn failed_everywhere(s: &mut Stage) -> Result<()> {
     s.run_sh("repair-finish", &[]).await?;
     succeeds(s, generations).await?;
     expect("members swapped again", &swapped_again(s), &vec![0, 1])
+}
+
+/// A replica serves the old table again after the commit. The operator leaves that to a person.
+// proves: Q-1
+async fn went_back(s: &mut Stage) -> Result<()> {
+    automatic(s).await?;
+    let generations = tables(s).await?;
+    s.committed_and_read_only_on(1).await?;
+    s.swap_on(1).await?;
+    s.env.cluster.restore_replica(1, &s.database, CANDIDATE).await?;
+    s.poke().await?;
+    expect("cause", &s.blocked("CLEANUP_BLOCKED").await?["status"]["cause"], &json!("MemberPending"))?;
+    s.stays_as_it_is().await?;
+    s.run_sh("repair-finish", &[]).await?;
+    succeeds(s, generations).await?;
+    expect("members swapped again", &swapped_again(s), &vec![1])
 }
 
 /// Deletes the blocked object, and returns its operation.
