@@ -85,6 +85,34 @@ pub async fn server_killed(s: &mut Stage) -> Result<()> {
     load.judge(s, &[0, 1, 2]).await
 }
 
+/// Three copies become one and one becomes three, until the operator or the statement's server has died at each step of either.
+// proves: V-2, V-3
+pub async fn killed_while_the_count_changes(s: &mut Stage, kills_server: bool) -> Result<()> {
+    s.cold_table().await?;
+    let load = Load::start(s);
+    let (adding, removing): (Vec<_>, Vec<_>) = STEPS.into_iter().partition(|step| step.2);
+    let (one, three): (&[usize], &[usize]) = (&[0], &[0, 1, 2]);
+    let rounds = removing.into_iter().zip(adding.into_iter().cycle());
+    for (holders, (kind, name, _)) in rounds.flat_map(|(remove, add)| [(one, remove), (three, add)]) {
+        let rule = s.env.rule(s.fault(Fault::HoldAnswer, kind).containing(name))?;
+        s.pin(holders).await?;
+        rule.reached(1, SOON).await?;
+        if kills_server {
+            let victim = s.requests(kind).iter().rfind(|request| request.fault.is_some()).unwrap().member;
+            s.env.kill_member(victim).await?;
+            rule.release();
+            s.env.restart_member(victim).await?;
+        } else {
+            s.env.operator(0)?.kill9().await?;
+            rule.release();
+            s.env.operator(0)?.restart().await?;
+        }
+        let what = format!("on the way to {holders:?}, killed at {kind:?} {name}");
+        s.placed_on(holders).await.map_err(|error| Error::other(what, error))?;
+    }
+    load.judge(s, three).await
+}
+
 /// The new holder has a part on disk that Keeper does not list for it, as after a crash while it committed its first fetch.
 // proves: V-2
 pub async fn unloadable(s: &mut Stage) -> Result<()> {

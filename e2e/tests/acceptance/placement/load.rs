@@ -25,14 +25,22 @@ struct Observed {
 pub struct Load {
     seen: Arc<Mutex<Observed>>,
     tasks: JoinSet<()>,
+    /// The table that the clients use.
+    used: String,
 }
 
 impl Load {
     pub fn start(s: &Stage) -> Self {
+        Self::through(s, TARGET)
+    }
+
+    /// The clients use this table: the target, or a Distributed table over it.
+    pub fn through(s: &Stage, table: &str) -> Self {
+        let used = format!("{}.{table}", s.database);
         let (seen, mut tasks) = (Arc::<Mutex<Observed>>::default(), JoinSet::new());
         let clients = s.env.cluster.members.iter().map(publication_e2e::cluster::Member::client).collect();
-        tasks.spawn(work(clients, format!("{}.{TARGET}", s.database), Arc::clone(&seen)));
-        Self { seen, tasks }
+        tasks.spawn(work(clients, used.clone(), Arc::clone(&seen)));
+        Self { seen, tasks, used }
     }
 
     /// Returns when another insert has been acknowledged.
@@ -49,6 +57,9 @@ impl Load {
         let Observed { acknowledged, counts } = std::mem::take(&mut *self.seen.lock().unwrap());
         expect("counts that readers saw", &counts, &[ROWS.to_string()].into())?;
         let table = format!("{}.{TARGET}", s.database);
+        if self.used != table {
+            s.env.cluster.sql_everywhere(&format!("SYSTEM FLUSH DISTRIBUTED {}", self.used)).await?;
+        }
         for holder in holders {
             s.env.cluster.sql(*holder, &format!("SYSTEM SYNC REPLICA {table} LIGHTWEIGHT")).await?;
             let ids =
@@ -72,7 +83,8 @@ async fn work(clients: Vec<Client>, table: String, seen: Arc<Mutex<Observed>>) {
         if let Ok(count) = client.sql(&format!("SELECT count() FROM {table} WHERE id < {ROWS}")).await {
             seen.lock().unwrap().counts.insert(count.trim().to_owned());
         }
-        if client.sql(&format!("INSERT INTO {table} VALUES ({id}, 'steady')")).await.is_ok() {
+        let insert = format!("INSERT INTO {table} VALUES ({id}, 'steady')");
+        if client.sql_with(&insert, &[("prefer_localhost_replica", "0")]).await.is_ok() {
             seen.lock().unwrap().acknowledged.insert(id);
         }
     }

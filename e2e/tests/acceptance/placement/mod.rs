@@ -20,6 +20,13 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("placement_on_shards", crate::shapes::TWO_BY_TWO, |s| Box::pin(on_shards(s))),
     ("placement_operator_killed_at_every_step", 3, |s| Box::pin(faults::operator_killed(s))),
     ("placement_server_killed_at_every_step", 3, |s| Box::pin(faults::server_killed(s))),
+    ("placement_operator_killed_while_the_count_changes", 3, |s| {
+        Box::pin(faults::killed_while_the_count_changes(s, false))
+    }),
+    ("placement_server_killed_while_the_count_changes", 3, |s| {
+        Box::pin(faults::killed_while_the_count_changes(s, true))
+    }),
+    ("placement_under_a_distributed_table", 3, |s| Box::pin(under_a_distributed_table(s))),
     ("placement_keeps_what_only_one_replica_has", 3, |s| Box::pin(faults::last_copies(s))),
     ("placement_of_a_rebuilt_replica", 3, |s| Box::pin(faults::rebuilt(s))),
     ("placement_of_a_lost_holder", 3, |s| Box::pin(faults::lost(s))),
@@ -169,6 +176,20 @@ async fn under_load(s: &mut Stage) -> Result<()> {
     s.env.publish(&s.publication(5)).await?;
     s.env.wait_outcome(SPACE, &name, "Succeeded", SOON).await?;
     s.published(5).await
+}
+
+/// Clients use the Distributed table of docs/guides/placement.md, on every replica.
+// proves: V-2, V-3
+async fn under_a_distributed_table(s: &mut Stage) -> Result<()> {
+    s.cold_table().await?;
+    s.env.cluster.create_distributed(&s.database, "clients", TARGET, "id").await?;
+    let load = Load::through(s, "clients");
+    for holders in [&[0][..], &[1], &[0, 1, 2], &[2]] {
+        load.goes_on().await?;
+        s.pin(holders).await?;
+        s.placed_on(holders).await?;
+    }
+    load.judge(s, &[2]).await
 }
 
 // proves: V-1
