@@ -12,8 +12,8 @@ use std::time::Instant;
 const BOUNDS: Bounds = Bounds { states_max: 3_000_000, rss_mib_max: u64::MAX, progress: false };
 /// Each takes memory of its own.
 const AT_ONCE: usize = 2;
-/// What all configurations of `make test-full` may take, as many at a time.
-const PEAK_MIB_MAX: u64 = 4_096;
+/// What all configurations of `make test-full` may take, whichever two run at the same time. A machine with 8 GiB has that.
+const PEAK_MIB_MAX: u64 = 6_000;
 /// One configuration after the other; a machine with 8 GiB does it.
 const SOAK: Bounds = Bounds { states_max: 25_000_000, rss_mib_max: 6_000, progress: true };
 
