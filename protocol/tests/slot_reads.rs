@@ -187,6 +187,26 @@ fn a_torn_read_is_looked_at_again_before_it_stalls_the_operation() {
     assert_eq!((report.end, world.counts().member_reads), (End::Waiting, 2));
 }
 
+// proves: F-2, F-3
+#[test]
+fn only_a_member_that_is_unknown_twice_in_a_row_stalls_the_operation() {
+    for (torn, end, reads) in
+        [(&[0, 1][..], End::Waiting, 3), (&[0, 1, 0], End::Waiting, 4), (&[0, 1, 1], End::Stalled, 3)]
+    {
+        let world = holding(&record_in(Phase::InProgress, 2));
+        let mut stepper = Stepper::new(&world, &intent());
+        let mut input = Input::Begin;
+        for member in torn {
+            let call = stepper.until(input, |call| matches!(call, Call::Members(_)));
+            let Input::Members(mut answer) = stepper.perform(call) else { panic!("members") };
+            answer.members[*member].tables.insert(TARGET.into(), fact(NEW, 1));
+            input = Input::Members(answer);
+        }
+        let report = stepper.finish(input);
+        assert_eq!((report.end, world.counts().member_reads), (end, reads), "{torn:?}");
+    }
+}
+
 // proves: C-14, H-1
 #[test]
 fn a_deleted_object_whose_status_lags_does_not_forget_what_is_in_flight() {

@@ -12,6 +12,7 @@ mod checks;
 mod conclusion;
 mod database;
 mod distribution;
+mod doubt;
 mod drop_retry;
 mod ending;
 mod explain;
@@ -121,8 +122,7 @@ pub struct Driver {
     /// D-5: when this observation began, before its scan (monotonic).
     looked_at: u64,
     observed: u32,
-    /// An identity that fits nothing was seen once in this pass.
-    doubted: bool,
+    doubt: doubt::Doubt,
     /// J-1: what the last scan said.
     queue_evidence: Option<Digest>,
     evidence: Option<Digest>,
@@ -174,7 +174,7 @@ impl Driver {
             dispatched: 0,
             looked_at: 0,
             observed: 0,
-            doubted: false,
+            doubt: doubt::Doubt::default(),
             queue_evidence: None,
             evidence: None,
             stuck: None,

@@ -1,6 +1,7 @@
 //! After the first dispatch: observe, decide, perform (F, G).
 
 use super::again::cleanup_pause;
+use super::doubt::may_be_torn;
 use super::explain::explain;
 use super::overdue::Ended;
 use super::{
@@ -14,7 +15,7 @@ use crate::observation::queue::{QueueDoubt, QueueRow, QueueView};
 use crate::record::Slot;
 use crate::strategy;
 use crate::strategy::decision::{Allowance, Decision};
-use crate::strategy::exchange::classify::{Cause, Classification, CleanupBlock};
+use crate::strategy::exchange::classify::Classification;
 use crate::types::finding::Finding;
 use crate::types::limits::{STALLED_REOBSERVE_MS, UNOBSERVED_GRACE_MS};
 use crate::types::phase::Phase;
@@ -126,12 +127,9 @@ impl Driver {
         };
         let decided =
             strategy.decide(&slot.record, &self.extension, &evidence, allowance, tick.now, &tick.random);
-        // One observation is several queries: a statement that ran between two of them shows identities that
-        // never were. Before that stalls the operation it is looked at once more.
-        // P-6: so does a replica that began to recover in between.
+        // P-6: a replica that began to recover between two queries tears an observation too.
         let torn = may_be_torn(decided.class) || self.extension.database.is_some();
-        if decided.decision == Decision::FailClosed && torn && !self.doubted {
-            self.doubted = true;
+        if self.doubt.repeats(&evidence.states, decided.decision == Decision::FailClosed && torn) {
             return self.observe(slot, tick);
         }
         self.class = Some(decided.class);
@@ -203,14 +201,4 @@ impl Driver {
         let again = self.backoff(BACKOFF_DOUBLINGS_MAX, tick);
         (if over { End::Stalled } else { End::Waiting }, findings, again)
     }
-}
-
-fn may_be_torn(class: Classification) -> bool {
-    matches!(
-        class,
-        Classification::OutcomeUnknown(Cause::MemberUnknown)
-            | Classification::CleanupBlocked(
-                CleanupBlock::UnsafeIdentity | CleanupBlock::Evidence(Cause::MemberUnknown)
-            )
-    )
 }
