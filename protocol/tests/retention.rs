@@ -4,6 +4,7 @@ use crate::support::build::{self, ALIEN, CANDIDATE, NEW, OLD, TARGET};
 use crate::support::ports::Worker;
 use crate::support::run::until_end;
 use crate::support::world::{Fault, Inner, Watch, World};
+use futures::FutureExt;
 use futures::executor::block_on;
 use publication_protocol::adjudicate::SlotName;
 use publication_protocol::admission::Terms;
@@ -97,11 +98,8 @@ fn run(world: &World, intent: &Intent, retention: &Retention) -> Report {
     until_end(world, || pass(world, intent, retention, &mut tracker))
 }
 
-fn keep_up(world: &World, wanted: &[&str]) -> Report {
-    let worker = Worker::new(world);
-    let ports =
-        Ports { control: &worker, catalog: &worker, ddl: &worker, owners: &worker, environment: &worker };
-    let request = upkeep::Request {
+fn upkeep_of(wanted: &[&str]) -> upkeep::Request {
+    upkeep::Request {
         slot: SlotName {
             root: build::root(),
             cluster: "c".into(),
@@ -113,8 +111,14 @@ fn keep_up(world: &World, wanted: &[&str]) -> Report {
         deadlines: build::DEADLINES,
         retry: false,
         upkeep: Upkeep::new(wanted.iter().map(ToString::to_string).collect()),
-    };
-    let mut remembered = upkeep::Remembered::default();
+    }
+}
+
+fn keep_up(world: &World, wanted: &[&str]) -> Report {
+    let worker = Worker::new(world);
+    let ports =
+        Ports { control: &worker, catalog: &worker, ddl: &worker, owners: &worker, environment: &worker };
+    let (request, mut remembered) = (upkeep_of(wanted), upkeep::Remembered::default());
     until_end(world, || block_on(upkeep::pass(request.clone(), &mut remembered, &ports, || false)).report)
 }
 
@@ -207,6 +211,27 @@ fn an_expiry_takes_no_slot_while_the_drop_would_be_unsafe() {
         assert_eq!(code(&keep_up(&world, &[])).1, Some(wanted));
         assert_eq!((record(&world).0.operation, world.at(&name)[0]), (operation, Some(OLD)));
     }
+}
+
+// proves: R-5
+#[test]
+fn an_expiry_does_not_block_on_a_swap_that_began_after_it_read_the_record() {
+    let (world, _) = retaining();
+    world.advance(DAY_MS);
+    let (worker, reads) = (Worker::yielding(&world), world.counts().slot_reads);
+    let ports =
+        Ports { control: &worker, catalog: &worker, ddl: &worker, owners: &worker, environment: &worker };
+    let mut remembered = upkeep::Remembered::default();
+    let mut pass = Box::pin(upkeep::pass(upkeep_of(&[]), &mut remembered, &ports, || false));
+    while world.counts().slot_reads == reads {
+        assert!((&mut pass).now_or_never().is_none());
+    }
+    let last = world.lock().slot.last().cloned().expect("a record");
+    world.lock().slot.push(VersionedRow { version: last.version + 1, ..last });
+    world.lock().members[1].tables.remove(TARGET);
+    let report =
+        std::iter::repeat_with(|| (&mut pass).now_or_never()).flatten().next().expect("an end").report;
+    assert_eq!((code(&report), report.requeue), ((End::Waiting, None), Requeue::Now));
 }
 
 // proves: R-5

@@ -207,6 +207,28 @@ fn only_a_member_that_is_unknown_twice_in_a_row_stalls_the_operation() {
     }
 }
 
+// proves: B-7, F-3
+#[test]
+fn admission_does_not_block_on_a_swap_that_began_after_it_read_the_record() {
+    for (taken, wanted) in
+        [(true, (End::Waiting, None)), (false, (End::Stalled, Some(ErrorCode::TargetInvalid)))]
+    {
+        let world = World::new(2, true);
+        let mut stepper = Stepper::new(&world, &other());
+        let call = stepper.until(Input::Begin, |call| matches!(call, Call::Members(_)));
+        if taken {
+            world
+                .lock()
+                .slot
+                .push(VersionedRow { row: record_in(Phase::InProgress, 2).encode(), version: 0 });
+        }
+        world.lock().members[1].tables.remove(TARGET);
+        let members = stepper.perform(call);
+        let report = stepper.finish(members);
+        assert_eq!((report.end, code(&report)), wanted);
+    }
+}
+
 // proves: C-14, H-1
 #[test]
 fn a_deleted_object_whose_status_lags_does_not_forget_what_is_in_flight() {

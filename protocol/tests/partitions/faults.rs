@@ -50,6 +50,23 @@ fn no_fate_of_two_statements_replaces_a_partition_twice() {
     }
 }
 
+// proves: T-4
+#[test]
+fn only_two_torn_reads_in_a_row_block() {
+    for (torn_reads, blocks) in [(1, false), (2, true)] {
+        let (servers, object) = (Servers::new(1), usual());
+        servers.state().torn_reads = torn_reads;
+        let report = object.pass(&servers).expect("no crash");
+        assert_eq!(
+            (report.end == End::Stalled, servers.state().torn_reads),
+            (blocks, 0),
+            "{:?}",
+            report.findings
+        );
+        assert_replaced_once(&servers, &object, 0, &format!("{torn_reads} torn reads"));
+    }
+}
+
 // proves: T-5
 #[test]
 fn no_fate_of_a_statement_spoils_the_twin() {

@@ -10,7 +10,9 @@ use publication_protocol::admission::partitions::{
 };
 use publication_protocol::authority::local::{Local, LocalOutcome, LocalPermit, SyncAsk};
 use publication_protocol::authority::{DispatchPermit, Mutation};
+use publication_protocol::generation::TableFact;
 use publication_protocol::identity::{CorrelationToken, ServerUuid};
+use publication_protocol::phase::Phase;
 use publication_protocol::ports::{
     Catalog, Ddl, MembersAnswer, MembersAsk, Order, Processes, ReadFailure, SendOutcome,
 };
@@ -94,6 +96,8 @@ pub struct State {
     /// How often each partition of the target was replaced, by shard.
     pub replaced: BTreeMap<(usize, String), u32>,
     pub ungranted: bool,
+    /// So many reads after the commit catch the first member in a statement, and find no target there.
+    pub torn_reads: u32,
     twins: u64,
     last_twin: (String, u64),
 }
@@ -301,6 +305,10 @@ impl Catalog for Servers {
         for member in answer.members.iter_mut().filter(|_| ask.health_of.as_deref() == Some(TARGET)) {
             let newest = self.seen(OLD, position(&member.server_uuid)).log.len() as u64 - 1;
             member.health.iter_mut().for_each(|health| health.log_max_index = newest);
+        }
+        if self.world.phase().is_some_and(Phase::is_dispatched) && self.state().torn_reads > 0 {
+            self.state().torn_reads -= 1;
+            answer.members[0].tables.insert(TARGET.to_owned(), TableFact::Absent);
         }
         answer
     }

@@ -1,7 +1,11 @@
-//! F: which observations are repeated before they stop an operation.
+//! F: a read that a running statement may have torn is checked before it stops an operation.
 
+use super::{Driver, End, Next, OBSERVATIONS_PER_PASS_MAX, Requeue, State, Tick};
+use crate::authority::read::AuthorityRead;
 use crate::strategy::exchange::classify::{Cause, Classification, CleanupBlock};
 use crate::strategy::exchange::replica::MemberState;
+use crate::types::code::ErrorCode;
+use crate::types::finding::{Finding, Severity};
 use crate::types::identity::ServerUuid;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,6 +29,42 @@ impl Doubt {
         let repeats = doubtful && (!self.repeated || is_unconfirmed);
         self.repeated |= repeats;
         repeats
+    }
+
+    /// The record has changed, so the next read may catch the same member in the next statement.
+    pub(super) fn forget_members(&mut self) {
+        self.unknown.clear();
+    }
+}
+
+impl Driver {
+    /// T-4: whether to read the members again before this class stops the replacement of partitions.
+    pub(super) fn doubts_partition_members(&mut self, class: Option<Classification>) -> bool {
+        let repeats = self.doubt.repeats(&self.states, class.is_some_and(may_be_torn));
+        self.observed += u32::from(repeats);
+        repeats && self.observed <= OBSERVATIONS_PER_PASS_MAX
+    }
+
+    /// Ends a pass that judged the tables without holding the record. Another operation may have taken the record since it was
+    /// read, and half a swap looks like a broken table.
+    pub(super) fn give_up_unheld(&mut self, findings: Vec<Finding>, tick: &Tick) -> Next {
+        let may_be_a_swap = |finding: &Finding| {
+            finding.severity == Severity::Block
+                && matches!(finding.code, ErrorCode::TargetInvalid | ErrorCode::UnsafeCleanupIdentity)
+        };
+        if findings.iter().any(may_be_a_swap) {
+            return self.read_slot(State::Confirming(findings));
+        }
+        self.give_up_all(findings, tick)
+    }
+
+    /// The findings hold unless the record has a newer version by now.
+    pub(super) fn confirmed(&mut self, findings: Vec<Finding>, read: &AuthorityRead, tick: &Tick) -> Next {
+        let judged = self.seen_slot.as_ref().map(|slot| slot.version);
+        if read.rows.iter().any(|(_, row)| row.as_ref().map(|row| row.version) > judged) {
+            return self.finish(End::Waiting, vec![], Requeue::Now);
+        }
+        self.give_up_all(findings, tick)
     }
 }
 

@@ -268,6 +268,7 @@ impl Driver {
             (State::LookingFirst(findings), Input::Members(answer)) => {
                 self.looked_first(findings, &answer, tick)
             }
+            (State::Confirming(findings), Input::Slot(read)) => self.confirmed(findings, &read, tick),
             (State::Moving(planned), Input::Members(answer)) => self.move_observed(planned, answer, tick),
             (State::Partitions(step), Input::Slot(read)) => self.own_record_read(*step, &read, tick),
             (State::Partitions(step), Input::Members(answer)) => {

@@ -103,6 +103,7 @@ impl Driver {
         match again {
             Some(again) if again == slot => {}
             Some(again) if again.record.operation == slot.record.operation => {
+                self.doubt.forget_members();
                 return self.observe(again, tick);
             }
             _ => return self.finish(End::Waiting, vec![], Requeue::Now),
@@ -128,8 +129,8 @@ impl Driver {
         let decided =
             strategy.decide(&slot.record, &self.extension, &evidence, allowance, tick.now, &tick.random);
         // P-6: a replica that began to recover between two queries tears an observation too.
-        let torn = may_be_torn(decided.class) || self.extension.database.is_some();
-        if self.doubt.repeats(&evidence.states, decided.decision == Decision::FailClosed && torn) {
+        let may_be_recovering = decided.decision == Decision::FailClosed && self.extension.database.is_some();
+        if self.doubt.repeats(&evidence.states, may_be_torn(decided.class) || may_be_recovering) {
             return self.observe(slot, tick);
         }
         self.class = Some(decided.class);

@@ -233,6 +233,9 @@ impl Driver {
         self.evidence = Some(evidence::digest(&slot, evidence::queue_digest(Some(&[])), &members));
         (self.states, self.class, self.looked_at_version) =
             (states, Some(Classification::InProgress), Some(slot.version));
+        if self.doubts_partition_members(stop.as_ref().map(|stop| stop.class)) {
+            return self.observe_partitions(&slot, tick).unwrap_or_else(|| self.halt());
+        }
         match (stop, running) {
             (Some(stop), _) => self.stop_partitions(stop, tick),
             (None, Some(ask)) => self.awaiting(Step::Running(slot, members), Next::Partitions(ask)),

@@ -70,7 +70,7 @@ impl Driver {
         self.warnings.retain(|warning| !warning.is_about(Rule::V4));
         self.warnings.extend(warnings);
         if !against.is_empty() {
-            return Some(self.give_up_all(against, tick));
+            return Some(self.give_up_unheld(against, tick));
         }
         // the holders have changed since the table was retained.
         (!lacking.is_empty()).then(|| self.fit_candidate(slot, tick))

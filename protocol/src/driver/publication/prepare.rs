@@ -188,14 +188,14 @@ impl Driver {
         let declared = intent.declared_internal_replication;
         let bound = match admit_with(&intent.names, intent.rows, declared, &self.terms, answer) {
             Ok(bound) if against.is_empty() => bound,
-            Ok(_) => return self.give_up_all(against, tick),
+            Ok(_) => return self.give_up_unheld(against, tick),
             // Nobody answered this read, but a smaller one may still show what the names are.
             Err(findings) if answer.members.is_empty() => return self.wait_outside(findings, tick),
             Err(findings) => {
                 // A writer explains a queue or a short count, so it is named before them.
                 against.extend(findings);
                 against.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
-                return self.give_up_all(against, tick);
+                return self.give_up_unheld(against, tick);
             }
         };
         self.converged = true;

@@ -140,7 +140,7 @@ impl Driver {
         });
         let idle = next.as_ref().is_none_or(|(_, (at_ms, _))| tick.now.wall_ms < *at_ms);
         if let Some(refusal) = self.moves.refusal.take_if(|_| idle) {
-            return self.give_up(refusal, tick);
+            return self.give_up_unheld(vec![refusal], tick);
         }
         let Some((slot, (due_ms, chore))) = next else {
             return self.finish(End::Succeeded, vec![], Requeue::Never);
@@ -272,7 +272,7 @@ impl Driver {
                 self.moves.refusal.get_or_insert(finding);
                 return self.keep_up(Some(&planned.over), None, None, tick);
             }
-            Err(finding) => return self.give_up(finding, tick),
+            Err(finding) => return self.give_up_unheld(vec![finding], tick),
         };
         let Some(server) = self.server.clone() else { return self.halt() };
         let (cas, mutation) =

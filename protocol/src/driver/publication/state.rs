@@ -30,6 +30,8 @@ pub(super) enum State {
     Checking(Option<Slot>, Admitted),
     /// Nothing is admitted in this pass, and the object does not remember both tables yet.
     LookingFirst(Vec<Finding>),
+    /// The tables were judged without holding the record, which is read again before these findings block.
+    Confirming(Vec<Finding>),
     /// the members are read before a move takes the slot.
     Moving(Box<PlannedMove>),
     LocatingForMove(Box<PlannedMove>, MembersAnswer),
