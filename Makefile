@@ -8,7 +8,7 @@ help:
 	@printf '%s\n' \
 	  'make demo        a publication end to end on real ClickHouse servers; KEEP=1 leaves them running; BACKEND=pods runs it in pods' \
 	  'make test        every layer at a size that suits each commit (ONLY="protocol acceptance" runs some suites)' \
-	  'make test-full   the same at full size on both server lines, plus planted bugs, mutants, the image, the upgrade, Airflow and dlt' \
+	  'make test-full   the same at full size, with acceptance on both server lines, plus planted bugs, mutants, the image, the upgrade, Airflow and dlt' \
 	  'make acceptance  every scenario and field case on both server lines; writes target/acceptance-report.json' \
 	  'make e2e-binary  make acceptance on your own server, CLICKHOUSE_BINARY=/path/to/clickhouse' \
 	  'make e2e-pods    the operator and a cluster as pods of a local node (root; Linux with namespaces)' \
@@ -16,7 +16,7 @@ help:
 	  'make node        that node alone, for KUBECONFIG=target/node/kubeconfig; make node-down ends it' \
 	  'make chaos       publications while everything is killed and cut, on seeds 1 to 3 (CHAOS_SEEDS=1..40 runs more)' \
 	  'make soak        hours of it: large model configurations, 200,000 simulated runs, chaos on seeds 1 to 40' \
-	  'make mutants     which changes of the protocol crate no test notices (ONLY="authority/mod.rs" tries one file); half an hour' \
+	  'make mutants     which changes of the protocol crate no test notices (ONLY="authority/mod.rs" tries one file)' \
 	  'make image       the static binary in an image of its own, IMAGE=name:tag (docs/operations/deployment.md)' \
 	  'make bench       what a publication costs, against the same SQL by hand, and what 10,000 finished ones cost (docs/internals/benchmarks.md)' \
 	  'make lint        rustfmt, clippy, cargo-deny, ruff, mypy, shellcheck, generated files' \

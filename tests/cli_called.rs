@@ -290,6 +290,6 @@ fn kubectl_is_told_how_words_go_on() {
     }
     let work = WorkDir::temporary("called").unwrap();
     let asked = run(link(&work, "kubectl_complete-publication"), &["status", "--wa"]);
-    let shown = "--watch\tWatch until the outcome is Succeeded or Failed. Blocked is not final, so the watch continues\n:4\n";
+    let shown = "--watch\tWatch until the outcome is Succeeded or Failed, or a TablePlacement is in place. Blocked is not final, so the watch continues\n:4\n";
     assert_eq!((out(&asked).as_str(), asked.status.code()), (shown, Some(0)));
 }

@@ -29,7 +29,7 @@ pub struct Args {
     /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
-    /// Watch until the outcome is Succeeded or Failed. Blocked is not final, so the watch continues.
+    /// Watch until the outcome is Succeeded or Failed, or a TablePlacement is in place. Blocked is not final, so the watch continues.
     #[arg(short, long)]
     watch: bool,
     #[command(flatten)]
