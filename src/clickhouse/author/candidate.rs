@@ -111,7 +111,7 @@ impl<'a> Candidate<'a> {
         // Otherwise each shard may keep the rows that it read, whatever the sharding key says.
         let mut settings = vec![("parallel_distributed_insert_select", "0")];
         settings.extend(bytes.as_deref().map(|bytes| ("max_bytes_to_read", bytes)));
-        self.insert(&insert, &settings, with_values).await?;
+        self.insert(&insert, self.name, &settings, with_values).await?;
 
         let (Some(staging), Route::Sharded { cluster, .. }) = (staging, self.route) else { return Ok(()) };
         // Every replica now has its shard's rows in an unreplicated table, and one replica of each shard copies them. The
@@ -124,15 +124,15 @@ impl<'a> Candidate<'a> {
             format!("INSERT INTO FUNCTION cluster({to}) ({columns}) SELECT {columns} FROM cluster({from})");
         let settings =
             [("parallel_distributed_insert_select", "2"), ("insert_allow_materialized_columns", "1")];
-        self.insert(&copy, &settings, with_values).await?;
+        self.insert(&copy, &self.copy_id(), &settings, with_values).await?;
         self.drop_table(&staging).await
     }
 
     /// None when the load is not running, or the user may not read `system.processes`.
     pub(crate) async fn progress(&self) -> Option<Progress> {
         let sql = format!(
-            "SELECT read_rows, read_bytes, total_rows_approx FROM system.processes WHERE query_id = {}",
-            literal(self.name)
+            "SELECT read_rows, read_bytes, total_rows_approx FROM system.processes WHERE {}",
+            self.is_load()
         );
         self.session.rows(&sql, &[]).await.ok()?.pop()
     }
@@ -195,8 +195,7 @@ impl<'a> Candidate<'a> {
     /// EXCHANGE this name holds the old table.
     pub(crate) async fn discard(&self) -> Result<()> {
         // Needs a grant that the user may lack. The DROP then ends the INSERT at its next write.
-        let _ =
-            self.session.execute(&format!("KILL QUERY WHERE query_id = {}", literal(self.name)), &[]).await;
+        let _ = self.session.execute(&format!("KILL QUERY WHERE {}", self.is_load()), &[]).await;
         let dropped = self.drop_table(self.name).await;
         match self.staging() {
             Some(staging) => dropped.and(self.drop_table(&staging).await),
@@ -209,10 +208,20 @@ impl<'a> Candidate<'a> {
         needed.then(|| format!("{}{STAGING_SUFFIX}", self.name))
     }
 
-    async fn insert(&self, sql: &str, settings: &[(&str, &str)], with_values: bool) -> Result<()> {
-        let own = [("query_id", self.name), ("database", self.target.database.as_str())];
+    /// The copy has a `query_id` of its own, because a server may still list the first INSERT after it has answered.
+    fn copy_id(&self) -> String {
+        format!("{}-copy", self.name)
+    }
+
+    /// The condition for either statement of the load in `system.processes`.
+    fn is_load(&self) -> String {
+        format!("query_id IN ({}, {})", literal(self.name), literal(&self.copy_id()))
+    }
+
+    async fn insert(&self, sql: &str, id: &str, settings: &[(&str, &str)], with_values: bool) -> Result<()> {
+        let own = [("query_id", id), ("database", self.target.database.as_str())];
         let loaded = self.session.load(sql, &[LOAD, &own, settings].concat(), with_values).await;
-        loaded.map_err(|error| error.within(&format!("the load failed (query_id {})", self.name)))
+        loaded.map_err(|error| error.within(&format!("the load failed (query_id {id})")))
     }
 
     async fn create_table(&self, table: &str, engine: &str) -> Result<()> {

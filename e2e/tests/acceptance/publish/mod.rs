@@ -269,6 +269,15 @@ async fn replicated_database(s: &mut Stage) -> Result<()> {
     let desk = Desk::new(s).await?;
     desk.run(s, &["--query", &rows(1000), "--max-source-bytes", "10"], 1, "Dropped").await?;
     desk.run(s, &["--query", &rows(10), "--clickhouse-cluster", ""], 0, "Loaded 10 rows").await?;
+    // A second INSERT under the id of the first can be refused as still running.
+    cluster.sql_everywhere("SYSTEM FLUSH LOGS").await?;
+    let reused = format!(
+        "SELECT query_id FROM system.query_log WHERE type = 'QueryStart' AND is_initial_query AND query_kind = 'Insert' \
+         AND current_database = '{database}' GROUP BY query_id HAVING count() > 1"
+    );
+    for member in &cluster.members {
+        expect("query ids that were used twice", &member.sql(&reused).await?.trim(), &"")?;
+    }
     s.published_by_shard(&[3, 7]).await
 }
 
