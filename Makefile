@@ -15,7 +15,7 @@ help:
 	  'make e2e-kind    the same on kind with the official images (untested: needs a registry)' \
 	  'make node        that node alone, for KUBECONFIG=target/node/kubeconfig; make node-down ends it' \
 	  'make chaos       publications while everything is killed and cut, on seeds 1 to 3 (CHAOS_SEEDS=1..40 runs more)' \
-	  'make soak        hours of it: large model configurations, 200,000 simulated runs, chaos on seeds 1 to 40' \
+	  'make soak        hours of it: large model configurations, 200,000 simulated runs, 400 tables against plain SQL, chaos on seeds 1 to 40' \
 	  'make mutants     which changes of the protocol crate no test notices (ONLY="authority/mod.rs" tries one file)' \
 	  'make image       the static binary in an image of its own, IMAGE=name:tag (docs/operations/deployment.md)' \
 	  'make bench       what a publication costs, against the same SQL by hand, and what 10,000 finished ones cost (docs/internals/benchmarks.md)' \
@@ -86,6 +86,7 @@ chaos: tools build
 soak: tools build
 	MODEL=soak cargo test --locked --profile model -p publication-protocol --lib model::tests -- --nocapture
 	SEEDS=$(or $(SEEDS),200000) cargo test --locked --profile model -p publication-protocol --test simulation -- --nocapture
+	DIFFERENTIAL_SEEDS=$(or $(DIFFERENTIAL_SEEDS),1..401) cargo test --locked -p publication-e2e --test acceptance -- publish_matches_plain_sql
 	CHAOS_SEEDS=$(or $(CHAOS_SEEDS),1..41) cargo test --locked -p publication-e2e --test chaos
 
 bench: tools

@@ -1,6 +1,7 @@
 # The author's side. First build the candidate. Create it on all replicas, and insert once, on one of them:
 #   CREATE TABLE shop.orders__pub_20261130 ON CLUSTER main AS shop.orders;
 #   INSERT INTO shop.orders__pub_20261130 SETTINGS insert_deduplicate = 0 SELECT …;
+# From ClickHouse 26.2, add deduplicate_insert = 'disable' to those settings.
 # (AS works where the target's Keeper path contains {uuid}.) When all rows are in, apply this file.
 #
 # The name `orders` then stands for the new table. The old table gets a retired name, and is dropped a day later.

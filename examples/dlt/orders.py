@@ -29,7 +29,10 @@ def candidate(client) -> dict:
         f"EMPTY AS {select}"
     )
     # A replicated table drops an inserted block that equals an earlier one, even within one INSERT.
-    client.execute_sql(f"INSERT INTO {table} ({columns}) SETTINGS insert_deduplicate = 0 {select}")
+    # Where the server has the newer settings, they override insert_deduplicate.
+    newer = client.execute_sql("SELECT name FROM system.settings WHERE name IN ('deduplicate_insert', 'deduplicate_insert_select')")
+    settings = ", ".join(["insert_deduplicate = 0", *(f"{setting} = 'disable'" for [setting] in newer)])
+    client.execute_sql(f"INSERT INTO {table} ({columns}) SETTINGS {settings} {select}")
     [[count]] = client.execute_sql(f"SELECT count() FROM {table}")
     if count == 0 and not ALLOW_EMPTY:
         raise ValueError(f"{table} has no rows, and publishing it would empty {DATABASE}.{TARGET}. Check the source, or set ALLOW_EMPTY.")

@@ -70,6 +70,20 @@ fn what_is_admitted_is_bound() {
     assert_eq!(gap.expect("admitted").inventory.members[1].replica, 3);
 }
 
+// proves: B-7
+#[test]
+fn a_target_that_was_altered_after_it_was_copied_is_refused() {
+    use publication_protocol::admission::{Terms, admit_with};
+    let admitted = |digest: String| {
+        let mut terms = Terms::default();
+        terms.copied_from = Some(digest);
+        admit_with(&names(), RowExpectation::Exact(10), false, &terms, &admissible(2))
+    };
+    assert!(admitted(generation(OLD).schema_digest.to_string()).is_ok());
+    let finding = admitted("0".repeat(64)).expect_err("not admitted").remove(0);
+    assert_eq!((finding.code, finding.severity), (ErrorCode::TargetInvalid, Severity::Block));
+}
+
 // proves: B-1, K07, K08
 #[test]
 fn wrong_topologies_k07_k08() {

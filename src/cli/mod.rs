@@ -29,6 +29,7 @@ pub mod rules;
 pub mod run;
 pub mod status;
 mod submit;
+mod text;
 pub mod words;
 
 use crate::api::manifests;

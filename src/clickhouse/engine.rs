@@ -37,10 +37,15 @@ impl Engine {
         matches!(self.name.as_str(), "MergeTree" | "ReplicatedMergeTree") && !has_ttl
     }
 
+    /// Whether another table with this engine would get the same Keeper path.
+    pub(super) fn needs_fresh_path(&self) -> bool {
+        self.is_replicated() && self.text(0).is_some_and(|path| !path.contains("{uuid}"))
+    }
+
     /// The same engine for another table. The Keeper path keeps its macros, so the same servers replicate each other.
     pub(super) fn with_fresh_path(&self) -> String {
         let mut arguments = self.arguments.clone();
-        if let Some(path) = self.text(0).filter(|path| self.is_replicated() && !path.contains("{uuid}")) {
+        if let Some(path) = self.text(0).filter(|_| self.needs_fresh_path()) {
             // Beside the old path: dropping the old table removes everything below it.
             arguments[0] = literal(&format!("{}_{{uuid}}", path.trim_end_matches('/')));
         }

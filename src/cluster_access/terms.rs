@@ -1,6 +1,9 @@
 //! From the spec fields that were added after release 0.1.0 to what the protocol asks for.
 
-use crate::api::{AccessAdditions, ExtendedCluster, ExtendedPublication, PartitionId};
+use crate::api::{
+    AccessAdditions, COPIED_FROM_ANNOTATION, ExtendedCluster, ExtendedPublication, PartitionId,
+};
+use kube::ResourceExt;
 use publication_protocol::admission::Terms;
 use publication_protocol::admission::partitions::PartitionTerms;
 use publication_protocol::canonical::{Canonical, Digest};
@@ -23,6 +26,7 @@ pub(crate) fn terms(
     terms.unreplicated_targets = cluster.additions().accept.unreplicated_targets;
     terms.automatic_repair = cluster.repairs_automatically();
     terms.distribute_by = object.additions().distribute_by.as_ref().map(|by| by.table.clone());
+    terms.copied_from = object.annotations().get(COPIED_FROM_ANNOTATION).cloned();
     terms.retention = super::retention::asked(object, entries);
     terms.checks = super::checks::terms(object, entries)?;
     terms.references.declared = super::references::declared(object)?;

@@ -17,6 +17,7 @@ pub const CASES: &[Case] = &[
     case!(dbt_refuses_a_violated_contract),
     case!(dbt_accepts_sql_that_ends_in_a_comment),
     case!(dbt_refuses_an_empty_source),
+    case!(dbt_refuses_a_source_that_its_replica_has_not_fetched),
     case!(dbt_publishes_an_empty_model_that_opts_in),
     case!(dbt_prints_no_manifest_when_a_hook_fails),
     case!(dbt_publishes_a_replacing_engine_with_duplicate_keys),
@@ -33,13 +34,15 @@ impl Run {
     async fn start(bed: &Bed) -> Result<Self> {
         bed.env.namespace(NAMESPACE).await?;
         bed.env.cluster.sql(0, "CREATE USER IF NOT EXISTS analyst ON CLUSTER main").await?;
-        for live in ["empty_source", "empty_allowed"] {
+        for live in ["empty_source", "empty_allowed", "lagging"] {
             bed.env.cluster.table_with_rows(SPACE, live, 500, 0).await?;
         }
+        bed.env.cluster.lag(0, SPACE, "lagging").await?;
         // Exit code 1: the models of `refused/` fail.
         let command = "dbt --quiet --log-format json run --project-dir e2e/tests/recipes/dbt \
                        --profiles-dir examples/dbt --target-path \"$HOME/models\" || [ $? = 1 ]";
         let log = bed.sh(command).await?;
+        bed.env.cluster.catch_up(0, SPACE, "lagging").await?;
         let manifests = log
             .lines()
             .map(|line| serde_json::from_str::<Value>(line).unwrap())
@@ -168,6 +171,10 @@ async fn dbt_refuses_an_empty_source(bed: &Bed) -> Result<()> {
     assert_refused(bed, "empty_source", "publication_allow_empty").await?;
     assert_eq!(bed.env.cluster.counts(SPACE, "empty_source").await?, [500, 500]);
     Ok(())
+}
+
+async fn dbt_refuses_a_source_that_its_replica_has_not_fetched(bed: &Bed) -> Result<()> {
+    assert_refused(bed, "lagging_source", "shop.lagging still lacks rows").await
 }
 
 async fn dbt_publishes_an_empty_model_that_opts_in(bed: &Bed) -> Result<()> {

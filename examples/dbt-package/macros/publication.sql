@@ -20,6 +20,7 @@
   {% if sharded %}
     {% do own.publication_create_distributed(whole, candidate, built.created) %}
   {% endif %}
+  {% do own.publication_wait_for_parents(model, run_query('select toUInt32(now())').rows[0][0]) %}
   {% do own.publication_load(whole, sql) %}
   {% if sharded and config.get('engine', '').startswith('Replicated') %}
     {#- The count and the tests may read any replica of a shard. -#}
@@ -139,13 +140,41 @@
   {% endfor %}
 {% endmacro %}
 
+{#- The model reads this server's replica of each table, which may not have fetched the inserts made before `since` yet. -#}
+{% macro publication_wait_for_parents(node, since) %}
+  {%- set own = context.get('publication', context) -%}
+  {%- for id in node.depends_on.nodes -%}
+    {%- set parent = graph.sources.get(id) or graph.nodes[id] -%}
+    {%- set name = parent.get('identifier') or parent.alias -%}
+    {%- set lag = 'from system.replicas where inserts_in_queue > 0 and toUInt32(inserts_oldest_time) <= ' ~ since
+      ~ ' and database = ' ~ own.publication_literal(parent.schema) ~ ' and table = ' ~ own.publication_literal(name) -%}
+    {%- if parent.config.get('materialized') in ['view', 'ephemeral'] -%}
+      {% do own.publication_wait_for_parents(parent, since) %}
+    {%- elif not run_query("select name from system.tables where database = 'system' and name = 'replicas'").rows -%}
+      {% do log('Cannot tell whether this replica has all rows of ' ~ name ~ '. Grant SELECT on system.replicas.', info=true) %}
+    {%- else -%}
+      {%- for second in range(var('publication_source_wait_seconds', 600) + 1) -%}
+        {%- if not run_query('select table ' ~ lag).rows %}{% break %}{% endif -%}
+        {%- if loop.last -%}
+          {% do exceptions.raise_compiler_error(
+            parent.schema ~ '.' ~ name ~ ' still lacks rows that its other replicas have. See system.replication_queue on this server.') %}
+        {%- endif -%}
+        {% do run_query('select sleep(1)') %}
+      {%- endfor -%}
+    {%- endif -%}
+  {%- endfor -%}
+{% endmacro %}
+
 {#- A replicated table drops an inserted block that equals an earlier one, even within one INSERT. A parallel INSERT would leave
     each row on the shard that read it. The settings go before the SELECT, because the model may end in a SETTINGS clause. -#}
 {% macro publication_load(candidate, sql) %}
   {%- set columns = adapter.get_columns_in_relation(candidate) | map(attribute='quoted') | join(', ') -%}
+  {#- Where the server has these settings, they override insert_deduplicate. -#}
+  {%- set newer = run_query("select name from system.settings where name in ('deduplicate_insert', 'deduplicate_insert_select')") -%}
   {% call statement('main') %}
     insert into {{ candidate }} ({{ columns }})
     settings insert_deduplicate = 0, distributed_foreground_insert = 1, parallel_distributed_insert_select = 0
+    {%- for row in newer.rows %}, {{ row[0] }} = 'disable'{% endfor %}
     {% if config.get('contract').enforced %}
       {#- A contract may list the columns in another order. #}
       select {{ columns }} from (

@@ -240,7 +240,19 @@ impl<'a> Judge<'a> {
                 self.findings.push(finding.remedied(remedies::TARGET_PATH));
             }
         }
-        self.one_table(&facts, Side::Target, &self.names.target)
+        let target = self.one_table(&facts, Side::Target, &self.names.target)?;
+        // Servers of different versions may print one table in two ways, so one match is enough.
+        let altered =
+            |copied: &String| target.identities.iter().all(|it| it.schema_digest.to_string() != *copied);
+        if self.terms.copied_from.as_ref().is_some_and(altered) {
+            let message = format!(
+                "target: the structure of {} changed after the candidate was copied from it, and the publication would undo that",
+                self.names.target
+            );
+            let finding = Rule::B7.blocks(ErrorCode::TargetInvalid, message);
+            self.findings.push(finding.remedied(remedies::TARGET_ALTERED));
+        }
+        Some(target)
     }
 
     /// B-7: one table on all members, and another than the target.

@@ -8,6 +8,8 @@ use super::checks::CheckTerms;
 pub struct Terms {
     /// P-5: `distributeBy.table`.
     pub distribute_by: Option<String>,
+    /// B-7: the schema digest that the target had when the candidate was copied from it.
+    pub copied_from: Option<String>,
     /// P-2: `rows.allowEmptyShards`.
     pub allow_empty_shards: bool,
     /// P-3: `accept.unreplicatedTargets`.

@@ -19,6 +19,9 @@ pub const TARGET_DIFFERS: &str = "Make the target the same on every replica: fin
 /// P-3: the UUIDs of target and candidate are crossed between shards.
 pub const TARGET_UUIDS: &str = "Finish or revert the swap on the shards that differ (`repair` in docs/operations/recovery.md). Do not drop the table on any replica: readers use it.";
 
+/// B-7: the candidate has the target's earlier structure.
+pub(crate) const TARGET_ALTERED: &str = "Delete this publication, drop its candidate, and run `publish` again with a query that fits the new structure.";
+
 /// K04: not even by an exchange.
 pub const TARGET_PATH: &str = "ClickHouse refuses to rename this table, so no publication can replace it. Publish to another target whose Keeper path uses `{uuid}`, and move readers to it.";
 

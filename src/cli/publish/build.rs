@@ -4,14 +4,18 @@
 //! load was cut short is never published, and an attempt that drops its table cannot harm another.
 
 use super::{Args, platform, progress};
-use crate::api::ClusterPublication;
+use crate::api::{COPIED_FROM_ANNOTATION, ClusterPublication};
 use crate::cli::access::stated;
 use crate::cli::submit::{Stop, Submission, note};
-use crate::clickhouse::author::{Candidate, Error, Query, Route, Session, Target};
+use crate::clickhouse::author::{Candidate, Content, Error, Query, Route, Session, Sources, Target};
 use k8s_openapi::jiff::Timestamp;
 use publication_protocol::identity::{CANDIDATE_INFIX, Names, PARTITION_INFIX};
 use serde_json::{Value, json};
 use std::io::IsTerminal;
+use std::time::Duration;
+
+/// How long a source may lag, unless `--timeout` is given.
+const SOURCE_WAIT: Duration = Duration::from_secs(600);
 
 impl From<Error> for Stop {
     fn from(error: Error) -> Self {
@@ -29,14 +33,13 @@ pub(super) async fn build_and_create(
 ) -> Result<ClusterPublication, Stop> {
     let session = args.connection.session()?;
     let name = fresh_name(args)?;
-    let (target, route, query) =
+    let (target, route, query, mut sources) =
         submission.unless_interrupted(check(args, submission, &session, &name, query)).await?;
     let candidate = Candidate::new(&session, &target, &route, &name);
     let built = async {
         // Not interrupted: the CREATE could otherwise reach the servers after the DROP.
         candidate.create().await?;
-        note(&format!("Loading {}.", candidate.shown()));
-        submission.unless_interrupted(load(args, &candidate, &query)).await
+        submission.unless_interrupted(load(args, (&session, &target), &candidate, &query, &mut sources)).await
     };
     let rows = match built.await {
         Ok(rows) => rows,
@@ -45,7 +48,9 @@ pub(super) async fn build_and_create(
             return Err(stop);
         }
     };
-    let created = submission.create(json!({"candidate": name, "rows": rows})).await;
+    let copied_from = target.structure().map(|digest| (COPIED_FROM_ANNOTATION, digest));
+    let created =
+        submission.create_annotated(json!({"candidate": name, "rows": rows}), copied_from.as_slice()).await;
     match &created {
         Ok(object) if object.spec.candidate == name => {}
         Ok(_) => {
@@ -76,7 +81,7 @@ async fn check(
     session: &Session,
     candidate: &str,
     query: &str,
-) -> Result<(Target, Route, Query), Stop> {
+) -> Result<(Target, Route, Query, Sources), Stop> {
     submission.rehearse(json!({"candidate": candidate, "rows": args.terms.rows(json!({"min": 0}))})).await?;
     let platform = platform::check(&args.options, submission).await?;
     let cluster = platform.as_ref().map(|platform| platform.cluster_name.clone());
@@ -94,12 +99,33 @@ async fn check(
         return Err(Stop::Refused(format!("{option}: {} has no column {column:?}", args.target)));
     }
     let route = Route::find(session, &target, args.terms.distribute_by.as_deref()).await?;
-    let query = Query::check(session, &target, query).await?;
-    Ok((target, route, query))
+    let mut query = Query::check(session, &target, query).await?;
+    let sources = Sources::find(session, &target, &query).await?;
+    if sources.include(&target) {
+        query.check_as_copy(&target)?;
+    }
+    Ok((target, route, query, sources))
 }
 
 /// Gives `spec.rows`.
-async fn load(args: &Args, candidate: &Candidate<'_>, query: &Query) -> Result<Value, Stop> {
+async fn load(
+    args: &Args,
+    (session, target): (&Session, &Target),
+    candidate: &Candidate<'_>,
+    query: &Query,
+    sources: &mut Sources,
+) -> Result<Value, Stop> {
+    let listed = args.terms.partitions();
+    // Before the wait, so that the query reads everything that is counted here.
+    let copied = match sources.include(target) {
+        true => Some(Content::read(session, target, &listed).await?),
+        false => None,
+    };
+    sources.wait(session, args.options.timeout.unwrap_or(SOURCE_WAIT), note).await?;
+    for warning in query.warnings.iter().chain(&sources.warnings) {
+        note(&format!("warning: {warning}."));
+    }
+    note(&format!("Loading {}.", candidate.shown()));
     // A scheduler keeps standard error in its log, where no row value belongs.
     let with_values = std::io::stderr().is_terminal();
     tokio::select! {
@@ -108,7 +134,17 @@ async fn load(args: &Args, candidate: &Candidate<'_>, query: &Query) -> Result<V
     }
     let mut loaded = candidate.count().await?;
     note(&format!("Loaded {} rows.", loaded.rows));
-    let listed = args.terms.partitions();
+    target.check_unaltered(session).await?;
+    if let Some(copied) = copied
+        && let Some(change) = Content::read(session, target, &listed).await?.change_since(&copied, target)
+    {
+        if !args.discard_writes {
+            return Err(Stop::Refused(format!(
+                "{change}, and the publication would undo that. Stop its writers and run the command again, or pass --discard-writes"
+            )));
+        }
+        note(&format!("warning: {change}. The publication undoes that."));
+    }
     if !listed.is_empty() {
         loaded.emptied = args.terms.emptied_shard(&candidate.partitions(&listed).await?)?;
     }

@@ -35,6 +35,9 @@ pub(super) struct Args {
     /// Fail if the query reads more uncompressed bytes than this, such as 500M or 20Gi.
     #[arg(long, value_name = "BYTES", value_parser = bytes, conflicts_with = "candidate", help_heading = SOURCE)]
     max_source_bytes: Option<u64>,
+    /// If the query reads the target, publish although that undoes what was written to the target during the load.
+    #[arg(long, conflicts_with = "candidate", help_heading = SOURCE)]
+    discard_writes: bool,
     #[command(flatten)]
     terms: terms::Terms,
     #[command(flatten)]
@@ -76,12 +79,8 @@ fn has_succeeded(object: &ClusterPublication) -> bool {
 
 /// The text of a file, or of standard input for `-`.
 fn read(option: &str, file: &Path) -> Result<String, Stop> {
-    let text = if file == Path::new("-") {
-        std::io::read_to_string(std::io::stdin())
-    } else {
-        std::fs::read_to_string(file)
-    };
-    text.map_err(|error| Stop::Refused(format!("{option}: cannot read {}: {error}", file.display())))
+    super::text::read(file)
+        .map_err(|error| Stop::Refused(format!("{option}: cannot read {}: {error}", file.display())))
 }
 
 /// ClickHouse takes 0 for no limit, so it is refused.

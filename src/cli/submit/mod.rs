@@ -32,6 +32,9 @@ const NAME_PREFIX_MAX: usize = 40;
 const CREATE_ATTEMPTS: u32 = 6;
 const CREATE_TIMEOUT: Duration = Duration::from_secs(15);
 
+/// Its name and its value.
+type Annotation = (&'static str, String);
+
 /// Why a command ends without an outcome.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Stop {
@@ -158,7 +161,7 @@ impl<'a, K: Followed> Submission<'a, K> {
 
     /// Asks the API server whether it would accept the object. Stores nothing.
     pub(super) async fn rehearse(&self, fields: Value) -> Result<(), Stop> {
-        match self.client.request::<Value>(self.post(fields, "&dryRun=All")?).await {
+        match self.client.request::<Value>(self.post(fields, &[], "&dryRun=All")?).await {
             Err(error) if !is_taken(&error) => Err(error.into()),
             _ => Ok(()),
         }
@@ -167,10 +170,19 @@ impl<'a, K: Followed> Submission<'a, K> {
     /// Creates the object with these further spec fields, or returns the one that another run has just created.
     /// After [`Stop::Refused`] no object has these fields. After [`Stop::Unknown`] one may.
     pub(super) async fn create(&self, fields: Value) -> Result<K, Stop> {
+        self.create_annotated(fields, &[]).await
+    }
+
+    pub(super) async fn create_annotated(
+        &self,
+        fields: Value,
+        annotations: &[Annotation],
+    ) -> Result<K, Stop> {
         let mut doubt = None;
         for attempt in 0..CREATE_ATTEMPTS {
             tokio::time::sleep(Duration::from_secs(attempt.into())).await;
-            let tried = tokio::time::timeout(CREATE_TIMEOUT, self.create_once(fields.clone())).await;
+            let tried =
+                tokio::time::timeout(CREATE_TIMEOUT, self.create_once(fields.clone(), annotations)).await;
             match tried.unwrap_or_else(|_| Err(Stop::Unknown("the API server did not respond".to_owned()))) {
                 Ok(object) => return Ok(object),
                 Err(Stop::Refused(why)) if doubt.is_none() => return Err(Stop::Refused(why)),
@@ -215,8 +227,8 @@ impl<'a, K: Followed> Submission<'a, K> {
         })
     }
 
-    async fn create_once(&self, fields: Value) -> Result<K, Stop> {
-        match self.client.request(self.post(fields, "")?).await {
+    async fn create_once(&self, fields: Value, annotations: &[Annotation]) -> Result<K, Stop> {
+        match self.client.request(self.post(fields, annotations, "")?).await {
             Ok(object) => Ok(object),
             Err(error) if is_taken(&error) => self.existing().await?.ok_or_else(|| error.into()),
             Err(error) => Err(error.into()),
@@ -237,15 +249,22 @@ impl<'a, K: Followed> Submission<'a, K> {
     }
 
     /// Without strict validation, an outdated CRD would silently drop a check or the demand for an approval.
-    fn post(&self, fields: Value, parameters: &str) -> Result<http::Request<Vec<u8>>, Stop> {
+    fn post(
+        &self,
+        fields: Value,
+        annotations: &[Annotation],
+        parameters: &str,
+    ) -> Result<http::Request<Vec<u8>>, Stop> {
         let mut spec = self.spec.clone();
         if let (Some(spec), Value::Object(fields)) = (spec.as_object_mut(), fields) {
             spec.extend(fields);
         }
+        let request = (REQUEST_ANNOTATION, self.digest.clone());
+        let annotations: Value = annotations.iter().cloned().chain([request]).collect();
         let object = json!({
             "apiVersion": format!("{}/{}", api::GROUP, api::VERSION),
             "kind": K::kind(&()),
-            "metadata": {"name": self.name, "annotations": {REQUEST_ANNOTATION: self.digest}},
+            "metadata": {"name": self.name, "annotations": annotations},
             "spec": spec,
         });
         let path = K::url_path(&(), Some(&self.namespace));

@@ -1,6 +1,7 @@
 //! Creates, loads, counts and drops one candidate.
 
-use super::target::{Replica, groups, replicas};
+use super::definition::{setting_to_allow, settings_of_a_copy};
+use super::target::{Replica, columns, groups, replicas};
 use super::{Error, Query, Result, Route, Session, Target};
 use publication_protocol::quoting::{identifier, literal};
 use serde::Deserialize;
@@ -12,12 +13,18 @@ const LOAD: &[(&str, &str)] = &[
     ("insert_deduplicate", "0"),
     ("async_insert", "0"),
     ("distributed_foreground_insert", "1"),
+    ("insert_shard_id", "0"),
     // A NULL for a column that takes none is an error, not a zero.
     ("insert_null_as_default", "0"),
+    ("insert_allow_materialized_columns", "1"),
 ];
+/// Where the server has these settings, they override `insert_deduplicate`.
+const DEDUPLICATION: &str =
+    "SELECT name FROM system.settings WHERE name IN ('deduplicate_insert', 'deduplicate_insert_select')";
 /// Each server copies the structure from its own target, so one that has none creates nothing and answers with [`NO_TABLE`].
 const ON_HOLDERS: &[(&str, &str)] =
     &[("distributed_ddl_entry_format_version", "2"), ("distributed_ddl_output_mode", "never_throw")];
+const PARTITION_LIMIT: &str = "max_partitions_per_insert_block";
 const NO_TABLE: [i64; 2] = [60, 390];
 /// Ends the name of the table that takes the rows first when the cluster has no `internal_replication`.
 const STAGING_SUFFIX: &str = "_rows";
@@ -78,12 +85,21 @@ impl<'a> Candidate<'a> {
     }
 
     pub(crate) async fn create(&self) -> Result<()> {
-        let Target { engine, comment, .. } = self.target;
-        let comment =
-            if comment.is_empty() { String::new() } else { format!(" COMMENT {}", literal(comment)) };
-        self.create_table(self.name, &format!("{}{comment}", engine.with_fresh_path())).await?;
+        let clauses = self.target.definition.clauses_of_a_copy().unwrap_or_default();
+        let mut settings = settings_of_a_copy(self.session, self.target).await?;
+        self.create_table(self.name, &clauses, &mut settings).await?;
+        let copied = columns(self.session, &self.target.database, self.name).await?;
+        if let Some((column, _)) = self.target.columns.iter().zip(&copied).find(|(old, new)| old != new) {
+            return Err(Error::Refused(format!(
+                "ClickHouse did not copy the column {} of {} as it is. Check your profile, or build the candidate yourself and pass --candidate",
+                identifier(&column.name),
+                self.target.shown()
+            )));
+        }
         match self.staging() {
-            Some(staging) => self.create_table(&staging, "MergeTree ORDER BY tuple()").await,
+            Some(staging) => {
+                self.create_table(&staging, " ENGINE = MergeTree ORDER BY tuple()", &mut settings).await
+            }
             None => Ok(()),
         }
     }
@@ -105,26 +121,37 @@ impl<'a> Candidate<'a> {
                 )
             }
         };
-        let insert =
-            format!("INSERT INTO {into} ({}) SELECT * FROM {}", query.columns.join(", "), query.subquery);
+        let newer = self.session.names(DEDUPLICATION).await?;
+        let newer = newer.iter().map(|name| (name.as_str(), "disable"));
+        // With a parallel INSERT each shard may keep the rows that it read, whatever the sharding key says.
+        let settings = |parallel| {
+            let all = LOAD
+                .iter()
+                .copied()
+                .chain(newer.clone())
+                .chain([("parallel_distributed_insert_select", parallel)]);
+            all.map(|(name, value)| format!("{name} = {}", literal(value))).collect::<Vec<_>>().join(", ")
+        };
+        let names = query.columns.iter().map(|name| identifier(name)).collect::<Vec<_>>().join(", ");
+        // Settings before the SELECT override those that end it.
+        let insert = format!("INSERT INTO {into} ({names}) SETTINGS {} {}", settings("0"), query.select());
         let bytes = source_bytes_max.map(|bytes| bytes.to_string());
-        // Otherwise each shard may keep the rows that it read, whatever the sharding key says.
-        let mut settings = vec![("parallel_distributed_insert_select", "0")];
-        settings.extend(bytes.as_deref().map(|bytes| ("max_bytes_to_read", bytes)));
-        self.insert(&insert, self.name, &settings, with_values).await?;
+        let limit = bytes.as_deref().map(|bytes| ("max_bytes_to_read", bytes));
+        self.insert(&insert, self.name, limit.as_slice(), with_values).await?;
 
         let (Some(staging), Route::Sharded { cluster, .. }) = (staging, self.route) else { return Ok(()) };
         // Every replica now has its shard's rows in an unreplicated table, and one replica of each shard copies them. The
         // destination has no sharding key, so a server that would route the rows again refuses instead.
-        let stored =
-            self.target.columns.iter().filter(|c| !matches!(c.default_kind.as_str(), "ALIAS" | "EPHEMERAL"));
+        let stored = self.target.columns.iter().filter(|column| column.is_stored());
         let columns = stored.map(|column| identifier(&column.name)).collect::<Vec<_>>().join(", ");
         let (to, from) = (self.address(cluster, self.name), self.address(cluster, &staging));
-        let copy =
-            format!("INSERT INTO FUNCTION cluster({to}) ({columns}) SELECT {columns} FROM cluster({from})");
-        let settings =
-            [("parallel_distributed_insert_select", "2"), ("insert_allow_materialized_columns", "1")];
-        self.insert(&copy, &self.copy_id(), &settings, with_values).await?;
+        let copy = format!(
+            "INSERT INTO FUNCTION cluster({to}) ({columns}) SETTINGS {} SELECT {columns} FROM cluster({from})",
+            settings("2")
+        );
+        // The staging table has no partitions, so the query's own limit on them has not counted yet.
+        let limit = query.statement.settings.contains(PARTITION_LIMIT).then_some((PARTITION_LIMIT, "0"));
+        self.insert(&copy, &self.copy_id(), limit.as_slice(), with_values).await?;
         self.drop_table(&staging).await
     }
 
@@ -220,22 +247,37 @@ impl<'a> Candidate<'a> {
 
     async fn insert(&self, sql: &str, id: &str, settings: &[(&str, &str)], with_values: bool) -> Result<()> {
         let own = [("query_id", id), ("database", self.target.database.as_str())];
-        let loaded = self.session.load(sql, &[LOAD, &own, settings].concat(), with_values).await;
+        let loaded = self.session.load(sql, &[&own, settings].concat(), with_values).await;
         loaded.map_err(|error| error.within(&format!("the load failed (query_id {id})")))
     }
 
-    async fn create_table(&self, table: &str, engine: &str) -> Result<()> {
+    /// Adds to `settings` whatever the server demands before it accepts the target's types, codecs and indexes.
+    async fn create_table(
+        &self,
+        table: &str,
+        clauses: &str,
+        settings: &mut Vec<(String, String)>,
+    ) -> Result<()> {
         let (new, like) = (self.target.sibling(table), self.target.sibling(&self.target.table));
-        let sql = format!("CREATE TABLE {new}{} AS {like} ENGINE = {engine}", self.on_cluster());
-        let created = match self.target.others.is_empty() {
-            true => self.session.execute(&sql, &[]).await,
-            false => self.execute_on_holders(&sql).await,
-        };
-        created.map_err(|error| error.within(&format!("cannot create {}.{table}", self.target.database)))
+        let sql = format!("CREATE TABLE {new}{} AS {like}{clauses}", self.on_cluster());
+        loop {
+            let sent: Vec<(&str, &str)> =
+                settings.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+            let created = match self.target.others.is_empty() {
+                true => self.session.execute(&sql, &sent).await,
+                false => self.execute_on_holders(&sql, &sent).await,
+            };
+            let Err(error) = created else { return Ok(()) };
+            match setting_to_allow(&error).filter(|name| sent.iter().all(|(sent, _)| sent != name)) {
+                Some(name) => settings.push((name.to_owned(), "1".to_owned())),
+                None => return Err(error.within(&format!("cannot create {}.{table}", self.target.database))),
+            }
+        }
     }
 
-    async fn execute_on_holders(&self, sql: &str) -> Result<()> {
-        for HostStatus { host, status, error } in self.session.rows::<HostStatus>(sql, ON_HOLDERS).await? {
+    async fn execute_on_holders(&self, sql: &str, settings: &[(&str, &str)]) -> Result<()> {
+        let settings = [ON_HOLDERS, settings].concat();
+        for HostStatus { host, status, error } in self.session.rows::<HostStatus>(sql, &settings).await? {
             match status {
                 Some(code) if code == 0 || NO_TABLE.contains(&code) => {}
                 Some(_) => return Err(Error::Refused(format!("on {host}: {}", error.unwrap_or_default()))),

@@ -1,15 +1,22 @@
 //! Builds a candidate for `publish`, as the author's own user. The operator never runs this code.
 
 mod candidate;
+mod content;
+mod conversion;
+mod definition;
 mod query;
 mod route;
 mod session;
+mod sources;
+mod statement;
 mod target;
 
 pub(crate) use candidate::{Candidate, Held, Loaded, Progress};
+pub(crate) use content::Content;
 pub(crate) use query::Query;
 pub(crate) use route::Route;
 pub(crate) use session::{Login, Session};
+pub(crate) use sources::Sources;
 pub(crate) use target::Target;
 
 /// Why no candidate can be built. The text is for the author.

@@ -1,76 +1,134 @@
 //! The author's SELECT, checked against the target before anything is created.
 
+use super::conversion::Conversion;
+use super::session::OWN_MESSAGE;
+use super::statement::Statement;
+use super::target::Column;
 use super::{Error, Result, Session, Target};
-use publication_protocol::quoting::identifier;
+use publication_protocol::quoting::{identifier, literal};
 use publication_protocol::sqltext::{Token, tokenize};
 use serde::Deserialize;
 
-/// Statements that get a plainer answer than the server's syntax error.
-const NOT_A_SELECT: &[&str] = &[
-    "ALTER", "ATTACH", "CREATE", "DELETE", "DESCRIBE", "DETACH", "DROP", "EXCHANGE", "EXPLAIN", "GRANT",
-    "INSERT", "KILL", "OPTIMIZE", "RENAME", "REVOKE", "SET", "SHOW", "SYSTEM", "TRUNCATE", "UPDATE", "USE",
-];
-
 pub(crate) struct Query {
-    /// In parentheses, where the server accepts nothing but one SELECT.
-    pub(super) subquery: String,
-    /// Quoted, in the order of the result.
+    pub(super) statement: Statement,
+    /// In the order of the result.
     pub(super) columns: Vec<String>,
+    /// For each column, its value. It fails the load if the INSERT would change that value.
+    values: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 #[derive(Deserialize)]
 struct Described {
     name: String,
+    r#type: String,
 }
 
 impl Query {
     /// Lets the server analyse the query, and matches its columns to the target's by name.
     pub(crate) async fn check(session: &Session, target: &Target, text: &str) -> Result<Self> {
-        let subquery = subquery(text)?;
-        let settings = [("database", target.database.as_str()), ("describe_include_subcolumns", "0")];
-        let described = session.rows::<Described>(&format!("DESCRIBE {subquery}"), &settings).await;
+        let formats = session.names("SELECT name FROM system.formats").await?;
+        let statement = Statement::parse(text, &formats).map_err(Error::Refused)?;
+        let settings = [
+            ("database", target.database.as_str()),
+            ("describe_include_subcolumns", "0"),
+            ("print_pretty_type_names", "0"),
+        ];
+        let describe = format!("DESCRIBE {}{}", statement.subquery, statement.settings);
+        let described = session.rows::<Described>(&describe, &settings).await;
         let described = described.map_err(|error| error.within("ClickHouse does not accept the query"))?;
-        let names: Vec<String> = described.into_iter().map(|column| column.name).collect();
-        match_columns(&names, target).map_err(Error::Refused)?;
-        Ok(Self { subquery, columns: names.iter().map(|name| identifier(name)).collect() })
-    }
-}
-
-fn subquery(text: &str) -> Result<String> {
-    let text = text.trim_end_matches(|c: char| c == ';' || c.is_whitespace());
-    // What the tokenizer cannot read is left to the server.
-    match tokenize(text).as_deref() {
-        Some([]) => Err(Error::Refused("the query is empty".into())),
-        Some([Token::Word(word), ..]) if NOT_A_SELECT.contains(&word.to_ascii_uppercase().as_str()) => {
-            Err(Error::Refused(format!("the query must be one SELECT, but it begins with {word}")))
+        let mut query = Self { statement, columns: Vec::new(), values: Vec::new(), warnings: Vec::new() };
+        for column in described {
+            query.add(column, target).map_err(Error::Refused)?;
         }
-        // The query may end in a comment.
-        _ => Ok(format!("({text}\n)")),
+        let missing = query.left_out(target).find(|column| column.default_kind.is_empty());
+        match missing {
+            Some(missing) => Err(Error::Refused(format!(
+                "the query does not return the column {} of {}, which has no DEFAULT",
+                identifier(&missing.name),
+                target.shown()
+            ))),
+            None => Ok(query),
+        }
     }
-}
 
-fn match_columns(names: &[String], target: &Target) -> std::result::Result<(), String> {
-    let shown = target.shown();
-    let writable =
-        || target.columns.iter().filter(|c| !matches!(c.default_kind.as_str(), "MATERIALIZED" | "ALIAS"));
-    for (at, name) in names.iter().enumerate() {
-        let quoted = identifier(name);
-        if names[..at].contains(name) {
+    /// For a query that reads the target. `SELECT *` leaves out MATERIALIZED columns, and the INSERT then computes them again.
+    pub(crate) fn check_as_copy(&mut self, target: &Target) -> Result<()> {
+        let of_kind =
+            |kind: &'static str| self.left_out(target).filter(move |column| column.default_kind == kind);
+        let mut warnings = Vec::new();
+        for Column { name, default_expression, .. } in of_kind("MATERIALIZED") {
+            let (name, tokens) = (identifier(name), tokenize(default_expression).unwrap_or_default());
+            let uses = |input: &&Column| {
+                tokens
+                    .iter()
+                    .any(|token| matches!(token, Token::Word(it) | Token::Quoted(it) if *it == input.name))
+            };
+            let left_out = format!(
+                "the query reads {}, but does not return its MATERIALIZED column {name}",
+                target.shown()
+            );
+            if let Some(input) = of_kind("EPHEMERAL").find(uses) {
+                let input = identifier(&input.name);
+                return Err(Error::Refused(format!(
+                    "{left_out}. Its values would be lost, because {input} is not stored. Return {name} or {input}"
+                )));
+            }
+            warnings.push(format!(
+                "{left_out}, which is therefore computed again. Return it to keep the stored values"
+            ));
+        }
+        self.warnings.extend(warnings);
+        Ok(())
+    }
+
+    /// What follows `INSERT INTO table (columns)`.
+    pub(super) fn select(&self) -> String {
+        format!(
+            "SELECT {} FROM {}{}",
+            self.values.join(", "),
+            self.statement.subquery,
+            self.statement.settings
+        )
+    }
+
+    fn left_out<'a>(&self, target: &'a Target) -> impl Iterator<Item = &'a Column> {
+        target.columns.iter().filter(|column| !self.columns.contains(&column.name))
+    }
+
+    fn add(
+        &mut self,
+        Described { name, r#type: from }: Described,
+        target: &Target,
+    ) -> std::result::Result<(), String> {
+        let (quoted, shown) = (identifier(&name), target.shown());
+        if self.columns.contains(&name) {
             return Err(format!("the query returns the column {quoted} twice"));
         }
-        if !writable().any(|column| column.name == *name) {
+        let writable = || target.columns.iter().filter(|column| column.default_kind != "ALIAS");
+        let Some(Column { r#type: to, .. }) = writable().find(|column| column.name == name) else {
             let known: Vec<String> = writable().map(|column| identifier(&column.name)).collect();
             return Err(format!(
                 "the query returns the column {quoted}, but {shown} takes only {}. Columns are matched by name, so rename it with AS or leave it out",
                 known.join(", ")
             ));
+        };
+        let Conversion { changes, rounds } = Conversion::of(&quoted, &from, to);
+        let types = format!("the query returns {quoted} as {from}, and {shown} stores it as {to}");
+        if rounds {
+            self.warnings.push(format!(
+                "{types}, which may drop decimal places. Convert it in the query if that is meant"
+            ));
         }
-    }
-    match writable().find(|column| column.default_kind.is_empty() && !names.contains(&column.name)) {
-        Some(missing) => Err(format!(
-            "the query does not return the column {} of {shown}, which has no DEFAULT",
-            identifier(&missing.name)
-        )),
-        None => Ok(()),
+        let message = literal(&format!(
+            "{OWN_MESSAGE}{types}, which cannot hold one of its values. Correct the value, convert it in the query, or change the column's type{OWN_MESSAGE}"
+        ));
+        // Not a WHERE clause, which the server could apply to rows that the query itself filters out later.
+        self.values.push(match changes.is_empty() {
+            true => quoted,
+            false => format!("if(throwIf({}, {message}), {quoted}, {quoted})", changes.join(" OR ")),
+        });
+        self.columns.push(name);
+        Ok(())
     }
 }

@@ -42,14 +42,26 @@ const ALL_OR_NOTHING: &[(&str, &str)] = &[
     ("distributed_ddl_output_mode", "throw"),
     ("distributed_ddl_task_timeout", "60"),
 ];
-const AS_JSON: &[(&str, &str)] =
-    &[("default_format", "JSONEachRow"), ("output_format_json_quote_64bit_integers", "0"), ("extremes", "0")];
+const AS_JSON: &[(&str, &str)] = &[
+    ("default_format", "JSONEachRow"),
+    ("output_format_json_quote_64bit_integers", "0"),
+    ("output_format_json_array_of_rows", "0"),
+    ("extremes", "0"),
+];
+/// For our own reads. The author's query keeps what the profile says.
+const PLAIN_AGGREGATES: &[(&str, &str)] =
+    &[("aggregate_functions_null_for_empty", "0"), ("empty_result_for_aggregation_by_empty_set", "0")];
 
 /// Errors of a server that is busy, away or without Keeper.
 const PASSING: &[u32] = &[32, 159, 202, 209, 210, 225, 236, 241, 242, 252, 279, 319, 341, 394, 519, 529, 999];
+/// What such an error says if the statement itself is too large, so that a repeat would fail again.
+const LASTING: &[&str] = &["Too many partitions", "Memory limit (for query)", "Query memory limit"];
 /// Errors about rights and limits, whose messages quote no row.
 const WITHOUT_VALUES: &[u32] = &[158, 159, 164, 202, 243, 252, 307, 452, 497, 516];
 const TOO_MANY_BYTES: u32 = 307;
+const THROWN: u32 = 395;
+/// Stands before and after a message that a load gives to `throwIf`.
+pub(super) const OWN_MESSAGE: &str = "<publish>";
 
 /// Where to connect, and as whom.
 pub(crate) struct Login {
@@ -74,12 +86,9 @@ struct Exception {
 }
 
 impl Exception {
-    fn into_error(self) -> Error {
-        if PASSING.contains(&self.code) {
-            Error::Unavailable(self.message)
-        } else {
-            Error::Refused(self.message)
-        }
+    fn kind(&self) -> fn(String) -> Error {
+        let lasts = LASTING.iter().any(|words| self.message.contains(words));
+        if PASSING.contains(&self.code) && !lasts { Error::Unavailable } else { Error::Refused }
     }
 
     /// The symbol that ends a message, such as `(CANNOT_PARSE_TEXT)`.
@@ -134,6 +143,15 @@ impl Session {
         rows.map_err(|_| Error::Unavailable(format!("{} did not answer with the expected rows", self.label)))
     }
 
+    /// The column `name` of one of our own reads.
+    pub(super) async fn names(&self, sql: &str) -> Result<Vec<String>> {
+        #[derive(serde::Deserialize)]
+        struct Named {
+            name: String,
+        }
+        Ok(self.rows::<Named>(sql, PLAIN_AGGREGATES).await?.into_iter().map(|row| row.name).collect())
+    }
+
     pub(super) async fn execute(&self, sql: &str, settings: &[(&str, &str)]) -> Result<()> {
         self.bounded(sql, settings).await.map(drop)
     }
@@ -145,6 +163,11 @@ impl Session {
             Ok(body) => self.exception(&body, http::StatusCode::OK)?,
             Err(exception) => exception,
         };
+        if let Some(own) = exception.message.split(OWN_MESSAGE).nth(1).filter(|_| exception.code == THROWN) {
+            return Err(Error::Refused(own.to_owned()));
+        }
+        // Judged before its words are hidden.
+        let error = exception.kind();
         if !with_values && !WITHOUT_VALUES.contains(&exception.code) {
             exception.message = format!(
                 "ClickHouse error {} ({}). Its message may quote row values, so it is shown only on a terminal and in system.query_log",
@@ -155,7 +178,7 @@ impl Session {
         if exception.code == TOO_MANY_BYTES {
             exception.message += ". Narrow the query, or raise --max-source-bytes";
         }
-        Err(exception.into_error())
+        Err(error(exception.message))
     }
 
     async fn bounded(&self, sql: &str, settings: &[(&str, &str)]) -> Result<String> {
@@ -164,7 +187,7 @@ impl Session {
         tokio::time::timeout(TIMEOUT, self.send(sql, settings))
             .await
             .map_err(late)??
-            .map_err(Exception::into_error)
+            .map_err(|exception| exception.kind()(exception.message))
     }
 
     async fn send(

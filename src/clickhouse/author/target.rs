@@ -1,5 +1,6 @@
 //! The live table on every replica, which is the pattern of its candidate.
 
+use super::definition::Definition;
 use super::{Error, Result, Session};
 use crate::clickhouse::engine::Engine;
 use publication_protocol::quoting::{identifier, literal};
@@ -9,10 +10,12 @@ pub(crate) struct Target {
     pub(super) database: String,
     pub(super) table: String,
     pub(super) cluster: String,
+    /// Of the cluster.
+    pub(super) shards: usize,
     /// A Replicated database spreads each statement itself.
     pub(super) in_replicated_database: bool,
     pub(super) engine: Engine,
-    pub(super) comment: String,
+    pub(super) definition: Definition,
     pub(super) columns: Vec<Column>,
     /// Those that have the table, ordered by server.
     pub(super) replicas: Vec<Replica>,
@@ -20,11 +23,20 @@ pub(crate) struct Target {
     pub(super) others: Vec<Replica>,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, PartialEq, Eq)]
 pub(super) struct Column {
     pub name: String,
+    pub r#type: String,
     /// Empty, `DEFAULT`, `MATERIALIZED`, `ALIAS` or `EPHEMERAL`.
     pub default_kind: String,
+    pub default_expression: String,
+    pub is_in_partition_key: u8,
+}
+
+impl Column {
+    pub(super) fn is_stored(&self) -> bool {
+        !matches!(self.default_kind.as_str(), "ALIAS" | "EPHEMERAL")
+    }
 }
 
 /// A table on one server.
@@ -32,6 +44,7 @@ pub(super) struct Column {
 pub(super) struct Replica {
     pub server: String,
     pub host: String,
+    pub uuid: String,
     /// Empty if the server has no such table.
     definition: String,
     keeper_path: String,
@@ -54,13 +67,6 @@ pub(super) struct Layout {
     pub internal_replication_on: u8,
 }
 
-#[derive(Deserialize)]
-struct Local {
-    server: String,
-    engine_full: String,
-    comment: String,
-}
-
 impl Target {
     /// Reads the target, and checks that every replica can take a table like it. `cluster` may be absent in a Replicated
     /// database.
@@ -70,11 +76,8 @@ impl Target {
         database: &str,
         table: &str,
     ) -> Result<Self> {
-        let (shown, d, t) = (format!("{database}.{table}"), literal(database), literal(table));
-        let local = format!(
-            "SELECT toString(serverUUID()) AS server, engine_full, comment FROM system.tables WHERE database = {d} AND name = {t}"
-        );
-        let Some(local) = session.rows::<Local>(&local, &[]).await?.pop() else {
+        let (shown, d) = (format!("{database}.{table}"), literal(database));
+        let Some(local) = Definition::read(session, database, table).await? else {
             return Err(Error::Refused(format!(
                 "{shown} does not exist on {}, or your user has no grant on it. The candidate copies its structure, so use the URL of a server that has it, create it first, or build the first candidate yourself and pass --candidate",
                 session.label()
@@ -90,28 +93,26 @@ impl Target {
         }
         let replicated =
             format!("SELECT name FROM system.databases WHERE name = {d} AND engine = 'Replicated'");
-        let in_replicated_database = !session.rows::<serde_json::Value>(&replicated, &[]).await?.is_empty();
+        let in_replicated_database = !session.names(&replicated).await?.is_empty();
         let cluster = cluster.or(in_replicated_database.then_some(database)).ok_or_else(|| {
             Error::Refused("you cannot read the PublicationCluster, so pass its spec.clusterName as --clickhouse-cluster".into())
         })?;
         let layout = layout(session, cluster).await?;
-        let columns = format!(
-            "SELECT name, default_kind FROM system.columns WHERE database = {d} AND table = {t} ORDER BY position"
-        );
         let (replicas, others) =
             replicas(session, cluster, database, table).await?.into_iter().partition(Replica::has_table);
         let target = Self {
             database: database.to_owned(),
             table: table.to_owned(),
             cluster: cluster.to_owned(),
+            shards: layout.shards,
             in_replicated_database,
             engine,
-            comment: local.comment,
-            columns: session.rows(&columns, &[]).await?,
+            definition: local,
+            columns: columns(session, database, table).await?,
             replicas,
             others,
         };
-        if !target.servers().any(|server| server == local.server) {
+        if !target.servers().any(|server| server == target.definition.server) {
             return Err(Error::Refused(format!(
                 "{} is not a server of the cluster {cluster}",
                 session.label()
@@ -119,6 +120,23 @@ impl Target {
         }
         target.check_replicas(&layout)?;
         Ok(target)
+    }
+
+    /// The digest of the structure that the candidate copies.
+    pub(crate) fn structure(&self) -> Option<String> {
+        self.definition.digest()
+    }
+
+    /// Fails if someone has altered the target since it was read. The publication would undo that.
+    pub(crate) async fn check_unaltered(&self, session: &Session) -> Result<()> {
+        let now = Definition::read(session, &self.database, &self.table).await?;
+        if now.is_some_and(|now| now.is_like(&self.definition)) {
+            return Ok(());
+        }
+        Err(Error::Refused(format!(
+            "the structure of {} changed during the load, and the publication would undo that. Check that the query still fits, and run the command again",
+            self.shown()
+        )))
     }
 
     /// `serverUUID()` of each replica.
@@ -163,6 +181,11 @@ impl Target {
                 )));
             }
         }
+        if self.definition.clauses_of_a_copy().is_none() {
+            return Err(Error::Refused(format!(
+                "{shown} has a fixed Keeper path and a secret in its definition, which ClickHouse hides, so no CREATE can copy it. Build one candidate yourself, with {{uuid}} in its path, and pass --candidate"
+            )));
+        }
         let groups = groups(&self.replicas).len();
         if groups != 1 && groups != layout.shards {
             return Err(Error::Refused(format!(
@@ -172,6 +195,16 @@ impl Target {
         }
         Ok(())
     }
+}
+
+pub(super) async fn columns(session: &Session, database: &str, table: &str) -> Result<Vec<Column>> {
+    let sql = format!(
+        "SELECT name, type, default_kind, default_expression, is_in_partition_key FROM system.columns \
+         WHERE database = {} AND table = {} ORDER BY position",
+        literal(database),
+        literal(table)
+    );
+    session.rows(&sql, &[]).await
 }
 
 pub(super) async fn layout(session: &Session, cluster: &str) -> Result<Layout> {
@@ -198,9 +231,9 @@ pub(super) async fn replicas(
     let sql = format!(
         "SELECT * FROM clusterAllReplicas({c}, view(\
          SELECT toString(serverUUID()) AS server, concat(hostName(), ':', toString(tcpPort())) AS host, \
-         t.engine_full AS definition, ifNull(t.total_rows, 0) AS row_count, r.zookeeper_path AS keeper_path, r.is_readonly AS read_only \
+         t.uuid AS uuid, t.engine_full AS definition, ifNull(t.total_rows, 0) AS row_count, r.zookeeper_path AS keeper_path, r.is_readonly AS read_only \
          FROM system.one AS o \
-         LEFT JOIN (SELECT 0 AS dummy, engine_full, total_rows FROM system.tables WHERE database = {d} AND name = {t}) AS t ON o.dummy = t.dummy \
+         LEFT JOIN (SELECT 0 AS dummy, uuid, engine_full, total_rows FROM system.tables WHERE database = {d} AND name = {t}) AS t ON o.dummy = t.dummy \
          LEFT JOIN (SELECT 0 AS dummy, zookeeper_path, is_readonly FROM system.replicas WHERE database = {d} AND table = {t}) AS r ON o.dummy = r.dummy))"
     );
     let read = session.rows::<Replica>(&sql, &[("join_use_nulls", "0")]).await;

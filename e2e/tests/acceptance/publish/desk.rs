@@ -67,6 +67,21 @@ impl Desk {
         .await
     }
 
+    /// Replaces the settings of the author's ClickHouse user.
+    pub async fn profile(&self, s: &Stage, settings: &[(&str, &str)]) -> Result<()> {
+        let each: Vec<String> = settings.iter().map(|(name, value)| format!("{name} = '{value}'")).collect();
+        let list = if each.is_empty() { "NONE".to_owned() } else { each.join(", ") };
+        s.env.cluster.sql_everywhere(&format!("ALTER USER {USER} SETTINGS {list}")).await
+    }
+
+    /// Undoes the target's last publication.
+    pub async fn roll_back(&self, s: &Stage) -> Result<()> {
+        let args =
+            ["rollback", &self.target, "-n", &self.space, "--database", &s.database, "--timeout", "60s"];
+        let output = crate::cli::run(self.kubeconfig.as_ref(), &args, "").await?;
+        expect(&format!("the exit code of\n{}", text(&output)), &output.status.code(), &Some(0))
+    }
+
     pub fn start(&self, s: &Stage, args: &[&str]) -> Result<Child> {
         self.start_as(s, Command::new(paths::operator()?), args)
     }

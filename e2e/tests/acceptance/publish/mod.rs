@@ -1,6 +1,9 @@
 //! `publish`, as an author or a scheduler runs it.
 
 pub mod desk;
+mod differential;
+mod generated;
+mod meaning;
 
 use crate::Case;
 use crate::shapes::{ONE_SERVER, TWO_BY_TWO};
@@ -24,6 +27,15 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("publish_routes_rows_to_shards", TWO_BY_TWO, |s| Box::pin(shards(s))),
     ("publish_in_a_replicated_database", TWO_BY_TWO, |s| Box::pin(replicated_database(s))),
     ("publish_on_one_server", ONE_SERVER, |s| Box::pin(one_server(s))),
+    ("publish_matches_plain_sql", 2, |s| Box::pin(differential::seeds(s))),
+    ("publish_keeps_the_targets_time_zone", 2, |s| Box::pin(meaning::time_zone(s))),
+    ("publish_waits_for_a_lagging_source", 2, |s| Box::pin(meaning::lagging_source(s))),
+    ("publish_reads_a_query_as_plain_sql_does", 2, |s| Box::pin(meaning::query_text(s))),
+    ("publish_refuses_to_change_a_value", 2, |s| Box::pin(meaning::conversions(s))),
+    ("publish_keeps_materialized_columns", 2, |s| Box::pin(meaning::materialized(s))),
+    ("publish_notices_changes_during_the_load", 2, |s| Box::pin(meaning::changes_meanwhile(s))),
+    ("publish_copies_unusual_tables", 2, |s| Box::pin(meaning::unusual_tables(s))),
+    ("publish_refuses_to_read_one_shard", TWO_BY_TWO, |s| Box::pin(meaning::one_shard(s))),
 ];
 
 async fn loads_once(s: &mut Stage) -> Result<()> {

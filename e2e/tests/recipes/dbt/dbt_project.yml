@@ -7,6 +7,7 @@ vars:
   publication: "1"
   publication_cluster: {name: analytics, namespace: platform}
   publication_namespace: models
+  publication_source_wait_seconds: 1
 models:
   cases:
     +materialized: publication

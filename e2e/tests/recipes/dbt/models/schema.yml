@@ -1,3 +1,5 @@
+sources:
+  - {name: shop, tables: [{name: lagging}]}
 models:
   - &configured
     name: configured

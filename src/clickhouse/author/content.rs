@@ -1,0 +1,79 @@
+//! Notices writes to the target while a query copies it. The publication would discard them.
+
+use super::target::{groups, replicas};
+use super::{Result, Session, Target};
+use publication_protocol::quoting::literal;
+use serde::Deserialize;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The state of the rows that a publication replaces.
+pub(crate) struct Content {
+    uuids: Vec<String>,
+    rows: u64,
+    /// The last insert or mutation, by shard and partition. Empty if the user may not read `system.parts`.
+    versions: BTreeMap<(usize, String), u64>,
+}
+
+#[derive(Deserialize)]
+struct Partition {
+    server: String,
+    id: String,
+    row_count: u64,
+    version: u64,
+}
+
+impl Content {
+    /// Of the `listed` partitions, or else of the whole table. Each shard counts with the replica that is furthest.
+    pub(crate) async fn read(session: &Session, target: &Target, listed: &BTreeSet<&str>) -> Result<Self> {
+        let copies = replicas(session, &target.cluster, &target.database, &target.table).await?;
+        let ids = listed.iter().map(|id| literal(id)).collect::<Vec<_>>().join(", ");
+        let sql = format!(
+            "SELECT * FROM clusterAllReplicas({}, view(SELECT toString(serverUUID()) AS server, partition_id AS id, \
+             sum(rows) AS row_count, max(greatest(toUInt64(max_block_number), data_version)) AS version FROM system.parts \
+             WHERE database = {} AND table = {} AND active{} GROUP BY partition_id))",
+            literal(&target.cluster),
+            literal(&target.database),
+            literal(&target.table),
+            if listed.is_empty() { String::new() } else { format!(" AND partition_id IN ({ids})") }
+        );
+        let parts: Vec<Partition> = match session.rows(&sql, &[]).await {
+            Err(super::Error::Refused(_)) if listed.is_empty() => Vec::new(),
+            read => read?,
+        };
+        let (mut rows, mut versions) = (0, BTreeMap::new());
+        for (shard, members) in groups(&copies).into_iter().enumerate() {
+            let mut most = 0;
+            for copy in members.into_iter().map(|at| &copies[at]) {
+                let own = || parts.iter().filter(|part| part.server == copy.server);
+                most = most.max(if listed.is_empty() {
+                    copy.row_count
+                } else {
+                    own().map(|part| part.row_count).sum()
+                });
+                for part in own() {
+                    let version = versions.entry((shard, part.id.clone())).or_default();
+                    *version = part.version.max(*version);
+                }
+            }
+            rows += most;
+        }
+        Ok(Self { uuids: copies.into_iter().map(|copy| copy.uuid).collect(), rows, versions })
+    }
+
+    /// What has happened to the target since `earlier`, in words.
+    pub(crate) fn change_since(&self, earlier: &Self, target: &Target) -> Option<String> {
+        let is_new = |(key, version)| earlier.versions.get(key).is_none_or(|before| before < version);
+        let what = if self.uuids != earlier.uuids {
+            "was replaced".to_owned()
+        } else if self.rows > earlier.rows {
+            format!("gained {} row(s)", self.rows - earlier.rows)
+        } else if self.rows < earlier.rows && target.engine.keeps_rows() {
+            format!("lost {} row(s)", earlier.rows - self.rows)
+        } else if self.versions.iter().any(is_new) {
+            "had rows inserted, updated or deleted".to_owned()
+        } else {
+            return None;
+        };
+        Some(format!("{} {what} while the query read it", target.shown()))
+    }
+}

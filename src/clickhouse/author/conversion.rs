@@ -1,0 +1,198 @@
+//! What an INSERT does to a value whose type is not that of its column. ClickHouse wraps, clamps or blanks such a value
+//! without an error, so the load tests each one itself.
+
+use crate::clickhouse::engine::Engine;
+use publication_protocol::quoting::literal;
+
+/// How the values of one column are converted.
+#[derive(Debug, Default)]
+pub(super) struct Conversion {
+    /// SQL conditions, each true for a value that would change.
+    pub changes: Vec<String>,
+    /// The new type has fewer decimal places.
+    pub rounds: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Integer,
+    Float,
+    Decimal,
+    Date,
+    DateTime,
+    Text,
+    Enum,
+    IPv4,
+    List,
+    Tuple,
+    Other,
+}
+
+/// A type without the wrappers that do not change its values.
+struct Type {
+    text: String,
+    name: String,
+    arguments: Vec<String>,
+    nullable: bool,
+}
+
+impl Type {
+    fn parse(text: &str) -> Self {
+        let Engine { name, arguments, .. } = Engine::parse(text);
+        match (name.as_str(), arguments.last()) {
+            ("Nullable", Some(inner)) => Self { nullable: true, ..Self::parse(inner) },
+            ("LowCardinality" | "SimpleAggregateFunction", Some(inner)) => Self::parse(inner),
+            _ => Self { text: text.to_owned(), name, arguments, nullable: false },
+        }
+    }
+
+    fn kind(&self) -> Kind {
+        match self.name.trim_end_matches(|c: char| c.is_ascii_digit()) {
+            "Int" | "UInt" | "Bool" => Kind::Integer,
+            "Float" | "BFloat" => Kind::Float,
+            "Decimal" => Kind::Decimal,
+            "Date" => Kind::Date,
+            "DateTime" => Kind::DateTime,
+            "String" | "FixedString" | "Dynamic" | "Variant" => Kind::Text,
+            "Enum" => Kind::Enum,
+            "IPv" if self.name == "IPv4" => Kind::IPv4,
+            "Array" | "Map" | "Nested" => Kind::List,
+            "Tuple" => Kind::Tuple,
+            _ => Kind::Other,
+        }
+    }
+
+    /// The decimal places that it stores, if their number is fixed.
+    fn scale(&self) -> Option<u32> {
+        match self.kind() {
+            Kind::Float | Kind::Text => None,
+            Kind::Decimal => self.arguments.last()?.parse().ok(),
+            _ if self.name == "DateTime64" => self.arguments.first()?.parse().ok(),
+            _ => Some(0),
+        }
+    }
+
+    /// The type of a list's items.
+    fn item(&self) -> String {
+        let arguments = self.arguments.join(", ");
+        if self.name == "Array" { arguments } else { format!("Tuple({arguments})") }
+    }
+
+    /// Of a tuple: the name, if it has one, and the type of each element.
+    fn elements(&self) -> Vec<(Option<&str>, &str)> {
+        self.arguments.iter().map(|element| named(element)).collect()
+    }
+}
+
+fn named(element: &str) -> (Option<&str>, &str) {
+    let end = match element.starts_with('`') {
+        true => {
+            element.match_indices("` ").map(|(at, _)| at + 1).find(|at| !element[..at - 1].ends_with('\\'))
+        }
+        false => element.find([' ', '(']).filter(|at| element[*at..].starts_with(' ')),
+    };
+    end.map_or((None, element), |end| (Some(&element[..end]), &element[end + 1..]))
+}
+
+impl Conversion {
+    /// Of the SQL expression `value`, between two types as the server prints them.
+    pub(super) fn of(value: &str, from: &str, to: &str) -> Self {
+        let (from, to, mut all) = (Type::parse(from), Type::parse(to), Self::default());
+        if from.nullable && !to.nullable && !["Dynamic", "Variant"].contains(&to.name.as_str()) {
+            all.changes.push(format!("isNull({value})"));
+        }
+        match (from.kind(), to.kind()) {
+            _ if from.text == to.text || from.name == "Nothing" => {}
+            (Kind::List, Kind::List) => {
+                // Longer than the name that it hides, so that nested lists get different names.
+                let item = format!("_item{}", value.len());
+                let items = Self::of(&item, &from.item(), &to.item());
+                let list = format!("CAST({value}, {})", literal(&format!("Array({})", from.item())));
+                all.changes.extend(
+                    items.changes.iter().map(|changes| format!("arrayExists({item} -> {changes}, {list})")),
+                );
+                all.rounds = items.rounds;
+            }
+            (Kind::Tuple, Kind::Tuple) => {
+                let new = to.elements();
+                for (at, (name, from)) in from.elements().into_iter().enumerate() {
+                    // Named tuples are matched by name, and an element without a partner is dropped.
+                    let by_name = name.is_some() && new.iter().all(|(name, _)| name.is_some());
+                    let element = match if by_name { new.iter().find(|it| it.0 == name) } else { new.get(at) }
+                    {
+                        Some((_, to)) => Self::of(&format!("tupleElement({value}, {})", at + 1), from, to),
+                        None => Self { changes: vec!["materialize(1)".to_owned()], rounds: false },
+                    };
+                    all.changes.extend(element.changes);
+                    all.rounds |= element.rounds;
+                }
+            }
+            _ => {
+                all.changes
+                    .extend(changes(value, &from, &to).iter().map(|changes| format!("ifNull({changes}, 0)")));
+                all.rounds = rounds(&from, &to);
+            }
+        }
+        all
+    }
+}
+
+fn changes(old: &str, from: &Type, to: &Type) -> Vec<String> {
+    use Kind::{Date, DateTime, Decimal, Enum, Float, IPv4, Integer, List, Text, Tuple};
+    let may_be_null = (from.nullable || to.nullable) && !matches!(to.kind(), List | Tuple | Text);
+    let new = if may_be_null { format!("Nullable({})", to.text) } else { to.text.clone() };
+    let new = format!("CAST({old}, {})", literal(&new));
+    let text = format!("toString({old})");
+    let changed = match (from.kind(), to.kind()) {
+        (Integer, Integer | Float) => Some(format!("{old} != {new}")),
+        (Integer, IPv4) => Some(format!("{old} != toUInt32({new})")),
+        (Integer, Enum) => {
+            let values: Vec<&str> =
+                to.arguments.iter().filter_map(|member| member.rsplit(' ').next()).collect();
+            Some(format!("NOT has([{}], toFloat64({old}))", values.join(", ")))
+        }
+        (Enum, Enum) => Some(format!("{text} != toString({new})")),
+        (Date, Date | DateTime) | (DateTime, Date) => {
+            Some(format!("toYYYYMMDDhhmmss({old}) != toYYYYMMDDhhmmss({new})"))
+        }
+        // Text with a time zone or in another order is left to the parser.
+        (Text, Date | DateTime) => Some(format!(
+            "match({text}, '^[0-9]{{4}}([^0-9][0-9]{{2}}){{2}}(([ T:][0-9]{{2}}){{3}}([.][0-9]*)?)?$') \
+             AND rightPad(left(replaceRegexpAll({text}, '[^0-9]', ''), 14), 14, '0') != toString(toYYYYMMDDhhmmss({new}))"
+        )),
+        (Text, List | Tuple) => {
+            Some(format!("replaceAll({text}, ' ', '') != replaceAll(toString({new}), ' ', '')"))
+        }
+        (
+            Integer | Float | Decimal | Date | DateTime | Text | Enum,
+            Integer | Float | Decimal | Date | DateTime,
+        ) => {
+            let number = if from.kind() == Text {
+                format!("toFloat64OrNull({text})")
+            } else {
+                format!("toFloat64({old})")
+            };
+            let comparable =
+                if to.kind() == Float { format!("isFinite({number}) AND ") } else { String::new() };
+            // Decimal places are less than 1, and Float64 itself is exact to far more than nine digits.
+            Some(format!(
+                "{comparable}ifNull(abs({number} - toFloat64({new})) < 1 + 1e-9 * abs({number}), 1) = 0"
+            ))
+        }
+        _ => None,
+    };
+    let blanked = (may_be_null && from.kind() == Text).then(|| format!("isNull({new}) AND isNotNull({old})"));
+    changed.into_iter().chain(blanked).collect()
+}
+
+fn rounds(from: &Type, to: &Type) -> bool {
+    match (from.kind(), to.kind()) {
+        // The parser refuses a fraction.
+        (Kind::Text, Kind::Integer) => false,
+        (_, Kind::Float) => to.name != "Float64" && from.scale() != Some(0),
+        (_, Kind::Integer | Kind::Decimal | Kind::DateTime) => {
+            from.scale().is_none() || from.scale() > to.scale()
+        }
+        _ => false,
+    }
+}

@@ -1,0 +1,102 @@
+//! The target's definition, and how to create a true copy of it.
+
+use super::{Error, Result, Session, Target};
+use crate::clickhouse::engine::Engine;
+use publication_protocol::generation::{Replication, TableRow, identify};
+use publication_protocol::quoting::{identifier, literal};
+use serde::Deserialize;
+
+/// What the server prints for a secret, such as the key of an inline disk.
+const HIDDEN: &str = "'[HIDDEN]'";
+
+/// A table on the server of the session.
+#[derive(Deserialize)]
+pub(super) struct Definition {
+    pub server: String,
+    pub engine_full: String,
+    uuid: String,
+    engine: String,
+    create_table_query: String,
+    keys: [String; 4],
+    comment: String,
+}
+
+impl Definition {
+    pub(super) async fn read(session: &Session, database: &str, table: &str) -> Result<Option<Self>> {
+        let sql = format!(
+            "SELECT toString(serverUUID()) AS server, engine_full, uuid, engine, create_table_query, comment, \
+             [sorting_key, primary_key, partition_key, sampling_key] AS keys FROM system.tables WHERE database = {} AND name = {}",
+            literal(database),
+            literal(table)
+        );
+        Ok(session.rows(&sql, &[]).await?.pop())
+    }
+
+    /// The digest of columns, keys, indexes, projections and constraints, as the operator computes it.
+    pub(super) fn digest(&self) -> Option<String> {
+        let row = TableRow {
+            uuid: self.uuid.clone(),
+            engine: self.engine.clone(),
+            engine_full: self.engine_full.clone(),
+            create_query: self.create_table_query.clone(),
+            keys: self.keys.clone(),
+            replication: Some(Replication::default()),
+        };
+        Some(identify(&row).identity()?.schema_digest.to_string())
+    }
+
+    /// Whether a copy of one is also a copy of the other.
+    pub(super) fn is_like(&self, other: &Self) -> bool {
+        self.digest() == other.digest() && self.clauses_of_a_copy() == other.clauses_of_a_copy()
+    }
+
+    /// What follows `CREATE TABLE copy AS table`. None if no statement can copy the table.
+    pub(super) fn clauses_of_a_copy(&self) -> Option<String> {
+        let engine = Engine::parse(&self.engine_full);
+        if self.engine_full.contains(HIDDEN) {
+            // Without an ENGINE clause the server copies the secrets, but also the Keeper path.
+            return (!engine.needs_fresh_path()).then(String::new);
+        }
+        let comment = if self.comment.is_empty() {
+            String::new()
+        } else {
+            format!(" COMMENT {}", literal(&self.comment))
+        };
+        Some(format!(" ENGINE = {}{comment}", engine.with_fresh_path()))
+    }
+}
+
+/// Settings under which the target's columns mean the same in a new table, whatever the user's profile says.
+pub(super) async fn settings_of_a_copy(session: &Session, target: &Target) -> Result<Vec<(String, String)>> {
+    // A DateTime without a time zone takes that of the session which creates it, and partition keys follow it.
+    let has_no_zone = |name: &str| {
+        let name = name.trim_start_matches("LowCardinality(").trim_start_matches("Nullable(");
+        name.starts_with("DateTime") && !name.contains('\'')
+    };
+    let stored = target.columns.iter().filter(|column| column.is_stored() && has_no_zone(&column.r#type));
+    let zone = match stored.min_by_key(|column| column.is_in_partition_key == 0) {
+        None => None,
+        Some(column) => {
+            let (column, table) = (identifier(&column.name), target.sibling(&target.table));
+            let sql = format!(
+                "SELECT name FROM (SELECT timezoneOf(assumeNotNull(any({column}))) AS name FROM {table} WHERE 0) WHERE name != serverTimezone()"
+            );
+            session
+                .names(&sql)
+                .await
+                .map_err(|error| error.within("cannot read the target's time zone"))?
+                .pop()
+        }
+    };
+    let fixed = [("flatten_nested", "0"), ("data_type_default_nullable", "0")];
+    let fixed = fixed.map(|(name, value)| (name.to_owned(), value.to_owned()));
+    Ok(fixed.into_iter().chain([("session_timezone".to_owned(), zone.unwrap_or_default())]).collect())
+}
+
+/// The setting that a refused CREATE asks for. The target was created with it, for example for `LowCardinality(UInt16)`.
+pub(super) fn setting_to_allow(error: &Error) -> Option<&str> {
+    let Error::Refused(message) = error else { return None };
+    let mut words = message.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    let starts = ["allow_suspicious_", "allow_experimental_", "enable_", "database_replicated_allow_"];
+    words.find(|word| starts.iter().any(|start| word.starts_with(start)))
+}
