@@ -247,7 +247,8 @@ impl<'a> Candidate<'a> {
 
     async fn insert(&self, sql: &str, id: &str, settings: &[(&str, &str)], with_values: bool) -> Result<()> {
         let own = [("query_id", id), ("database", self.target.database.as_str())];
-        let loaded = self.session.load(sql, &[&own, settings].concat(), with_values).await;
+        let loaded =
+            self.session.load(sql, &[&own, settings].concat(), &self.target.columns, with_values).await;
         loaded.map_err(|error| error.within(&format!("the load failed (query_id {id})")))
     }
 

@@ -88,7 +88,8 @@ pub(super) async fn settings_of_a_copy(session: &Session, target: &Target) -> Re
                 .pop()
         }
     };
-    let fixed = [("flatten_nested", "0"), ("data_type_default_nullable", "0")];
+    let fixed =
+        [("flatten_nested", "0"), ("data_type_default_nullable", "0"), ("prefer_column_name_to_alias", "0")];
     let fixed = fixed.map(|(name, value)| (name.to_owned(), value.to_owned()));
     Ok(fixed.into_iter().chain([("session_timezone".to_owned(), zone.unwrap_or_default())]).collect())
 }

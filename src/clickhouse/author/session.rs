@@ -1,5 +1,6 @@
 //! Statements over HTTP as the author. Each is sent once, on a connection of its own.
 
+use super::target::Column;
 use super::{Error, Result};
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::error::ServerError;
@@ -10,6 +11,7 @@ use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
+use publication_protocol::quoting::identifier;
 use serde::de::DeserializeOwned;
 use std::time::Duration;
 
@@ -59,6 +61,8 @@ const LASTING: &[&str] = &["Too many partitions", "Memory limit (for query)", "Q
 /// Errors about rights and limits, whose messages quote no row.
 const WITHOUT_VALUES: &[u32] = &[158, 159, 164, 202, 243, 252, 307, 452, 497, 516];
 const TOO_MANY_BYTES: u32 = 307;
+/// What precedes a column's name in the message about a value that cannot be converted.
+const CONVERTING: [&str; 2] = ["destination column ", "CAST(__table1."];
 const THROWN: u32 = 395;
 /// Stands before and after a message that a load gives to `throwIf`.
 pub(super) const OWN_MESSAGE: &str = "<publish>";
@@ -157,7 +161,13 @@ impl Session {
     }
 
     /// An INSERT, which may take any time. A message that could quote a row is given only if `with_values`.
-    pub(super) async fn load(&self, sql: &str, settings: &[(&str, &str)], with_values: bool) -> Result<()> {
+    pub(super) async fn load(
+        &self,
+        sql: &str,
+        settings: &[(&str, &str)],
+        columns: &[Column],
+        with_values: bool,
+    ) -> Result<()> {
         let mut exception = match self.send(sql, settings).await? {
             Ok(body) if body.trim().is_empty() => return Ok(()),
             Ok(body) => self.exception(&body, http::StatusCode::OK)?,
@@ -169,8 +179,15 @@ impl Session {
         // Judged before its words are hidden.
         let error = exception.kind();
         if !with_values && !WITHOUT_VALUES.contains(&exception.code) {
+            let is_named = |name: &&String| {
+                CONVERTING.iter().any(|it| exception.message.contains(&format!("{it}{name}")))
+            };
+            let column =
+                columns.iter().map(|column| &column.name).filter(is_named).max_by_key(|name| name.len());
+            let column =
+                column.map(|name| format!(" in the column {}", identifier(name))).unwrap_or_default();
             exception.message = format!(
-                "ClickHouse error {} ({}). Its message may quote row values, so it is shown only on a terminal and in system.query_log",
+                "ClickHouse error {} ({}){column}. Its message may quote row values, so it is shown only on a terminal and in system.query_log",
                 exception.code,
                 exception.symbol()
             );

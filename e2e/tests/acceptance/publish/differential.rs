@@ -9,8 +9,9 @@ use rand::SeedableRng;
 use rand::rngs::StdRng;
 
 const QUICK: &str = "1..7";
-/// What the guide asks of a plain INSERT.
-const PLAIN: &[(&str, &str)] = &[("insert_deduplicate", "0"), ("async_insert", "0")];
+/// With these a plain INSERT stores each row of its query once.
+const PLAIN: &[(&str, &str)] =
+    &[("insert_deduplicate", "0"), ("async_insert", "0"), ("parallel_distributed_insert_select", "0")];
 
 pub async fn seeds(s: &mut Stage) -> Result<()> {
     let seeds = std::env::var("DIFFERENTIAL_SEEDS").unwrap_or_else(|_| QUICK.to_owned());
@@ -18,7 +19,7 @@ pub async fn seeds(s: &mut Stage) -> Result<()> {
     let mut desk = Desk::new(s).await?;
     crate::partitions::grant(s).await?;
     let (cluster, database) = (&s.env.cluster, &s.database);
-    cluster.sql_everywhere("GRANT TABLE ENGINE ON ReplicatedReplacingMergeTree TO author").await?;
+    cluster.sql_everywhere("GRANT TABLE ENGINE ON ReplicatedReplacingMergeTree TO author, publisher").await?;
     for statement in [
         format!("CREATE TABLE {database}.source {SOURCE}"),
         format!("SYSTEM STOP MERGES {database}.source"),

@@ -12,11 +12,15 @@ use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 
-/// Runs statements on the first member, in the case's database.
+/// Runs statements on the first member, in the case's database. SYSTEM statements need `DB.` before a table.
 async fn sql(s: &Stage, statements: &[&str]) -> Result<()> {
     let settings = [&[("database", s.database.as_str())], UNUSUAL].concat();
     for statement in statements {
-        s.env.cluster.member(0)?.sql_with(statement, &settings).await?;
+        s.env
+            .cluster
+            .member(0)?
+            .sql_with(&statement.replace("DB.", &format!("{}.", s.database)), &settings)
+            .await?;
     }
     Ok(())
 }
@@ -91,7 +95,7 @@ pub async fn lagging_source(s: &mut Stage) -> Result<()> {
         while !lines.next_line().await.context("a line")?.context("a wait")?.contains("to catch up") {}
         cluster.catch_up(lagging, database, "staged").await?;
         ends(waiting, 0, "Succeeded").await?;
-        s.published(total).await?;
+        on_every_replica(s, "SELECT count() FROM orders", &total.to_string()).await?;
     }
     desk.run(
         s,
@@ -128,7 +132,7 @@ pub async fn query_text(s: &mut Stage) -> Result<()> {
         "Succeeded",
     )
     .await?;
-    s.published(5).await?;
+    on_every_replica(s, "SELECT count() FROM orders", "5").await?;
 
     let text = "-- Zürich\r\nSELECT 1 AS id, 'Zürich' AS value FORMAT CSV; -- done\r\n";
     let utf16: Vec<u8> = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
@@ -165,7 +169,7 @@ pub async fn conversions(s: &mut Stage) -> Result<()> {
         sql(s, &[&create]).await?;
     }
     let all = select(&values.join(", "));
-    sql(s, &[&format!("INSERT INTO plain {all}"), "SYSTEM SYNC REPLICA ON CLUSTER main plain"]).await?;
+    sql(s, &[&format!("INSERT INTO plain {all}"), "SYSTEM SYNC REPLICA ON CLUSTER main DB.plain"]).await?;
     let desk = Desk::new(s).await?;
     desk.run(s, &["--query", &all], 0, "as Decimal(9, 2), which may drop decimal places").await?;
     for (data_type, _, unfit) in TYPES {
@@ -200,7 +204,7 @@ pub async fn materialized(s: &mut Stage) -> Result<()> {
         &[
             &create,
             "INSERT INTO orders (id, raw) VALUES (1, 'a')",
-            "SYSTEM SYNC REPLICA ON CLUSTER main orders",
+            "SYSTEM SYNC REPLICA ON CLUSTER main DB.orders",
         ],
     )
     .await?;
@@ -268,6 +272,7 @@ pub async fn changes_meanwhile(s: &mut Stage) -> Result<()> {
     }
     on_every_replica(s, "SELECT count(), any(value), any(note) FROM orders", "5 fixed n").await?;
     no_candidate(s).await?;
+    s.env.cluster.sql_everywhere("REVOKE SELECT ON system.parts FROM author").await?;
     let insert = "INSERT INTO orders (id) VALUES (9)";
     during_a_load(s, &desk, own, insert, &["--discard-writes"], (0, "gained 1 row(s)")).await?;
 
@@ -303,7 +308,10 @@ pub async fn unusual_tables(s: &mut Stage) -> Result<()> {
     }
     sql(
         s,
-        &[&format!("INSERT INTO plain (id, value) {}", rows(5)), "SYSTEM SYNC REPLICA ON CLUSTER main plain"],
+        &[
+            &format!("INSERT INTO plain (id, value) {}", rows(5)),
+            "SYSTEM SYNC REPLICA ON CLUSTER main DB.plain",
+        ],
     )
     .await?;
     desk.run(s, &["--query", &rows(5)], 0, "Succeeded").await?;

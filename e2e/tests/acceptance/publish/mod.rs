@@ -108,7 +108,7 @@ async fn bad_input(s: &mut Stage) -> Result<()> {
     let unparsable = "SELECT concat('private', toString(number)) AS id, 'a' AS value FROM numbers(3)";
     let during_the_load: [(&[&str], &str); 4] = [
         (&[&many, "--max-source-bytes", "1K"], "raise --max-source-bytes"),
-        (&[unparsable], "(CANNOT_PARSE_TEXT)"),
+        (&[unparsable], "(CANNOT_PARSE_TEXT) in the column `id`"),
         (&[&none], "returned no rows"),
         (&[&many, "--rows", "100001"], "has 100000 rows, but needs at least 100001"),
     ];
