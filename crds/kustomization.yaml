@@ -5,6 +5,7 @@ resources:
   - clusterpublications.yaml
   - publicationapprovals.yaml
   - publicationclusters.yaml
+  - publicationplans.yaml
   - publicationsets.yaml
   - publicationverdicts.yaml
   - tableplacements.yaml

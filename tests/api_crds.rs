@@ -75,6 +75,7 @@ fn names_scope_and_subresources() {
         ("PublicationApproval", "puba"),
         ("PublicationSet", "pubs"),
         ("TablePlacement", "tpl"),
+        ("PublicationPlan", "pubp"),
     ];
     assert_eq!(names, expected.map(|(kind, short)| (kind.to_owned(), short.to_owned())));
 }
@@ -212,6 +213,7 @@ fn printer_columns() {
             "Publication, Status, Age, Digest (wide)",
             "Outcome, Tables, Reason, Age, Error (wide)",
             "Database, Table, Ready, Status, Transition, To fetch, Age, Holders (wide), Surplus (wide)",
+            "Verdict, Age",
         ]
     );
 }

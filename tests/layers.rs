@@ -166,6 +166,7 @@ fn controllers_import_only_earlier_ones() {
         "cluster",
         "upkeep",
         "placement",
+        "plan",
         "verdict",
     ];
     assert_order("src/controller", "crate::controller::", &order);

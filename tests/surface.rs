@@ -11,6 +11,7 @@ mod cli_called;
 mod cli_doctor;
 mod cli_grants;
 mod cli_inspect;
+mod cli_manifests;
 mod cli_preflight;
 mod cli_receipt;
 mod cli_screens;

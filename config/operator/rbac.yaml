@@ -29,6 +29,13 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [tableplacements/status]
     verbs: [patch]
+  # It answers them, and deletes those that their authors left behind.
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [publicationplans]
+    verbs: [list, watch, delete]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [publicationplans/status]
+    verbs: [patch]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]

@@ -77,6 +77,7 @@ async fn it_holds_this_version_and_runs_as_nobody() {
         "clusterpublications",
         "publicationapprovals",
         "publicationclusters",
+        "publicationplans",
         "publicationsets",
         "publicationverdicts",
         "tableplacements",

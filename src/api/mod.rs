@@ -1,6 +1,6 @@
 //! The Kubernetes API. Its kinds are split by who writes them.
 //!
-//! `PublicationCluster` is the platform's, `ClusterPublication` and `PublicationSet` the author's,
+//! `PublicationCluster` is the platform's, `ClusterPublication`, `PublicationSet` and `PublicationPlan` the author's,
 //! `PublicationVerdict` the adjudicator's, `PublicationApproval` the approver's.
 //! Doc comments here become the descriptions in the CRDs, so they speak to those people.
 
@@ -63,6 +63,7 @@ pub fn crds() -> Result<Vec<CustomResourceDefinition>, serde_json::Error> {
         PublicationApproval::crd(),
         set_schema::crd()?,
         TablePlacement::crd(),
+        PublicationPlan::crd(),
     ]
     .into_iter()
     .map(without_nullable)

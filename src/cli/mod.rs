@@ -29,6 +29,7 @@ pub mod rules;
 pub mod run;
 pub mod status;
 mod submit;
+mod text;
 pub mod words;
 
 use crate::api::manifests;
@@ -140,8 +141,12 @@ pub fn start(words: Vec<OsString>) -> ExitCode {
     if called == Called::Completer {
         return completion::answer(&words[1..]);
     }
-    match called.parse(words) {
-        Ok(cli) => main(cli),
+    match called.parse(words.clone()) {
+        Ok(cli) => match called.command().try_get_matches_from(words).ok().as_ref().and_then(named::misspelt)
+        {
+            Some(why) => ended(Err(why.into()), ExitCode::FAILURE),
+            None => main(cli),
+        },
         Err(error) => {
             // A closed standard output is no reason to fail differently.
             let _ = error.print();

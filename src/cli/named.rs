@@ -1,6 +1,7 @@
 //! The ClusterPublication or PublicationSet that a command line names.
 
 use crate::api::{ClusterPublication, ExtendedPublication, ExtendedSet};
+use clap::ArgMatches;
 use kube::api::ListParams;
 use kube::{Api, Client};
 use publication_protocol::identity::PARTITION_INFIX;
@@ -11,6 +12,23 @@ const SET_PREFIXES: [&str; 4] = ["set/", "pubs/", "publicationset/", "publicatio
 pub(super) enum Named {
     Publication(Box<ClusterPublication>),
     Set(Box<ExtendedSet>),
+}
+
+/// The first Kubernetes name on a command line that cannot be part of a URL. The client would blame the connection for it.
+pub(super) fn misspelt(line: &ArgMatches) -> Option<String> {
+    let (command, given) = line.subcommand()?;
+    let fields = [
+        ("namespace", "--namespace"),
+        ("platform_namespace", "--platform-namespace"),
+        ("cluster", "--cluster"),
+        ("name", "NAME"),
+    ];
+    // That one is a table's.
+    fields.into_iter().filter(|(id, _)| (command, *id) != ("adjudicate", "name")).find_map(|(id, field)| {
+        let name = given.try_get_raw(id).ok()??.next()?.to_string_lossy();
+        let odd = name.chars().find(|c| !c.is_ascii_alphanumeric() && !"-._/".contains(*c))?;
+        Some(format!("{field}: {name:?} contains {odd:?}. A Kubernetes name has only a-z, 0-9, '-' and '.'"))
+    })
 }
 
 /// The name in `set/NAME`.

@@ -2,7 +2,7 @@
 
 use super::access::Access;
 use super::{Failure, USAGE};
-use crate::controller::{Settings, run};
+use crate::controller::{Settings, run_with};
 use crate::kubernetes::leader::Candidacy;
 use crate::kubernetes::scope::{Scope, namespace};
 use std::net::SocketAddr;
@@ -61,7 +61,8 @@ pub(super) fn main(args: Args) -> ExitCode {
     let ran = runtime.map_err(Failure::from).and_then(|runtime| {
         runtime.block_on(async {
             let kubernetes = args.access.config().await?;
-            Ok(run(Settings { kubernetes, listen: args.listen, candidacy, scope }).await?)
+            let settings = Settings { kubernetes, listen: args.listen, candidacy, scope };
+            Ok(run_with(settings, Some(super::plan::remote::reply)).await?)
         })
     });
     match ran {

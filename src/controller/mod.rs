@@ -9,6 +9,7 @@ mod health_fixtures;
 mod log;
 mod per_object;
 mod placement;
+mod plan;
 mod publication;
 mod queues;
 mod repairs;
@@ -94,6 +95,11 @@ pub struct Settings {
 /// # Errors
 /// [`RunError`]: at start, or when leadership is lost.
 pub async fn run(settings: Settings) -> Result<(), RunError> {
+    run_with(settings, None).await
+}
+
+/// With a planner it also answers PublicationPlans.
+pub(crate) async fn run_with(settings: Settings, planner: Option<plan::Planner>) -> Result<(), RunError> {
     let client = Client::try_from(answering(settings.kubernetes, ANSWER_WITHIN))?;
     let listener = health::bind(settings.listen).await?;
     let ready = Arc::new(health::Readiness::new(5));
@@ -117,7 +123,7 @@ pub async fn run(settings: Settings) -> Result<(), RunError> {
         let term = Term::unlimited();
         metrics.lead(true);
         let parts = Parts { client, scope, kube_uid, publications, sets, metrics, ready, term };
-        work(parts, signal).await;
+        work(parts, planner, signal).await;
         return Ok(());
     };
     ready.stand_by(true);
@@ -140,7 +146,7 @@ pub async fn run(settings: Settings) -> Result<(), RunError> {
         tokio::time::sleep(DRAIN_AFTER_LOSS).await;
     };
     tokio::select! {
-        () = work(parts, stop) => {}
+        () = work(parts, planner, stop) => {}
         () = overdue => tracing::warn!("running reconciles did not finish in time; the next leader will resume them"),
     }
     let ousted = lost.now_or_never().is_some();
@@ -186,7 +192,7 @@ struct Parts {
 }
 
 /// The controllers, until `stop` comes to pass and what is under way has ended.
-async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
+async fn work(parts: Parts, planner: Option<plan::Planner>, stop: future::Shared<BoxFuture<'static, ()>>) {
     let Parts { client, scope, kube_uid, publications, sets, metrics, ready, term } = parts;
     let (publications, publication_writer) = publications;
     let (clusters, cluster_writer) = reflector::store();
@@ -271,6 +277,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
     let wakes = (woken.sets, changed_clusters);
     let for_sets = sets::run(Arc::clone(&of_publications), sets.1, wakes, stop_clusters.clone());
     let for_placements = placement::run(Arc::clone(&shared), woken.placements, stop_clusters.clone());
+    let for_plans = plan::run(Arc::clone(&shared), planner, stop_clusters.clone());
     let config = Config::default().concurrency(CONCURRENCY);
     let for_clusters = Controller::for_stream(cluster_stream, clusters)
         .with_config(config.clone())
@@ -337,6 +344,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
         for_publications,
         for_sets,
         for_placements,
+        for_plans,
         for_approvals,
         for_verdicts
     );

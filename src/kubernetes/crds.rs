@@ -72,6 +72,10 @@ fn missing_from(document: &Value) -> Vec<String> {
     let crds = api::crds().and_then(serde_json::to_value).unwrap_or_default();
     for crd in crds.as_array().into_iter().flatten() {
         let kind = crd["spec"]["names"]["kind"].as_str().unwrap_or_default();
+        // No publication depends on it.
+        if kind == "PublicationPlan" {
+            continue;
+        }
         let is_kind = |schema: &&Value| {
             let names = &schema["x-kubernetes-group-version-kind"][0];
             names["group"] == GROUP && names["kind"] == kind
@@ -128,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn without_crds_every_kind_is_missing() {
+    fn without_crds_every_needed_kind_is_missing() {
         assert_eq!(
             missing_from(&Value::Null),
             [

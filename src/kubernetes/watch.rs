@@ -31,6 +31,14 @@ impl Pruned for ExtendedVerdict {}
 impl Pruned for crate::api::PublicationApproval {}
 impl Pruned for crate::api::TablePlacement {}
 
+impl Pruned for crate::api::PublicationPlan {
+    fn prune(&mut self) {
+        if let Some(status) = &mut self.status {
+            (status.report, status.text) = (None, None);
+        }
+    }
+}
+
 impl Pruned for ExtendedPublication {
     /// Of a finished one nothing is read but how and when it ended, and under which facade (B-6). There may be thousands.
     fn prune(&mut self) {

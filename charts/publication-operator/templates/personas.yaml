@@ -30,7 +30,7 @@ metadata:
     {{- end }}
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationsets]
+    resources: [clusterpublications, publicationsets, publicationplans]
     verbs: [create, delete, get, list, watch]
 ---
 # Bind it in the namespaces of PublicationClusters.

@@ -51,7 +51,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationsets]
+    resources: [clusterpublications, publicationsets, publicationplans]
     verbs: [create, delete, get, list, watch]
 
 ---
@@ -152,6 +152,13 @@ rules:
     verbs: [list, watch, patch]
   - apiGroups: [clickhouse.dpone.dev]
     resources: [tableplacements/status]
+    verbs: [patch]
+  # It answers them, and deletes those that their authors left behind.
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [publicationplans]
+    verbs: [list, watch, delete]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [publicationplans/status]
     verbs: [patch]
   - apiGroups: [events.k8s.io]
     resources: [events]

@@ -92,7 +92,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationsets]
+    resources: [clusterpublications, publicationsets, publicationplans]
     verbs: [create, delete, get, list, watch]
 
 ---

@@ -49,7 +49,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationsets]
+    resources: [clusterpublications, publicationsets, publicationplans]
     verbs: [create, delete, get, list, watch]
 
 ---
@@ -191,6 +191,13 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [tableplacements/status]
     verbs: [patch]
+  # It answers them, and deletes those that their authors left behind.
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [publicationplans]
+    verbs: [list, watch, delete]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [publicationplans/status]
+    verbs: [patch]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
@@ -235,6 +242,13 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [tableplacements/status]
     verbs: [patch]
+  # It answers them, and deletes those that their authors left behind.
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [publicationplans]
+    verbs: [list, watch, delete]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [publicationplans/status]
+    verbs: [patch]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
@@ -278,6 +292,13 @@ rules:
     verbs: [list, watch, patch]
   - apiGroups: [clickhouse.dpone.dev]
     resources: [tableplacements/status]
+    verbs: [patch]
+  # It answers them, and deletes those that their authors left behind.
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [publicationplans]
+    verbs: [list, watch, delete]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [publicationplans/status]
     verbs: [patch]
   - apiGroups: [events.k8s.io]
     resources: [events]

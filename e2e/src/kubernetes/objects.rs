@@ -29,6 +29,7 @@ pub enum Kind {
     Cluster,
     Verdict,
     Approval,
+    Plan,
     Set,
 }
 
@@ -40,6 +41,7 @@ impl Kind {
             Self::Cluster => ("PublicationCluster", "publicationclusters"),
             Self::Verdict => ("PublicationVerdict", "publicationverdicts"),
             Self::Approval => ("PublicationApproval", "publicationapprovals"),
+            Self::Plan => ("PublicationPlan", "publicationplans"),
             Self::Set => ("PublicationSet", "publicationsets"),
         };
         ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(GROUP, VERSION, kind), plural)

@@ -53,6 +53,7 @@ fn api(s: &Stage, object: &DynamicObject) -> Result<Api<DynamicObject>> {
         Some("PublicationCluster") => Kind::Cluster,
         Some("PublicationVerdict") => Kind::Verdict,
         Some("PublicationApproval") => Kind::Approval,
+        Some("PublicationPlan") => Kind::Plan,
         Some("PublicationSet") => Kind::Set,
         Some("TablePlacement") => Kind::Placement,
         other => return Err(Error::other("fixture", format!("{other:?}"))),

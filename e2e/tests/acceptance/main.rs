@@ -7,6 +7,7 @@ mod admission;
 mod answers;
 mod api;
 mod approval;
+mod asking;
 mod authority;
 mod authors;
 mod bad_clusters;
@@ -140,6 +141,7 @@ fn main() {
         new_disk::CASES,
         placement::CASES,
         api::CASES,
+        asking::CASES,
         authors::CASES,
         authority::CASES,
         first_time::CASES,

@@ -335,7 +335,7 @@ async fn partitions(s: &mut Stage) -> Result<()> {
     violated(s, &refused, "1 row of").await?;
     delete(s, &refused).await?;
     build(s, "customers__part_2", "1, 3").await?;
-    published(s, "customers__part_2", first()).await?;
+    as_planned(s, "customers__part_2", first()).await?;
 
     insert(s, 0, "orders", "50, 51, 150").await?;
     build(s, "orders__part_1", "3").await?;
@@ -345,7 +345,29 @@ async fn partitions(s: &mut Stage) -> Result<()> {
     look_again(s, &child).await?;
     succeeded(s, &child).await?;
     expect("rows of the child", &s.env.cluster.counts(&s.database, "orders").await?, &vec![3, 3])?;
+    // A list that is declared again, one that is removed, and then none.
+    for (candidate, list) in [
+        ("orders__part_2", json!([reference()])),
+        ("orders__part_3", json!([])),
+        ("orders__part_4", Value::Null),
+    ] {
+        build(s, candidate, "1").await?;
+        as_planned(s, candidate, json!({"partitions": ["1"], "references": list})).await?;
+    }
     expect_no_orphan(s).await
+}
+
+/// Without `retain`, `plan` shows a twin if and only if the operator makes one.
+async fn as_planned(s: &Stage, candidate: &str, fields: Value) -> Result<()> {
+    let manifest = publication(s, candidate, fields.clone()).manifest().to_string();
+    let planned = run_until(s.env.control_plane.kubeconfig(), &["plan", "-f", "-"], &manifest, 0).await?;
+    let (planned, before) = (text(&planned), s.env.records().len());
+    published(s, candidate, fields).await?;
+    let sent = format!("{:?}", s.env.records().split_off(before));
+    for words in ["CREATE TABLE `", "REPLACE PARTITION"] {
+        expect(&format!("{words} in\n{planned}"), &planned.contains(words), &sent.contains(words))?;
+    }
+    Ok(())
 }
 
 /// The operator dies with both records taken, and the child's object goes.

@@ -64,6 +64,7 @@ const FULL_ONLY: &[&str] = &[
     "a_lagging_operator_takes_nothing_back",
     "admission_kinds",
     "all_workers_paused",
+    "asking_is_optional_for_operator_and_author",
     "checks_follow_the_tables_that_they_read",
     "checks_that_are_slow_hold_up_nobody",
     "checks_wait_for_approval_without_holding_up_others",

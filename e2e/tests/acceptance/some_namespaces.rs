@@ -20,10 +20,11 @@ pub const CASES: &[(&str, usize, Case)] = &[
 ];
 
 const GRACE: Duration = Duration::from_secs(15);
-const KINDS: [&str; 6] = [
+const KINDS: [&str; 7] = [
     "clusterpublications",
     "publicationapprovals",
     "publicationclusters",
+    "publicationplans",
     "publicationsets",
     "publicationverdicts",
     "tableplacements",

@@ -9,6 +9,7 @@ mod common;
 mod distribution;
 mod partitions;
 mod placement;
+mod plan;
 mod publication;
 mod publication_status;
 mod references;
@@ -37,6 +38,9 @@ pub use partitions::PartitionId;
 pub use placement::{
     RECLAIM_ANNOTATION, Reclaim, TRANSITION_FINALIZER, TablePlacement, TablePlacementSpec,
     TablePlacementStatus,
+};
+pub(crate) use plan::{
+    PLAN_BYTES_MAX, PlanMode, PublicationPlan, PublicationPlanSpec, PublicationPlanStatus,
 };
 pub use publication::{ClusterPublication, ClusterPublicationSpec, ClusterRef, RowExpectation};
 pub use publication_status::{

@@ -3,11 +3,10 @@
 use super::status::replicas;
 use crate::api::{self, ExtendedCluster, Reclaim, TablePlacement};
 use crate::cli::Failure;
-use crate::cli::access::{Access, stated};
-use crate::cli::inspect::runtime;
 use crate::cli::note::{Level, Note};
-use crate::cli::output::{Format, columns, tell};
-use crate::cli::plan::manifest::unknown_field;
+use crate::cli::output::columns;
+use crate::cli::plan::Answer;
+use crate::cli::plan::manifest::{object_names, unknown_field};
 use crate::cli::plan::report::Verdict;
 use crate::clickhouse::{Authority, MemberCatalog, sql};
 use crate::cluster_access::credentials::connect_as_caller;
@@ -24,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::sync::Arc;
 
-const KIND: &str = "TablePlacement";
+pub(in crate::cli) const KIND: &str = "TablePlacement";
 const WIDTH: usize = 110;
 
 #[derive(Debug, Serialize)]
@@ -54,47 +53,28 @@ struct Statement {
     sql: String,
 }
 
-/// The TablePlacements of a file that has nothing else to plan.
-pub(in crate::cli) fn documents(text: &str) -> Option<Vec<Value>> {
-    let all: Vec<Value> =
-        serde_yaml::Deserializer::from_str(text).map_while(|it| Value::deserialize(it).ok()).collect();
-    let publishes = all.iter().any(|it| it["kind"] == "ClusterPublication" || it["kind"] == "PublicationSet");
-    let placements: Vec<Value> = all.into_iter().filter(|it| it["kind"] == KIND).collect();
-    (!publishes && !placements.is_empty()).then_some(placements)
-}
-
-/// Prints the report, and gives the exit code.
-pub(in crate::cli) fn tell_plan(
-    documents: &[Value],
-    namespace: Option<&String>,
-    access: &Access,
-    output: Format,
-) -> Result<u8, Failure> {
-    let report = match parse(documents) {
-        Ok(mut object) => runtime()?.block_on(async {
-            let config = access.config().await?;
-            let given = object.metadata.namespace.take().or_else(|| stated(namespace));
-            object.metadata.namespace = given.or_else(|| Some(config.default_namespace.clone()));
-            let found = look(&Client::try_from(config)?, &object).await?;
-            Ok::<_, Failure>(Report::of(&object, found))
-        })?,
+pub(in crate::cli) async fn answer(
+    client: Result<&Client, &str>,
+    document: &Value,
+    namespace: Option<String>,
+) -> Result<Answer, Failure> {
+    let parsed = parse(document).and_then(|mut object| {
+        object.metadata.namespace = namespace;
+        object_names(&object.metadata, &object.spec.cluster_ref.name, None).map_err(|why| why.message)?;
+        Ok(object)
+    });
+    let report = match parsed {
+        Ok(object) => Report::of(&object, look(client?, &object).await?),
         Err(why) => {
             let object = TablePlacement::new("", api::TablePlacementSpec::default());
             Report::of(&object, Err(Note::of(&Rule::Api.blocks(ErrorCode::SpecInvalid, why), false)))
         }
     };
-    tell(&report, output, Report::screen)?;
-    Ok(report.verdict.exit_code())
+    Ok(Answer::new(report.verdict, &report, report.screen()))
 }
 
 /// Reads strictly, because the API server is not asked.
-fn parse(documents: &[Value]) -> Result<TablePlacement, String> {
-    let [value] = documents else {
-        return Err(format!(
-            "the file has {} objects of kind {KIND}, but must have exactly one",
-            documents.len()
-        ));
-    };
+fn parse(value: &Value) -> Result<TablePlacement, String> {
     let version = format!("{}/{}", api::GROUP, api::VERSION);
     if value["apiVersion"] != version.as_str() {
         return Err(format!("apiVersion: must be {version}"));

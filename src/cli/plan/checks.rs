@@ -1,7 +1,7 @@
 //! runs a manifest's checks for `plan`, with the operator's queries and limits.
 
 use super::assemble::Seen;
-use crate::api::ExtendedCluster;
+use crate::api::{ExtendedCluster, PlanMode};
 use crate::cli::audit::AuditView;
 use crate::cli::note::{Level, Note};
 use crate::clickhouse::MemberCatalog;
@@ -18,23 +18,23 @@ use publication_protocol::ports::Catalog;
 use publication_protocol::rule::Rule;
 use std::sync::Arc;
 
-/// Runs the checks of an admissible candidate, and adds their findings. Without a view for the results they are skipped.
+/// Runs the checks of an admissible candidate, and adds their findings.
 pub(super) async fn add(
     client: &Client,
     cluster: &ExtendedCluster,
     terms: &CheckTerms,
     seen: &mut Seen,
-    view: Option<&mut AuditView>,
+    (mode, view): (PlanMode, &mut AuditView),
 ) {
     let bound = seen.review.as_ref().and_then(|review| review.bound.as_ref());
     let (Some(names), Some(bound), true) = (&seen.names, bound, terms.apply()) else { return };
-    let Some(view) = view else {
+    if mode == PlanMode::SkipChecks {
         let message = "plan did not look at checks and approval, because of --skip-checks";
         return seen.notes.push(Note::plain(Level::Warn, Rule::R1.id(), message.to_owned()));
-    };
+    }
     // `plan` shows no approval digest, so the operation's id does not matter.
     let subject = Subject::admitted(Digest::of_bytes(&[]), names, bound);
-    match run(client, cluster, &subject, terms).await {
+    match run(client, cluster, &subject, terms, mode).await {
         Ok((results, notes)) => {
             *view = AuditView { references: std::mem::take(&mut view.references), ..results };
             seen.notes.extend(notes);
@@ -48,11 +48,18 @@ async fn run(
     cluster: &ExtendedCluster,
     subject: &Subject<'_>,
     terms: &CheckTerms,
+    mode: PlanMode,
 ) -> Result<(AuditView, Vec<Note>), Finding> {
     let connection = &Arc::new(connect_as_caller(client, cluster).await?);
     let catalog = MemberCatalog::new(Arc::clone(connection));
     let ask = ContentAsk::new(subject.names(), terms);
     let before = audit(subject, terms, &catalog.contents(&ask).await)?;
+    if mode == PlanMode::BeforeLoad {
+        let impossible = |(name, why): (&String, &String)| {
+            Note::of(&Rule::R1.blocks(ErrorCode::CheckNotRun, format!("check {name}: {why}")), false)
+        };
+        return Ok((AuditView::default(), before.not_run.iter().map(impossible).collect()));
+    }
     let runner = Runner {
         client: client.clone(),
         cluster: Arc::new(cluster.clone()),

@@ -1,15 +1,18 @@
-//! Reads for `plan`, with the caller's rights: Kubernetes objects, then the ports that an admission reads. No port
+//! Reads for `plan`, with the caller's rights or the operator's: Kubernetes objects, then the ports that an admission reads. No port
 //! that writes is ever built here.
 
 use super::assemble::Seen;
 use super::manifest;
-use crate::api::{ConditionType, ExtendedCluster, ExtendedPublication, Outcome, is_true};
+use crate::api::{
+    ConditionType, ExtendedCluster, ExtendedPublication, Outcome, PlanMode, RowExpectation, is_true,
+};
 use crate::cli::audit::AuditView;
 use crate::cli::note::{CHECK_KUBECONFIG, Level, Note};
 use crate::cli::output::causes;
 use crate::clickhouse::{Authority, Connection, MemberCatalog};
-use crate::cluster_access::credentials::connect_as_caller;
+use crate::cluster_access::credentials::{connect, connect_as_caller};
 use crate::cluster_access::{self, accepted, admitted, no_cluster, not_going, root, terms};
+use crate::kubernetes::scope::Scope;
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
@@ -32,13 +35,30 @@ use publication_protocol::record::{Others, Owner};
 use publication_protocol::rule::Rule;
 use std::sync::Arc;
 
-/// Reads everything about an object; a finding ends only what depends on it. The checks run if there is a view for them.
+/// Who looks, and how far.
+#[derive(Clone, Copy)]
+pub(super) struct Look<'a> {
+    pub(super) client: Result<&'a Client, &'a str>,
+    /// The client is the operator's, which works in these namespaces. The author may see only what `spec.access` opens.
+    pub(super) operator: Option<&'a Scope>,
+    pub(super) mode: PlanMode,
+}
+
+/// Reads everything about an object; a finding ends only what depends on it.
 pub(super) async fn gather(
-    client: Result<&Client, &str>,
+    look: Look<'_>,
     mut object: ExtendedPublication,
     set: &[ExtendedPublication],
-    mut audit: Option<&mut AuditView>,
+    audit: &mut AuditView,
 ) -> (Seen, Terms) {
+    let before_load = look.mode == PlanMode::BeforeLoad;
+    if before_load {
+        // Admission goes on only from a candidate that has its rows, so it is asked for any number.
+        object.spec.rows = RowExpectation { exact: None, min: Some(0), max: None };
+        object.spec.admission_deadline_seconds = None;
+        // It will be a new object. Another run with the same id may take its name meanwhile.
+        (object.metadata.creation_timestamp, object.status) = (Some(Time(Timestamp::now())), None);
+    }
     let spec = object.spec.clone();
     let publication = format!("{}/{}", object.namespace().unwrap_or_default(), object.name_any());
     let mut seen =
@@ -49,22 +69,26 @@ pub(super) async fn gather(
         seen.notes.extend(wrong.iter().map(|finding| Note::of(finding, false)));
         return (seen, Terms::default());
     }
-    let client = match client {
+    let client = match look.client {
         Ok(client) => client,
         Err(why) => {
             seen.notes.push(unread("the Kubernetes API", why));
             return (seen, Terms::default());
         }
     };
-    if !object.is_of_set() {
+    if !object.is_of_set() && !before_load {
         live(client, &mut object, &mut seen).await;
     }
     let blocked = object.status.as_ref().filter(|status| status.outcome == Some(Outcome::Blocked));
     seen.stopped = blocked.and_then(|status| status.error.clone());
-    if let Some((cluster, mut terms)) = cluster(client, &object, &mut seen).await {
+    if let Some((cluster, mut terms)) = cluster(client, look.operator, &object, set, &mut seen).await {
+        if before_load {
+            terms.allow_empty_shards = true;
+            terms.partitions.may_be_empty.clone_from(&terms.partitions.list);
+        }
         super::references::among(&mut terms, &object, set, &cluster);
-        members(client, &object, &cluster, &terms, &mut seen, audit.as_deref_mut()).await;
-        super::checks::add(client, &cluster, &terms.checks, &mut seen, audit).await;
+        members((client, look), &object, &cluster, &mut terms, &mut seen, audit).await;
+        super::checks::add(client, &cluster, &terms.checks, &mut seen, (look.mode, audit)).await;
         return (seen, terms);
     }
     (seen, Terms::default())
@@ -74,7 +98,7 @@ pub(super) async fn gather(
 async fn live(client: &Client, object: &mut ExtendedPublication, seen: &mut Seen) {
     let namespace = object.namespace().unwrap_or_default();
     let api: Api<ExtendedPublication> = Api::namespaced(client.clone(), &namespace);
-    let found = match object.metadata.name.clone() {
+    let found = match object.metadata.name.clone().filter(|name| !name.is_empty()) {
         Some(name) => api.get_opt(&name).await.unwrap_or_else(|error| {
             seen.notes.push(unread(&format!("ClusterPublication {namespace}/{name}"), &said(&error)));
             None
@@ -101,12 +125,18 @@ async fn live(client: &Client, object: &mut ExtendedPublication, seen: &mut Seen
 
 async fn cluster(
     client: &Client,
+    operator: Option<&Scope>,
     object: &ExtendedPublication,
+    set: &[ExtendedPublication],
     seen: &mut Seen,
 ) -> Option<(ExtendedCluster, Terms)> {
     let own = object.namespace().unwrap_or_default();
     let reference = &object.spec.cluster_ref;
     let namespace = reference.namespace_or(&own);
+    if let Some(Err(finding)) = operator.map(|scope| scope.covers(namespace, &reference.name)) {
+        seen.notes.push(Note::of(&finding, false));
+        return None;
+    }
     let api: Api<ExtendedCluster> = Api::namespaced(client.clone(), namespace);
     let found = match api.get_opt(&reference.name).await {
         Ok(Some(found)) => found,
@@ -120,11 +150,21 @@ async fn cluster(
             return None;
         }
     };
+    let mut entries = admitted(client, object, &found).await;
+    // A reference makes one table's plan read another's candidate, so the whole set must be allowed.
+    for table in set {
+        if operator.is_some() && entries.is_ok() {
+            entries = admitted(client, table, &found).await.and(entries);
+        }
+    }
+    if let Err(finding) = &entries {
+        seen.notes.push(Note::of(finding, finding.severity == Severity::Wait));
+        if operator.is_some() {
+            return None;
+        }
+    }
+    let entries = entries.unwrap_or_default();
     seen.cluster = Some(format!("{namespace}/{} ({})", reference.name, found.spec.cluster_name));
-    let entries = admitted(client, object, &found).await.unwrap_or_else(|finding| {
-        seen.notes.push(Note::of(&finding, finding.severity == Severity::Wait));
-        Vec::new()
-    });
     let terms = terms::terms(object, &found, &entries).unwrap_or_else(|finding| {
         seen.notes.push(Note::of(&finding, false));
         Terms::default()
@@ -135,18 +175,22 @@ async fn cluster(
 }
 
 async fn members(
-    client: &Client,
+    (client, look): (&Client, Look<'_>),
     object: &ExtendedPublication,
     cluster: &ExtendedCluster,
-    terms: &Terms,
+    terms: &mut Terms,
     seen: &mut Seen,
-    audit: Option<&mut AuditView>,
+    audit: &mut AuditView,
 ) {
     let names = match cluster_access::names(object, &cluster.spec.cluster_name) {
         Ok(names) => names,
         Err(finding) => return seen.notes.push(Note::of(&finding, false)),
     };
-    let connection = match connect_as_caller(client, cluster).await {
+    let connection = match look.operator {
+        Some(_) => connect(client, cluster).await,
+        None => connect_as_caller(client, cluster).await,
+    };
+    let connection = match connection {
         Ok(connection) => Arc::new(connection),
         // What the caller may not read, the operator may.
         Err(finding) => {
@@ -162,16 +206,22 @@ async fn members(
         Err(finding) => {
             seen.notes.push(Note::of(&finding, false));
             let answer = catalog.members(&ask).await;
-            unslotted(cluster, terms, &names, &catalog, &answer, seen).await;
+            unslotted(cluster, terms, &names, (&catalog, look.mode), &answer, seen).await;
             seen.answer = Some(answer);
             return;
         }
     };
-    judge(client, &intent, terms, &connection, seen).await;
+    judge(client, &intent, terms, (&connection, look.mode), seen).await;
     if let Some(bound) = seen.review.as_ref().and_then(|review| review.bound.as_ref()) {
         seen.notes.extend(super::distribution::notes(&names, terms, bound, &catalog).await);
     }
-    super::references::add((client, cluster, &connection), (&intent, terms), seen, audit).await;
+    let at = (client, cluster, &connection);
+    // U-3, T-5: with the record of another table it runs as a set, whose partitions always get a twin.
+    if super::references::add(at, (&intent, terms), seen, (look.mode, audit)).await
+        && terms.partitions.apply()
+    {
+        terms.retention.seconds.get_or_insert(0);
+    }
 }
 
 /// Without a facade there is no slot, and the rest is judged all the same.
@@ -179,7 +229,7 @@ async fn unslotted(
     cluster: &ExtendedCluster,
     terms: &Terms,
     names: &Names,
-    catalog: &MemberCatalog,
+    (catalog, mode): (&MemberCatalog, PlanMode),
     answer: &MembersAnswer,
     seen: &mut Seen,
 ) {
@@ -190,7 +240,7 @@ async fn unslotted(
         // Told by `unread`, for each endpoint.
         findings.clear();
     }
-    preflight(names, declared, catalog, (answer, Others::default()), seen).await;
+    preflight(names, declared, (catalog, mode), (answer, Others::default()), seen).await;
     if let (Some(subject), Some(facts)) = (&seen.subject, &seen.facts) {
         let subject = seen.rows.map_or_else(|| subject.clone(), |rows| subject.clone().under(rows, terms));
         findings.extend(subject.judge(names, &accepted(&cluster.spec.accept), facts));
@@ -204,7 +254,7 @@ async fn judge(
     client: &Client,
     intent: &Intent,
     terms: &Terms,
-    connection: &Arc<Connection>,
+    (connection, mode): (&Arc<Connection>, PlanMode),
     seen: &mut Seen,
 ) {
     let read = Authority::new(Arc::clone(connection)).read_all(&intent.key().to_string()).await;
@@ -222,8 +272,14 @@ async fn judge(
     let others = where_placed(intent, terms, &read, &mut holders).others;
     // There is nothing to admit any more.
     if !matches!(first.standing, Standing::Over(_) | Standing::UnderWay) {
-        preflight(&intent.names, intent.declared_internal_replication, &catalog, (&holders, others), seen)
-            .await;
+        preflight(
+            &intent.names,
+            intent.declared_internal_replication,
+            (&catalog, mode),
+            (&holders, others),
+            seen,
+        )
+        .await;
         let control = Authority::new(Arc::clone(connection));
         seen.notes.extend(super::partitions::notes((intent, terms), &answer, &control, &catalog).await);
     }
@@ -235,17 +291,22 @@ async fn judge(
 async fn preflight(
     names: &Names,
     declared: bool,
-    catalog: &MemberCatalog,
+    (catalog, mode): (&MemberCatalog, PlanMode),
     (answer, others): (&MembersAnswer, Others),
     seen: &mut Seen,
 ) {
     seen.subject = Subject::seen(names, declared, answer).map(|subject| subject.beside(others));
     if let Some(subject) = &seen.subject {
         let replicated = is_replicated(answer);
-        let mut facts = catalog.preflight(&PreflightAsk { backlog: !replicated, ..subject.ask(names) }).await;
+        // The queue is slow to read, and will be another after a load.
+        let backlog = mode != PlanMode::BeforeLoad;
+        let mut facts =
+            catalog.preflight(&PreflightAsk { backlog: backlog && !replicated, ..subject.ask(names) }).await;
         if replicated {
             let database = catalog.database(&DatabaseAsk::new(&names.database, LogEntries::Unfinished)).await;
-            facts.backlog = database.backlog(&subject.inventory).unwrap_or_default();
+            if backlog {
+                facts.backlog = database.backlog(&subject.inventory).unwrap_or_default();
+            }
             let against = database.admit(&format!("database: {}", names.database), &subject.inventory).err();
             seen.notes.extend(against.iter().flatten().map(|finding| Note::of(finding, false)));
         }

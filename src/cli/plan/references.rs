@@ -1,7 +1,7 @@
 //! U-1, U-2: scans for orphans for `plan`, with the operator's queries and limits.
 
 use super::assemble::Seen;
-use crate::api::{ExtendedCluster, ExtendedPublication};
+use crate::api::{ExtendedCluster, ExtendedPublication, PlanMode};
 use crate::cli::audit::AuditView;
 use crate::cli::note::{Level, Note};
 use crate::clickhouse::{Authority, Connection, MemberCatalog};
@@ -38,24 +38,26 @@ pub(super) fn among(
     introduce(&mut others.chain([(&names, own)]).collect::<Vec<_>>());
 }
 
-/// Judges the references of an admissible candidate, stored ones included. Without a view for the results no scan runs.
+/// Judges the references of an admissible candidate, stored ones included. Returns whether the publication would
+/// take the record of another table (U-3).
 pub(super) async fn add(
     (client, cluster, connection): (&Client, &ExtendedCluster, &Arc<Connection>),
     (intent, terms): (&Intent, &Terms),
     seen: &mut Seen,
-    view: Option<&mut AuditView>,
-) {
-    let Some(bound) = seen.review.as_ref().and_then(|review| review.bound.clone()) else { return };
+    (mode, view): (PlanMode, &mut AuditView),
+) -> bool {
     let mut rows = seen.read.iter().flat_map(|read| &read.rows).flat_map(|(_, row)| row);
     let stored = rows.next().and_then(|row| Record::decode_extended(&row.row).ok());
-    if terms.references.declared.is_none() && stored.is_none_or(|(_, it)| it.references == Default::default())
-    {
-        return;
-    }
+    let stored = stored.is_some_and(|(_, it)| it.references != Default::default());
+    let declared = terms.references.declared.as_ref();
+    // Until the other tables can be looked at, the lists tell.
+    let likely = declared.map_or(stored, |list| !list.is_empty());
+    let bound = seen.review.as_ref().and_then(|review| review.bound.clone());
+    let Some(bound) = bound.filter(|_| stored || declared.is_some()) else { return likely };
     let (control, catalog) =
         (Authority::new(Arc::clone(connection)), MemberCatalog::new(Arc::clone(connection)));
     let mut found = review_references((intent, terms), &bound.inventory, &control, &catalog).await;
-    if let (Ok(first), true) = (&found, view.is_some()) {
+    if let (Ok(first), PlanMode::Full) = (&found, mode) {
         let runner = Runner {
             client: client.clone(),
             cluster: Arc::new(cluster.clone()),
@@ -73,15 +75,18 @@ pub(super) async fn add(
     }
     let found = match found {
         Ok(found) => found,
-        Err(finding) => return seen.notes.push(Note::of(&finding, false)),
+        Err(finding) => {
+            seen.notes.push(Note::of(&finding, false));
+            return likely;
+        }
     };
-    let note = |finding: &Finding| match (finding.code, view.is_some()) {
-        (ErrorCode::ChecksRunning, true) => Note::plain(
+    let note = |finding: &Finding| match (finding.code, mode) {
+        (ErrorCode::ChecksRunning, PlanMode::Full) => Note::plain(
             Level::Wait,
             Rule::R2.id(),
             "the tables changed during the scan for orphans".to_owned(),
         ),
-        (ErrorCode::ChecksRunning, false) => Note::plain(
+        (ErrorCode::ChecksRunning, PlanMode::SkipChecks) => Note::plain(
             Level::Warn,
             finding.rule,
             "plan did not scan for orphans, because of --skip-checks".to_owned(),
@@ -89,7 +94,8 @@ pub(super) async fn add(
         _ => Note::of(finding, false),
     };
     seen.notes.extend(found.findings.iter().map(note));
-    if let Some(view) = view {
+    if mode == PlanMode::Full {
         view.references = references(&found.results, Room::FULL);
     }
+    found.has_guests()
 }

@@ -1,10 +1,10 @@
 //! The report of `plan`: its shape, as programs read it.
 
 use crate::cli::note::Note;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// What it comes to.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Verdict {
     /// Nothing stands against it.
@@ -20,6 +20,12 @@ pub enum Verdict {
 }
 
 impl Verdict {
+    /// Of several together.
+    pub(super) fn worst(all: &[Self]) -> Self {
+        let worst_first = [Self::Blocked, Self::Unknown, Self::Waiting, Self::Admissible];
+        worst_first.into_iter().find(|verdict| all.contains(verdict)).unwrap_or(Self::Done)
+    }
+
     /// The exit code of the command.
     pub fn exit_code(self) -> u8 {
         match self {

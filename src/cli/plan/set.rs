@@ -1,26 +1,22 @@
 //! `plan` of a PublicationSet: the plan of each table, and one verdict.
 
+use super::gather::Look;
 use super::report::Verdict;
 use super::screen::{closing, sharded_table};
 use super::shards::ShardedReport;
-use super::{Args, manifest, planned};
+use super::{Answer, manifest, planned};
 use crate::api::{self, Decode, ExtendedSet};
-use crate::cli::Failure;
-use crate::cli::access::stated;
 use crate::cli::audit::Audited;
 use crate::cli::note::Note;
-use crate::cli::output::tell;
 use crate::cluster_access;
 use crate::environment::kube_now;
-use kube::{Api, Client, ResourceExt};
+use kube::{Api, ResourceExt};
 use publication_protocol::finding::Finding;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use serde_json::Value;
 
-const KIND: &str = "PublicationSet";
+pub(super) const KIND: &str = "PublicationSet";
 const WIDTH: usize = 110;
-/// The first that any table has is the set's.
-const WORST_FIRST: [Verdict; 4] = [Verdict::Blocked, Verdict::Unknown, Verdict::Waiting, Verdict::Admissible];
 
 #[derive(Debug, Serialize)]
 struct SetReport {
@@ -32,29 +28,20 @@ struct SetReport {
     tables: Vec<Audited<ShardedReport>>,
 }
 
-/// The sets of a YAML or JSON text.
-pub(super) fn documents(text: &str) -> Vec<Value> {
-    let all =
-        serde_yaml::Deserializer::from_str(text).map_while(|document| Value::deserialize(document).ok());
-    all.filter(|document| document["kind"] == KIND).collect()
+pub(super) async fn answer(
+    look: Look<'_>,
+    file: &str,
+    document: &Value,
+    namespace: Option<String>,
+) -> Answer {
+    let report = match parse(document, namespace) {
+        Ok(set) => report(look, set).await,
+        Err(finding) => refused(file.to_owned(), &finding),
+    };
+    Answer::new(report.verdict, &report, screen(&report))
 }
 
-/// Prints the report, and returns the exit code.
-pub(super) fn main(args: &Args, documents: &[Value], text: &str) -> Result<u8, Failure> {
-    let report = match parse(documents, text) {
-        Ok(set) => crate::cli::inspect::runtime()?.block_on(report(args, set)),
-        Err(finding) => refused(super::shown(&args.filename), &finding),
-    };
-    tell(&report, args.output, screen)?;
-    Ok(report.verdict.exit_code())
-}
-
-fn parse(documents: &[Value], text: &str) -> Result<ExtendedSet, Finding> {
-    let ([document], Err(_)) = (documents, manifest::parse_extended(text)) else {
-        return Err(manifest::invalid(format!(
-            "the file must have exactly one {KIND} or ClusterPublication"
-        )));
-    };
+fn parse(document: &Value, namespace: Option<String>) -> Result<ExtendedSet, Finding> {
     let version = format!("{}/{}", api::GROUP, api::VERSION);
     if document["apiVersion"] != version.as_str() {
         return Err(manifest::invalid(format!("apiVersion: must be {version}")));
@@ -63,7 +50,10 @@ fn parse(documents: &[Value], text: &str) -> Result<ExtendedSet, Finding> {
     if let Some(unknown) = manifest::unknown_field("spec", &document["spec"], &schema) {
         return Err(manifest::invalid(format!("{unknown}: unknown field")));
     }
-    let set = ExtendedSet::decode(document).map_err(|error| manifest::invalid(error.to_string()))?;
+    let mut set = ExtendedSet::decode(document).map_err(|error| manifest::invalid(error.to_string()))?;
+    set.metadata.namespace = namespace;
+    let cluster = &set.spec.cluster_ref;
+    manifest::object_names(&set.metadata, &cluster.name, cluster.namespace.as_deref())?;
     cluster_access::set::check(&set)?;
     cluster_access::invocation(&set.as_whole())?;
     Ok(set)
@@ -73,15 +63,11 @@ fn refused(set: String, finding: &Finding) -> SetReport {
     SetReport { verdict: Verdict::Blocked, set, findings: vec![Note::of(finding, false)], tables: Vec::new() }
 }
 
-async fn report(args: &Args, mut set: ExtendedSet) -> SetReport {
-    let config = args.access.config().await;
-    let given = set.metadata.namespace.take().or_else(|| stated(args.namespace.as_ref()));
-    set.metadata.namespace = given.or_else(|| config.as_ref().ok().map(|c| c.default_namespace.clone()));
-    let client = config.and_then(|config| Ok(Client::try_from(config)?)).map_err(|why| why.to_string());
+async fn report(look: Look<'_>, mut set: ExtendedSet) -> SetReport {
     let namespace = set.namespace().unwrap_or_default();
     let name = format!("{namespace}/{}", set.name_any());
     let mut findings = Vec::new();
-    let existing = match (&client, &set.metadata.name) {
+    let existing = match (look.client, set.metadata.name.as_ref().filter(|name| !name.is_empty())) {
         (Ok(client), Some(own)) => {
             let found = Api::<ExtendedSet>::namespaced(client.clone(), &namespace).get_opt(own).await;
             found.unwrap_or_else(|error| {
@@ -109,21 +95,14 @@ async fn report(args: &Args, mut set: ExtendedSet) -> SetReport {
     }
     let mut tables = Vec::new();
     let all = set.tables();
-    for table in all.clone() {
-        let mut plan = planned(client.as_ref().map_err(String::as_str), table, &all, args.skip_checks).await;
+    for table in &all {
+        let mut plan = planned(look, table, &all).await;
         plan.report.report.operation.take_if(|_| !identified);
         tables.push(plan);
     }
-    let has = |verdict: &Verdict| {
-        (*verdict == Verdict::Unknown && !findings.is_empty())
-            || tables.iter().any(|table| table.report.report.verdict == *verdict)
-    };
-    SetReport {
-        verdict: WORST_FIRST.into_iter().find(has).unwrap_or(Verdict::Done),
-        set: name,
-        findings,
-        tables,
-    }
+    let mut verdicts: Vec<Verdict> = tables.iter().map(|table| table.report.report.verdict).collect();
+    verdicts.extend(findings.first().map(|_| Verdict::Unknown));
+    SetReport { verdict: Verdict::worst(&verdicts), set: name, findings, tables }
 }
 
 fn screen(report: &SetReport) -> String {

@@ -35,6 +35,7 @@ pub(super) async fn build_and_create(
     let built = async {
         // Not interrupted: the CREATE could otherwise reach the servers after the DROP.
         candidate.create().await?;
+        submission.ask_before_load(&name).await?;
         note(&format!("Loading {}.", candidate.shown()));
         submission.unless_interrupted(load(args, &candidate, &query)).await
     };

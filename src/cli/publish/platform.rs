@@ -26,10 +26,7 @@ pub(super) async fn check(options: &Options, submission: &Submission<'_>) -> Res
         Ok(None) => {
             return Err(Stop::Refused(format!("{shown} does not exist. Pass --cluster NAMESPACE/NAME")));
         }
-        Err(kube::Error::Api(status)) if status.code == 403 => {
-            note(&format!("You may not read {shown}, so only ClickHouse is checked before the load."));
-            return Ok(None);
-        }
+        Err(kube::Error::Api(status)) if status.code == 403 => return Ok(None),
         Err(error) => return Err(error.into()),
     };
     let labels =

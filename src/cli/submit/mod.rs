@@ -1,5 +1,6 @@
 //! Creates a ClusterPublication once, and follows it to an exit code that suits a scheduler.
 
+mod before_load;
 mod options;
 
 pub(super) use options::{Options, cluster, duration};
@@ -236,18 +237,22 @@ impl<'a, K: Followed> Submission<'a, K> {
         }
     }
 
-    /// Without strict validation, an outdated CRD would silently drop a check or the demand for an approval.
-    fn post(&self, fields: Value, parameters: &str) -> Result<http::Request<Vec<u8>>, Stop> {
+    fn manifest(&self, fields: Value) -> Value {
         let mut spec = self.spec.clone();
         if let (Some(spec), Value::Object(fields)) = (spec.as_object_mut(), fields) {
             spec.extend(fields);
         }
-        let object = json!({
+        json!({
             "apiVersion": format!("{}/{}", api::GROUP, api::VERSION),
             "kind": K::kind(&()),
             "metadata": {"name": self.name, "annotations": {REQUEST_ANNOTATION: self.digest}},
             "spec": spec,
-        });
+        })
+    }
+
+    /// Without strict validation, an outdated CRD would silently drop a check or the demand for an approval.
+    fn post(&self, fields: Value, parameters: &str) -> Result<http::Request<Vec<u8>>, Stop> {
+        let object = self.manifest(fields);
         let path = K::url_path(&(), Some(&self.namespace));
         http::Request::post(format!("{path}?fieldValidation=Strict{parameters}"))
             .header(http::header::CONTENT_TYPE, "application/json")

@@ -1,0 +1,129 @@
+//! A plan by the operator, for an author who may not read the platform's Secret: both ends of a PublicationPlan.
+
+use super::gather::{Look, said};
+use super::report::Verdict;
+use super::{Answer, answer};
+use crate::api::{
+    ClusterRef, ExtendedCluster, PLAN_BYTES_MAX, PlanMode, PublicationPlan, PublicationPlanSpec,
+    PublicationPlanStatus,
+};
+use crate::cluster_access::credentials::connect_as_caller;
+use crate::kubernetes::scope::Scope;
+use futures::future::BoxFuture;
+use kube::api::{DeleteParams, PostParams};
+use kube::{Api, Client, ResourceExt};
+use publication_protocol::code::ErrorCode;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+/// For one request to the API server, and for the operator to begin.
+const PATIENCE: Duration = Duration::from_secs(10);
+const POLL_FIRST: Duration = Duration::from_millis(20);
+const POLL_MAX: Duration = Duration::from_secs(1);
+
+/// How long the operator looks. Only checks take long.
+fn limit(mode: PlanMode) -> Duration {
+    Duration::from_secs(if mode == PlanMode::Full { 600 } else { 60 })
+}
+
+/// Whether the caller lacks the right to read the manifest's PublicationCluster or its Secret.
+pub(super) async fn is_denied(client: &Client, namespace: &str, manifest: &Value) -> bool {
+    let Ok(cluster) = ClusterRef::deserialize(&manifest["spec"]["clusterRef"]) else { return false };
+    let api = Api::<ExtendedCluster>::namespaced(client.clone(), cluster.namespace_or(namespace));
+    match api.get(&cluster.name).await {
+        Ok(found) => {
+            connect_as_caller(client, &found).await.is_err_and(|why| why.code == ErrorCode::ReferenceDenied)
+        }
+        Err(error) => matches!(error, kube::Error::Api(status) if status.code == 403),
+    }
+}
+
+/// The operator's answer, or one line on why there is none.
+pub(in crate::cli) async fn ask(
+    client: &Client,
+    namespace: &str,
+    manifest: &Value,
+    mode: PlanMode,
+) -> Result<Answer, String> {
+    let api = Api::namespaced(client.clone(), namespace);
+    // The rest may be large, as in a manifest that was exported.
+    let [version, kind, metadata, spec] =
+        ["apiVersion", "kind", "metadata", "spec"].map(|key| &manifest[key]);
+    let metadata = json!({"name": metadata["name"], "generateName": metadata["generateName"]});
+    let manifest =
+        json!({"apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec}).to_string();
+    let name = format!("plan-{:016x}", rand::random::<u64>());
+    let plan = PublicationPlan::new(&name, PublicationPlanSpec { manifest, mode: Some(mode) });
+    let created = timeout(PATIENCE, api.create(&PostParams::default(), &plan)).await;
+    created.map_err(|_| "the API server did not respond")?.map_err(|error| match &error {
+        kube::Error::Api(status) if status.code == 404 => {
+            "the PublicationPlan CRD is not installed".to_owned()
+        }
+        _ => said(&error),
+    })?;
+    let answered = async {
+        let begun = timeout(PATIENCE, until(&api, &name, |status| status.start_time.is_some())).await;
+        begun.map_err(|_| "it is busy, stopped or too old, or may not watch PublicationPlans")??;
+        let ended =
+            timeout(limit(mode) + PATIENCE, until(&api, &name, |status| status.verdict.is_some())).await;
+        ended.map_err(|_| "it did not finish in time")?
+    };
+    let status = answered.await;
+    // What is left, the operator deletes.
+    let _ = timeout(PATIENCE, api.delete(&name, &DeleteParams::default())).await;
+    let PublicationPlanStatus { verdict, report, text, .. } = status?;
+    let text = text.unwrap_or_default();
+    match (serde_json::from_value(json!(verdict)), report.and_then(|it| serde_json::from_str(&it).ok())) {
+        (Ok(verdict), Some(report)) => Ok(Answer { verdict, report, text }),
+        _ => Err(text),
+    }
+}
+
+async fn until(
+    api: &Api<PublicationPlan>,
+    name: &str,
+    holds: impl Fn(&PublicationPlanStatus) -> bool,
+) -> Result<PublicationPlanStatus, String> {
+    let mut pause = POLL_FIRST;
+    loop {
+        if let Some(status) = api.get(name).await.map_err(|error| said(&error))?.status.filter(&holds) {
+            return Ok(status);
+        }
+        sleep(pause).await;
+        pause = (pause * 5 / 4).min(POLL_MAX);
+    }
+}
+
+/// What the operator writes into the status. It reads with its own rights, for the namespace of the object.
+pub(in crate::cli) fn reply<'a>(
+    client: &'a Client,
+    scope: &'a Scope,
+    plan: &'a PublicationPlan,
+) -> BoxFuture<'a, PublicationPlanStatus> {
+    Box::pin(async move {
+        let look =
+            Look { client: Ok(client), operator: Some(scope), mode: plan.spec.mode.unwrap_or_default() };
+        let (verdict, report, text) = match bounded(look, plan).await {
+            Ok((verdict, report, text)) => (verdict, Some(report), text),
+            Err(why) => (Verdict::Unknown, None, why.to_owned()),
+        };
+        let verdict = json!(verdict).as_str().map(str::to_owned);
+        PublicationPlanStatus { start_time: None, verdict, report, text: Some(text) }
+    })
+}
+
+async fn bounded(look: Look<'_>, plan: &PublicationPlan) -> Result<(Verdict, String, String), &'static str> {
+    // Not YAML, whose aliases can blow a small text up.
+    let manifest: Value =
+        serde_json::from_str(&plan.spec.manifest).map_err(|_| "spec.manifest is not JSON")?;
+    let answer = timeout(limit(look.mode), answer(look, "spec.manifest", &manifest, plan.namespace())).await;
+    let Answer { verdict, report, text } =
+        answer.map_err(|_| "the plan took too long. If the checks are slow, pass --skip-checks")?;
+    let report = serde_json::to_string(&report).unwrap_or_default();
+    if report.len().max(text.len()) > PLAN_BYTES_MAX {
+        return Err("the report is too large for a PublicationPlan. Plan fewer tables at once");
+    }
+    Ok((verdict, report, text))
+}
