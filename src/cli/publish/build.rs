@@ -39,6 +39,7 @@ pub(super) async fn build_and_create(
     let built = async {
         // Not interrupted: the CREATE could otherwise reach the servers after the DROP.
         candidate.create().await?;
+        submission.ask_before_load(&name).await?;
         submission.unless_interrupted(load(args, (&session, &target), &candidate, &query, &mut sources)).await
     };
     let rows = match built.await {

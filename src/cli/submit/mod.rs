@@ -1,5 +1,6 @@
 //! Creates a ClusterPublication once, and follows it to an exit code that suits a scheduler.
 
+mod before_load;
 mod options;
 
 pub(super) use options::{Options, cluster, duration};
@@ -248,6 +249,19 @@ impl<'a, K: Followed> Submission<'a, K> {
         }
     }
 
+    fn manifest(&self, fields: Value) -> Value {
+        let mut spec = self.spec.clone();
+        if let (Some(spec), Value::Object(fields)) = (spec.as_object_mut(), fields) {
+            spec.extend(fields);
+        }
+        json!({
+            "apiVersion": format!("{}/{}", api::GROUP, api::VERSION),
+            "kind": K::kind(&()),
+            "metadata": {"name": self.name, "annotations": {REQUEST_ANNOTATION: self.digest}},
+            "spec": spec,
+        })
+    }
+
     /// Without strict validation, an outdated CRD would silently drop a check or the demand for an approval.
     fn post(
         &self,
@@ -255,18 +269,10 @@ impl<'a, K: Followed> Submission<'a, K> {
         annotations: &[Annotation],
         parameters: &str,
     ) -> Result<http::Request<Vec<u8>>, Stop> {
-        let mut spec = self.spec.clone();
-        if let (Some(spec), Value::Object(fields)) = (spec.as_object_mut(), fields) {
-            spec.extend(fields);
+        let mut object = self.manifest(fields);
+        for (name, value) in annotations {
+            object["metadata"]["annotations"][name] = json!(value);
         }
-        let request = (REQUEST_ANNOTATION, self.digest.clone());
-        let annotations: Value = annotations.iter().cloned().chain([request]).collect();
-        let object = json!({
-            "apiVersion": format!("{}/{}", api::GROUP, api::VERSION),
-            "kind": K::kind(&()),
-            "metadata": {"name": self.name, "annotations": annotations},
-            "spec": spec,
-        });
         let path = K::url_path(&(), Some(&self.namespace));
         http::Request::post(format!("{path}?fieldValidation=Strict{parameters}"))
             .header(http::header::CONTENT_TYPE, "application/json")

@@ -74,6 +74,13 @@ impl Desk {
         s.env.cluster.sql_everywhere(&format!("ALTER USER {USER} SETTINGS {list}")).await
     }
 
+    /// Expects the command to refuse this query with an error that names the column.
+    pub async fn refuses_column(&self, s: &Stage, query: &str, column: &str) -> Result<()> {
+        let said = self.run(s, &["--query", query], 1, "error: the load failed").await.context(query)?;
+        let is_named = said.lines().any(|line| line.starts_with("error:") && line.contains(column));
+        expect(&format!("{column} in the error of {query}:\n{said}"), &is_named, &true)
+    }
+
     /// Undoes the target's last publication.
     pub async fn roll_back(&self, s: &Stage) -> Result<()> {
         let args =

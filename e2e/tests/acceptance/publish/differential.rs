@@ -60,7 +60,7 @@ async fn play(s: &Stage, desk: &Desk, plain: &str, case: &Generated) -> Result<(
     desk.profile(s, &case.profile).await?;
     let (before, query) = (state(s, target, "1").await?, format!("{}{}", case.query, case.ending));
     if let Some(column) = &case.lossy {
-        desk.run(s, &["--query", &query], 1, &format!("the query returns {column} as")).await?;
+        desk.refuses_column(s, &query, column).await?;
         return expect("the target after a refusal", &state(s, target, "1").await?, &before);
     }
     let insert = format!("INSERT INTO {plain} ({}) {}", case.columns.join(", "), case.query);

@@ -175,15 +175,7 @@ pub async fn conversions(s: &mut Stage) -> Result<()> {
     for (data_type, _, unfit) in TYPES {
         let at = fitting().position(|(its, _)| its == data_type).context("a column")?;
         for value in *unfit {
-            let query = select(&format!("{value} AS c{at}"));
-            let refused = desk
-                .run(s, &["--query", &query], 1, &format!("stores it as {data_type}, which cannot hold"))
-                .await;
-            expect(
-                &format!("the column's name for {value}"),
-                &refused.context(*value)?.contains(&format!("`c{at}`")),
-                &true,
-            )?;
+            desk.refuses_column(s, &select(&format!("{value} AS c{at}")), &format!("`c{at}`")).await?;
         }
     }
     expect("the table", &state(s, "orders", "1").await?, &state(s, "plain", "1").await?)?;
