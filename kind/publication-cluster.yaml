@@ -20,5 +20,7 @@ spec:
           matchLabels: {}
       databases:
         - name: shop
+  accept:
+    dependents: [View, MaterializedView, Dictionary]
   declare:
     noRetryingProxy: true

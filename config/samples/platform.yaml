@@ -57,6 +57,9 @@ spec:
       # A replaced table is kept for a day, unless its publication says otherwise.
       retain:
         seconds: 86400
+  # These may depend on a published table. A publication that would break one is still refused.
+  accept:
+    dependents: [View, MaterializedView, Dictionary]
   # Automatic finishes an interrupted swap without a person (docs/operations/recovery.md).
   recovery: Manual
   declare:

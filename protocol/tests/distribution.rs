@@ -209,7 +209,7 @@ fn dependents(columns: &str, local: &str, accepted: &[DependentKind]) -> Vec<Fin
     judged(true, accepted, |answer| {
         answer.members[1].definitions = vec![
             definition(TARGET, "`a` Int8, `b` Int8", "MergeTree", ""),
-            definition(CANDIDATE, "`a` Int16, `c` Int8", "MergeTree", ""),
+            definition(CANDIDATE, "`a` Int8, `c` Int8", "MergeTree", ""),
             definition("all", columns, "Distributed", &format!("('main', 'db', '{local}', a)")),
         ];
     })
@@ -221,7 +221,7 @@ fn a_distributed_table_that_would_lose_a_column_is_a_dependent() {
     let finding = one(dependents("`a` Int8, `b` Int8", TARGET, &[]));
     assert_eq!((finding.code, finding.severity), (ErrorCode::DependentsPresent, Severity::Block));
     says(&finding, &["Distributed table db.all", "column b", SECOND]);
-    assert_eq!(one(dependents("`b` Int8", TARGET, &[DependentKind::View])).severity, Severity::Warn);
+    assert_eq!(one(dependents("`b` Int8", TARGET, &[DependentKind::View])).severity, Severity::Block);
     for (columns, local) in [
         ("`a` Int8", TARGET),
         ("`a` Int8, `b` Int8 ALIAS a", TARGET),

@@ -55,8 +55,8 @@ const DEFINED: &[(&str, &str, &str, &str)] = &[
     (
         "MaterializedView",
         "mv",
-        "CREATE MATERIALIZED VIEW db.mv TO db.`t__pub_1` (`id` UInt64) AS SELECT id FROM db.other",
-        "materialized view db.mv writes to t__pub_1 on",
+        "CREATE MATERIALIZED VIEW db.mv REFRESH EVERY 1 DAY APPEND TO db.`t` (`id` UInt64) AS SELECT id FROM db.other",
+        "materialized view db.mv writes to t on",
     ),
     (
         "View",
@@ -278,7 +278,8 @@ fn a_policy_must_guard_the_rows_under_every_name_that_they_get() {
     assert_eq!(differ.iter().map(|f| f.0).collect::<Vec<_>>(), [Severity::Block; 2]);
     // The same on both names guards the new rows, and the old ones until they are retired.
     let alike = [(TARGET, "1"), (CANDIDATE, "1")];
-    let told = "dependents: row policy tenant does not protect the old rows of t__pub_1 between the cleanup RENAME and the DROP on ";
+    let told =
+        "dependents: row policy tenant does not protect the old rows of t under their retired name on ";
     assert_eq!(findings(true, &alike), [(Severity::Warn, format!("{told}{SECOND}"))]);
     assert_eq!(findings(false, &alike), []);
     // One on the whole database guards all.

@@ -223,3 +223,21 @@ fn a_profile_that_forbids_ddl_is_refused_by_the_name_of_the_setting() {
         says(&finding, &[&format!("profile: {name} = {bad} forbids"), SECOND]);
     }
 }
+
+// proves: N-3
+#[test]
+fn writers_to_a_target_with_a_materialized_view_are_waited_for() {
+    let with_view = |change: fn(&mut MemberActivity)| {
+        judged(|its| {
+            its.triggers = vec![(table("db", TARGET), table("db", "totals"))];
+            change(its);
+        })
+    };
+    assert_eq!(with_view(|_| {}), []);
+    let running = one(with_view(|its| its.queries.push(query("INSERT INTO t"))));
+    let ended = one(with_view(|its| its.just_written.push(table("db", TARGET))));
+    for finding in [running, ended] {
+        assert_eq!((finding.severity, finding.rule), (Severity::Wait, "N-3"));
+        says(&finding, &["materialized view db.totals", SECOND]);
+    }
+}

@@ -12,6 +12,7 @@ use kube::{Api, Client};
 use publication_protocol::facade::FACADE_TABLE;
 use publication_protocol::placement;
 use publication_protocol::preflight::rights::{Grantee, Right, statements};
+use publication_protocol::quoting::identifier;
 use publication_protocol::rule::Rule;
 use publication_protocol::sqltext::TableName;
 use serde::Serialize;
@@ -75,6 +76,7 @@ pub struct Report {
     pub statements: Vec<Statement>,
 }
 
+const RELOAD: &str = "SYSTEM RELOAD DICTIONARY";
 const NO_PREFIXES: &str = "ClickHouse 24.8 does not support grants on a prefix. On 24.8, run this statement for each database by name.";
 
 /// From the object alone.
@@ -90,6 +92,15 @@ pub fn report(name: String, object: &PublicationCluster, user: String) -> Report
             rights: statement.rights.into_iter().map(reason).collect(),
             note: statement.prefix.then_some(NO_PREFIXES),
         })
+        .chain([Statement {
+            sql: format!("GRANT {RELOAD} ON *.* TO {}", identifier(&user)),
+            rights: vec![Reason {
+                right: RELOAD,
+                rule: Rule::N9.id(),
+                why: "the operator reloads the dictionaries that read a published table; without it, it only warns",
+            }],
+            note: None,
+        }])
         .collect();
     Report { cluster: name, user, statements }
 }

@@ -1,5 +1,6 @@
 //! The controllers: observe -> decide -> perform -> project. Decisions are the protocol crate's.
 
+mod aftermath;
 mod agenda;
 mod approval;
 mod claims;

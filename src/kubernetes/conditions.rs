@@ -95,13 +95,15 @@ impl<'a> Conditions<'a> {
         }
     }
 
-    /// Sets `Admitted` in a pass that did not take the slot. Such a pass sees only writers (N-3), so its warnings are added to
-    /// those of the admission.
+    /// Sets `Admitted` in a pass that did not take the slot. Such a pass sees only writers (N-3) and what is left to do (N-9), so
+    /// its warnings are added to those of the admission.
     pub(crate) fn still_admitted(&mut self, warnings: &[Finding]) {
         let Some(old) = self.admission_warnings() else { return self.admitted(warnings) };
         let writers = warnings.iter().filter(|f| f.is_about(Rule::N3));
         let news = writers.map(|f| f.message.as_str()).filter(|message| !old.contains(message));
         let message = news.fold(old.to_owned(), |all, message| format!("{all}; {message}"));
+        let left = warnings.iter().rev().filter(|f| f.is_about(Rule::N9) && !old.contains(&f.message));
+        let message = left.fold(message, |all, finding| format!("{}; {all}", finding.message));
         self.set(ConditionType::Admitted, true, Word::AdmittedWithWarnings, &message);
     }
 

@@ -215,7 +215,11 @@ async fn official(s: &mut Stage) -> Result<()> {
 // proves: P-7
 async fn bitnami(s: &mut Stage) -> Result<()> {
     let mut site = Site::start(s, Installer::Bitnami, &[2, 2]).await?;
-    expect("accept", &site.set_up(s).await?["accept"], &json!({"internalReplicationOff": true}))?;
+    expect(
+        "accept",
+        &site.set_up(s).await?["accept"],
+        &json!({"dependents": ["View", "MaterializedView", "Dictionary"], "internalReplicationOff": true}),
+    )?;
     site.doctor_gives_the_snippet(s).await?;
     site.add_snippets(s, &["keeper-map", "keeper-map-8"]).await?;
     for (accepted, reason, message) in

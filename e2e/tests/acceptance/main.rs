@@ -16,6 +16,7 @@ mod checks;
 mod cli;
 mod cluster_edits;
 mod commands;
+mod dependents;
 mod distribution;
 mod doctor;
 mod drift;
@@ -134,6 +135,7 @@ fn main() {
         verdicts_beside::CASES,
         ways_out::CASES,
         admission::CASES,
+        dependents::CASES,
         errors::CASES,
         bad_clusters::CASES,
         names::CASES,

@@ -21,9 +21,9 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("speed_without_the_right_to_read_keeper", 2, |s| Box::pin(without_the_right(s))),
 ];
 
-const QUERIES_MAX: usize = 36;
+const QUERIES_MAX: usize = 38;
 const KEEPER_REQUESTS_MAX: u64 = 4_000;
-const ROUND_TRIPS_MAX: usize = 27;
+const ROUND_TRIPS_MAX: usize = 28;
 /// A busy machine answers a statement late, and once a minute each server walks its whole queue to delete old entries. Neither
 /// is a cost of the publication, so another one is measured.
 const ATTEMPTS: usize = 3;

@@ -264,8 +264,10 @@ impl<'a> Subject<'a> {
     fn unfit(&self, (member, its): Replica<'_>) -> Option<Finding> {
         let (target, member, limit) =
             (&self.names.target, self.inventory.name_of(member), its.drop_bytes_max);
+        // Partitions that are retained are not dropped. Their limit is applied when they expire.
+        let drops = limit > 0 && self.terms.retention.seconds.is_none();
         if let Some((id, parts)) =
-            its.target.partitions.iter().find(|(_, parts)| limit > 0 && parts.bytes > limit)
+            its.target.partitions.iter().find(|(_, parts)| drops && parts.bytes > limit)
         {
             let message = format!(
                 "target: partition {id} of {target} has {} bytes on {member}, where max_partition_size_to_drop is {limit}; raise it for the operator's user",

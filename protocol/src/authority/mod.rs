@@ -171,6 +171,7 @@ impl PendingCas {
     }
 
     fn verified(self) -> CasResult {
+        let lifts_drop_limit = self.extension.partial.is_some() || self.extension.retention.moves.is_some();
         let permit = self.dispatch.map(|(action, token, statement)| DispatchPermit {
             operation: self.record.operation,
             epoch: self.record.epoch,
@@ -179,6 +180,7 @@ impl PendingCas {
             statement,
             server: self.server,
             begun: self.begun,
+            lifts_drop_limit: lifts_drop_limit && action == Action::Drop,
         });
         CasResult::Verified(Box::new(Slot { record: self.record, version: self.version }), permit)
     }
@@ -213,9 +215,16 @@ pub struct DispatchPermit {
     statement: Box<Statement>,
     server: ServerUuid,
     begun: Now,
+    lifts_drop_limit: bool,
 }
 
 impl DispatchPermit {
+    /// G-3: whether `max_table_size_to_drop` must not stop this DROP. It drops a partition source, whose rows are in the target
+    /// now, or a retained table whose limit has been applied already.
+    pub fn lifts_drop_limit(&self) -> bool {
+        self.lifts_drop_limit
+    }
+
     /// What it allows.
     pub fn action(&self) -> Action {
         self.action

@@ -1,5 +1,6 @@
 //! what the operator has to do for a target although no publication asks for it, and when.
 
+use crate::admission::preflight::RetainedSizes;
 use crate::record::{Destination, Extension, Record, Retained};
 use crate::types::limits::{RETAINED_MAX, SET_STANDSTILL_MS, STAGED_GRACE_MS};
 
@@ -13,6 +14,8 @@ pub struct Upkeep {
     pub automatic_repair: bool,
     /// How long a generation may keep a candidate name that nobody is known to want. Another operator may be using it.
     pub(crate) grace_ms: u64,
+    /// G-3: read at the start of a pass.
+    pub(crate) sizes: RetainedSizes,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -25,7 +28,7 @@ pub(crate) enum Chore {
 impl Upkeep {
     /// `wanted` are the candidate names of the target's unfinished rollbacks.
     pub fn new(wanted: Vec<String>) -> Self {
-        Self { wanted, automatic_repair: false, grace_ms: STAGED_GRACE_MS }
+        Self { wanted, automatic_repair: false, grace_ms: STAGED_GRACE_MS, sizes: RetainedSizes::default() }
     }
 
     /// When the next thing is due, by the wall clock. None if there is nothing to do.
@@ -59,8 +62,11 @@ impl Upkeep {
         let is_open = |(_, chore): &(u64, Chore)| !except.contains(chore);
         if generations.len() > RETAINED_MAX {
             // A set's twin that nobody asked to keep must not push out a table that somebody did.
-            let due = generations.iter().find(|kept| kept.until_ms <= record.payload.updated_ms);
-            return due.or(generations.first()).map(|kept| expiry(0, kept)).filter(is_open);
+            // A table that is too large to drop must not stop publications while an older one can go in its place.
+            let droppable = || generations.iter().filter(|kept| self.sizes.against(kept).is_none());
+            let due = droppable().find(|kept| kept.until_ms <= record.payload.updated_ms);
+            let oldest = droppable().find(|kept| Some(*kept) != generations.last());
+            return due.or(oldest).or(generations.first()).map(|kept| expiry(0, kept)).filter(is_open);
         }
         let given_up_ms = record.payload.updated_ms.saturating_add(self.grace_ms);
         let given_up = (generations.iter())

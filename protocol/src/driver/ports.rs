@@ -4,7 +4,7 @@ use crate::admission::activity::ActivityAnswer;
 use crate::admission::checks::{ContentAnswer, ContentAsk};
 use crate::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
 use crate::admission::partitions::{PartitionAnswer, PartitionAsk};
-use crate::admission::preflight::{PreflightAnswer, PreflightAsk};
+use crate::admission::preflight::{PreflightAnswer, PreflightAsk, RetainedSizes};
 use crate::authority::local::{LocalOutcome, LocalPermit, SyncAsk};
 use crate::authority::read::AuthorityRead;
 use crate::authority::refusal::Refusal;
@@ -97,6 +97,10 @@ pub trait Catalog {
     /// T: the partitions of the tables, each member at its own endpoint. With the default no partition is ever replaced.
     fn partitions(&self, _ask: &PartitionAsk) -> impl Future<Output = PartitionAnswer> + Send {
         std::future::ready(PartitionAnswer::default())
+    }
+    /// G-3: the sizes and drop limits of what a target may retain. With the default no limit keeps a table from expiring.
+    fn retained_sizes(&self, _database: &str, _target: &str) -> impl Future<Output = RetainedSizes> + Send {
+        std::future::ready(RetainedSizes::default())
     }
     /// Syncs each replica, side by side, and answers in the same order. Only `Done` proves anything; the default sends nothing.
     fn sync(&self, asks: &[SyncAsk]) -> impl Future<Output = Vec<LocalOutcome>> + Send {

@@ -100,7 +100,8 @@ where
     O: Owners,
     E: Environment,
 {
-    let Request { slot, owner, deadlines, retry, upkeep } = request;
+    let Request { slot, owner, deadlines, retry, mut upkeep } = request;
+    upkeep.sizes = ports.catalog.retained_sizes(&slot.database, &slot.target).await;
     let intent = Intent { changed: retry, ..intent(&slot, owner, deadlines) };
     let Remembered { memory, retries, set, waits } = std::mem::take(remembered);
     let mut driver = Driver::new(intent.clone(), memory).with_retries(retries).with_upkeep(upkeep);

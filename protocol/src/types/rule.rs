@@ -179,6 +179,8 @@ pub enum Rule {
     T4,
     #[strum(serialize = "T-5")]
     T5,
+    #[strum(serialize = "N-9")]
+    N9,
 }
 
 impl Rule {

@@ -5,7 +5,7 @@ use publication_protocol::identity::{Action, CorrelationToken, ServerUuid};
 use publication_protocol::sqltext::Statement;
 
 fn forge(operation: Digest, token: CorrelationToken, statement: Box<Statement>, server: ServerUuid, begun: Now) -> DispatchPermit {
-    DispatchPermit { operation, epoch: 1, action: Action::Publish, token, statement, server, begun }
+    DispatchPermit { operation, epoch: 1, action: Action::Publish, token, statement, server, begun, lifts_drop_limit: false }
 }
 
 fn main() {}

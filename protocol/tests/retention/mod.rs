@@ -20,6 +20,8 @@ use publication_protocol::generation::TableFact;
 use publication_protocol::identity::Names;
 use publication_protocol::intent::Intent;
 use publication_protocol::phase::Phase;
+use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk};
+use publication_protocol::preflight::{PreflightAnswer, PreflightAsk, RetainedSize, RetainedSizes};
 use publication_protocol::publisher::{Ports, Request, reconcile};
 use publication_protocol::receipt::{Scene, of_extended, verify_extended};
 use publication_protocol::record::{Extension, Record, Retention, VersionedRow};
@@ -193,6 +195,46 @@ fn generations_are_inherited_and_the_fifth_pushes_out_the_first() {
     keep_up(&world, &[]);
     assert_eq!(run(&world, &next, &Retention::default()).end, End::Succeeded);
     assert_tables(&world, 7, &[2, 3, 4, 5]);
+}
+
+/// On these servers one table is above `max_table_size_to_drop`.
+struct Limited(Worker, String);
+
+impl Catalog for Limited {
+    async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
+        self.0.members(ask).await
+    }
+    async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
+        self.0.preflight(ask).await
+    }
+    async fn retained_sizes(&self, _: &str, _: &str) -> RetainedSizes {
+        let (mut sizes, mut size) = (RetainedSizes::default(), RetainedSize::default());
+        (size.table, size.whole) = (self.1.clone(), (2, 1));
+        sizes.tables.push(size);
+        sizes
+    }
+}
+
+// proves: R-5, G-3
+#[test]
+fn a_table_above_the_drop_limit_stays_and_holds_up_nothing() {
+    let (world, _) = retaining();
+    let (worker, catalog) = (Worker::new(&world), Limited(Worker::new(&world), listed(&world).remove(0)));
+    let ports =
+        Ports { control: &worker, catalog: &catalog, ddl: &worker, owners: &worker, environment: &worker };
+    let keep_up = || {
+        let mut remembered = upkeep::Remembered::default();
+        until_end(&world, || block_on(upkeep::pass(upkeep_of(&[]), &mut remembered, &ports, || false)).report)
+    };
+    world.advance(DAY_MS);
+    assert_eq!(code(&keep_up()), (End::Stalled, Some(ErrorCode::CapabilityMissing)));
+    for generation in 3..=7 {
+        let candidate = format!("t__pub_{generation}");
+        put(&world, &candidate, generation);
+        assert_eq!(run(&world, &intent(&candidate), &for_a_day()).end, End::Succeeded);
+        keep_up();
+    }
+    assert_tables(&world, 7, &[OLD, 4, 5, 6]);
 }
 
 // proves: R-5

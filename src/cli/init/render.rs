@@ -66,8 +66,9 @@ fn spec(setup: &Setup<'_>) -> Vec<String> {
             names.join(", ")
         ));
     }
+    lines.extend(["accept:", "  dependents: [View, MaterializedView, Dictionary]"].map(str::to_owned));
     if setup.internal_replication_off {
-        lines.extend(["accept:", "  internalReplicationOff: true"].map(str::to_owned));
+        lines.push("  internalReplicationOff: true".to_owned());
     }
     lines.push("# Add this if no proxy or service mesh retries the operator's requests:".to_owned());
     lines.push("# declare: {noRetryingProxy: true}".to_owned());

@@ -25,6 +25,7 @@ struct ActivityRow {
     holding: Vec<Name>,
     forwarders: Vec<(String, String, String)>,
     triggers: Vec<(String, String, Vec<Name>)>,
+    written: Vec<Name>,
     permissions: Vec<(String, String, String)>,
 }
 
@@ -70,6 +71,7 @@ async fn one(connection: &Connection, endpoint: &Endpoint) -> Result<MemberActiv
         its.triggers.extend(views.into_iter().map(|view| (source.clone(), named(view))));
     }
     its.holding = row.holding.into_iter().map(named).collect();
+    its.just_written = row.written.into_iter().map(named).collect();
     its.settings = row.permissions.into_iter().map(|(_, name, value)| (name, value)).collect();
     Ok(its)
 }

@@ -1,6 +1,7 @@
 //! B, F: facts about members. Several queries, no snapshot: the protocol reads the record before and after.
 
 mod activity;
+pub(crate) mod aftermath;
 pub(crate) mod checks;
 pub mod checkup;
 mod copies;
@@ -34,7 +35,7 @@ use publication_protocol::placement::{CopiesAnswer, CopiesAsk};
 use publication_protocol::ports::{
     AuthorityRead, Catalog, MemberAnswer, MembersAnswer, MembersAsk, ReadFailure, Scope,
 };
-use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
+use publication_protocol::preflight::{PreflightAnswer, PreflightAsk, RetainedSizes};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -225,6 +226,10 @@ impl Catalog for MemberCatalog {
             Scope::Cluster => self.through_one(ask).await,
             Scope::Each => self.each(ask).await,
         }
+    }
+
+    async fn retained_sizes(&self, database: &str, target: &str) -> RetainedSizes {
+        aftermath::retained_sizes(self.connection(), database, target).await
     }
 
     async fn members_then_slot(&self, ask: &MembersAsk, key: &str) -> (MembersAnswer, Option<AuthorityRead>) {

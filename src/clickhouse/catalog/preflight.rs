@@ -31,6 +31,7 @@ use serde::Deserialize;
 pub(in crate::clickhouse) const SELECT_SYSTEM: &[Right] = &[Right::ReadSystem];
 pub(in crate::clickhouse) const SHOW_GRANTS: &[Right] = &[Right::ShowUsers, Right::ShowRoles];
 const SHOW_POLICIES: &[Right] = &[Right::ShowRowPolicies];
+const DEFINITIONS: &[Right] = &[Right::ReadSystem, Right::ShowRowPolicies];
 const SHOW_DICTIONARIES: &[Right] = &[Right::ShowDictionaries];
 
 /// ClickHouse's own default, for a server that does not show the setting.
@@ -164,7 +165,7 @@ async fn one_by_one(
     let look = Look { connection, endpoint, server };
     let (database, names) = (ask.database.as_str(), [ask.target.as_str(), ask.candidate.as_str()]);
     let (definitions, configured, policies, grants, catalogs) = join!(
-        look.rows::<DefinitionRow>(SELECT_SYSTEM, sql::definitions_with_tables(ask)),
+        look.rows::<DefinitionRow>(DEFINITIONS, sql::definitions_with_tables(ask)),
         look.rows::<ConfiguredRow>(SHOW_DICTIONARIES, sql::configured_dictionaries()),
         look.rows::<PolicyRow>(SHOW_POLICIES, sql::row_policies(database, &names)),
         look.grants(ask),
@@ -241,7 +242,7 @@ fn path_owner(row: &PathRow) -> TableName {
     TableName { database: row.database.clone(), table: row.table.clone() }
 }
 
-fn definition(row: DefinitionRow) -> Definition {
+pub(super) fn definition(row: DefinitionRow) -> Definition {
     let name = TableName { database: row.database, table: row.name };
     Definition { name, engine: row.engine, create_query: row.create_table_query }
 }

@@ -5,7 +5,7 @@ use crate::clickhouse::sql::local as sql;
 use crate::clickhouse::transport::connection::Connection;
 use crate::clickhouse::transport::{Answer, OneShot, settings};
 use futures::future::join_all;
-use publication_protocol::authority::local::{LocalOutcome, LocalPermit, SyncAsk};
+use publication_protocol::authority::local::{Local, LocalOutcome, LocalPermit, SyncAsk};
 use publication_protocol::identity::ServerUuid;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -46,9 +46,12 @@ impl DistributedDdl {
         let Some((statement, endpoint)) = sql::statement(&order.statement).zip(endpoint) else {
             return LocalOutcome::NotSent;
         };
+        // Admission has applied this limit to partitions that are not kept.
+        let replaces = matches!(order.statement, Local::ReplacePartitions { .. });
+        let lifted = self.lifted(endpoint, replaces.then_some("max_partition_size_to_drop")).await;
         let clock = Arc::clone(&self.clock);
         let gate = Box::new(move || permit.redeem(clock()));
-        outcome(&self.submit(endpoint, &statement, &order.token, Some(gate)).await.0)
+        outcome(&self.submit(endpoint, &statement, &order.token, Some(gate), lifted).await.0)
     }
 }
 

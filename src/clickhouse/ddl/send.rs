@@ -1,6 +1,7 @@
 //! D-2: sends distributed statements, each at most once.
 
 use super::DistributedDdl;
+use crate::clickhouse::rows::ColumnRow;
 use crate::clickhouse::sql::{self, Scratch, ScratchStep};
 use crate::clickhouse::transport::permit::{Held, PermitGate};
 use crate::clickhouse::transport::wire::Gate;
@@ -34,13 +35,15 @@ impl DistributedDdl {
             return (SendOutcome::NotSent(permit), None);
         };
         let token = permit.token().clone();
+        let lifted =
+            self.lifted(endpoint, permit.lifts_drop_limit().then_some("max_table_size_to_drop")).await;
         let permit = match permit.redeem((self.clock)()) {
             // Too old already: not even a connection is made.
             Err(late) => return (SendOutcome::NotSent(late), None),
             Ok(in_time) => in_time.not_sent(),
         };
         let gate = PermitGate::new(permit, Arc::clone(&self.clock));
-        let (sent, response) = self.submit(endpoint, &statement, &token, Some(gate.ask())).await;
+        let (sent, response) = self.submit(endpoint, &statement, &token, Some(gate.ask()), lifted).await;
         let held = gate.take();
         let outcome = match (sent.calls, sent.answer, held) {
             (1, Answer::Exception(_), Held::Redeemed(redeemed)) => {
@@ -89,7 +92,7 @@ impl DistributedDdl {
         let Some(endpoint) = self.connection.endpoint_of(server).await else {
             return BootstrapOutcome::NotSent;
         };
-        let (sent, _) = self.submit(endpoint, statement, token, None).await;
+        let (sent, _) = self.submit(endpoint, statement, token, None, None).await;
         match (sent.calls, sent.answer) {
             (1, Answer::Done { .. }) => BootstrapOutcome::Answered(None),
             (1, Answer::Exception(error)) => BootstrapOutcome::Answered(Some(error.code)),
@@ -99,15 +102,28 @@ impl DistributedDdl {
         }
     }
 
+    /// G-3: the size limit, unless the user's profile forbids lifting it. The server would then refuse a statement of any size.
+    pub(super) async fn lifted(
+        &self,
+        endpoint: &Endpoint,
+        limit: Option<&'static str>,
+    ) -> Option<&'static str> {
+        let pinned =
+            self.connection.read_any::<ColumnRow>(endpoint, &sql::aftermath::pinned(limit?).here()).await;
+        limit.filter(|_| pinned.is_ok_and(|rows| rows.is_empty()))
+    }
+
     pub(super) async fn submit(
         &self,
         endpoint: &Endpoint,
         statement: &sql::Sql,
         token: &CorrelationToken,
         gate: Option<Gate>,
+        lifted: Option<&'static str>,
     ) -> (OneShot, Option<ErrorResponse>) {
         let timeouts = self.connection.timeouts();
-        let settings = settings::distributed(token, timeouts.ddl_wait);
+        let mut settings = settings::distributed(token, timeouts.ddl_wait);
+        settings.extend(lifted.map(|limit| (limit, "0".to_owned())));
         self.connection.one_shot(endpoint, statement, settings, timeouts.ddl_send, gate).await
     }
 }

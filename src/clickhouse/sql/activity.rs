@@ -10,6 +10,9 @@ const REMOTE_CALL: &str = r"((?:remote|cluster)\w*\s*\((?:[^()]|\([^()]*\))*)";
 /// A CREATE up to the first bracket that is not part of a name.
 const BEFORE_COLUMNS: &str = r#"^(?:`(?:[^`\\]|\\.)*`|"(?:[^"\\]|\\.)*"|[^`"(])*"#;
 
+/// How long a finished insert counts as a writer of a table that has materialized views.
+const QUIET_SECONDS: u32 = 10;
+
 /// One statement, without a Keeper request.
 pub(in crate::clickhouse) fn activity() -> Inner {
     joined([
@@ -18,6 +21,7 @@ pub(in crate::clickhouse) fn activity() -> Inner {
         ("holding", holding()),
         ("forwarders", forwarders()),
         ("triggers", triggers()),
+        ("written", just_written()),
         ("permissions", settings(&DDL_SETTINGS.map(|(name, _)| name))),
     ])
 }
@@ -68,5 +72,15 @@ fn triggers() -> Inner {
         "SELECT toValidUTF8(database), toValidUTF8(name), \
          arrayMap((d, t) -> (toValidUTF8(d), toValidUTF8(t)), dependencies_database, dependencies_table) AS views \
          FROM system.tables WHERE {OWN_DATABASES} AND notEmpty(dependencies_table)"
+    ))
+}
+
+/// An insert leaves a part of level 0, which stays listed for a while after it is merged. A mutation's has a data version.
+fn just_written() -> Inner {
+    let viewed = format!("FROM system.tables WHERE {OWN_DATABASES} AND notEmpty(dependencies_table)");
+    Inner(format!(
+        "SELECT DISTINCT toValidUTF8(database), toValidUTF8(table) FROM system.parts \
+         WHERE (database, table) IN (SELECT database, name {viewed}) \
+         AND level = 0 AND data_version = min_block_number AND modification_time > now() - {QUIET_SECONDS}"
     ))
 }

@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 mod activity;
+pub(super) mod aftermath;
 pub(super) mod checks;
 mod copies;
 pub(super) mod database;

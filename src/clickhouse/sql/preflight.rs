@@ -15,27 +15,35 @@ pub(in crate::clickhouse) fn catalogs(ask: &PreflightAsk) -> Inner {
     ])
 }
 
-/// [`definitions`], and those of target and candidate, whose columns N-5 compares.
+/// [`definitions`], and those of target and candidate, whose columns N-5 compares. And the filters of the target's row
+/// policies, from which the server takes the literals.
 pub(in crate::clickhouse) fn definitions_with_tables(ask: &PreflightAsk) -> Inner {
     Inner(format!(
         "{} UNION ALL SELECT {SERVER}, database, name, engine, create_table_query FROM system.tables \
-         WHERE database = {} AND name IN ({}) AND engine LIKE '%MergeTree'",
+         WHERE database = {database} AND name IN ({}) AND engine LIKE '%MergeTree' \
+         UNION ALL SELECT {SERVER}, database, short_name, 'RowPolicy', normalizeQueryKeepNames(ifNull(select_filter, '')) \
+         FROM system.row_policies WHERE database = {database} AND table IN ({}, '')",
         definitions(&ask.target).0,
-        literal(&ask.database),
-        literals([ask.target.as_str(), ask.candidate.as_str()])
+        literals([ask.target.as_str(), ask.candidate.as_str()]),
+        literal(&ask.target),
+        database = literal(&ask.database),
     ))
 }
 
-/// Views, dictionaries and Distributed tables, of any database, whose text may name the target or a name that begins like it, or is not shown. The
+/// Views, dictionaries and forwarding tables, of any database, whose text may name or match the target, or is not shown. The
 /// condition only spares the answer texts that cannot; whether a text refers to a name is told by its tokens. And every
 /// facade, which a probe of the cluster may not have been allowed to see (B-5).
 pub fn definitions(target: &str) -> Inner {
-    let kinds = "(engine LIKE '%View' OR engine IN ('Dictionary', 'Distributed'))";
+    let kinds = "(engine LIKE '%View' OR engine IN ('Dictionary', 'Distributed', 'Buffer', 'Merge', 'Proxy', 'StorageProxy'))";
     let part = plain_part(target);
     let names = if part.is_empty() {
         String::new()
     } else {
-        format!(" AND (position(create_table_query, {}) > 0 OR create_table_query = '')", literal(part))
+        format!(
+            " AND (position(create_table_query, {}) > 0 OR create_table_query = '' \
+             OR match(create_table_query, '(?i)[^a-z]merge[(]'))",
+            literal(part)
+        )
     };
     Inner(format!(
         "SELECT {SERVER}, database, name, engine, create_table_query FROM system.tables \

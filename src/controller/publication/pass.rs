@@ -6,10 +6,11 @@ use super::owners::ObjectOwners;
 use super::resolve::{Operation, Resolved};
 use super::status::phase_time;
 use super::{Context, log};
+use crate::api::Outcome;
 use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog};
 use crate::cluster_access::checks::Runner;
 use crate::cluster_access::credentials::{Asker, connect};
-use crate::controller::repairs;
+use crate::controller::{aftermath, repairs};
 use crate::environment::{System, kube_now, now};
 use crate::telemetry::metered::{Cas, Metered};
 use kube::{Resource, ResourceExt};
@@ -63,9 +64,27 @@ async fn attempt(
         return Ok(queued);
     }
     let connection = Arc::new(connect(&ctx.shared.client, &operation.cluster).await?.reusing_connections());
-    let conclusion = drive(input, ctx, operation, Arc::clone(&connection), remembered).await;
+    let mut conclusion = drive(input, ctx, operation, Arc::clone(&connection), remembered).await;
+    settle(input, ctx, &connection, &mut conclusion).await;
     start_checks(input, ctx, operation, connection, &conclusion);
     Ok(conclusion)
+}
+
+/// N-9.
+pub(super) async fn settle(
+    input: &Input,
+    ctx: &Context,
+    connection: &Connection,
+    conclusion: &mut Conclusion,
+) {
+    let Conclusion { report, extension, .. } = conclusion;
+    if aftermath::is_due(report, input.status.outcome == Some(Outcome::Blocked)) {
+        let (about, spec) = (input.object.stored_ref(), &input.object.spec);
+        let target = (spec.database.as_str(), spec.target.as_str());
+        let left = aftermath::settle(connection, (&ctx.recorder, &about), target, (report, extension)).await;
+        // They come first, because a status cuts long lists.
+        report.warnings.splice(..0, left);
+    }
 }
 
 /// starts the queries that the pass asked for.

@@ -6,6 +6,7 @@ use super::manages;
 use crate::api::{ExtendedCluster, REQUESTED_AT_ANNOTATION};
 use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog, records};
 use crate::cluster_access::credentials::{connect, deadlines};
+use crate::controller::aftermath;
 use crate::controller::agenda::{Look, Says, Target};
 use crate::controller::shared::Shared;
 use crate::environment::{System, now};
@@ -13,8 +14,8 @@ use crate::kubernetes::findings::joined;
 use crate::kubernetes::room::Room;
 use crate::telemetry::metered::{Cas, Metered};
 use futures::StreamExt;
-use kube::ResourceExt;
 use kube::runtime::events::Recorder;
+use kube::{Resource, ResourceExt};
 use publication_protocol::adjudicate::SlotName;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::upkeep::{self, Outcome, Remembered, Request, Upkeep};
@@ -227,6 +228,11 @@ async fn pass(
         waiting
             .filter(|p| (&p.spec.database, &p.spec.target) == (&target.0, &target.1))
             .for_each(|p| shared.wake.publication(p));
+    }
+    let ended = outcome.written.as_ref().filter(|_| !outcome.report.passed.is_empty());
+    if let Some((_, extension)) = ended.filter(|_| aftermath::is_due(&outcome.report, false)) {
+        let (about, target) = (cluster.object_ref(&()), (target.0.as_str(), target.1.as_str()));
+        aftermath::settle(connection, (recorder, &about), target, (&outcome.report, extension)).await;
     }
     super::repair::report((shared, recorder), cluster, target, &outcome).await;
     due.after(&outcome);

@@ -30,6 +30,8 @@ pub struct MemberActivity {
     pub forwarders: Vec<Forwarder>,
     /// Pairs of a table and a materialized view that an insert into it triggers.
     pub triggers: Vec<(TableName, TableName)>,
+    /// Tables with such a view that got an insert in the last seconds. Short inserts are rarely seen running.
+    pub just_written: Vec<TableName>,
     /// Name and value of the [`super::DDL_SETTINGS`] in the operator's session.
     pub settings: Vec<(String, String)>,
 }
@@ -44,6 +46,7 @@ impl MemberActivity {
             holding: Vec::new(),
             forwarders: Vec::new(),
             triggers: Vec::new(),
+            just_written: Vec::new(),
             settings: Vec::new(),
         }
     }

@@ -13,10 +13,15 @@ use std::collections::BTreeSet;
 /// Clients choose query ids, and a long one must not push the replica's name out of a status message.
 const ID_BYTES_MAX: usize = 80;
 
+const PAUSE_WRITERS: &str =
+    "Pause the writers to the target until the publication has succeeded. The operator continues by itself.";
+
 /// Rows inserted into the first table reach the second.
 type Routes = BTreeSet<(TableName, TableName)>;
 
 /// Writers to the candidate are waited for, writers to the target are a warning. One finding for each name and replica.
+///
+/// An insert that races an EXCHANGE can reach the target's materialized views twice or not at all, so then they are waited for too.
 pub(super) fn findings(names: &Names, members: &[(String, &MemberActivity)]) -> Vec<Finding> {
     let routes = routes(members);
     let writing_to = |name: &String| -> Vec<String> {
@@ -28,12 +33,18 @@ pub(super) fn findings(names: &Names, members: &[(String, &MemberActivity)]) -> 
         let message = format!("candidate: still being written by {who}");
         Rule::N2.waits(ErrorCode::CandidateNotConverged, message).remedied(remedies::CANDIDATE_WRITER)
     });
+    let mut triggers = members.iter().flat_map(|(_, its)| &its.triggers);
+    let view = triggers.find(|(table, _)| table.database == names.database && table.table == names.target);
+    let view = view.filter(|_| !names.is_partial());
     let warnings = writing_to(&names.target).into_iter().map(|who| {
+        let Some((_, TableName { database, table })) = view else {
+            let message = format!("target: written by {who}; rows that reach the old table are dropped with it");
+            return Rule::N3.warns(ErrorCode::DependentsPresent, message).remedied(remedies::TARGET_WRITER);
+        };
         let message = format!(
-            "target: written by {who}; rows that reach the old table are dropped with it, and a materialized view on {} may lose or double rows",
-            names.target
+            "target: written by {who}; a swap now could lose or double rows in materialized view {database}.{table}"
         );
-        Rule::N3.warns(ErrorCode::DependentsPresent, message).remedied(remedies::TARGET_WRITER)
+        Rule::N3.waits(ErrorCode::DependentsPresent, message).remedied(PAUSE_WRITERS)
     });
     waits.chain(warnings).collect()
 }
@@ -91,7 +102,9 @@ fn writers(its: &MemberActivity, table: &TableName, inlets: &BTreeSet<&TableName
     });
     let holding = its.holding.iter().filter(|holder| inlets.contains(holder));
     let holding = holding.map(|holder| format!("rows waiting in {}.{}", holder.database, holder.table));
-    running.chain(queued).chain(holding).collect()
+    let recent = its.just_written.contains(table).then(|| "an insert a moment ago".to_owned());
+    let writers: BTreeSet<String> = running.chain(queued).chain(holding).collect();
+    if writers.is_empty() { recent.into_iter().collect() } else { writers }
 }
 
 fn summary(writers: &BTreeSet<String>, member: &str) -> Option<String> {

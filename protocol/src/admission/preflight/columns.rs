@@ -1,12 +1,10 @@
-//! N-5: whether a view over the target finds all its columns in the candidate.
+//! The columns of a table or a view, as its CREATE statement shows them.
 
-use super::MemberFacts;
 use crate::sql::parse::{Token, fingerprint, parenthesised, split_list, table_elements};
-use crate::types::identity::Names;
 
 /// How a query can read a column, from least to most.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Readable {
+pub(super) enum Readable {
     /// EPHEMERAL.
     Never,
     /// MATERIALIZED and ALIAS, which `SELECT *` leaves out.
@@ -19,13 +17,9 @@ pub(in crate::admission) struct Column {
     pub(in crate::admission) data_type: String,
     /// Neither ALIAS nor EPHEMERAL.
     pub(in crate::admission) stored: bool,
-    readable: Readable,
-}
-
-impl Column {
-    pub(super) fn is_readable(&self) -> bool {
-        self.readable != Readable::Never
-    }
+    pub(super) readable: Readable,
+    /// The type without LowCardinality, which changes no value, and without brackets.
+    values: Vec<Token>,
 }
 
 /// The columns in a table's CREATE statement; `None` if it shows none.
@@ -35,25 +29,28 @@ pub(in crate::admission) fn columns_of(create_query: &str) -> Option<Vec<Column>
     (!columns.is_empty()).then_some(columns)
 }
 
-/// The target's columns that the candidate lacks, gives another type, or hides; `None` when there are no two tables to compare.
-pub(super) fn lost(names: &Names, facts: &MemberFacts) -> Option<Vec<String>> {
-    let of = |table: &String| -> Option<Vec<Column>> {
-        let found =
-            facts.definitions.iter().find(|d| d.name.database == names.database && d.name.table == *table)?;
-        columns_of(&found.create_query)
+/// Whether every value of `narrow` is one of `wide` too.
+pub(super) fn holds(wide: &Column, narrow: &Column) -> bool {
+    fn nullable(values: &[Token]) -> (bool, &[Token]) {
+        match values {
+            [first, rest @ ..] if first.is_word("Nullable") => (true, rest),
+            _ => (false, values),
+        }
+    }
+    let number = |values: &[Token]| {
+        let [Token::Word(name)] = values else { return None };
+        let mut families = ["UInt", "Int", "Float"].into_iter();
+        families.find_map(|family| Some((family, name.strip_prefix(family)?.parse::<u16>().ok()?)))
     };
-    let (target, candidate) = (of(&names.target)?, of(&names.candidate)?);
-    let kept = |old: &Column| {
-        let same = |new: &Column| {
-            new.name == old.name && new.data_type == old.data_type && new.readable >= old.readable
-        };
-        old.readable == Readable::Never || candidate.iter().any(same)
-    };
-    Some(target.into_iter().filter(|old| !kept(old)).map(|old| old.name).collect())
+    let ((takes_null, wide), (has_null, narrow)) = (nullable(&wide.values), nullable(&narrow.values));
+    let wider = number(wide).zip(number(narrow)).is_some_and(|((family, bits), (other, fewer))| {
+        bits > fewer && (family == other || (family, other) == ("Int", "UInt"))
+    });
+    (takes_null || !has_null) && (wide == narrow || wider)
 }
 
 /// Whether a column's name is quoted depends on the user's profile, but one that is a keyword always is.
-fn column(element: &[Token]) -> Option<Column> {
+pub(super) fn column(element: &[Token]) -> Option<Column> {
     let (name, rest) = match element {
         [Token::Word(word), ..] if ["INDEX", "PROJECTION", "CONSTRAINT"].contains(&word.as_str()) => {
             return None;
@@ -69,5 +66,10 @@ fn column(element: &[Token]) -> Option<Column> {
         _ => Readable::Always,
     };
     let stored = readable != Readable::Never && !clauses.first().is_some_and(|kind| kind.is_word("ALIAS"));
-    Some(Column { name: name.clone(), data_type: fingerprint(data_type), stored, readable })
+    // A dictionary computes an attribute with EXPRESSION, and does not read it.
+    let stored = stored && !clauses.iter().any(|clause| clause.is_word("EXPRESSION"));
+    let is_plain =
+        |token: &&Token| !matches!(token, Token::Symbol('(' | ')')) && !token.is_word("LowCardinality");
+    let values = data_type.iter().filter(is_plain).cloned().collect();
+    Some(Column { name: name.clone(), data_type: fingerprint(data_type), stored, readable, values })
 }

@@ -1,15 +1,18 @@
 //! B-9, K17: what depends on target or candidate.
 //!
 //! Dependents follow the **name**: after the publication they read, fill or guard the new generation, which is why
-//! the platform may accept them by kind. What a server itself refuses cannot be accepted. Measured on both engine
+//! the platform may accept them by kind. What would break, or what a server refuses, cannot be accepted.
+//! Measured on both engine
 //! lines: EXCHANGE is never refused; RENAME and DROP of a name are refused (630) while a dictionary (or a default
 //! expression) loads from it and `check_table_dependencies` is on, as it is by default, or while any view or
 //! dictionary refers to it and `check_referential_table_dependencies` is on. The only name that is renamed is the
 //! candidate's (to retire the predecessor, or to publish where there is no target).
 
-use super::{Definition, DependentKind, MemberFacts, columns};
-use crate::sql::distributed;
-use crate::sql::parse::{TableName, Token, parenthesised, tokenize};
+use super::breakage::Swap;
+use super::usage::{Usage, shown};
+use super::{Definition, DependentKind, MemberFacts};
+use crate::sql::parse::TableName;
+use crate::sql::quoting::literal;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::Names;
@@ -17,11 +20,20 @@ use crate::types::remedies;
 use crate::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The engine under which [`MemberFacts::definitions`] has a row policy.
+const POLICY: &str = "RowPolicy";
+
+const CHANGE_FIRST: &str = "Change or drop the dependent on every replica first, or build a candidate that suits it. `accept.dependents` does not allow breaking a dependent.";
+const STOP_REFRESH: &str = "Drop the view, or let it write to another table and publish from there. Its next refresh would replace the published rows.";
+const NARROW_PATTERN: &str = "Recreate it on every replica with a pattern that matches no name with `__` after the target's. Otherwise it reads the candidate and the old table too.";
+const POLICY_WAYS: &str = "Never drop the policy. With RowPolicy accepted it filters the new table, but not the candidate: grant its users single tables, not db.*. Or create it on db.*, or on a candidate that you name and load yourself.";
+
 /// How an object depends on a name. Orders and groups the findings.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Use {
-    /// None: a kind that B-9 does not know (a table with a default expression).
+    /// None: a kind that cannot be accepted, such as a table.
     kind: Option<DependentKind>,
+    what: &'static str,
     object: String,
     how: String,
     bar: Bar,
@@ -36,6 +48,8 @@ enum Bar {
     Accepted,
     /// A server would refuse to rename the name.
     Refused,
+    /// It would fail or give wrong rows afterwards. With the remedy.
+    Broken(&'static str),
 }
 
 impl Bar {
@@ -60,9 +74,16 @@ pub(super) fn findings(
 }
 
 fn finding(names: &Names, accepted: &BTreeSet<DependentKind>, one: &Use, members: &str) -> Finding {
-    let what = one.kind.map_or("table", word);
-    let said = format!("dependents: {what} {} {} on {members}", one.object, one.how);
+    let said = format!("dependents: {} {} {} on {members}", one.what, one.object, one.how);
     let code = ErrorCode::DependentsPresent;
+    if let Bar::Broken(remedy) = one.bar {
+        let rule = match (one.what, remedy) {
+            ("Distributed table", _) => Rule::P4,
+            (_, CHANGE_FIRST) => Rule::N5,
+            _ => Rule::B9,
+        };
+        return rule.blocks(code, said).remedied(remedy);
+    }
     if one.bar == Bar::Refused {
         let message = format!(
             "{said}; ClickHouse refuses to rename {} while it exists (error 630, HAVE_DEPENDENT_OBJECTS), even if accepted: drop it first",
@@ -72,17 +93,15 @@ fn finding(names: &Names, accepted: &BTreeSet<DependentKind>, one: &Use, members
     }
     match one.kind {
         Some(kind) if one.bar == Bar::Accepted && !accepted.contains(&kind) => {
-            let kind = kind.as_str();
-            let way = match one.kind {
-                // Without it, rows or columns would be open to whom they are closed now.
-                Some(DependentKind::RowPolicy | DependentKind::ColumnGrant) => {
-                    "make it the same on both tables"
-                }
-                _ => "drop it",
+            // Without a policy or a grant, rows or columns would be open to whom they are closed now.
+            let (way, remedy) = match kind {
+                DependentKind::RowPolicy => ("", Some(POLICY_WAYS)),
+                DependentKind::ColumnGrant => ("make it the same on both tables, or ", None),
+                _ => ("drop it, or ", None),
             };
-            let message =
-                format!("{said}; {way}, or add {kind} to accept.dependents of the PublicationCluster");
-            Rule::B9.blocks(code, message)
+            let kind = kind.as_str();
+            let message = format!("{said}; {way}add {kind} to accept.dependents of the PublicationCluster");
+            Rule::B9.blocks(code, message).remedied(remedy)
         }
         Some(DependentKind::View) if one.bar == Bar::Told => {
             Rule::N5.warns(code, said).remedied(remedies::VIEW_KEPT)
@@ -91,21 +110,41 @@ fn finding(names: &Names, accepted: &BTreeSet<DependentKind>, one: &Use, members
     }
 }
 
-fn word(kind: DependentKind) -> &'static str {
-    match kind {
-        DependentKind::MaterializedView => "materialized view",
-        DependentKind::View => "view",
-        DependentKind::Dictionary => "dictionary",
-        DependentKind::RowPolicy => "row policy",
-        DependentKind::ColumnGrant => "column grant",
-    }
+/// The kind of a definition with this engine, and what it is called. Forwarding tables matter only if they would break.
+fn kind_of(engine: &str) -> Option<(Option<DependentKind>, &'static str)> {
+    Some(match engine {
+        "Dictionary" => (Some(DependentKind::Dictionary), "dictionary"),
+        "MaterializedView" => (Some(DependentKind::MaterializedView), "materialized view"),
+        _ if engine.ends_with("View") => (Some(DependentKind::View), "view"),
+        POLICY => (Some(DependentKind::RowPolicy), "row policy"),
+        "Distributed" => (None, "Distributed table"),
+        "Buffer" => (None, "Buffer table"),
+        "Merge" => (None, "Merge table"),
+        "Proxy" | "StorageProxy" => (None, "table"),
+        _ => return None,
+    })
 }
 
 fn uses(names: &Names, facts: &MemberFacts) -> BTreeSet<Use> {
+    let swap = Swap::of(names, facts);
     let mut uses = BTreeSet::new();
+    for definition in &facts.definitions {
+        let Some((kind, what)) = kind_of(&definition.engine) else { continue };
+        let (name, is_policy) = (&definition.name, definition.engine == POLICY);
+        let object = if is_policy { name.table.clone() } else { shown(name) };
+        let found = if is_policy {
+            let broken = swap.as_ref().and_then(|swap| swap.against_filter(&definition.create_query));
+            broken.map(|why| breaking("filters", &names.target, &why)).into_iter().collect()
+        } else {
+            of_definition(names, facts, swap.as_ref(), definition)
+        };
+        let matters =
+            |(_, bar): &(String, Bar)| kind.is_some() || !matches!(bar, Bar::Accepted | Bar::Refused);
+        let found = found.into_iter().filter(matters);
+        uses.extend(found.map(|(how, bar)| Use { kind, what, object: object.clone(), how, bar }));
+    }
     for name in [&names.target, &names.candidate] {
-        let table = TableName { database: names.database.clone(), table: name.clone() };
-        uses.extend(of_definitions(names, &table, facts));
+        uses.extend(of_configured(names, name, facts));
         uses.extend(of_loading(names, name, facts));
     }
     uses.extend(row_policies(names, facts));
@@ -113,61 +152,97 @@ fn uses(names: &Names, facts: &MemberFacts) -> BTreeSet<Use> {
     uses
 }
 
-fn shown(name: &TableName) -> String {
-    format!("{}.{}", name.database, name.table)
+fn breaking(relation: &str, target: &str, why: &str) -> (String, Bar) {
+    (format!("{relation} {target} and would break (the candidate {why})"), Bar::Broken(CHANGE_FIRST))
 }
 
-fn of_definitions<'a>(
+/// How a view, a dictionary or a forwarding table uses the names. A text that cannot be read is taken to refer to them.
+fn of_definition(
+    names: &Names,
+    facts: &MemberFacts,
+    swap: Option<&Swap<'_>>,
+    definition: &Definition,
+) -> Vec<(String, Bar)> {
+    let usage = Usage::of(definition);
+    let mut found = Vec::new();
+    for pattern in usage.iter().flat_map(Usage::patterns) {
+        if let Some((name, safe)) = pattern.overreach(names) {
+            let how = format!("also reads {name} (the pattern {} would not)", literal(&safe));
+            return vec![(how, Bar::Broken(NARROW_PATTERN))];
+        }
+        if pattern.is_unreadable(&names.database) {
+            found.push((
+                format!("has a pattern that cannot be read, and may match {}__*", names.target),
+                Bar::Told,
+            ));
+        }
+    }
+    for name in [&names.target, &names.candidate] {
+        let table = TableName { database: names.database.clone(), table: name.clone() };
+        // A view under the name itself is no dependent: its kind is refused.
+        if definition.name == table {
+            continue;
+        }
+        let loads = loading(name, facts).any(|dependent| dependent == definition.name);
+        let limits = facts.limits;
+        let of_target = *name == names.target;
+        let bar = Bar::refused(!of_target && (limits.checks_references || (loads && limits.checks_loading)));
+        let Some(usage) = &usage else {
+            found.push((format!("cannot be read, and may refer to {name}"), bar));
+            continue;
+        };
+        let swap = swap.filter(|_| of_target);
+        let reads = usage.reads(&table) || (loads && definition.engine == "Dictionary");
+        if reads {
+            found.push(match swap.map(|swap| swap.against_reader(usage)) {
+                Some(Some(why)) => breaking("reads", name, &why),
+                Some(None) if definition.engine == "View" => {
+                    (format!("reads {name} (the candidate keeps every column that it uses)"), Bar::Told)
+                }
+                _ => (format!("reads {name}"), bar),
+            });
+        }
+        if usage.writes(&table) || (reads && definition.engine == "Buffer") {
+            found.push(match swap.and_then(|swap| swap.against_writer(usage)) {
+                _ if usage.overwrites() => {
+                    (format!("overwrites {name} at each refresh"), Bar::Broken(STOP_REFRESH))
+                }
+                Some(why) => breaking("writes to", name, &why),
+                // Once the name is gone, every insert into the view's source fails.
+                None if !of_target && definition.engine == "MaterializedView" => (
+                    format!("writes to {name} and would break (that name goes away)"),
+                    Bar::Broken(CHANGE_FIRST),
+                ),
+                None => (format!("writes to {name}"), bar),
+            });
+        }
+    }
+    found
+}
+
+fn of_configured<'a>(
     names: &'a Names,
-    table: &'a TableName,
+    name: &'a str,
     facts: &'a MemberFacts,
 ) -> impl Iterator<Item = Use> + 'a {
-    let refused = table.table == names.candidate && facts.limits.checks_references;
-    // A view under the name itself is no dependent: its kind is refused.
-    let others = facts.definitions.iter().filter(|definition| definition.name != *table);
-    // Target and candidate are listed for their columns only, and Distributed tables are judged by P-4.
-    let others = others.filter(|its| !its.engine.ends_with("MergeTree") && its.engine != distributed::ENGINE);
-    let lost = if table.table == names.target { columns::lost(names, facts) } else { None };
-    let defined = others.flat_map(move |definition| {
-        let loads = loading(&table.table, facts).any(|dependent| dependent == definition.name);
-        let refused = refused || (table.table == names.candidate && loads && facts.limits.checks_loading);
-        let relations = relations(definition, table, loads);
-        let (columns, bar) = match lost.as_deref().filter(|_| definition.engine == "View") {
-            Some([]) => (" (the candidate keeps every column)".to_owned(), Bar::Told),
-            Some([column]) => (format!(" (the candidate drops or changes column {column})"), Bar::Accepted),
-            Some([column, more @ ..]) => (
-                format!(" (the candidate drops or changes column {column} and {} more)", more.len()),
-                Bar::Accepted,
-            ),
-            None => (String::new(), Bar::refused(refused)),
-        };
-        relations.into_iter().map(move |relation| Use {
-            kind: Some(kind_of(&definition.engine)),
-            object: shown(&definition.name),
-            how: format!("{relation} {}{columns}", table.table),
-            bar,
-        })
-    });
-    let configured = facts.configured.iter().filter_map(move |dictionary| {
-        let (how, bar) = source_reads(&dictionary.source, table)?;
+    let table = TableName { database: names.database.clone(), table: name.to_owned() };
+    facts.configured.iter().filter_map(move |dictionary| {
+        let (how, bar) = source_reads(dictionary.table()?, &table)?;
         // What may refer to anything is told once.
-        if bar == Bar::Told && table.table != names.target {
+        if bar == Bar::Told && name != names.target {
             return None;
         }
         Some(Use {
             kind: Some(DependentKind::Dictionary),
+            what: "dictionary",
             object: dictionary.name.clone(),
-            how: format!("(from the server's configuration) {how} {}", table.table),
+            how: format!("(from the server's configuration) {how} {name}"),
             bar,
         })
-    });
-    defined.chain(configured)
+    })
 }
 
-/// What `system.dictionaries` says of a source: a table and its condition, or no table where it is a query, which is not shown.
-fn source_reads(source: &str, table: &TableName) -> Option<(&'static str, Bar)> {
-    let source = source.strip_prefix("ClickHouse: ")?;
-    let read = source.split(", where").next().unwrap_or_default();
+fn source_reads(read: &str, table: &TableName) -> Option<(&'static str, Bar)> {
     if read.ends_with('.') {
         return Some(("has a source query that ClickHouse does not show, and may refer to", Bar::Told));
     }
@@ -184,94 +259,12 @@ fn of_loading<'a>(names: &'a Names, name: &'a str, facts: &'a MemberFacts) -> im
     loading(name, facts).filter(|dependent| !facts.definitions.iter().any(|d| d.name == *dependent)).map(
         move |dependent| Use {
             kind: None,
+            what: "table",
             object: shown(&dependent),
             how: format!("loads from {name}"),
             bar: Bar::refused(name == names.candidate && refuses),
         },
     )
-}
-
-fn kind_of(engine: &str) -> DependentKind {
-    match engine {
-        "Dictionary" => DependentKind::Dictionary,
-        "MaterializedView" => DependentKind::MaterializedView,
-        _ => DependentKind::View,
-    }
-}
-
-/// How a definition refers to a table: empty = not at all. A text that cannot be read is taken to refer to it.
-fn relations(definition: &Definition, table: &TableName, loads: bool) -> BTreeSet<&'static str> {
-    let Some(tokens) = tokenize(&definition.create_query).filter(|tokens| !tokens.is_empty()) else {
-        return BTreeSet::from(["cannot be read, and may refer to"]);
-    };
-    let mut relations = BTreeSet::new();
-    for at in mentions(&tokens, table) {
-        let to = at.checked_sub(1).and_then(|before| tokens.get(before));
-        let body = tokens.iter().position(|token| token.is_word("AS")).unwrap_or(tokens.len());
-        let writes = to.is_some_and(|token| token.is_word("TO")) && at < body;
-        relations.insert(if writes { "writes to" } else { "reads" });
-    }
-    if definition.engine == "Dictionary" && (loads || is_source(&tokens, table, &definition.name.database)) {
-        relations.insert("reads");
-    }
-    relations
-}
-
-fn name_of(token: &Token) -> Option<&str> {
-    match token {
-        Token::Word(name) | Token::Quoted(name) => Some(name),
-        _ => None,
-    }
-}
-
-fn value_of(token: &Token) -> Option<&str> {
-    match token {
-        Token::Text(text) => Some(text),
-        other => name_of(other),
-    }
-}
-
-/// Where `database.table` stands (servers qualify every name in a view's text), or `database, table` among the
-/// arguments of a table function. A column `table` of something called `database` looks the same: better listed.
-fn mentions(tokens: &[Token], table: &TableName) -> Vec<usize> {
-    const FUNCTIONS: &[&str] = &["remote", "remoteSecure", "cluster", "clusterAllReplicas"];
-    let is = |at: usize, wanted: &str, value: fn(&Token) -> Option<&str>| {
-        tokens.get(at).and_then(value).is_some_and(|found| found == wanted)
-    };
-    let dotted = (0..tokens.len()).filter(|at| {
-        is(*at, &table.database, name_of)
-            && tokens.get(at + 1) == Some(&Token::Symbol('.'))
-            && is(at + 2, &table.table, name_of)
-    });
-    let mut found: Vec<usize> = dotted.collect();
-    for (at, token) in tokens.iter().enumerate() {
-        let called = FUNCTIONS.iter().any(|function| token.is_word(function));
-        let Some(arguments) = tokens.get(at + 1..).filter(|_| called).and_then(parenthesised) else {
-            continue;
-        };
-        let inside = at + 2..at + 2 + arguments.len();
-        found.extend(inside.filter(|at| {
-            is(*at, &table.database, value_of)
-                && tokens.get(at + 1) == Some(&Token::Symbol(','))
-                && is(at + 2, &table.table, value_of)
-        }));
-    }
-    found
-}
-
-/// `SOURCE(CLICKHOUSE(… DB 'd' TABLE 't' …))`, or its QUERY.
-fn is_source(tokens: &[Token], table: &TableName, own_database: &str) -> bool {
-    let Some(at) = tokens.iter().position(|token| token.is_word("CLICKHOUSE")) else { return false };
-    let Some(arguments) = tokens.get(at + 1..).and_then(parenthesised) else { return false };
-    let argument = |key: &str| {
-        let at = arguments.iter().position(|token| token.is_word(key))?;
-        arguments.get(at + 1).and_then(value_of)
-    };
-    let named = argument("TABLE") == Some(&table.table)
-        && argument("DB").unwrap_or(own_database) == table.database.as_str();
-    named
-        || argument("QUERY")
-            .is_some_and(|query| tokenize(query).is_none_or(|tokens| !mentions(&tokens, table).is_empty()))
 }
 
 /// Policies stay with the name. One that only one of the two names has would guard, or not guard, other rows afterwards;
@@ -287,13 +280,18 @@ fn row_policies<'a>(names: &'a Names, facts: &'a MemberFacts) -> impl Iterator<I
         let (how, bar) = if !on(other, &policy.effect) {
             (format!("is on {} and not on {other}", policy.table), Bar::Accepted)
         } else if of_target && replaces {
-            let how =
-                format!("does not protect the old rows of {other} between the cleanup RENAME and the DROP");
+            let how = format!("does not protect the old rows of {} under their retired name", names.target);
             (how, Bar::Told)
         } else {
             return None;
         };
-        Some(Use { kind: Some(DependentKind::RowPolicy), object: policy.name.clone(), how, bar })
+        Some(Use {
+            kind: Some(DependentKind::RowPolicy),
+            what: "row policy",
+            object: policy.name.clone(),
+            how,
+            bar,
+        })
     })
 }
 
@@ -315,66 +313,15 @@ fn column_grants(names: &Names, facts: &MemberFacts) -> BTreeSet<Use> {
         let how = format!("is on {name} and not on {other}");
         let kind = Some(DependentKind::ColumnGrant);
         here.difference(there)
-            .map(|grant| Use { kind, object: grant.clone(), how: how.clone(), bar: Bar::Accepted })
+            .map(|grant| Use {
+                kind,
+                what: "column grant",
+                object: grant.clone(),
+                how: how.clone(),
+                bar: Bar::Accepted,
+            })
             .collect::<Vec<_>>()
     };
     let (t, c) = (&names.target, &names.candidate);
     only(&target, &candidate, t, c).into_iter().chain(only(&candidate, &target, c, t)).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn table() -> TableName {
-        TableName { database: "db".into(), table: "t".into() }
-    }
-
-    // proves: B-9
-    #[test]
-    fn a_table_is_mentioned_by_both_of_its_names_in_their_places() {
-        let found = |text: &str| mentions(&tokenize(text).expect("tokens"), &table()).len();
-        for text in [
-            "x db.t",
-            "`db`.`t`",
-            "cluster('c', db.t)",
-            "remote('h', db, t)",
-            "remoteSecure('h', 'db', 't')",
-            "a b c d e f g remote('h', db, t)",
-        ] {
-            assert_eq!(found(text), 1, "{text}");
-        }
-        let others = [
-            "db t",
-            "db.u",
-            "x.t",
-            "f(db, t)",
-            "remote('h', db, u)",
-            "remote('h', x, t)",
-            "remote('h', db.u, t)",
-        ];
-        for text in others.into_iter().chain([
-            "remote('h') db, t",
-            "remote('h', t, db)",
-            "remote(db) , t",
-            "a b c d remote('h') db, t",
-            "remote('h', x, y) db, t",
-        ]) {
-            assert_eq!(found(text), 0, "{text}");
-        }
-    }
-
-    // proves: B-9
-    #[test]
-    fn a_view_writes_to_what_stands_behind_to_before_its_query() {
-        let relations = |query: &str| {
-            let name = TableName { database: "db".into(), table: "v".into() };
-            let definition =
-                Definition { name, engine: "MaterializedView".into(), create_query: query.into() };
-            relations(&definition, &table(), false).into_iter().collect::<Vec<_>>()
-        };
-        assert_eq!(relations("CREATE MATERIALIZED VIEW db.v TO db.t AS SELECT 1"), ["writes to"]);
-        assert_eq!(relations("CREATE MATERIALIZED VIEW db.v TO db.u AS SELECT x FROM db.t"), ["reads"]);
-        assert_eq!(relations("CREATE MATERIALIZED VIEW db.v TO db.u AS SELECT 1 TO db.t"), ["reads"]);
-    }
 }

@@ -79,6 +79,13 @@ pub struct ConfiguredDictionary {
     pub source: String,
 }
 
+impl ConfiguredDictionary {
+    /// `database.table` of a ClickHouse source. The table is empty where the source is a query, which is not shown.
+    pub(super) fn table(&self) -> Option<&str> {
+        self.source.strip_prefix("ClickHouse: ")?.split(", where").next()
+    }
+}
+
 /// What the catalog says of target or candidate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TableUse {
@@ -155,7 +162,8 @@ pub struct MemberFacts {
     pub server_uuid: ServerUuid,
     /// `version()`.
     pub server_version: String,
-    /// Views, dictionaries and Distributed tables whose text may name target or candidate, and those two tables themselves (N-5).
+    /// Views, dictionaries and forwarding tables whose text may name target or candidate, and those two tables themselves (N-5).
+    /// The target's row policies are here too, with the engine `RowPolicy` and their filter without its literals.
     pub definitions: Vec<Definition>,
     /// Dictionaries without a CREATE.
     pub configured: Vec<ConfiguredDictionary>,

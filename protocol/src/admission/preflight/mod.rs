@@ -1,17 +1,23 @@
 //! B-4, B-7, B-9, K04, K08, K17, K19, K21: what an admitted operation would run into later, judged before the slot is
 //! taken. A pure judgement over facts of every member.
 
+mod aftermath;
+mod breakage;
 pub(super) mod columns;
 mod dependents;
-mod distributed;
+mod drop_limit;
 mod facts;
 mod grants;
 mod groups;
+mod merge;
 pub mod rights;
 mod subject;
+mod usage;
 pub mod versions;
 
 pub use crate::observation::backlog::{Backlog, EntryState};
+pub use aftermath::readers_of;
+pub use drop_limit::{RetainedSize, RetainedSizes};
 pub use subject::Subject;
 
 pub use grants::{cluster_rights, cluster_rights_with};
@@ -146,21 +152,6 @@ pub fn old_entries(member: &str) -> Finding {
     let message =
         format!("distributed_ddl_entry_format_version is below {ENTRY_FORMAT_MIN} on {member}; raise it");
     Rule::B4.blocks(ErrorCode::CapabilityMissing, message)
-}
-
-/// K21. Blocks although the publication itself would succeed: the drop would be refused for certain, and the slot
-/// would be held (CLEANUP_BLOCKED) until a person acts; nothing is written before that is out of the way. The code is
-/// that of a server that cannot do what a step (G-3) needs; CLEANUP_BLOCKED speaks of what is published.
-fn too_large(names: &Names, facts: &MemberFacts, member: &str) -> Option<Finding> {
-    let limit = facts.limits.drop_bytes_max;
-    let bytes = facts.tables.iter().find(|t| t.name == names.target)?.bytes;
-    (limit > 0 && bytes > limit).then(|| {
-        let message = format!(
-            "target: {} has {bytes} bytes on {member}, where max_table_size_to_drop is {limit}; ClickHouse would refuse to drop the old table (error 359)",
-            names.target
-        );
-        Rule::G3.blocks(ErrorCode::CapabilityMissing, message).remedied(remedies::DROP_LIMIT)
-    })
 }
 
 /// An older entry that a statement of ours would wait behind. It is waited for like our own, hence said and not held

@@ -1,10 +1,11 @@
 //! What preflight is about: all of it once it is known what would be bound, and as much of it as the members' answers
 //! show before that, so that a report is whole.
 
+use super::drop_limit::too_large;
 use super::rights::{DatabaseScope, Grantee};
 use super::{
     Accepted, ENTRY_FORMAT_MIN, MemberFacts, PreflightAnswer, PreflightAsk, below_target, dependents, grants,
-    groups, old_entries, other_facade, path_taken, too_large, unread, versions,
+    groups, old_entries, other_facade, path_taken, unread, versions,
 };
 use crate::admission::convergence::{allows_empty_shards, empty_shards};
 use crate::admission::layout::{Layout, Side};
@@ -31,6 +32,8 @@ pub struct Subject {
     pub(super) on_cluster: bool,
     /// T-1: the target stays, and the candidate is dropped.
     partial: bool,
+    /// the old table is kept.
+    retains: bool,
     /// The target on each member; none = it is not one table on every member.
     target: Option<Vec<GenerationIdentity>>,
     /// The same of the candidate.
@@ -66,6 +69,7 @@ impl Subject {
             replaces: admitted.predecessor.is_some(),
             on_cluster: admitted.database.is_none(),
             partial: admitted.partial.is_some(),
+            retains: admitted.retention.seconds.is_some(),
             target: tables().map(|tables| tables.predecessor.clone()).collect(),
             candidate: Some(tables().map(|tables| tables.desired.clone()).collect()),
             empty_shards: admitted.empty_shards.clone(),
@@ -96,6 +100,7 @@ impl Subject {
             replaces,
             on_cluster: !is_replicated(answer),
             partial: names.is_partial(),
+            retains: false,
             target,
             candidate,
             empty_shards,
@@ -106,6 +111,7 @@ impl Subject {
     #[must_use]
     pub fn under(mut self, rows: RowExpectation, terms: &Terms) -> Self {
         self.partial = terms.partitions.apply();
+        self.retains = !self.partial && terms.retention.seconds.is_some();
         if allows_empty_shards(rows, terms) || self.partial {
             self.empty_shards.clear();
         }
@@ -156,7 +162,6 @@ impl Subject {
         };
         let (members, holders) = (facts_of(&cluster), facts_of(&self.inventory));
         findings.extend(dependents::findings(names, &accepted.dependents, &members));
-        findings.extend(super::distributed::findings(names, &accepted.dependents, &members));
         let dropped = if self.partial { &names.candidate } else { &names.target };
         let dropping = Names { target: dropped.clone(), ..names.clone() };
         for (member, facts) in &members {
@@ -170,7 +175,9 @@ impl Subject {
             }
             if self.replaces {
                 findings.extend(below_target(&dropping, facts, member));
-                findings.extend(too_large(&dropping, facts, member));
+            }
+            if self.replaces && !self.partial && !self.retains {
+                findings.extend(too_large(names, facts, member));
             }
             if self.partial {
                 let replicated = self.candidate.iter().flatten().any(GenerationIdentity::is_replicated);

@@ -9,6 +9,7 @@ use crate::observation::members::MembersAnswer;
 use crate::record::Slot;
 use crate::strategy::repair::Holding;
 use crate::types::identity::Names;
+use crate::types::rule::Rule;
 
 /// A check in progress.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -62,7 +63,8 @@ impl Driver {
         place.collect(&check.slot.record.payload.names, answer, &mut check.members);
         check.reads += 1;
         if check.reads == check.places.len() {
-            let writer = self.judge_activity(&check.members).into_iter().next();
+            // Replicas that serve different tables are worse than a race with the target's writers.
+            let writer = self.judge_activity(&check.members).into_iter().find(|its| !its.is_about(Rule::N3));
             let (record, declared) = (&check.slot.record, self.intent.declared_internal_replication);
             let members = std::mem::take(&mut check.members);
             let found =

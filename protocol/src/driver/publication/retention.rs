@@ -17,6 +17,7 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::limits::STALLED_REOBSERVE_MS;
 use crate::types::phase::Phase;
+use crate::types::rule::Rule;
 
 /// What a pass remembers about moves.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
@@ -261,12 +262,20 @@ impl Driver {
         };
         let first =
             planned.record((intent, &self.extension), (now, database), answer, (tick.now, &tick.random));
+        let sizes = self.moves.upkeep.as_ref().map(|upkeep| &upkeep.sizes);
+        let sizes = sizes.filter(|_| planned.to == Destination::Dropped);
+        let first = first.and_then(|first| {
+            let against =
+                sizes.and_then(|sizes| sizes.unread().or_else(|| sizes.against(&planned.generation)));
+            against.map_or(Ok(first), Err)
+        });
         let (record, extension) = match first {
             Ok(first) => first,
             Err(finding) if finding.code == ErrorCode::InternalInvariant => return self.halt(),
             // This may concern one generation only, so the others get their turn.
             Err(finding)
-                if finding.code == ErrorCode::UnsafeCleanupIdentity && self.moves.upkeep.is_some() =>
+                if (finding.code == ErrorCode::UnsafeCleanupIdentity || finding.is_about(Rule::G3))
+                    && self.moves.upkeep.is_some() =>
             {
                 self.moves.refused.push(Chore::Move(planned.generation.clone(), planned.to.clone()));
                 self.moves.refusal.get_or_insert(finding);

@@ -12,6 +12,7 @@ use crate::record::{Direction, Extension};
 use crate::strategy::repair::is_ordered_by_set;
 use crate::types::finding::{Finding, Severity};
 use crate::types::limits::Deadlines;
+use crate::types::rule::Rule;
 use crate::verdict::Afresh;
 use crate::verdict::repair::{RepairVerdict, held, judge};
 
@@ -66,7 +67,7 @@ pub async fn differences<K: Catalog>(
     let names = &record.payload.names;
     let mut findings =
         activity::judge(names, &extension.whole(&record.payload.inventory), &catalog.activity().await);
-    findings.retain(|finding| finding.severity != Severity::Warn);
+    findings.retain(|finding| finding.severity != Severity::Warn && !finding.is_about(Rule::N3));
     let (places, mut all) = (places(names, &held), MembersAnswer::default());
     for place in &places {
         let mut answer = catalog.members(&place.ask(names)).await;

@@ -4,7 +4,7 @@ use super::{SetInput, status};
 use crate::clickhouse::{Authority, DistributedDdl, MemberCatalog};
 use crate::cluster_access::credentials::connect;
 use crate::controller::publication::owners::is_gone;
-use crate::controller::publication::pass::{hold, request, start_checks};
+use crate::controller::publication::pass::{hold, request, settle, start_checks};
 use crate::controller::publication::resolve::{Operation, Resolved};
 use crate::controller::publication::{Context, retention};
 use crate::controller::repairs;
@@ -108,7 +108,7 @@ async fn attempt(
             "wrote a new phase to the Keeper record"
         );
     };
-    let conclusion = reconcile(requests, tracker, &ports, || hold(&set.whole, ctx), written).await;
+    let mut conclusion = reconcile(requests, tracker, &ports, || hold(&set.whole, ctx), written).await;
 
     metrics.scanned(ddl.scans());
     let conflict = conclusion.set.report.findings.iter().any(|f| f.code == ErrorCode::CasConflict);
@@ -117,7 +117,8 @@ async fn attempt(
         false if conflict => Cas::Conflict,
         false => Cas::Unknown,
     });
-    for ((table, operation), conclusion) in tables().zip(&conclusion.tables) {
+    for ((table, operation), conclusion) in tables().zip(&mut conclusion.tables) {
+        settle(table, ctx, &connection, conclusion).await;
         start_checks(table, ctx, operation, Arc::clone(&connection), conclusion);
     }
     Ok(conclusion)

@@ -1,0 +1,32 @@
+//! N-9: what is left to do for the target's dependents once it has been published.
+
+use super::usage::{Usage, shown};
+use super::{ConfiguredDictionary, Definition};
+use crate::sql::parse::TableName;
+
+/// Views of views are followed this far. It also ends a cycle.
+const DEPTH_MAX: usize = 16;
+
+/// The table, and all that show its rows: views, dictionaries and forwarding tables, also through one another. Each comes after
+/// those that it reads. A materialized view keeps its own rows, so it is not among them. A configured dictionary has no database.
+pub fn readers_of(
+    table: &TableName,
+    definitions: &[Definition],
+    configured: &[ConfiguredDictionary],
+) -> Vec<TableName> {
+    let passing = definitions.iter().filter(|its| its.engine != "MaterializedView");
+    let usages: Vec<Usage<'_>> = passing.filter_map(Usage::of).collect();
+    let (mut all, mut level) = (vec![table.clone()], vec![table.clone()]);
+    for _ in 0..DEPTH_MAX {
+        let reads = |usage: &&Usage<'_>| {
+            level.iter().any(|name| *name != usage.of.name && (usage.reads(name) || usage.looks_up(name)))
+        };
+        let loads = |its: &&ConfiguredDictionary| level.iter().any(|name| its.table() == Some(&shown(name)));
+        let loading = configured.iter().filter(loads);
+        let loading = loading.map(|its| TableName { database: String::new(), table: its.name.clone() });
+        level = usages.iter().filter(reads).map(|usage| usage.of.name.clone()).chain(loading).collect();
+        all.retain(|name| !level.contains(name));
+        all.extend(level.iter().cloned());
+    }
+    all
+}

@@ -1,0 +1,75 @@
+//! G-3: ClickHouse's size limits protect the user's data from a DROP. They are applied before the record is taken, so that a
+//! refused DROP never holds it.
+
+use super::MemberFacts;
+use crate::observation::failure::ReadFailure;
+use crate::observation::unread::read_failures;
+use crate::record::Retained;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::Names;
+use crate::types::remedies;
+use crate::types::rule::Rule;
+
+/// A target that the publication would drop. The code is that of a server that cannot do what a step needs.
+pub(super) fn too_large(names: &Names, facts: &MemberFacts, member: &str) -> Option<Finding> {
+    let limit = facts.limits.drop_bytes_max;
+    let bytes = facts.tables.iter().find(|t| t.name == names.target)?.bytes;
+    (limit > 0 && bytes > limit).then(|| {
+        let message = format!(
+            "target: {} has {bytes} bytes on {member}, where max_table_size_to_drop is {limit}; ClickHouse would refuse to drop the old table (error 359)",
+            names.target
+        );
+        Rule::G3.blocks(ErrorCode::CapabilityMissing, message).remedied(remedies::DROP_LIMIT)
+    })
+}
+
+/// The sizes of the tables that a target may retain, on every member.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct RetainedSizes {
+    /// Every answer.
+    pub tables: Vec<RetainedSize>,
+    /// Endpoints that gave nothing, with why.
+    pub failures: Vec<(String, ReadFailure)>,
+}
+
+/// One table on one member.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct RetainedSize {
+    /// Host and port.
+    pub endpoint: String,
+    /// Its name.
+    pub table: String,
+    /// Its bytes, and `max_table_size_to_drop`; 0 = no limit.
+    pub whole: (u64, u64),
+    /// The bytes of its largest partition, and `max_partition_size_to_drop`.
+    pub partition: (u64, u64),
+}
+
+impl RetainedSizes {
+    /// Why a generation must not expire. A twin is our own table, so only the user's partitions in it have a limit.
+    pub(crate) fn against(&self, kept: &Retained) -> Option<Finding> {
+        let over = |its: &RetainedSize| {
+            let ((bytes, limit), what, setting) = if kept.partitions.is_empty() {
+                (its.whole, "", "max_table_size_to_drop")
+            } else {
+                (its.partition, "a partition of ", "max_partition_size_to_drop")
+            };
+            (limit > 0 && bytes > limit).then(|| {
+                let message = format!(
+                    "{} is kept, because it has {what}{bytes} bytes on {}, where {setting} is {limit}; raise the limit, or drop the table yourself",
+                    kept.name, its.endpoint
+                );
+                Rule::G3.blocks(ErrorCode::CapabilityMissing, message)
+            })
+        };
+        self.tables.iter().filter(|its| its.table == kept.name).find_map(over)
+    }
+
+    /// A member that did not answer may have a lower limit.
+    pub(crate) fn unread(&self) -> Option<Finding> {
+        read_failures(&self.failures)
+    }
+}

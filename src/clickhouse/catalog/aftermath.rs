@@ -1,0 +1,191 @@
+//! N-9: reloads the dictionaries that read a published table, and finds the row policies that its retained table lacks.
+//!
+//! Both can be repeated at will, so they need no permit and leave nothing in the record.
+
+use crate::clickhouse::rows::{DefinitionRow, Read};
+use crate::clickhouse::transport::connection::Connection;
+use crate::clickhouse::transport::{Answer, Endpoint};
+use crate::clickhouse::{catalog::preflight::definition, sql::aftermath as sql};
+use clickhouse::Row;
+use futures::future::join_all;
+use publication_protocol::code::ErrorCode;
+use publication_protocol::finding::Finding;
+use publication_protocol::ports::ReadFailure;
+use publication_protocol::preflight::{ConfiguredDictionary, RetainedSize, RetainedSizes, readers_of};
+use publication_protocol::quoting::identifier;
+use publication_protocol::rule::Rule;
+use publication_protocol::sqltext::TableName;
+use serde::Deserialize;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// How long success waits for one dictionary.
+const RELOAD_WAIT: Duration = Duration::from_secs(60);
+const ACCESS_DENIED: u32 = 497;
+
+/// [`sql::loaded_dictionaries`]
+#[derive(Row, Deserialize)]
+struct DictionaryRow {
+    #[serde(rename = "server")]
+    _server: String,
+    database: String,
+    name: String,
+    id: String,
+    source: String,
+}
+
+impl Read for DictionaryRow {
+    const OF: &'static str = "system.dictionaries";
+}
+
+/// [`sql::uncovered_policies`]
+#[derive(Row, Deserialize)]
+struct UncoveredRow {
+    #[serde(rename = "server")]
+    _server: String,
+    short_name: String,
+    to_all: u8,
+    listed: Vec<String>,
+}
+
+impl Read for UncoveredRow {
+    const OF: &'static str = "system.row_policies";
+}
+
+/// [`sql::retained_sizes`]
+#[derive(Row, Deserialize)]
+struct SizeRow {
+    #[serde(rename = "server")]
+    _server: String,
+    table: String,
+    whole: u64,
+    whole_max: u64,
+    largest: u64,
+    largest_max: u64,
+}
+
+impl Read for SizeRow {
+    const OF: &'static str = "system.parts";
+}
+
+/// What is left for a person to do, as warnings. Each names every endpoint that it concerns.
+pub(crate) async fn settle(
+    connection: &Connection,
+    target: &TableName,
+    retained: Option<&str>,
+) -> Vec<Finding> {
+    let each = connection.endpoints().iter().map(|endpoint| async move {
+        let mut left = Vec::new();
+        if let Some(retained) = retained {
+            let unread = |_| {
+                vec![format!(
+                    "row policies of {} could not be read, and none covers {retained}",
+                    target.table
+                )]
+            };
+            left = policies(connection, endpoint, target, retained).await.unwrap_or_else(unread);
+        }
+        let unread = |_| vec!["dictionaries could not be listed; run SYSTEM RELOAD DICTIONARIES".to_owned()];
+        left.extend(reload(connection, endpoint, target).await.unwrap_or_else(unread));
+        left
+    });
+    let mut found: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for (endpoint, left) in connection.endpoints().iter().zip(join_all(each).await) {
+        left.into_iter().for_each(|text| found.entry(text).or_default().push(endpoint.label()));
+    }
+    let warning = |(text, on): (String, Vec<&str>)| {
+        Rule::N9.warns(ErrorCode::DependentsPresent, format!("dependents: {text} (on {})", on.join(", ")))
+    };
+    found.into_iter().map(warning).collect()
+}
+
+/// One after the other, because a dictionary may read another.
+async fn reload(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    target: &TableName,
+) -> Result<Vec<String>, ReadFailure> {
+    let loaded: Vec<DictionaryRow> =
+        connection.read_any(endpoint, &sql::loaded_dictionaries().here()).await?;
+    if loaded.is_empty() {
+        return Ok(Vec::new());
+    }
+    let definitions: Vec<DefinitionRow> =
+        connection.read_any(endpoint, &sql::passing_definitions().here()).await?;
+    let definitions: Vec<_> = definitions.into_iter().map(definition).collect();
+    let configured = loaded.iter().filter(|row| row.database.is_empty());
+    let configured: Vec<_> = configured
+        .map(|row| ConfiguredDictionary { name: row.name.clone(), source: row.source.clone() })
+        .collect();
+    let mut left = Vec::new();
+    for name in readers_of(target, &definitions, &configured) {
+        let Some(row) = loaded.iter().find(|row| row.database == name.database && row.name == name.table)
+        else {
+            continue;
+        };
+        let statement = sql::reload(&name, &row.id);
+        let why =
+            match connection.one_shot(endpoint, &statement, Vec::new(), RELOAD_WAIT, None).await.0.answer {
+                Answer::Done { .. } => continue,
+                Answer::Exception(error) if error.code == ACCESS_DENIED => {
+                    "the operator's user lacks a grant (see `grants`)".to_owned()
+                }
+                Answer::Exception(error) => format!("its reload failed with error {}", error.code),
+                Answer::NotSent | Answer::Broken => "its reload got no answer in time".to_owned(),
+            };
+        left.push(format!(
+            "dictionary {} may have old rows, because {why}; run {}",
+            name.table,
+            statement.text()
+        ));
+    }
+    Ok(left)
+}
+
+/// A filter may quote the values of rows, so the policy that is printed has none: it hides every row from the same users.
+async fn policies(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    target: &TableName,
+    retained: &str,
+) -> Result<Vec<String>, ReadFailure> {
+    let rows: Vec<UncoveredRow> =
+        connection.read_any(endpoint, &sql::uncovered_policies(target, retained).here()).await?;
+    let text = |row: UncoveredRow| {
+        let mut to: Vec<String> = row.listed.iter().map(|name| identifier(name)).collect();
+        if row.to_all != 0 {
+            // A rollback counts the table's rows.
+            to.insert(0, "ALL EXCEPT <the operator's user>".to_owned());
+        }
+        format!(
+            "row policy {} does not protect the retained table {retained}; run CREATE ROW POLICY {} ON {}.{} AS RESTRICTIVE USING 0 TO {}",
+            row.short_name,
+            identifier(&row.short_name),
+            identifier(&target.database),
+            identifier(retained),
+            to.join(", ")
+        )
+    };
+    Ok(rows.into_iter().filter(|row| row.to_all != 0 || !row.listed.is_empty()).map(text).collect())
+}
+
+/// [`publication_protocol::ports::Catalog::retained_sizes`]
+pub(super) async fn retained_sizes(connection: &Connection, database: &str, target: &str) -> RetainedSizes {
+    let (read, endpoints) = (sql::retained_sizes(database, target).here(), connection.endpoints());
+    let found =
+        join_all(endpoints.iter().map(|endpoint| connection.read_any::<SizeRow>(endpoint, &read))).await;
+    let mut sizes = RetainedSizes::default();
+    for (endpoint, rows) in endpoints.iter().zip(found) {
+        let label = endpoint.label().to_owned();
+        match rows {
+            Ok(rows) => sizes.tables.extend(rows.into_iter().map(|row| {
+                let mut size = RetainedSize::default();
+                (size.endpoint, size.table) = (label.clone(), row.table);
+                (size.whole, size.partition) = ((row.whole, row.whole_max), (row.largest, row.largest_max));
+                size
+            })),
+            Err(failure) => sizes.failures.push((label, failure)),
+        }
+    }
+    sizes
+}

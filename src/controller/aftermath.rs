@@ -1,0 +1,59 @@
+//! N-9: looks after a target's dependents before the status says that its publication has ended. A process that dies in between
+//! leaves the object unfinished, so the next one does it again.
+
+use crate::clickhouse::Connection;
+use crate::clickhouse::catalog::aftermath;
+use crate::kubernetes::conditions::cut;
+use k8s_openapi::api::core::v1::ObjectReference;
+use kube::runtime::events::{Event, EventType, Recorder};
+use publication_protocol::driver::{End, Report};
+use publication_protocol::finding::Finding;
+use publication_protocol::record::Extension;
+use publication_protocol::sqltext::TableName;
+
+const NOTE_BYTES_MAX: usize = 1000;
+
+/// Whether the target may have other rows than its dictionaries. A cleanup can stay blocked for long, so they do not wait for it.
+pub(super) fn is_due(report: &Report, was_blocked: bool) -> bool {
+    let record = report.slot.as_ref().map(|slot| &slot.record);
+    match report.end {
+        End::Succeeded => true,
+        // A swap was taken back.
+        End::Failed => record.is_some_and(|record| record.epoch > 0),
+        End::Stalled => !was_blocked && record.is_some_and(|record| record.phase.is_cleanup()),
+        End::Gone | End::Waiting | End::Halted => false,
+    }
+}
+
+/// Returns what is left for a person to do. It is in an event too, because an object may be gone soon.
+pub(super) async fn settle(
+    connection: &Connection,
+    (recorder, about): (&Recorder, &ObjectReference),
+    (database, target): (&str, &str),
+    (report, extension): (&Report, &Extension),
+) -> Vec<Finding> {
+    let retained = report.slot.as_ref().and_then(|slot| {
+        // A set keeps old partitions until it ends, also if nobody asked to retain them.
+        let mut all = slot.record.generations(extension).into_iter();
+        all.find(|kept| {
+            kept.operation == slot.record.operation && kept.until_ms > slot.record.payload.updated_ms
+        })
+    });
+    let target = TableName { database: database.to_owned(), table: target.to_owned() };
+    let left = aftermath::settle(connection, &target, retained.as_ref().map(|kept| kept.name.as_str())).await;
+    let notes: Vec<&str> = left.iter().map(|finding| finding.message.as_str()).collect();
+    if let Some(first) = left.first() {
+        tracing::warn!("{}", notes.join("; "));
+        let event = Event {
+            type_: EventType::Warning,
+            reason: first.code.reason().to_owned(),
+            note: Some(cut(&notes.join("; "), NOTE_BYTES_MAX)),
+            action: "Publish".to_owned(),
+            secondary: None,
+        };
+        if let Err(error) = recorder.publish(&event, about).await {
+            tracing::debug!(%error, "the operator could not create an event");
+        }
+    }
+    left
+}
