@@ -29,7 +29,7 @@ fn every_rule_of_the_protocol_has_one_line() {
         ("G", 5),
         ("H", 3),
         ("J", 5),
-        ("N", 8),
+        ("N", 9),
         ("O", 2),
         ("P", 7),
         ("Q", 5),

@@ -158,6 +158,7 @@ fn controllers_import_only_earlier_ones() {
         "served_waits",
         "set_cache",
         "shared",
+        "aftermath",
         "repairs",
         "running",
         "approval",

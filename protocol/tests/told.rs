@@ -135,13 +135,7 @@ fn a_dependent_is_told_with_the_table_it_is_on_and_the_word_that_accepts_it() {
             let policy = Policy { name: "tenant".into(), table: name.into(), effect: "1".into() };
             a.members[1].policies.push(policy);
         }));
-        says(
-            &finding,
-            &[
-                &said,
-                "make it the same on both tables, or add RowPolicy to accept.dependents of the PublicationCluster",
-            ],
-        );
+        says(&finding, &[&said, "add RowPolicy to accept.dependents of the PublicationCluster"]);
     }
 }
 

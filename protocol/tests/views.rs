@@ -92,6 +92,7 @@ fn only_a_dependent_that_uses_the_column_is_broken() {
         ("View", "(`id` UInt32) AS SELECT * EXCEPT price FROM db.t", false),
         ("View", "(`h` UInt64) AS SELECT cityHash64(*) AS h FROM db.t", true),
         ("View", "(`id` UInt32) AS SELECT id FROM (SELECT DISTINCT * FROM db.t)", true),
+        ("View", "(`x` UInt32) AS SELECT x FROM db.u WHERE (x, y) IN (SELECT * FROM db.t)", true),
         ("View", "(`x` UInt32) AS SELECT COLUMNS('^p') FROM db.t", true),
         ("View", "(`b.price` UInt32) AS SELECT * FROM db.u AS a, db.t AS b", true),
         ("View", "AS SELECT * FROM db.t WHERE id = {id:UInt32}", true),

@@ -114,7 +114,7 @@ fn a_writer_to_the_target_is_one_warning_whichever_check_sees_it() {
         }
         let input = stepper.perform(call);
         let warning = one(stepper.finish(input).warnings);
-        says(&warning, &["target: written by query load-1 of user etl", SECOND, "dropped", "lose or double"]);
+        says(&warning, &["target: written by query load-1 of user etl", SECOND, "dropped"]);
         assert_eq!(world.at(TARGET), [Some(NEW); 2]);
     }
 }

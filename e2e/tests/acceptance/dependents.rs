@@ -263,9 +263,13 @@ async fn dictionaries(s: &mut Stage) -> Result<()> {
     have(s, 6).await?;
     roll_back(s, &target).await?;
     have(s, 4).await?;
-    s.env.apply(&manifests::set(&s.database, &[another(s, "orders__pub_4", 7)])).await?;
+    let mut set = manifests::set(&s.database, &[another(s, "orders__pub_4", 7)]);
+    set["spec"]["retain"] = json!({"seconds": 3600});
+    s.env.apply(&set).await?;
     ended(s, &s.database, "Succeeded").await?;
-    have(s, 7).await
+    have(s, 7).await?;
+    sql(s, &[&format!("REVOKE SYSTEM RELOAD DICTIONARY ON *.* FROM {PUBLISHER}")]).await?;
+    says(&roll_back(s, &format!("set/{}", s.database)).await?, "run SYSTEM RELOAD DICTIONARY")
 }
 
 // proves: B-9, N-9
@@ -309,7 +313,7 @@ async fn row_policy(s: &mut Stage) -> Result<()> {
     )?;
     sql(s, &[advised(&object)?]).await?;
     expect("rows of the retained table", &seen(s, retained).await?.as_str(), &"0")?;
-    roll_back(s, &format!("{}.{TARGET}", s.database)).await?;
+    says(&roll_back(s, &format!("{}.{TARGET}", s.database)).await?, "does not protect the retained table")?;
     gives(s, "SELECT count() FROM @.orders", "3").await?;
     expect("rows of the target", &seen(s, TARGET).await?.as_str(), &"1")?;
     sql(s, &[&format!("DROP USER {user}")]).await

@@ -20,7 +20,7 @@ use publication_protocol::generation::TableFact;
 use publication_protocol::identity::Names;
 use publication_protocol::intent::Intent;
 use publication_protocol::phase::Phase;
-use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk};
+use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk, Processes};
 use publication_protocol::preflight::{PreflightAnswer, PreflightAsk, RetainedSize, RetainedSizes};
 use publication_protocol::publisher::{Ports, Request, reconcile};
 use publication_protocol::receipt::{Scene, of_extended, verify_extended};
@@ -212,6 +212,12 @@ impl Catalog for Limited {
         (size.table, size.whole) = (self.1.clone(), (2, 1));
         sizes.tables.push(size);
         sizes
+    }
+}
+
+impl Processes for Limited {
+    async fn running(&self, ids: &[String]) -> Option<bool> {
+        self.0.running(ids).await
     }
 }
 

@@ -1,6 +1,6 @@
 //! What happens while a publication is watched, a line for each change, as the demo tells it.
 
-use super::screen::{error_part, place, stuck, stuck_part};
+use super::screen::{error_part, place, stuck, stuck_part, warning_part};
 use super::view::View;
 use crate::api::ReplicaStatus;
 use std::time::Duration;
@@ -38,6 +38,9 @@ pub fn change(after: Duration, before: Option<&View>, now: &View) -> Option<Chan
     if let Some((cause, _)) = stuck(now).filter(|_| before.is_none_or(|view| stuck(view) != stuck(now))) {
         news.push(format!("stuck: {cause}"));
         notes.push_str(&stuck_part(now));
+    }
+    if now.outcome.is_some() && before.is_none_or(|view| view.outcome != now.outcome) {
+        notes.push_str(&warning_part(now));
     }
     let seen = |view: &View| (view.phase.clone(), view.classification.clone(), view.outcome);
     if before.map(seen) == Some(seen(now)) && news.is_empty() {

@@ -49,6 +49,12 @@ pub(super) fn error_part(view: &View) -> String {
     out
 }
 
+/// What the operator warns of, such as a dictionary that it could not reload.
+pub(super) fn warning_part(view: &View) -> String {
+    let warned = view.conditions.iter().find(|c| c.reason == crate::api::Word::AdmittedWithWarnings.as_str());
+    warned.map(|c| wrapped("", &format!("warning: {}", c.message), WIDTH)).unwrap_or_default()
+}
+
 /// Why a statement does not progress.
 pub(super) fn stuck_part(view: &View) -> String {
     let Some((cause, message)) = stuck(view) else { return String::new() };

@@ -26,12 +26,12 @@ impl<'a> Usage<'a> {
     pub(super) fn of(of: &'a Definition) -> Option<Self> {
         let tokens = tokenize(&of.create_query).filter(|tokens| !tokens.is_empty())?;
         let ends_head = |token: &Token| *token == Token::Symbol('(') || token.is_word("AS");
-        let (head, rest) = tokens.split_at(tokens.iter().position(ends_head)?);
+        let (head, rest) = tokens.split_at(tokens.iter().position(ends_head).unwrap_or(tokens.len()));
         let list = parenthesised(rest);
         let declared = list.map(split_list).unwrap_or_default().into_iter().filter_map(column).collect();
         let mut body = rest.get(list.map_or(0, |list| list.len() + 2)..)?.to_vec();
         if of.engine.ends_with("View") {
-            body.drain(..body.iter().position(|token| token.is_word("AS"))?);
+            body.drain(..body.iter().position(|token| token.is_word("AS")).unwrap_or_default());
         } else if of.engine == "Dictionary" {
             let texts = ["QUERY", "WHERE", "INVALIDATE_QUERY"].map(|key| argument(&body, key).map(tokenize));
             for inside in texts.into_iter().flatten() {
@@ -108,7 +108,7 @@ impl<'a> Usage<'a> {
                     depth = depth.saturating_sub(1);
                 }
                 Token::Symbol('*') if is_wildcard(&self.body[..=at]) => {
-                    let filters = self.body[..at].iter().rev().take(2).any(|token| token.is_word("IN"));
+                    let filters = self.body[..at].iter().rev().take(3).any(|token| token.is_word("IN"));
                     let listed = selects.contains(&depth) && !before.is_word("DISTINCT") && !filters;
                     selection.whole_rows |= by_position || !listed || after.is_word("APPLY");
                     // The columns of a join are called `table.column`.
