@@ -114,7 +114,7 @@ fn a_writer_to_the_target_is_one_warning_whichever_check_sees_it() {
         }
         let input = stepper.perform(call);
         let warning = one(stepper.finish(input).warnings);
-        says(&warning, &["target: written by query load-1 of user etl", SECOND, "dropped", "lose or double"]);
+        says(&warning, &["target: written by query load-1 of user etl", SECOND, "dropped"]);
         assert_eq!(world.at(TARGET), [Some(NEW); 2]);
     }
 }
@@ -221,5 +221,23 @@ fn a_profile_that_forbids_ddl_is_refused_by_the_name_of_the_setting() {
         let finding = one(judged(|its| its.settings.push((name.into(), bad.into()))));
         assert_eq!((finding.severity, finding.code), (Severity::Block, ErrorCode::AccessDenied));
         says(&finding, &[&format!("profile: {name} = {bad} forbids"), SECOND]);
+    }
+}
+
+// proves: N-3
+#[test]
+fn writers_to_a_target_with_a_materialized_view_are_waited_for() {
+    let with_view = |change: fn(&mut MemberActivity)| {
+        judged(|its| {
+            its.triggers = vec![(table("db", TARGET), table("db", "totals"))];
+            change(its);
+        })
+    };
+    assert_eq!(with_view(|_| {}), []);
+    let running = one(with_view(|its| its.queries.push(query("INSERT INTO t"))));
+    let ended = one(with_view(|its| its.just_written.push(table("db", TARGET))));
+    for finding in [running, ended] {
+        assert_eq!((finding.severity, finding.rule), (Severity::Wait, "N-3"));
+        says(&finding, &["materialized view db.totals", SECOND]);
     }
 }

@@ -17,6 +17,7 @@ mod checks;
 mod cli;
 mod cluster_edits;
 mod commands;
+mod dependents;
 mod distribution;
 mod doctor;
 mod drift;
@@ -135,6 +136,7 @@ fn main() {
         verdicts_beside::CASES,
         ways_out::CASES,
         admission::CASES,
+        dependents::CASES,
         errors::CASES,
         bad_clusters::CASES,
         names::CASES,
