@@ -17,9 +17,9 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 /// An object whose writes always succeed, and a clock that is only as real as it must be.
-struct World {
-    clock: Clock,
-    seed: AtomicU8,
+pub struct World {
+    pub clock: Clock,
+    pub seed: AtomicU8,
 }
 
 impl Owners for World {

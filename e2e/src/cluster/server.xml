@@ -39,4 +39,5 @@
     <cgroups_memory_usage_observer_wait_time>0</cgroups_memory_usage_observer_wait_time>
     <mlock_executable>false</mlock_executable>
     <skip_binary_checksum_checks>true</skip_binary_checksum_checks>
+    <custom_local_disks_base_directory>/</custom_local_disks_base_directory>
 </clickhouse>

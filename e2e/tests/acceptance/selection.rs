@@ -105,6 +105,7 @@ const FULL_ONLY: &[&str] = &[
     "partitions_in_a_sharded_replicated_database",
     "partitions_lost_answer_on_one_server",
     "partitions_on_shards",
+    "partitions_with_lightweight_updates_on_one_server",
     "publish_checks_the_cluster_first",
     "publish_in_a_replicated_database",
     "publish_on_one_server",

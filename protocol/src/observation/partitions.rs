@@ -32,6 +32,8 @@ pub struct PartitionAsk {
     pub former_source: Option<String>,
     /// T-4: whether to look for parts that the target shares with the source.
     pub links: bool,
+    /// T-2: whether to read [`PartedTable::zones`].
+    pub zones: bool,
 }
 
 impl PartitionAsk {
@@ -42,6 +44,7 @@ impl PartitionAsk {
             target: names.target.clone(),
             source: names.candidate.clone(),
             partitions: partitions.to_vec(),
+            zones: true,
             ..Self::default()
         }
     }
@@ -59,6 +62,10 @@ pub struct Parts {
     pub lowest: i64,
     /// The highest block number or mutation version.
     pub highest: i64,
+    /// A mutation has not reached all of them.
+    pub mutating: bool,
+    /// A lightweight update of them exists only as a patch part.
+    pub patched: bool,
 }
 
 /// One table on one member.
@@ -67,12 +74,16 @@ pub struct Parts {
 pub struct PartedTable {
     /// Name of its engine.
     pub engine: String,
+    /// Its engine clause, with keys and settings.
+    pub engine_full: String,
     /// Its storage policy.
     pub storage_policy: String,
     /// Partition key, sorting key and primary key.
     pub keys: [String; 3],
     /// Name and type of each column.
     pub columns: Vec<(String, String)>,
+    /// Name and time zone of each column that a key may depend on, and whose type names no zone.
+    pub zones: Vec<(String, String)>,
     /// By id. A partition without rows is left out.
     pub partitions: BTreeMap<String, Parts>,
 }
@@ -97,6 +108,23 @@ impl PartedTable {
     }
 }
 
+/// T-2: REPLACE PARTITION copies parts as they are, so the copy would lack what has not been written into them yet.
+pub(crate) fn unsettled(names: &Names, name: &str, table: &PartedTable, member: &str) -> Option<Finding> {
+    const APPLY: &str = "Run ALTER TABLE … APPLY PATCHES on that table. The publication then continues.";
+    const AWAIT: &str = "The publication continues when it has finished. If system.mutations shows that it fails, run KILL MUTATION.";
+    let (id, parts) = table.partitions.iter().find(|(_, parts)| parts.mutating || parts.patched)?;
+    let (field, code) = match name == names.target {
+        true => ("target", ErrorCode::TargetInvalid),
+        false => ("candidate", ErrorCode::CandidateNotConverged),
+    };
+    let (what, remedy) = match parts.mutating {
+        true => ("an unfinished mutation", AWAIT),
+        false => ("a lightweight update that needs APPLY PATCHES", APPLY),
+    };
+    let message = format!("{field}: partition {id} of {name} has {what} on {member}");
+    Some(Rule::T2.waits(code, message).remedied(remedy))
+}
+
 /// What the target's replication log in Keeper still holds.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
@@ -117,8 +145,10 @@ pub struct MemberPartitions {
     pub source: PartedTable,
     /// T-5.
     pub twin: PartedTable,
-    /// The target's engine clause, with a Keeper path that depends on the new table's UUID.
+    /// The target's engine clause, with a Keeper path that depends on the new table's UUID. Empty if the target's own will do.
     pub twin_engine: String,
+    /// `index_granularity_bytes` is 0 for a table that does not set it.
+    pub fixed_granules: bool,
     /// The target's replica is read-only, or has no Keeper session.
     pub readonly: bool,
     /// REPLACE_RANGE entries in the target's replication queue.

@@ -66,6 +66,8 @@ pub(crate) enum Stage {
     Fencing(String),
     /// The source had this name when the statement was sent.
     Judging(String),
+    /// T-4: the twin is dropped, because of this error or else a changed source. No REPLACE follows.
+    Withdrawing(Option<u32>),
 }
 
 /// One replica group.
@@ -121,6 +123,13 @@ impl Partial {
     /// The twin, once it is known to hold the old partitions on every replica.
     pub fn verified_twin(&self) -> Option<&Twin> {
         self.twin.as_ref().filter(|twin| !twin.identities.is_empty())
+    }
+
+    /// How many partitions are known to be replaced in every replica group, until the record is COMMITTED.
+    pub fn replaced(&self) -> usize {
+        let is_done =
+            |at: &usize| self.groups.iter().all(|it| it.marks.get(*at).is_some_and(|mark| mark.replaced));
+        (0..self.partitions.len()).filter(is_done).count()
     }
 
     /// C-9: by how much the record can grow. The list is counted once more, as that of the retained twin.

@@ -41,7 +41,9 @@ pub enum Local {
         of: TableName,
         /// None lets the server choose.
         uuid: Option<TableUuid>,
-        /// The engine clause, as the server has printed it but for the Keeper path.
+        /// The engine clause, as the server has printed it but for the Keeper path. If it is empty, the server copies the clause.
         engine: String,
     },
+    /// `DROP TABLE IF EXISTS twin`, whatever its size. The target still has all its parts.
+    DropTwin(TableName),
 }

@@ -133,8 +133,87 @@ fn a_replica_that_lacks_the_source_never_executes() {
     committed_to_the_list(&servers);
     servers.remove(NEW, 0, "a");
     let report = usual().run(&servers);
-    assert_eq!((report.end, report.findings[0].rule), (End::Stalled, "T-3"));
+    assert_eq!((report.end, report.findings[0].rule), (End::Failed, "T-4"));
     assert_rows(&servers, TARGET, "a:old z:old");
+}
+
+// proves: T-4
+#[test]
+fn a_statement_that_cannot_succeed_frees_the_target_and_leaves_no_twin() {
+    // A CREATE, the copy or the REPLACE is refused. Then each fate meets the statement after it.
+    for (before, next) in [0, 1, 2, 5].into_iter().flat_map(|before| FATES.map(|next| (before, next))) {
+        let (servers, story) = (Servers::new(1), format!("after {before}, then {next:?}"));
+        servers.state().any_statement = true;
+        servers.state().fates.extend(vec![Fate::Done; before].into_iter().chain([Fate::Invalid, next]));
+        let report = usual().retaining().run_with(&servers, |_| servers.finish());
+        if next == Fate::Refused || next == Fate::Half {
+            // A later error may hide the first, and then everything is tried again.
+            assert!(matches!(report.end, End::Failed | End::Succeeded), "{story}: {:?}", report.findings);
+            continue;
+        }
+        assert_eq!(report.end, End::Failed, "{story}: {:?}", report.findings);
+        let source = stored(&servers).0.payload.names.candidate;
+        let said = &report.findings[0].message;
+        assert!(said.contains("error 36") && said.ends_with(&source), "{story}: {said}");
+        assert_eq!((retained(&servers), tables_left(&servers)), (vec![], 2), "{story}");
+        assert_rows(&servers, TARGET, "a:old z:old");
+        assert_rows(&servers, &source, "a:new b:new");
+    }
+}
+
+// proves: T-4
+#[test]
+fn a_target_that_is_half_replaced_is_never_given_up() {
+    for (shards, fates) in [(1, [Fate::Half, Fate::Invalid]), (2, [Fate::Done, Fate::Invalid])] {
+        let servers = Servers::new(shards);
+        servers.state().fates.extend(fates);
+        assert_replaced_once(&servers, &usual(), 0, &format!("{fates:?}"));
+    }
+}
+
+// proves: T-3, T-4
+#[test]
+fn a_long_list_is_replaced_in_batches_and_each_partition_once() {
+    let ids: Vec<String> = (0..70).map(|at| format!("p{at}")).chain(["a".into(), "b".into()]).collect();
+    let long = object(SOURCE, &ids.iter().map(String::as_str).collect::<Vec<_>>());
+    for (shards, fate) in [1, 2].into_iter().flat_map(|shards| FATES.map(|fate| (shards, fate))) {
+        let servers = Servers::new(shards);
+        ids[..70].iter().for_each(|id| servers.insert(NEW, id, "new"));
+        servers.state().fates.extend([Fate::Done, fate]);
+        let mut shown = Vec::new();
+        let report = long.run_with(&servers, |_| {
+            servers.finish();
+            shown.extend(stored(&servers).1.partial.map(|partial| partial.replaced()));
+        });
+        servers.deliver();
+        assert_eq!(report.end, End::Succeeded, "{fate:?} on {shards}: {:?}", report.findings);
+        assert_eq!(servers.state().replaced.values().copied().collect::<Vec<_>>(), vec![1; 72 * shards]);
+        assert!(fate != Fate::Done || shown == [0, 32, 64, 72], "{shown:?}");
+    }
+}
+
+// proves: T-2, T-5
+#[test]
+fn no_twin_is_filled_before_the_mutations_of_the_target_have_finished() {
+    let (servers, object) = (Servers::new(1), usual().retaining());
+    servers.state().mutating = true;
+    assert_refused(
+        &servers,
+        &object,
+        ErrorCode::TargetInvalid,
+        "partition a of t has an unfinished mutation",
+    );
+
+    // It begins after the last check.
+    servers.state().mutating = false;
+    servers.state().any_statement = true;
+    servers.state().fates.extend([Fate::Lost; 4]);
+    object.pass(&servers);
+    servers.state().mutating = true;
+    assert!(object.run(&servers).findings[0].message.contains("unfinished mutation"));
+    assert_rows(&servers, TARGET, "a:old z:old");
+    servers.state().mutating = false;
+    assert_replaced_once(&servers, &object, 0, "the mutation has finished");
 }
 
 // proves: T-4

@@ -41,6 +41,8 @@ pub enum Fate {
     Refused,
     /// For lack of a grant.
     Denied,
+    /// For a reason that does not pass.
+    Invalid,
 }
 
 /// One table in one shard. A part has a block number and one row.
@@ -96,6 +98,8 @@ pub struct State {
     /// How often each partition of the target was replaced, by shard.
     pub replaced: BTreeMap<(usize, String), u32>,
     pub ungranted: bool,
+    /// Every partition of the target has an unfinished mutation.
+    pub mutating: bool,
     /// So many reads after the commit catch the first member in a statement, and find no target there.
     pub torn_reads: u32,
     twins: u64,
@@ -250,6 +254,7 @@ impl Servers {
                 }
                 true
             }
+            Local::DropTwin(twin) => self.world.lock().members[member].tables.remove(&twin.table).is_some(),
             other => unreachable!("{other:?}"),
         }
     }
@@ -262,6 +267,7 @@ impl Servers {
         match fate {
             Fate::Refused => return LocalOutcome::Failed(241),
             Fate::Denied => return LocalOutcome::Failed(497),
+            Fate::Invalid => return LocalOutcome::Failed(36),
             Fate::Lost => {}
             Fate::Late => self.state().late.push((member, statement)),
             _ if !self.run(member, &statement, fate) => return LocalOutcome::Failed(60),
@@ -278,6 +284,7 @@ impl Servers {
         let (target, listed) = (of(&ask.target), |id: &String| ask.partitions.contains(id));
         let mut its = MemberPartitions::default();
         (its.target, its.source) = (target.shown(listed), of(&ask.source).shown(|_| true));
+        its.target.partitions.values_mut().for_each(|parts| parts.mutating = self.state().mutating);
         its.twin = of(ask.twin.as_deref().unwrap_or_default()).shown(listed);
         let running = self.state().running.iter().filter(|replace| replace.member == member).count();
         its.running = ask.running.as_ref().map_or(0, |_| running as u64);

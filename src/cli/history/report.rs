@@ -173,11 +173,18 @@ impl History {
             }
         };
         let live = generation(State::Live, &table.target, &|status| status.operation_id == last);
+        // A later status may have had no room for a list that an earlier one has.
+        let listed = |kept: &RetainedStatus| {
+            let all = std::iter::once(kept).chain(published.iter().flat_map(|(_, status)| &status.retained));
+            let mut same = all.filter(|its| its.operation_id == kept.operation_id);
+            let found = same.find(|its| !its.partitions.is_empty());
+            found.into_iter().flat_map(|its| &its.partitions).map(|id| id.0.clone()).collect()
+        };
         let old = retained.iter().rev().map(|kept| Generation {
             replaced_by: Some(kept.operation_id.clone()),
             until: Some(kept.until.clone()),
             partition_count: kept.partition_count,
-            partitions: kept.partitions.iter().map(|id| id.0.clone()).collect(),
+            partitions: listed(kept),
             ..generation(
                 if kept.until > *now { State::Retained } else { State::Expired },
                 &kept.table,

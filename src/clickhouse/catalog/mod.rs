@@ -7,7 +7,7 @@ mod copies;
 mod distribution;
 mod members;
 mod merged;
-mod partitions;
+pub(super) mod partitions;
 mod preflight;
 pub mod probe;
 pub(super) mod processes;

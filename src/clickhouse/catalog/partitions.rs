@@ -2,7 +2,7 @@
 
 use crate::clickhouse::engine::Engine;
 use crate::clickhouse::rows::{Attributed, Read};
-use crate::clickhouse::sql::partitions as sql;
+use crate::clickhouse::sql::{Sql, partitions as sql};
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use clickhouse::Row;
@@ -12,6 +12,7 @@ use publication_protocol::admission::partitions::{
 };
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::ports::ReadFailure;
+use publication_protocol::sqltext::TableName;
 use serde::Deserialize;
 
 /// [`sql::parts`]
@@ -19,8 +20,10 @@ use serde::Deserialize;
 struct PartsRow {
     server: String,
     found_tables: Vec<(String, String, String, String, String, String, String)>,
-    found_columns: Vec<(String, String, String)>,
-    found_parts: Vec<(String, String, u64, u64, i64, i64)>,
+    found_columns: Vec<(String, String, String, u8, u8, u8)>,
+    found_parts: Vec<(String, String, u64, u64, i64, i64, u8)>,
+    mutating: Vec<(String, String)>,
+    fixed_granules: u64,
     unwritable: u64,
     queued_ranges: u64,
     drop_bytes_max: u64,
@@ -34,6 +37,23 @@ struct LogRow {
     server: String,
     entries: Vec<u64>,
     replacements: Vec<(u64, String, u8)>,
+}
+
+/// [`sql::zones`], [`sql::zoneless_column`], [`sql::changeable`]
+#[derive(Row, Deserialize)]
+struct NamesRow {
+    server: String,
+    names: Vec<String>,
+}
+
+impl Read for NamesRow {
+    const OF: &'static str = "the time zones and settings for partitions";
+}
+
+impl Attributed for NamesRow {
+    fn server(&self) -> &str {
+        &self.server
+    }
 }
 
 impl Read for PartsRow {
@@ -57,23 +77,37 @@ impl Attributed for LogRow {
 }
 
 impl PartsRow {
-    /// The table, and its `engine_full`.
-    fn table(&self, wanted: &str) -> Option<(PartedTable, String)> {
+    /// The columns of both tables whose time zone a key may depend on, itself or through a computed column.
+    fn zoned_columns(&self, ask: &PartitionAsk) -> Vec<String> {
+        let of = |table: &str| self.found_columns.iter().filter(|(of, ..)| of == table).collect::<Vec<_>>();
+        let (target, source) = (of(&ask.target), of(&ask.source));
+        let any = target.iter().any(|(.., in_key, computed)| *in_key != 0 && *computed != 0);
+        let shared =
+            |name: &String| source.iter().any(|(_, its, _, zoneless, ..)| its == name && *zoneless != 0);
+        let wanted = target.iter().filter(|(_, name, _, zoneless, in_key, _)| {
+            *zoneless != 0 && (any || *in_key != 0) && shared(name)
+        });
+        wanted.map(|(_, name, ..)| name.clone()).collect()
+    }
+
+    fn table(&self, wanted: &str) -> Option<PartedTable> {
         let (_, engine, full, policy, partition_key, sorting_key, primary_key) =
             self.found_tables.iter().find(|(name, ..)| name == wanted)?.clone();
         let mut table = PartedTable::default();
-        (table.engine, table.storage_policy, table.keys) =
-            (engine, policy, [partition_key, sorting_key, primary_key]);
+        (table.engine, table.engine_full, table.storage_policy, table.keys) =
+            (engine, full, policy, [partition_key, sorting_key, primary_key]);
         let columns = self.found_columns.iter().filter(|(of, ..)| of == wanted).cloned();
-        table.columns = columns.map(|(_, name, data_type)| (name, data_type)).collect();
-        for (_, id, rows, bytes, lowest, highest) in
+        table.columns = columns.map(|(_, name, data_type, ..)| (name, data_type)).collect();
+        for (_, id, rows, bytes, lowest, highest, patched) in
             self.found_parts.iter().filter(|(of, ..)| of == wanted).cloned()
         {
             let mut parts = Parts::default();
             (parts.rows, parts.bytes, parts.lowest, parts.highest) = (rows, bytes, lowest, highest);
+            parts.mutating = self.mutating.iter().any(|(of, its)| of == wanted && *its == id);
+            parts.patched = patched != 0;
             table.partitions.insert(id, parts);
         }
-        Some((table, full))
+        Some(table)
     }
 }
 
@@ -98,10 +132,21 @@ async fn member(
     let (server, rows) = connection.read::<PartsRow>(endpoint, &sql::parts(ask)).await?;
     let [row] = <[_; 1]>::try_from(rows).map_err(|_| ReadFailure::Malformed)?;
     let mut its = MemberPartitions::default();
-    let (target, engine) = row.table(&ask.target).unwrap_or_default();
-    (its.target, its.twin_engine) = (target, Engine::parse(&engine).with_fresh_path());
-    its.source = row.table(&ask.source).unwrap_or_default().0;
-    its.twin = ask.twin.as_ref().and_then(|twin| row.table(twin)).unwrap_or_default().0;
+    its.target = row.table(&ask.target).unwrap_or_default();
+    its.source = row.table(&ask.source).unwrap_or_default();
+    its.twin = ask.twin.as_ref().and_then(|twin| row.table(twin)).unwrap_or_default();
+    let engine = Engine::parse(&its.target.engine_full);
+    its.twin_engine =
+        Some(engine.with_fresh_path()).filter(|it| Engine::parse(it) != engine).unwrap_or_default();
+    its.fixed_granules = row.fixed_granules > 0;
+    let zoned = row.zoned_columns(ask);
+    if ask.zones && !zoned.is_empty() {
+        for (name, table) in [(&ask.target, &mut its.target), (&ask.source, &mut its.source)] {
+            let name = TableName { database: ask.database.clone(), table: name.clone() };
+            let zones = names(connection, endpoint, &sql::zones(&name, &zoned)).await?;
+            table.zones = zoned.iter().cloned().zip(zones).collect();
+        }
+    }
     (its.readonly, its.queued_ranges, its.drop_bytes_max) =
         (row.unwritable > 0, row.queued_ranges, row.drop_bytes_max);
     (its.running, its.links) = (row.running, row.links);
@@ -109,6 +154,15 @@ async fn member(
         its.log = log(connection, endpoint, path, ask).await;
     }
     Ok((server, its))
+}
+
+pub(in crate::clickhouse) async fn names(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    query: &Sql,
+) -> Result<Vec<String>, ReadFailure> {
+    let row = connection.read::<NamesRow>(endpoint, query).await?.1.pop();
+    row.map(|row| row.names).ok_or(ReadFailure::Malformed)
 }
 
 /// A log that cannot be read proves nothing, and the parts may still decide.

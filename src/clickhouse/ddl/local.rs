@@ -46,9 +46,15 @@ impl DistributedDdl {
         let Some((statement, endpoint)) = sql::statement(&order.statement).zip(endpoint) else {
             return LocalOutcome::NotSent;
         };
+        let Ok(own) = super::partitions::settings(&self.connection, endpoint, &order.statement).await else {
+            return LocalOutcome::NotSent;
+        };
+        let timeouts = self.connection.timeouts();
+        let mut all: Vec<(&str, String)> = settings::distributed(&order.token, timeouts.ddl_wait);
+        all.extend(own.iter().map(|(name, value)| (name.as_str(), value.clone())));
         let clock = Arc::clone(&self.clock);
         let gate = Box::new(move || permit.redeem(clock()));
-        outcome(&self.submit(endpoint, &statement, &order.token, Some(gate)).await.0)
+        outcome(&self.connection.one_shot(endpoint, &statement, all, timeouts.ddl_send, Some(gate)).await.0)
     }
 }
 

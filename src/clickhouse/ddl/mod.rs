@@ -2,6 +2,7 @@
 
 pub(super) mod evidence;
 pub(super) mod local;
+mod partitions;
 mod send;
 
 use super::transport::connection::Connection;

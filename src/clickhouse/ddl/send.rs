@@ -99,7 +99,7 @@ impl DistributedDdl {
         }
     }
 
-    pub(super) async fn submit(
+    async fn submit(
         &self,
         endpoint: &Endpoint,
         statement: &sql::Sql,

@@ -29,7 +29,7 @@ fn queries() -> Inner {
         "SELECT toValidUTF8(query_id), toValidUTF8(user), toValidUTF8(current_database), \
          toValidUTF8(substring(replaceRegexpOne(toValidUTF8(normalizeQueryKeepNames(query)), {}, 'INSERT INTO'), 1, 2048)) AS head, \
          extract(toValidUTF8(query), {}) AS called \
-         FROM system.processes WHERE query_kind IN ('Insert', 'AsyncInsertFlush', 'Create', 'Alter')",
+         FROM system.processes WHERE query_kind IN ('Insert', 'AsyncInsertFlush', 'Create', 'Alter', 'Update', 'Delete')",
         literal(r"(?is)^\s*WITH\b.*?\bINSERT\s+INTO"),
         literal(&format!(r"(?i)\bFUNCTION\s+{REMOTE_CALL}")),
     ))

@@ -35,7 +35,11 @@ pub(crate) fn statement(statement: &Local) -> Option<Sql> {
         Local::CreateTwin { table: twin, of, uuid, engine } => {
             let uuid =
                 uuid.as_ref().map(|uuid| format!(" UUID {}", literal(uuid.as_str()))).unwrap_or_default();
-            format!("CREATE TABLE {}{uuid} AS {} ENGINE = {engine}", table(twin), table(of))
+            let engine = if engine.is_empty() { String::new() } else { format!(" ENGINE = {engine}") };
+            format!("CREATE TABLE {}{uuid} AS {}{engine}", table(twin), table(of))
+        }
+        Local::DropTwin(twin) => {
+            format!("DROP TABLE IF EXISTS {} SETTINGS max_table_size_to_drop = 0", table(twin))
         }
         _ => return None,
     }))

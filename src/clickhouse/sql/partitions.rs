@@ -1,9 +1,18 @@
 //! T: the parts of the target, the source and the twin, and the target's replication log.
 
-use super::{SERVER, Sql, literal, literals};
+use super::{SERVER, Sql, literal, literals, table};
 use publication_protocol::admission::partitions::{PARTITIONS_MAX, PartitionAsk};
+use publication_protocol::quoting::identifier;
+use publication_protocol::sqltext::TableName;
 
-/// Only the listed partitions of the target are summed, and no Keeper request is made.
+/// Of `system.columns`: the column can be read, and its type names no time zone.
+const ZONELESS: &str = r"default_kind != 'EPHEMERAL' AND match(type, '^((Nullable|LowCardinality)\\()*DateTime(64\\(\\d+\\))?\\)*$')";
+/// The settings that let CREATE … AS accept whatever an existing table has.
+const PERMISSIONS: &str = "^(allow_(suspicious_.*|deprecated_(syntax|snowflake).*|experimental_.*(type|types|index|codecs|statistics|functions))\
+    |enable_.*_(type|codec|index)|database_replicated_allow_replicated_engine_arguments)$";
+
+/// Only the listed partitions of the target are summed, and no Keeper request is made. A patch part counts for the
+/// partition that it changes, and is applied once no part there has a lower data version.
 pub(in crate::clickhouse) fn parts(ask: &PartitionAsk) -> Sql {
     let (database, target, source) = (literal(&ask.database), literal(&ask.target), literal(&ask.source));
     let tables = literals([&ask.target, &ask.source].into_iter().chain(&ask.twin).map(String::as_str));
@@ -29,14 +38,23 @@ pub(in crate::clickhouse) fn parts(ask: &PartitionAsk) -> Sql {
         "SELECT {SERVER}, \
          (SELECT groupArray((name, engine, engine_full, storage_policy, partition_key, sorting_key, primary_key)) \
          FROM system.tables WHERE database = {database} AND name IN ({tables})) AS found_tables, \
-         (SELECT groupArray((table, name, type)) FROM system.columns \
+         (SELECT groupArray((table, name, type, toUInt8({ZONELESS}), \
+         toUInt8(is_in_partition_key OR is_in_sorting_key), toUInt8(default_kind != ''))) FROM system.columns \
          WHERE database = {database} AND table IN ({target}, {source})) AS found_columns, \
-         (SELECT groupArray((table, partition_id, all_rows, all_bytes, lowest, highest)) FROM \
-         (SELECT table, partition_id, sum(rows) AS all_rows, sum(bytes_on_disk) AS all_bytes, min(min_block_number) AS lowest, \
-         greatest(max(max_block_number), toInt64(max(data_version))) AS highest FROM system.parts \
+         (SELECT groupArray((table, id, all_rows, all_bytes, lowest, highest, patched)) FROM \
+         (WITH NOT startsWith(partition_id, 'patch-') AS plain \
+         SELECT table, replaceRegexpOne(partition_id, '^patch-[0-9a-f]+-', '') AS id, sumIf(rows, plain) AS all_rows, \
+         sumIf(bytes_on_disk, plain) AS all_bytes, minIf(min_block_number, plain) AS lowest, \
+         greatest(maxIf(max_block_number, plain), toInt64(max(data_version))) AS highest, \
+         toUInt8(maxIf(data_version, NOT plain) > minIf(data_version, plain)) AS patched FROM system.parts \
          WHERE database = {database} AND table IN ({tables}) AND active AND rows > 0 \
-         AND (table = {source} OR partition_id IN ({listed})) GROUP BY table, partition_id \
-         ORDER BY partition_id NOT IN ({listed}), partition_id LIMIT {most})) AS found_parts, \
+         AND (table = {source} OR id IN ({listed})) GROUP BY table, id HAVING all_rows > 0 \
+         ORDER BY id NOT IN ({listed}), id LIMIT {most})) AS found_parts, \
+         (SELECT groupUniqArray((table, splitByChar('_', part)[1])) FROM system.mutations ARRAY JOIN parts_to_do_names AS part \
+         WHERE database = {database} AND table IN ({target}, {source}) AND NOT is_done \
+         AND splitByChar('_', part)[1] IN ({listed})) AS mutating, \
+         ifNull((SELECT count() FROM system.merge_tree_settings \
+         WHERE name = 'index_granularity_bytes' AND value = '0'), 0) AS fixed_granules, \
          ifNull((SELECT countIf(is_readonly OR is_session_expired) FROM system.replicas \
          WHERE database = {database} AND table = {target}), 0) AS unwritable, \
          ifNull((SELECT count() FROM system.replication_queue \
@@ -44,6 +62,31 @@ pub(in crate::clickhouse) fn parts(ask: &PartitionAsk) -> Sql {
          ifNull(coalesce((SELECT toUInt64OrNull(any(value)) FROM system.settings WHERE name = 'max_partition_size_to_drop' AND changed), \
          (SELECT toUInt64OrNull(any(value)) FROM system.server_settings WHERE name = 'max_partition_size_to_drop')), 0) AS drop_bytes_max, \
          {running} AS running, {links} AS links"
+    ))
+}
+
+/// The time zone that each of these columns has in the server's memory. No catalog shows it, and no row is read.
+pub(in crate::clickhouse) fn zones(name: &TableName, columns: &[String]) -> Sql {
+    let each: Vec<String> =
+        columns.iter().map(|it| format!("ifNull(timezoneOf(any({})), '')", identifier(it))).collect();
+    Sql(format!("SELECT {SERVER}, (SELECT [{}] FROM {} WHERE 0) AS names", each.join(", "), table(name)))
+}
+
+/// One column of the table whose type names no time zone, if it has any.
+pub(in crate::clickhouse) fn zoneless_column(name: &TableName) -> Sql {
+    Sql(format!(
+        "SELECT {SERVER}, groupArray(1)(name) AS names FROM system.columns WHERE database = {} AND table = {} AND {ZONELESS}",
+        literal(&name.database),
+        literal(&name.table)
+    ))
+}
+
+/// The settings that the server has and the user may change: those of `wanted`, and with `permissions` those for a CREATE.
+pub(in crate::clickhouse) fn changeable(wanted: &[&str], permissions: bool) -> Sql {
+    let more = if permissions { format!(" OR match(name, '{PERMISSIONS}')") } else { String::new() };
+    Sql(format!(
+        "SELECT {SERVER}, groupArray(name) AS names FROM system.settings WHERE NOT readonly AND NOT is_obsolete AND (name IN ({}){more})",
+        literals(wanted.iter().copied())
     ))
 }
 

@@ -206,7 +206,7 @@ impl Connection {
         &self,
         endpoint: &Endpoint,
         sql: &Sql,
-        settings: Vec<(&'static str, String)>,
+        settings: Vec<(&str, String)>,
         deadline: Duration,
         gate: Option<Gate>,
     ) -> (OneShot, Option<ErrorResponse>) {

@@ -232,7 +232,7 @@ impl Transport {
         &self,
         endpoint: &Endpoint,
         sql: &Sql,
-        settings: Vec<(&'static str, String)>,
+        settings: Vec<(&str, String)>,
         deadline: Duration,
         gate: Option<Gate>,
     ) -> (OneShot, Option<ErrorResponse>) {

@@ -56,7 +56,7 @@ fn phase_note(phase: Phase) -> &'static str {
         Phase::DropPending => "the DROP of the old table is in the DDL queue",
         Phase::Completed => "the publication is complete",
         Phase::Released => "the operator released the Keeper record without a swap",
-        Phase::Abandoned => "a verdict ended the publication, and no replica serves the new table",
+        Phase::Abandoned => "the publication has ended, and no replica serves the new table",
     }
 }
 

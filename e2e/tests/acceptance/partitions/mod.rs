@@ -1,10 +1,13 @@
 //! T: publications of partitions. A row's id gives its partition, and its value says which load it came from.
 
 mod faults;
+mod preconditions;
 mod sets;
 mod shapes;
+mod twins;
 
 use crate::Case;
+use crate::authors::Author;
 use crate::cli::{run, text as printed};
 use crate::looks::{TARGET, text};
 use crate::publish::desk::Desk;
@@ -25,6 +28,15 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("partitions_lagging_replica", 2, |s| Box::pin(faults::lagging_replica(s))),
     ("partitions_lost_answer", 2, |s| Box::pin(faults::lost_answers(s, SHARDED))),
     ("partitions_lost_answer_on_one_server", ONE_SERVER, |s| Box::pin(faults::lost_answers(s, "MergeTree"))),
+    ("partitions_of_a_candidate_that_only_looks_alike", 2, |s| Box::pin(preconditions::lookalikes(s))),
+    ("partitions_with_a_pending_delete", 2, |s| Box::pin(preconditions::pending_delete(s))),
+    ("partitions_with_lightweight_updates", 2, |s| Box::pin(preconditions::patches(s, SHARDED))),
+    ("partitions_with_lightweight_updates_on_one_server", ONE_SERVER, |s| {
+        Box::pin(preconditions::patches(s, "MergeTree"))
+    }),
+    ("partitions_that_the_server_refuses", 2, |s| Box::pin(preconditions::refused_statement(s))),
+    ("partitions_longest_list", ONE_SERVER, |s| Box::pin(longest_list(s))),
+    ("partitions_of_an_unusual_table_are_kept", 2, |s| Box::pin(twins::unusual_tables(s))),
     ("partitions_on_shards", TWO_BY_TWO, |s| Box::pin(shapes::on_shards(s))),
     ("partitions_in_a_replicated_database", 2, |s| Box::pin(shapes::replicated_database(s))),
     ("partitions_in_a_sharded_replicated_database", TWO_BY_TWO, |s| Box::pin(shapes::replicated_database(s))),
@@ -267,4 +279,47 @@ async fn publish_and_roll_back(s: &mut Stage) -> Result<()> {
         .await?;
     expect_published(s, "2:built=5 3:old=3", 0).await?;
     expect("parts of the unlisted partition", &unlisted_parts(s).await?, &untouched)
+}
+
+// proves: T-3, T-5
+async fn longest_list(s: &mut Stage) -> Result<()> {
+    let (cluster, db) = (&s.env.cluster, &s.database);
+    let ids: Vec<String> = (0..256).map(|at| (20_260_000 + at).to_string()).collect();
+    for (table, value) in [(TARGET, "old"), (SOURCE, "new")] {
+        cluster
+            .create_table(db, table, &format!("({COLUMNS}) ENGINE = MergeTree PARTITION BY id ORDER BY id"))
+            .await?;
+        let insert = format!(
+            "INSERT INTO {db}.{table} SETTINGS max_partitions_per_insert_block = 0 SELECT 20260000 + number, '{value}' FROM numbers(256)"
+        );
+        cluster.sql(0, &insert).await?;
+    }
+    grant(s).await?;
+    let story = s.story().await?;
+    succeeds(s, &usual(s, 256).with(json!({"partitions": ids, "retain": {"seconds": 3600}}))).await?;
+    let halfway = |status: &Value| {
+        status["phase"] == "Dispatching" && status.to_string().contains("128 of 256 partitions are replaced")
+    };
+    expect("a status that was halfway", &story.statuses().iter().any(halfway), &true)?;
+    let values = format!("SELECT value, count() FROM {db}.{TARGET} GROUP BY value");
+    expect("rows", &cluster.rows(0, &values).await?.concat().join(" ").as_str(), &"new 256")?;
+
+    let author = Author::new(s, SPACE).await?;
+    let output = run(
+        author.kubeconfig.as_ref(),
+        &["rollback", &format!("{db}.{TARGET}"), "-n", SPACE, "--timeout", "3m"],
+        "",
+    )
+    .await?;
+    expect(&printed(&output), &output.status.code(), &Some(0))?;
+    expect("rows", &cluster.rows(0, &values).await?.concat().join(" ").as_str(), &"old 256")
+}
+
+async fn roll_back(s: &Stage) -> Result<()> {
+    let target = format!("{}.{TARGET}", s.database);
+    command(s, &["rollback", &target, "-n", SPACE, "--timeout", "60s"], "", 0).await.map(drop)
+}
+
+fn retaining(s: &Stage, rows: u64) -> Publication {
+    usual(s, rows).with(json!({"retain": {"seconds": 3600}}))
 }

@@ -3,7 +3,7 @@
 use super::{Forwarder, RunningQuery};
 use crate::sql::parse::{TableName, Token, quoted, split_list};
 
-/// The tables that a running statement adds rows to.
+/// The tables that a running statement adds rows to, or changes rows of.
 pub(super) fn of_query(query: &RunningQuery) -> Vec<TableName> {
     let tokens = lex(&query.head);
     let table = |rest: &[Token]| table(rest, &query.database);
@@ -13,10 +13,14 @@ pub(super) fn of_query(query: &RunningQuery) -> Vec<TableName> {
         let rest = after(&tokens, &["TABLE"]);
         vec![rest.and_then(|rest| table(strip(rest, &["IF", "NOT", "EXISTS"]).unwrap_or(rest)))]
     } else if is("ALTER") {
-        let commands = [["ATTACH", "PART"], ["ATTACH", "PARTITION"], ["REPLACE", "PARTITION"]];
-        let attaches = commands.iter().any(|command| after(&tokens, command).is_some());
-        let altered = after(&tokens, &["TABLE"]).filter(|_| attaches);
+        // With `alter_update_mode`, an ALTER … UPDATE is a lightweight update and no mutation.
+        let commands: [&[&str]; 4] =
+            [&["ATTACH", "PART"], &["ATTACH", "PARTITION"], &["REPLACE", "PARTITION"], &["UPDATE"]];
+        let writes = commands.iter().any(|command| after(&tokens, command).is_some());
+        let altered = after(&tokens, &["TABLE"]).filter(|_| writes);
         vec![altered.and_then(table), after(&tokens, &["TO", "TABLE"]).and_then(table)]
+    } else if let Some(rest) = strip(&tokens, &["UPDATE"]).or(strip(&tokens, &["DELETE", "FROM"])) {
+        vec![table(rest)]
     } else {
         let Some(rest) = after(&tokens, &["INSERT", "INTO"]) else { return Vec::new() };
         let rest = strip(rest, &["TABLE"]).unwrap_or(rest);

@@ -1,4 +1,4 @@
-//! T: the reads of a publication that replaces partitions. `admission/partitions.rs` and `strategy/partitions/` judge them.
+//! T: the reads of a publication that replaces partitions. `admission/partitions/` and `strategy/partitions/` judge them.
 
 use super::part::Stage;
 use super::{After, BACKOFF_DOUBLINGS_MAX, Call, Driver, End, Next, Requeue, State, Tick};
@@ -125,24 +125,23 @@ impl Driver {
 
     fn judge_partitions(&mut self, gate: Gate, answer: &PartitionAnswer, tick: &Tick) -> Next {
         let (names, rows, terms) = (&self.intent.names, self.intent.rows, &self.terms);
+        let in_set = self.part.stage != Stage::Alone;
         let judged = match &gate {
             Gate::Admission(_, bound) => {
-                Subject::new((names, rows), terms, bound, bound.database.is_some()).judge(answer)
+                Subject { in_set, ..Subject::new((names, rows), terms, bound, bound.database.is_some()) }
+                    .judge(answer)
             }
             Gate::LastCheck(Slot { record, .. }) => {
                 let (inventory, by_member) =
                     (&record.payload.inventory, &self.extension.tables(&record.payload));
                 let replicated_database = self.extension.database.is_some();
-                Subject { names, rows, terms, inventory, by_member, replicated_database }.judge(answer)
+                Subject { names, rows, terms, inventory, by_member, replicated_database, in_set }
+                    .judge(answer)
             }
         };
         match (judged, gate) {
             (Err(findings), gate) => self.close_gate(gate, findings, tick),
-            (Ok(mut partial), Gate::Admission(slot, mut bound)) => {
-                if self.part.stage != Stage::Alone {
-                    // S-4: a set can be reverted until it has ended.
-                    partial.retain_seconds.get_or_insert(0);
-                }
+            (Ok(partial), Gate::Admission(slot, mut bound)) => {
                 // The twin is retained. The source is dropped.
                 bound.retention.seconds = None;
                 bound.partial = Some(Box::new(partial));
@@ -222,6 +221,10 @@ impl Driver {
             self.retries.refusals = self.retries.refusals.saturating_add(1);
             return Some(self.release(slot, Some(denied), tick));
         }
+        if outcomes.is_empty() && replacement.is_between_batches() {
+            self.class = Some(Classification::InProgress);
+            return Some(self.finish(End::Waiting, vec![], Requeue::Now));
+        }
         let write = replacement.answered(outcomes)?;
         Some(self.write_partitions(slot, write, tick))
     }
@@ -289,6 +292,9 @@ impl Driver {
             None => {}
         }
         if record.phase == Phase::Abandoned {
+            if extension.partial.as_ref().is_some_and(|partial| !partial.reverts) {
+                self.class = Some(Classification::FailedUnchanged);
+            }
             return self.swap_extended(slot, record, extension, After::Repaired, tick);
         }
         if record.phase == Phase::Committed {
@@ -298,8 +304,9 @@ impl Driver {
     }
 
     /// Nothing tells the operator that a replica has caught up or a pause is over, so even a blocked record is looked at often.
-    fn stop_partitions(&mut self, Stop { class, finding }: Stop, tick: &Tick) -> Next {
-        self.class = Some(class);
+    fn stop_partitions(&mut self, stop: Stop, tick: &Tick) -> Next {
+        self.class = Some(stop.class);
+        let finding = stop.advised();
         if finding.severity != Severity::Block {
             return self.give_up(finding, tick);
         }

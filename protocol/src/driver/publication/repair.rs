@@ -9,6 +9,7 @@ use crate::observation::queue::QueueDoubt;
 use crate::record::{Direction, Extension, Orderer, Record, Repair, Slot};
 use crate::strategy::decision::{Decision, Evidence, Step};
 use crate::strategy::exchange::classify::{Cause, Classification};
+use crate::strategy::partitions::withdrawn;
 use crate::strategy::repair::{self, Batch, Holding, Turn};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
@@ -230,6 +231,9 @@ impl Driver {
             let message =
                 "the set was reverted, so the table has its old partitions; the candidate was not dropped";
             return Rule::T5.blocks(ErrorCode::OutcomeUnknown, message);
+        }
+        if let Some(why) = self.seen_slot.as_ref().and_then(|slot| withdrawn(&slot.record, &self.extension)) {
+            return why;
         }
         let reverted = self.extension.repair.as_deref().filter(|repair| repair.is_reverted());
         let Some(home) = reverted.and_then(Repair::home) else { return super::prepare::abandoned() };

@@ -19,7 +19,9 @@ pub(super) fn check(account: &Account, extension: &Extension, flaws: &mut Flaws)
     });
     names(account, extension.aside(&account.names), flaws);
     results(account, repair.is_some_and(Repair::is_finished), flaws);
-    let restored = extension.partial.as_ref().is_some_and(|partial| partial.reverts);
+    let uncommitted = account.dispatches.first().is_some_and(|first| first.result.is_none());
+    let restored = (extension.partial.as_ref())
+        .is_some_and(|partial| partial.reverts || (uncommitted && partial.groups.is_empty()));
     verdicts(account, restored || repair.is_some_and(Repair::is_reverted), flaws);
 }
 

@@ -12,7 +12,7 @@ pub(super) struct Question<'a> {
 }
 
 impl Question<'_> {
-    /// Proof that holds at any time. A source name is used by one statement only, so the log entry is that statement's.
+    /// Proof that holds at any time. A source name is used by one statement for each partition, so the log entry is that statement's.
     pub(super) fn is_proved(&self) -> bool {
         let names_source =
             |log: &TableLog| log.replacements.iter().any(|(_, id, own)| *own && id == self.partition);

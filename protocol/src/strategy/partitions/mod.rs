@@ -5,12 +5,16 @@
 //! - `twin.rs` keeps the old partitions (T-5).
 //! - `replace.rs` sends REPLACE PARTITION, fences it, and commits (T-3, T-4).
 //! - `revert.rs` restores the old partitions when a set is reverted (T-5).
+//! - `withdraw.rs` ends an operation that has changed nothing and cannot succeed (T-4).
 //! - `evidence.rs` judges whether a statement without an answer was applied (T-4).
 
 mod evidence;
 mod replace;
 mod revert;
 mod twin;
+mod withdraw;
+
+pub(crate) use withdraw::withdrawn;
 
 use crate::authority::Now;
 use crate::authority::local::{Local, LocalOrder, LocalOutcome, SyncAsk};
@@ -39,6 +43,11 @@ const REPEAT_PAUSE_MS: u64 = 1_000;
 /// After so many repeats the outcome is Blocked. The operator still goes on trying.
 const REPEATS_QUIET: u32 = 3;
 const ACCESS_DENIED: u32 = 497;
+/// Partitions of the target in one statement.
+const BATCH: usize = 32;
+
+const BY_HAND: &str = "Compare these partitions of both tables, and end the publication with a verdict: see docs/guides/partitions.md.";
+const RETRIED: &str = "Remove the cause, which system.query_log on that replica names. The operator tries again by itself. For other ways out, see docs/guides/partitions.md.";
 
 /// The next record, and the statements that its CAS permits.
 #[derive(Debug)]
@@ -53,6 +62,19 @@ pub(crate) struct Write {
 pub(crate) struct Stop {
     pub(crate) class: Classification,
     pub(crate) finding: Finding,
+}
+
+impl Stop {
+    /// The pages of these codes advise `repair`, which is for swaps.
+    pub(crate) fn advised(self) -> Finding {
+        let remedy = match self.finding.code {
+            _ if self.finding.remedy.is_some() => return self.finding,
+            ErrorCode::OutcomeUnknown if self.class != Classification::InProgress => BY_HAND,
+            ErrorCode::OutcomeUnknown | ErrorCode::FailedUnchanged | ErrorCode::PartialTerminal => RETRIED,
+            _ => return self.finding,
+        };
+        self.finding.remedied(remedy)
+    }
 }
 
 impl From<Finding> for Stop {
@@ -111,6 +133,11 @@ impl<'a> Replacement<'a> {
         (partial != *self.partial).then(|| self.write(partial, Vec::new()))
     }
 
+    /// Whether to end the pass here, so that the status shows how far a long list is.
+    pub(crate) fn is_between_batches(&self) -> bool {
+        self.partial.stage == Stage::Idle && self.partial.partitions.len() > BATCH
+    }
+
     /// F: a member is `Pending` while it has the recorded target and source, whatever their partitions hold.
     pub(crate) fn states(
         &self,
@@ -152,6 +179,7 @@ impl<'a> Replacement<'a> {
     pub(crate) fn running(&self) -> Option<PartitionAsk> {
         matches!(self.partial.stage, Stage::CheckingTwin | Stage::Judging(_)).then(|| PartitionAsk {
             running: Some(format!("{TOKEN_PREFIX}:{}:", self.record.operation)),
+            zones: false,
             ..PartitionAsk::new(&self.record.payload.names, &self.partial.partitions)
         })
     }
@@ -199,7 +227,7 @@ impl<'a> Replacement<'a> {
     /// The last read before the decision.
     pub(crate) fn ask(&self) -> PartitionAsk {
         let mut ask = PartitionAsk::new(&self.record.payload.names, &self.partial.partitions);
-        self.source().clone_into(&mut ask.source);
+        (ask.source, ask.zones) = (self.source().to_owned(), false);
         ask.twin = self.partial.twin.as_ref().filter(|_| !self.partial.reverts).map(|twin| twin.name.clone());
         if matches!(self.partial.stage, Stage::Replacing | Stage::Judging(_)) {
             // `system.zookeeper` reads the default ensemble.
@@ -221,6 +249,10 @@ impl<'a> Replacement<'a> {
         }
         let needs_twin = self.partial.retain_seconds.is_some() && self.partial.verified_twin().is_none();
         match &self.partial.stage {
+            Stage::Withdrawing(cause) => self.withdraw(members, *cause),
+            Stage::Idle | Stage::CreatingTwin if self.is_hopeless(&groups) => {
+                self.withdraw(members, self.final_error())
+            }
             Stage::Idle if needs_twin && !self.partial.reverts => self.create_twin(members, &groups),
             Stage::CreatingTwin => self.create_twin(members, &groups),
             Stage::FillingTwin => self.rename_twin(members, None),
@@ -294,7 +326,7 @@ impl<'a> Replacement<'a> {
         let code = class.code().unwrap_or(ErrorCode::FailedUnchanged);
         Err(match repeats {
             ..REPEATS_QUIET => Rule::T4.waits(code, message).into(),
-            _ => Stop { class, finding: Rule::T4.blocks(code, message) },
+            _ => Stop { class, finding: Rule::T4.blocks(code, message).remedied(RETRIED) },
         })
     }
 

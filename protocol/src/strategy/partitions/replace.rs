@@ -1,7 +1,7 @@
 //! T-3, T-4: REPLACE PARTITION, what follows when its answer is lost, and the commit.
 
 use super::evidence::Question;
-use super::{Groups, Replacement, Stop, Write, identity, lagging};
+use super::{BATCH, BY_HAND, Groups, Replacement, Stop, Write, identity, lagging};
 use crate::admission::partitions::shown;
 use crate::authority::local::{Local, LocalOutcome};
 use crate::observation::inventory::Member;
@@ -13,8 +13,6 @@ use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::types::code::ErrorCode;
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
-
-const BY_HAND: &str = "Compare these partitions of both tables, and end the publication with a verdict: see docs/guides/partitions.md.";
 
 pub(super) fn is_replaced(partial: &Partial) -> bool {
     !partial.groups.iter().any(is_open)
@@ -28,11 +26,19 @@ fn is_open(group: &Group) -> bool {
 pub(super) fn acknowledge(partial: &mut Partial, outcomes: &[LocalOutcome]) {
     for (group, outcome) in partial.groups.iter_mut().filter(|group| is_open(group)).zip(outcomes) {
         if *outcome == LocalOutcome::Done {
-            group.marks.iter_mut().for_each(|mark| mark.replaced = true);
+            group
+                .marks
+                .iter_mut()
+                .filter(|mark| !mark.replaced)
+                .take(BATCH)
+                .for_each(|mark| mark.replaced = true);
         }
     }
     if is_replaced(partial) {
         partial.stage = Stage::Idle;
+    } else if !outcomes.is_empty() && outcomes.iter().all(|outcome| *outcome == LocalOutcome::Done) {
+        // The next batch is no repeat.
+        (partial.stage, partial.repeats, partial.error) = (Stage::Idle, 0, None);
     }
 }
 
@@ -66,6 +72,9 @@ impl Replacement<'_> {
             {
                 *old = mark(replicas, id);
                 partitions.push(id.clone());
+            }
+            if !self.is_spread() {
+                partitions.truncate(BATCH);
             }
             let health = members.members.iter().find(|its| its.server_uuid == executor.server_uuid);
             next.log_index =
@@ -209,7 +218,10 @@ impl Replacement<'_> {
     }
 
     /// Each partition of each group, with the positions of both.
-    fn questions<'g>(&'g self, groups: &'g Groups<'g>) -> impl Iterator<Item = (usize, usize, Question<'g>)> {
+    pub(super) fn questions<'g>(
+        &'g self,
+        groups: &'g Groups<'g>,
+    ) -> impl Iterator<Item = (usize, usize, Question<'g>)> {
         groups.iter().enumerate().flat_map(move |(number, (group, replicas))| {
             let marks = self.partial.partitions.iter().zip(&group.marks).enumerate();
             marks.map(move |(at, (partition, mark))| {

@@ -8,6 +8,7 @@ use super::{ACCESS_DENIED, Groups, Replacement, Stop, Write, identity};
 use crate::authority::local::{Local, LocalOutcome};
 use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
+use crate::observation::partitions::unsettled;
 use crate::record::{Partial, Stage, Twin};
 use crate::strategy::exchange::classify::Classification;
 use crate::types::canonical::Digest;
@@ -73,6 +74,10 @@ impl Replacement<'_> {
         let twin = self.partial.twin.as_ref().ok_or_else(no_twin)?;
         let mut statements = Vec::new();
         for (next, (_, replicas)) in partial.groups.iter_mut().zip(groups) {
+            for (member, its) in replicas {
+                let names = &self.record.payload.names;
+                unsettled(names, self.target(), &its.target, &self.name_of(member)).map_or(Ok(()), Err)?;
+            }
             next.marks = self.partial.partitions.iter().map(|id| mark(replicas, id)).collect();
             let (table, from) = (self.table(&twin.name), self.table(self.target()));
             let statement =

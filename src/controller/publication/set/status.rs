@@ -106,6 +106,9 @@ fn assembled(
             replicas.truncate(REPLICAS_KEPT);
         }
     }
+    if bytes(&tables) > ROWS_BYTES_MAX {
+        tables.iter_mut().for_each(|row| status::partitions::fit_lists(&mut row.status, false));
+    }
     let rows = || tables.iter().map(|row| &row.status);
     let new = rows().filter(|row| {
         row.outcome != Some(Outcome::Failed) && is_true(&row.conditions, ConditionType::ReplicasCommitted)

@@ -20,9 +20,6 @@ use publication_protocol::repair::Direction;
 use publication_protocol::replica::MemberState;
 use std::collections::BTreeMap;
 
-/// The room that a status has for the partition ids of one retained table.
-const PARTITION_LIST_BYTES_MAX: usize = 512;
-
 /// What the slot says.
 pub(crate) fn of_slot(
     new: &mut ClusterPublicationStatus,
@@ -50,11 +47,6 @@ pub(crate) fn of_slot(
     // T-5: a twin is retained however the publication has ended.
     if record.phase == Phase::Completed || (record.phase == Phase::Abandoned && record.is_partial()) {
         new.retained = crate::cluster_access::retention::retained(record, extension);
-        for kept in &mut new.retained {
-            if kept.partitions.iter().map(|id| id.0.len() + 3).sum::<usize>() > PARTITION_LIST_BYTES_MAX {
-                kept.partitions.clear();
-            }
-        }
     }
     let states = states(record, extension, report);
     if !states.is_empty() {

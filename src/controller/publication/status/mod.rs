@@ -2,7 +2,7 @@
 
 pub(super) mod checks;
 mod evidence;
-mod partitions;
+pub(super) mod partitions;
 pub(crate) mod phase_time;
 mod progress;
 mod repair;
@@ -119,6 +119,7 @@ fn projected(
         new.classification = Some(Word::Completed.as_str().to_owned());
     }
     remember(&mut new, old, report);
+    partitions::fit_lists(&mut new, room == Room::FULL);
     checks::project(&mut new, facts, room);
     for replica in &mut new.replicas {
         replica.host = cut(&replica.host, room.host);

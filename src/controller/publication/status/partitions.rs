@@ -1,9 +1,36 @@
 //! T: what a status says differently when only partitions are replaced.
 
-use crate::api::Word;
+use crate::api::{ClusterPublicationStatus, Word};
 use publication_protocol::admission::partitions::shown;
 use publication_protocol::phase::Phase;
 use publication_protocol::record::{Extension, Record};
+
+/// A list of partition ids that always fits into a status.
+const SHORT_LIST_BYTES: usize = 512;
+/// The longer lists together. The longest that can exist fits.
+const LONG_LISTS_BYTES: usize = 17 * 1024;
+
+/// Leaves out the partition ids of retained tables for which there is no room, oldest first. A rollback needs them.
+pub(crate) fn fit_lists(status: &mut ClusterPublicationStatus, has_room: bool) {
+    let mut room = if has_room { LONG_LISTS_BYTES } else { 0 };
+    for kept in status.retained.iter_mut().rev() {
+        let bytes: usize = kept.partitions.iter().map(|id| id.0.len() + 3).sum();
+        match room.checked_sub(bytes) {
+            _ if bytes <= SHORT_LIST_BYTES => {}
+            Some(left) => room = left,
+            None => kept.partitions.clear(),
+        }
+    }
+}
+
+/// How far the replacement is.
+pub(super) fn progress(record: &Record, extension: &Extension) -> Option<String> {
+    let partial = extension.partial.as_ref().filter(|it| record.phase.is_dispatched() && !it.reverts)?;
+    let (done, all) = (partial.replaced(), partial.partitions.len());
+    let keeps = partial.retain_seconds.is_some() && partial.verified_twin().is_none();
+    let doing = if keeps { "keeping the old partitions; " } else { "" };
+    (done < all).then(|| format!("{doing}{done} of {all} partitions are replaced"))
+}
 
 /// The message of the `Dispatched` condition.
 pub(super) fn dispatched(extension: &Extension) -> Option<String> {

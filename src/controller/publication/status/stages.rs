@@ -126,7 +126,11 @@ fn said(facts: &Facts<'_>, room: Room) -> Said {
                 .to_owned(),
         ),
         Some(Held::Behind(older)) => (Word::Waiting, format!("{older} is ahead in line for this target")),
-        None => (Word::Progressing, progress::step(report).to_owned()),
+        None => {
+            let counted =
+                report.slot.as_ref().and_then(|it| super::partitions::progress(&it.record, facts.extension));
+            (Word::Progressing, counted.unwrap_or_else(|| progress::step(report).to_owned()))
+        }
     };
     Said { gate: report.held.as_ref().map(|_| Gate::Slot), reason: reason.into(), text }
 }
@@ -303,6 +307,9 @@ fn cleaned_up(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>) {
             "the target did not exist before, so there is no old table to drop",
         ),
         Phase::Completed => (true, Word::Completed.into(), "the old table is gone from every replica"),
+        Phase::Abandoned if record.is_partial() && record.payload.verdicts.is_empty() => {
+            (false, Word::Abandoned.into(), "no partition was replaced, and the candidate is kept")
+        }
         Phase::Abandoned => {
             (false, Word::Abandoned.into(), "a verdict ended the publication; the operator drops no table")
         }

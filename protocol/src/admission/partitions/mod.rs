@@ -1,9 +1,11 @@
 //! T-1, T-2: what must hold before partitions are replaced.
 
+mod structure;
+
 use super::{Admitted, Terms, read_failures};
 use crate::authority::read::AuthorityRead;
 use crate::observation::inventory::{Inventory, Member};
-use crate::observation::partitions::Replica;
+use crate::observation::partitions::{Replica, unsettled};
 use crate::record::{Group, Mark, MemberTables, Partial, Retained, Stage};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -25,6 +27,7 @@ const MARKS_MAX: usize = 1_024;
 const SHOWN_MAX: usize = 5;
 
 const SAME_STRUCTURE: &str = "Create the candidate with CREATE TABLE … AS the target, or use `publish --partition`. To change the structure, publish the whole table.";
+const COPYABLE: &str = "Publish the whole table once with {uuid} in its Keeper path, or with a disk from the server's configuration. Or publish the partitions alone, without retain.";
 const LIST_OR_DROP: &str = "Add these ids to partitions, or drop these partitions from the candidate.";
 const COMPARE_IDS: &str = "Compare with SELECT DISTINCT _partition_id FROM the table. To empty a partition, list it in emptyPartitions too.";
 const EMPTY_SHARD: &str =
@@ -121,6 +124,8 @@ pub struct Subject<'a> {
     pub(crate) inventory: &'a Inventory,
     pub(crate) by_member: &'a [MemberTables],
     pub(crate) replicated_database: bool,
+    /// S-4: the operation gets a twin even without `retain`.
+    pub(crate) in_set: bool,
 }
 
 impl<'a> Subject<'a> {
@@ -132,7 +137,7 @@ impl<'a> Subject<'a> {
         replicated_database: bool,
     ) -> Self {
         let (inventory, by_member) = (&admitted.bound.inventory, admitted.by_member.as_slice());
-        Self { names, rows, terms, inventory, by_member, replicated_database }
+        Self { names, rows, terms, inventory, by_member, replicated_database, in_set: false }
     }
 
     /// T-2: what the record will hold.
@@ -148,6 +153,7 @@ impl<'a> Subject<'a> {
         self.structure(&replicas).map_or(Ok(()), |finding| Err(vec![finding]))?;
         let mut findings = self.lists(&replicas);
         findings.extend(replicas.iter().filter_map(|replica| self.unfit(*replica)));
+        findings.extend(replicas.iter().find_map(|replica| self.uncopyable(*replica)));
         if findings.is_empty() {
             findings.extend(groups.iter().filter_map(|group| self.unloaded(group)));
         }
@@ -163,10 +169,9 @@ impl<'a> Subject<'a> {
             marks: vec![Mark::default(); partitions.len()],
         };
         let groups = groups.iter().filter_map(|replicas| replicas.first()).map(group).collect();
-        let retain_seconds = self.terms.retention.seconds;
         Ok(Partial {
             partitions,
-            retain_seconds,
+            retain_seconds: self.retain_seconds(),
             twin: None,
             reverts: false,
             stage: Stage::Idle,
@@ -175,6 +180,11 @@ impl<'a> Subject<'a> {
             error: None,
             nonce: None,
         })
+    }
+
+    /// S-4: a set can be reverted until it has ended.
+    fn retain_seconds(&self) -> Option<u64> {
+        self.terms.retention.seconds.or(self.in_set.then_some(0))
     }
 
     fn topology(&self, groups: &[Vec<&Member>]) -> Option<Finding> {
@@ -212,7 +222,9 @@ impl<'a> Subject<'a> {
                 .is_some_and(|target| target.schema_digest == tables.desired.schema_digest)
         });
         let rest = "the order of the columns, their defaults, codecs or TTLs, or the indices, projections or constraints differ";
-        let what = (replicas.iter().find_map(|(_, its)| difference(&its.target, &its.source)))
+        // The ids of a twin are the target's own, whatever zone the twin has by now.
+        let zone = |its| structure::other_zone(its).filter(|_| self.terms.retention.restores.is_none());
+        let what = (replicas.iter().find_map(|(_, its)| structure::difference(its).or_else(|| zone(its))))
             .or_else(|| (!same_schema).then(|| rest.to_owned()))?;
         let Names { target, candidate, .. } = self.names;
         let message = format!("candidate: {candidate} does not have the structure of {target}: {what}");
@@ -278,6 +290,20 @@ impl<'a> Subject<'a> {
         })
     }
 
+    /// What would keep the target from getting the source's rows, or the twin from getting the target's.
+    fn uncopyable(&self, (member, its): Replica<'_>) -> Option<Finding> {
+        let (Names { target, candidate, .. }, member) = (self.names, self.inventory.name_of(member));
+        let has_twin = self.retain_seconds().is_some();
+        if has_twin && its.twin_engine.contains("'[HIDDEN]'") {
+            let message = format!(
+                "target: the old partitions of {target} cannot be kept: it has a fixed Keeper path, and a disk whose secret ClickHouse hides"
+            );
+            return Some(Rule::T5.blocks(ErrorCode::TargetInvalid, message).remedied(COPYABLE));
+        }
+        unsettled(self.names, candidate, &its.source, &member)
+            .or_else(|| unsettled(self.names, target, &its.target, &member).filter(|_| has_twin))
+    }
+
     /// T-3: every replica has the whole source. P-2: a load that missed a shard must not empty the partition there.
     fn unloaded(&self, group: &[Replica<'_>]) -> Option<Finding> {
         let Names { target, candidate, .. } = self.names;
@@ -301,27 +327,4 @@ impl<'a> Subject<'a> {
             Rule::P2.waits(ErrorCode::RowCountMismatch, message).remedied(EMPTY_SHARD)
         })
     }
-}
-
-/// The first difference that the catalog can name.
-fn difference(target: &PartedTable, source: &PartedTable) -> Option<String> {
-    let type_in = |table: &PartedTable, name: &String| {
-        table.columns.iter().find(|(its, _)| its == name).map(|(_, data_type)| data_type.clone())
-    };
-    let column = target.columns.iter().chain(&source.columns).find_map(|(name, _)| {
-        match (type_in(target, name), type_in(source, name)) {
-            (Some(old), Some(new)) => (old != new).then(|| format!("column {name} is {new}, not {old}")),
-            (Some(_), None) => Some(format!("it lacks column {name}")),
-            (None, _) => Some(format!("it has the extra column {name}")),
-        }
-    });
-    let keys =
-        ["partition key", "sorting key", "primary key"].into_iter().zip(target.keys.iter().zip(&source.keys));
-    let key = keys.filter(|(_, (old, new))| old != new).map(|(key, _)| format!("its {key} differs")).next();
-    let named = [
-        ("engine", &target.engine, &source.engine),
-        ("storage policy", &target.storage_policy, &source.storage_policy),
-    ];
-    let other = named.into_iter().find(|(_, old, new)| old != new);
-    column.or(key).or(other.map(|(what, old, new)| format!("its {what} is {new}, not {old}")))
 }

@@ -1,0 +1,87 @@
+//! T-2: differences between the target and the source for which a server refuses REPLACE PARTITION, or misreads the parts after it.
+
+use crate::observation::partitions::{MemberPartitions, PartedTable};
+use crate::sql::parse::{Token, tokenize};
+
+/// The first words of the clauses of `engine_full`.
+const CLAUSES: [&str; 6] = ["PARTITION", "PRIMARY", "ORDER", "SAMPLE", "TTL", "SETTINGS"];
+
+/// The first difference that the catalog can name.
+pub(super) fn difference(its: &MemberPartitions) -> Option<String> {
+    let MemberPartitions { target, source, .. } = its;
+    let type_in = |table: &PartedTable, name: &String| {
+        table.columns.iter().find(|(its, _)| its == name).map(|(_, data_type)| data_type.clone())
+    };
+    let column = target.columns.iter().chain(&source.columns).find_map(|(name, _)| {
+        match (type_in(target, name), type_in(source, name)) {
+            (Some(old), Some(new)) => (old != new).then(|| format!("column {name} is {new}, not {old}")),
+            (Some(_), None) => Some(format!("it lacks column {name}")),
+            (None, _) => Some(format!("it has the extra column {name}")),
+        }
+    });
+    let keys =
+        ["partition key", "sorting key", "primary key"].into_iter().zip(target.keys.iter().zip(&source.keys));
+    let key = keys.filter(|(_, (old, new))| old != new).map(|(key, _)| format!("its {key} differs")).next();
+    let named = [
+        ("engine", &target.engine, &source.engine),
+        ("storage policy", &target.storage_policy, &source.storage_policy),
+    ];
+    let other = named.into_iter().find(|(_, old, new)| old != new);
+    let other = other.map(|(what, old, new)| format!("its {what} is {new}, not {old}"));
+    let [old, new] = [target, source].map(|table| tokenize(&table.engine_full).unwrap_or_default());
+    column
+        .or(key)
+        .or(other)
+        .or_else(|| spelling(&old, &new))
+        .or_else(|| granules(&old, &new, its.fixed_granules))
+}
+
+/// A column whose type names no time zone has that of the session which created the table, and the keys follow it.
+pub(super) fn other_zone(its: &MemberPartitions) -> Option<String> {
+    let ((name, old), (_, new)) =
+        its.target.zones.iter().zip(&its.source.zones).find(|(old, new)| old != new)?;
+    Some(format!(
+        "column {name} is in time zone {new}, not {old}, because of the session_timezone of a CREATE"
+    ))
+}
+
+/// A server compares keys as they are written, and the catalog's key columns hide `DESC`, `tuple` and an explicit PRIMARY KEY.
+fn spelling(target: &[Token], source: &[Token]) -> Option<String> {
+    let keys = [("PARTITION", "BY"), ("PRIMARY", "KEY"), ("ORDER", "BY")];
+    keys.into_iter().find_map(|(first, second)| {
+        let how = match (clause(target, first), clause(source, first)) {
+            (old, new) if old == new => return None,
+            (None, _) => "has the extra clause",
+            (_, None) => "lacks the clause",
+            _ => "has another text in the clause",
+        };
+        Some(format!("it {how} {first} {second}"))
+    })
+}
+
+/// Without parentheses: newer servers print redundant ones, and ignore them.
+fn clause<'a>(engine: &'a [Token], first: &str) -> Option<Vec<&'a Token>> {
+    let start = engine.iter().position(|token| matches!(token, Token::Word(word) if word == first))?;
+    let is_own = |token: &&Token| !matches!(token, Token::Word(word) if CLAUSES.contains(&word.as_str()));
+    let own = engine.iter().skip(start + 1).take_while(is_own);
+    Some(own.filter(|token| !matches!(token, Token::Symbol('(' | ')'))).collect())
+}
+
+/// A part with fixed granules does not store their size. A table with another size takes it, and returns wrong rows.
+fn granules(target: &[Token], source: &[Token], fixed_by_default: bool) -> Option<String> {
+    let setting = |engine: &[Token], name: &str| {
+        clause(engine, "SETTINGS")?.windows(3).find_map(|window| match window {
+            [key, Token::Symbol('='), Token::Number(value) | Token::Text(value)] if key.is_word(name) => {
+                Some(value.clone())
+            }
+            _ => None,
+        })
+    };
+    let is_fixed =
+        |engine| setting(engine, "index_granularity_bytes").map_or(fixed_by_default, |it| it == "0");
+    let differing = match is_fixed(source) {
+        true => (setting(target, "index_granularity") != setting(source, "index_granularity")).then_some(""),
+        false => is_fixed(target).then_some("_bytes"),
+    };
+    differing.map(|suffix| format!("its index_granularity{suffix} differs"))
+}

@@ -1,0 +1,75 @@
+//! T-4: an operation that has changed nothing and cannot succeed drops its twin and ends, which frees the target.
+
+use super::{Groups, Replacement, Stop, Write, identity};
+use crate::authority::local::Local;
+use crate::observation::inventory::Member;
+use crate::observation::members::MembersAnswer;
+use crate::record::{Extension, Partial, Record, Stage, Twin};
+use crate::strategy::exchange::classify::Classification;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::phase::Phase;
+use crate::types::rule::Rule;
+use crate::types::server_error::server_error;
+
+/// A server's judgement of the statement, the two tables or the user's settings. Waiting changes none of them.
+const FINAL_ERRORS: [u32; 16] = [36, 43, 44, 46, 47, 48, 49, 62, 80, 115, 122, 248, 344, 359, 452, 455];
+
+impl Replacement<'_> {
+    pub(super) fn final_error(&self) -> Option<u32> {
+        self.partial.error.filter(|code| FINAL_ERRORS.contains(code))
+    }
+
+    /// Only while no REPLACE of the target can run. A table of a set ends with its set.
+    pub(super) fn is_hopeless(&self, groups: &Groups<'_>) -> bool {
+        let source_is_lost = groups.iter().any(|(group, replicas)| {
+            replicas
+                .iter()
+                .all(|(_, its)| !its.source.engine.is_empty() && its.source.version() != group.source)
+        });
+        // T-4 also calls a partition "not replaced" if it has become empty.
+        let never_sent = self.record.first_candidate() == self.source();
+        let unchanged = self.questions(groups).all(|(_, _, it)| {
+            let has_old_parts = it.replicas.iter().all(|(_, its)| it.has_old_parts(its));
+            !it.mark.replaced && (never_sent || it.mark.block.is_none() || has_old_parts)
+        });
+        self.extension.set.is_none() && unchanged && (self.final_error().is_some() || source_is_lost)
+    }
+
+    pub(super) fn withdraw(&self, members: &MembersAnswer, cause: Option<u32>) -> Result<Write, Stop> {
+        let all = self.record.payload.inventory.members.iter();
+        let holders = |twin: &Twin| all.filter(|it| identity(members, it, &twin.name).is_some()).collect();
+        let holders: Vec<&Member> = self.partial.twin.as_ref().map(holders).unwrap_or_default();
+        let Some((twin, member)) = self.partial.twin.as_ref().zip(holders.first()) else {
+            let mut write = self.abandon();
+            if let Some(partial) = &mut write.extension.partial {
+                (partial.stage, partial.twin, partial.error) = (Stage::Idle, None, cause);
+            }
+            return Ok(write);
+        };
+        let stage = Stage::Withdrawing(cause);
+        let partial = if self.partial.stage == stage {
+            let what = format!("{} is not dropped on {}", twin.name, self.name_of(member));
+            self.repeating(Classification::FailedUnchanged, &what)?
+        } else {
+            // Without identities, a verdict does not list the twin as retained.
+            let twin = Some(Twin { identities: Vec::new(), ..twin.clone() });
+            Partial { stage, twin, repeats: 0, error: None, ..self.partial.clone() }
+        };
+        Ok(self.write(partial, self.on_each(&holders, |_| Local::DropTwin(self.table(&twin.name)))))
+    }
+}
+
+/// Why the operation has ended, if it was withdrawn. A verdict leaves the groups in the record.
+pub(crate) fn withdrawn(record: &Record, extension: &Extension) -> Option<Finding> {
+    const REMEDY: &str = "The target is free. Remove the cause, which system.query_log names for an error. Then publish again under a new candidate name, or repeat the rollback.";
+    let partial = extension.partial.as_deref().filter(|it| it.groups.is_empty() && !it.reverts)?;
+    let names = &record.payload.names;
+    let cause = partial.error.map_or("a change of the candidate".to_owned(), server_error);
+    let message = format!(
+        "{cause} stopped the publication before it changed {}; the new rows are in {}",
+        names.target, names.candidate
+    );
+    (record.phase == Phase::Abandoned)
+        .then(|| Rule::T4.blocks(ErrorCode::FailedUnchanged, message).remedied(REMEDY))
+}

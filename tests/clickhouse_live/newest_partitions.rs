@@ -1,0 +1,74 @@
+//! A publication of partitions on the in-process 26.x engine, up to the cleanup, which needs a DDL worker.
+
+use super::authority::{inventory, probes};
+use super::clickhouse_support::{in_process, intent};
+use super::publish::World;
+use super::{CONTROL, Live, clock, random};
+use publication_e2e::cluster::CLUSTER;
+use publication_e2e::workdir::WorkDir;
+use publication_e2e::zookeeper::ZooKeeper;
+use publication_operator::clickhouse::{Authority, DistributedDdl, MemberCatalog, sql};
+use publication_protocol::admission::Terms;
+use publication_protocol::authority::Mutation;
+use publication_protocol::driver::{ObjectState, Tracker};
+use publication_protocol::facade::FacadeBinding;
+use publication_protocol::identity::{Names, RootId};
+use publication_protocol::ports::ControlTable;
+use publication_protocol::publisher::{Ports, Request, reconcile};
+use publication_protocol::record::Retention;
+use std::sync::Arc;
+
+/// The twin has no source for partition 2, and the target none for partition 3.
+const TABLES: &[&str] = &[
+    "CREATE DATABASE shop ENGINE = Atomic",
+    "CREATE TABLE default.distributed_ddl_queue AS system.distributed_ddl_queue ENGINE = Memory",
+    "CREATE TABLE shop.orders (p UInt8, at DateTime, value String) ENGINE = MergeTree PARTITION BY p ORDER BY at",
+    "CREATE TABLE shop.orders__part_1 AS shop.orders",
+    "INSERT INTO shop.orders SELECT arrayJoin([1, 3, 4]), 0, 'old'",
+    "INSERT INTO shop.orders__part_1 SELECT arrayJoin([1, 2]), 0, 'new' FROM numbers(5)",
+];
+
+// proves: T-3, T-5
+#[tokio::test(flavor = "multi_thread")]
+async fn a_partition_that_the_source_lacks_is_emptied_and_kept() {
+    let work = WorkDir::new("ch-26-partitions").unwrap();
+    let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+    let (engine, cluster) = in_process::start(&zookeeper.address(), work.path()).await;
+    let live = Live { cluster, zookeeper, _work: work };
+    // Declared last, so that it ends before its directory is removed.
+    let _engine = engine;
+    let root = RootId::draw(&random(7));
+    live.cluster.create_database(CONTROL).await.unwrap();
+    for statement in TABLES.iter().copied().chain([sql::facade_text(CONTROL, root).text()]) {
+        live.cluster.sql(0, statement).await.unwrap();
+    }
+    let bare = "ALTER TABLE shop.orders REPLACE PARTITION ID '3' FROM shop.orders__part_1";
+    let refusal = live.cluster.sql(0, bare).await.unwrap_err().to_string();
+    assert!(refusal.contains("Code: 36"), "{refusal}");
+
+    let (world, connection) = (World { clock: clock(), seed: 20.into() }, live.connection());
+    let control = Authority::new(Arc::clone(&connection));
+    let members = inventory(&probes(&connection).await);
+    control
+        .mutate(&members.members[0].server_uuid, &Mutation::Insert(FacadeBinding::of(&members).encode()))
+        .await;
+    let ddl = DistributedDdl::new(Arc::clone(&connection), Arc::clone(&world.clock));
+    let catalog = MemberCatalog::new(connection);
+    let ports =
+        Ports { control: &control, catalog: &catalog, ddl: &ddl, owners: &world, environment: &world };
+    let mut terms = Terms::default();
+    terms.partitions.list = ["1", "2", "3"].map(String::from).into();
+    terms.partitions.may_be_empty = vec!["3".into()];
+    terms.retention = Retention::asked(Some(3_600), None);
+    let intent = intent(Names::of_either(CLUSTER, "shop", "orders", "orders__part_1").unwrap(), root, 30_000);
+    let request = Request { object: &ObjectState::default(), intent, terms, inputs_digest: String::new() };
+    let conclusion = reconcile(request, &mut Tracker::default(), &ports, || None, |_| {}).await;
+
+    let rows = async |table: &str| {
+        let query = format!("SELECT DISTINCT p, value FROM shop.{table} ORDER BY p");
+        live.cluster.rows(0, &query).await.unwrap().concat().join(" ")
+    };
+    assert_eq!(rows("orders").await, "1 new 2 new 4 old", "{:?}", conclusion.report.findings);
+    let twin = conclusion.extension.partial.unwrap().verified_twin().unwrap().name.clone();
+    assert_eq!(rows(&twin).await, "1 old 3 old");
+}
