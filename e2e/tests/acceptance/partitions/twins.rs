@@ -8,7 +8,7 @@ use publication_e2e::cluster::SHARDED;
 
 const COLUMNS: &str = "id UInt64, value String, at DateTime, small LowCardinality(UInt16), twice UInt8 CODEC(LZ4, LZ4), \
     wide FixedString(300), pairs Nested(a UInt8, b UInt8), INDEX same (id, id) TYPE minmax";
-const ENCRYPTED: &str = "SETTINGS disk = disk(type = encrypted, disk = 'default', path = 'enc/', key_hex = '00112233445566778899aabbccddeeff')";
+const ENCRYPTED: &str = ", disk = disk(type = encrypted, disk = 'default', path = 'enc/', key_hex = '00112233445566778899aabbccddeeff')";
 const AUTHORS_SETTINGS: [(&str, &str); 6] = [
     ("allow_suspicious_low_cardinality_types", "1"),
     ("allow_suspicious_codecs", "1"),
@@ -26,7 +26,8 @@ async fn tables(s: &Stage, engine: &str, settings: &str) -> Result<()> {
     {
         let uuid = if s.replicated { String::new() } else { format!("UUID '{}'", uuid::Uuid::new_v4()) };
         let create = format!(
-            "CREATE TABLE {db}.{table} {uuid} ({COLUMNS}) ENGINE = {engine} PARTITION BY intDiv(id, 100) ORDER BY (toDate(at), id) {settings}"
+            "CREATE TABLE {db}.{table} {uuid} ({COLUMNS}) ENGINE = {engine} PARTITION BY intDiv(id, 100) ORDER BY (toDate(at), id) \
+             SETTINGS allow_suspicious_indices = 1{settings}"
         );
         for member in cluster.members.iter().take(if s.replicated { 1 } else { usize::MAX }) {
             member.sql_with(&create, &AUTHORS_SETTINGS).await?;

@@ -26,10 +26,12 @@ pub(super) fn check(document: &ExtendedDocument, flaws: &mut Flaws) {
     // H-3: the history tells of every attempt, the account only of the last one's verdicts.
     let earlier = 0..pairs().rposition(|(from, to)| may_begin_again(from, to)).unwrap_or(0);
     for (at, (from, to)) in pairs().enumerate() {
-        // a set's verdict may be noted in another record.
+        // a set's verdict may be noted in another record. T-4: a withdrawal has none.
         let decided = earlier.contains(&at)
             || !document.account.verdicts.is_empty()
-            || document.extension.repair.as_ref().is_some_and(|repair| repair.is_reverted());
+            || document.extension.repair.as_ref().is_some_and(|repair| repair.is_reverted())
+            || (to.phase == Phase::Abandoned
+                && document.extension.partial.as_ref().is_some_and(|it| it.groups.is_empty()));
         let in_set = document.extension.set.is_some() && can_follow_in_set(from, to);
         flaws.unless(in_set || can_follow(decided, from, to), "ImpossibleOrder", || {
             format!(
