@@ -1,6 +1,6 @@
 //! Partitions on shards, in a table that is replicated to all, and in `Replicated` databases.
 
-use super::{AFTER, BEFORE, command, expect_published, expect_rows, grant, succeeds, tables, usual};
+use super::{AFTER, BEFORE, command, expect_published, grant, succeeds, tables, usual};
 use crate::looks::TARGET;
 use crate::stage::{SPACE, Stage, expect};
 use publication_e2e::Result;
@@ -22,9 +22,8 @@ async fn there_and_back(s: &mut Stage, engine: &str, loaders: &[usize]) -> Resul
     let rollback = ["rollback", &table, "-n", SPACE, "--timeout", "3m"];
     // The rollback's twin has two partitions, and there 24.8 fails a statement that replaces more than one.
     if s.lane == Lane::V24_8 && s.replicated && loaders.len() > 1 {
-        command(s, &rollback, "", 4).await?;
-        s.spoilt = true;
-        return expect_rows(s, TARGET, AFTER).await;
+        command(s, &rollback, "", 1).await?;
+        return expect_published(s, AFTER, 1).await;
     }
     command(s, &rollback, "", 0).await?;
     expect_published(s, BEFORE, 1).await
