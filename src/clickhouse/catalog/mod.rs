@@ -7,7 +7,7 @@ mod copies;
 mod distribution;
 mod members;
 mod merged;
-pub(super) mod partitions;
+mod partitions;
 mod preflight;
 pub mod probe;
 pub(super) mod processes;

@@ -1,8 +1,9 @@
 //! T: reads the partitions of each member. Numbers only: the protocol judges.
 
+use crate::clickhouse::ddl::partitions::names;
 use crate::clickhouse::engine::Engine;
 use crate::clickhouse::rows::{Attributed, Read};
-use crate::clickhouse::sql::{Sql, partitions as sql};
+use crate::clickhouse::sql::partitions as sql;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use clickhouse::Row;
@@ -37,23 +38,6 @@ struct LogRow {
     server: String,
     entries: Vec<u64>,
     replacements: Vec<(u64, String, u8)>,
-}
-
-/// [`sql::zones`], [`sql::zoneless_column`], [`sql::changeable`]
-#[derive(Row, Deserialize)]
-struct NamesRow {
-    server: String,
-    names: Vec<String>,
-}
-
-impl Read for NamesRow {
-    const OF: &'static str = "the time zones and settings for partitions";
-}
-
-impl Attributed for NamesRow {
-    fn server(&self) -> &str {
-        &self.server
-    }
 }
 
 impl Read for PartsRow {
@@ -154,15 +138,6 @@ async fn member(
         its.log = log(connection, endpoint, path, ask).await;
     }
     Ok((server, its))
-}
-
-pub(in crate::clickhouse) async fn names(
-    connection: &Connection,
-    endpoint: &Endpoint,
-    query: &Sql,
-) -> Result<Vec<String>, ReadFailure> {
-    let row = connection.read::<NamesRow>(endpoint, query).await?.1.pop();
-    row.map(|row| row.names).ok_or(ReadFailure::Malformed)
 }
 
 /// A log that cannot be read proves nothing, and the parts may still decide.

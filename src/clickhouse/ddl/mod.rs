@@ -2,7 +2,7 @@
 
 pub(super) mod evidence;
 pub(super) mod local;
-mod partitions;
+pub(super) mod partitions;
 mod send;
 
 use super::transport::connection::Connection;

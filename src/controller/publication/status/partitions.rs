@@ -2,6 +2,7 @@
 
 use crate::api::{ClusterPublicationStatus, Word};
 use publication_protocol::admission::partitions::shown;
+use publication_protocol::driver::Report;
 use publication_protocol::phase::Phase;
 use publication_protocol::record::{Extension, Record};
 
@@ -23,8 +24,13 @@ pub(crate) fn fit_lists(status: &mut ClusterPublicationStatus, has_room: bool) {
     }
 }
 
-/// How far the replacement is.
-pub(super) fn progress(record: &Record, extension: &Extension) -> Option<String> {
+/// How far the replacement is, or else the step that the publication is waiting in.
+pub(super) fn progress(report: &Report, extension: &Extension) -> String {
+    let counted = report.slot.as_ref().and_then(|slot| counted(&slot.record, extension));
+    counted.unwrap_or_else(|| super::progress::step(report).to_owned())
+}
+
+fn counted(record: &Record, extension: &Extension) -> Option<String> {
     let partial = extension.partial.as_ref().filter(|it| record.phase.is_dispatched() && !it.reverts)?;
     let (done, all) = (partial.replaced(), partial.partitions.len());
     let keeps = partial.retain_seconds.is_some() && partial.verified_twin().is_none();

@@ -2,7 +2,7 @@
 //! is told by the condition that it concerns and by Ready; stages behind it are Unknown, for nobody has looked at them.
 
 use super::Facts;
-use super::{evidence, progress, repair, stuck};
+use super::{evidence, repair, stuck};
 use crate::api::{ClusterPublicationStatus, ConditionType, Outcome, Reason, Word};
 use crate::cluster_access::repair::repair_status;
 use crate::kubernetes::conditions::{Conditions, cut, is_true};
@@ -126,11 +126,7 @@ fn said(facts: &Facts<'_>, room: Room) -> Said {
                 .to_owned(),
         ),
         Some(Held::Behind(older)) => (Word::Waiting, format!("{older} is ahead in line for this target")),
-        None => {
-            let counted =
-                report.slot.as_ref().and_then(|it| super::partitions::progress(&it.record, facts.extension));
-            (Word::Progressing, counted.unwrap_or_else(|| progress::step(report).to_owned()))
-        }
+        None => (Word::Progressing, super::partitions::progress(report, facts.extension)),
     };
     Said { gate: report.held.as_ref().map(|_| Gate::Slot), reason: reason.into(), text }
 }
