@@ -49,9 +49,16 @@ impl DistributedDdl {
         // Admission has applied this limit to partitions that are not kept.
         let replaces = matches!(order.statement, Local::ReplacePartitions { .. });
         let lifted = self.lifted(endpoint, replaces.then_some("max_partition_size_to_drop")).await;
+        let Ok(own) = super::partitions::settings(&self.connection, endpoint, &order.statement).await else {
+            return LocalOutcome::NotSent;
+        };
+        let timeouts = self.connection.timeouts();
+        let mut all: Vec<(&str, String)> = settings::distributed(&order.token, timeouts.ddl_wait);
+        all.extend(own.iter().map(|(name, value)| (name.as_str(), value.clone())));
+        all.extend(lifted.map(|limit| (limit, "0".to_owned())));
         let clock = Arc::clone(&self.clock);
         let gate = Box::new(move || permit.redeem(clock()));
-        outcome(&self.submit(endpoint, &statement, &order.token, Some(gate), lifted).await.0)
+        outcome(&self.connection.one_shot(endpoint, &statement, all, timeouts.ddl_send, Some(gate)).await.0)
     }
 }
 

@@ -2,6 +2,7 @@
 
 pub(super) mod evidence;
 pub(super) mod local;
+pub(super) mod partitions;
 mod send;
 
 use super::transport::connection::Connection;

@@ -113,7 +113,7 @@ impl DistributedDdl {
         limit.filter(|_| pinned.is_ok_and(|rows| rows.is_empty()))
     }
 
-    pub(super) async fn submit(
+    async fn submit(
         &self,
         endpoint: &Endpoint,
         statement: &sql::Sql,

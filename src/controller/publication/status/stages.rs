@@ -2,7 +2,7 @@
 //! is told by the condition that it concerns and by Ready; stages behind it are Unknown, for nobody has looked at them.
 
 use super::Facts;
-use super::{evidence, progress, repair, stuck};
+use super::{evidence, repair, stuck};
 use crate::api::{ClusterPublicationStatus, ConditionType, Outcome, Reason, Word};
 use crate::cluster_access::repair::repair_status;
 use crate::kubernetes::conditions::{Conditions, cut, is_true};
@@ -126,7 +126,7 @@ fn said(facts: &Facts<'_>, room: Room) -> Said {
                 .to_owned(),
         ),
         Some(Held::Behind(older)) => (Word::Waiting, format!("{older} is ahead in line for this target")),
-        None => (Word::Progressing, progress::step(report).to_owned()),
+        None => (Word::Progressing, super::partitions::progress(report, facts.extension)),
     };
     Said { gate: report.held.as_ref().map(|_| Gate::Slot), reason: reason.into(), text }
 }
@@ -303,6 +303,9 @@ fn cleaned_up(c: &mut Conditions<'_>, record: &Record, facts: &Facts<'_>) {
             "the target did not exist before, so there is no old table to drop",
         ),
         Phase::Completed => (true, Word::Completed.into(), "the old table is gone from every replica"),
+        Phase::Abandoned if record.is_partial() && record.payload.verdicts.is_empty() => {
+            (false, Word::Abandoned.into(), "no partition was replaced, and the candidate is kept")
+        }
         Phase::Abandoned => {
             (false, Word::Abandoned.into(), "a verdict ended the publication; the operator drops no table")
         }
