@@ -1,4 +1,4 @@
-//! An object that release 0.1.0 worked on must find its own Keeper record after an upgrade.
+//! An object that a release worked on must find its own Keeper record after an upgrade.
 
 use super::intent;
 use crate::api::{ExtendedPublication, PublicationCluster};
@@ -23,6 +23,31 @@ fn released_objects_keep_their_operation_ids() {
         assert_eq!(row["operation_id"], today.operation.to_string(), "{}", stored.owner.name);
         assert_eq!((today.plan, today.names, today.owner), (stored.plan_digest, stored.names, stored.owner));
     }
+}
+
+// proves: A-2
+#[test]
+fn objects_with_the_fields_of_0_1_1_keep_their_operation_ids() {
+    let cluster = include_str!("../../tests/fixtures/0.1.1/publicationclusters.jsonl").lines().last();
+    let cluster: PublicationCluster = serde_json::from_str(cluster.unwrap()).unwrap();
+    let objects = include_str!("../../tests/fixtures/0.1.1/clusterpublications.jsonl").lines();
+    let objects: Vec<ExtendedPublication> = objects.map(|line| serde_json::from_str(line).unwrap()).collect();
+    let mut compared = 0;
+    for line in include_str!("../../tests/fixtures/0.1.1/records.jsonl").lines() {
+        let row: Value = serde_json::from_str(line).unwrap();
+        let stored: Value = serde_json::from_str(row["payload"].as_str().unwrap()).unwrap();
+        let (owner, root) = (&stored["owner"], serde_json::from_value(stored["root"].clone()).unwrap());
+        // A guest's record belongs to the publication of another table.
+        let owns = |it: &&ExtendedPublication| {
+            it.metadata.uid.as_deref() == owner["uid"].as_str() && stored["names"]["target"] == it.spec.target
+        };
+        let Some(object) = objects.iter().find(owns) else { continue };
+        let today = intent(owner["kubeUid"].as_str().unwrap(), object, &cluster, root, 0).unwrap();
+        assert_eq!(row["operation_id"], today.operation.to_string(), "{owner}");
+        assert_eq!(stored["planDigest"], today.plan.to_string(), "{owner}");
+        compared += 1;
+    }
+    assert!(compared >= 10, "{compared}");
 }
 
 // proves: O-1

@@ -9,7 +9,7 @@ use publication_protocol::record::{RawRow, Record, Slot};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-fn raw(row: &Value) -> RawRow {
+pub fn raw(row: &Value) -> RawRow {
     let column = |name: &str| text(&row[name]).to_owned();
     RawRow {
         target_key: column("target_key"),

@@ -1,0 +1,55 @@
+//! What release 0.1.1 stored: records in format 2, with every feature of that release, and their receipts.
+
+use super::records::raw;
+use super::{FEATURES, stored_by, text};
+use publication_operator::receipts::DOCUMENT_KEY;
+use publication_protocol::facade::FacadeBinding;
+use publication_protocol::receipt::{ExtendedDocument, account, verify_extended};
+use publication_protocol::record::{Extension, Record};
+use std::collections::BTreeSet;
+
+/// Each with its version.
+fn records() -> Vec<(Record, Extension, u64)> {
+    let open = |row: &serde_json::Value| {
+        let (record, extension) = Record::decode_extended(&raw(row)).unwrap_or_else(|e| panic!("{e}: {row}"));
+        (record, extension, row["_version"].as_u64().unwrap())
+    };
+    stored_by(FEATURES, "records").iter().map(open).collect()
+}
+
+// proves: O-1
+#[test]
+fn a_record_of_any_feature_opens_and_is_written_back_unchanged() {
+    let mut fields = BTreeSet::new();
+    for (row, (record, extension, _)) in stored_by(FEATURES, "records").iter().zip(records()) {
+        assert_eq!(record.encode_extended(&extension), raw(row));
+        assert_eq!(record.payload.receipt, Some(account(&record).digest_with(&extension)), "{row}");
+        fields.extend(serde_json::to_value(extension).unwrap().as_object().unwrap().keys().cloned());
+    }
+    let all = "byMember checked database others partial placement references repair retained retention set spans transition";
+    assert_eq!(Vec::from_iter(fields).join(" "), all);
+}
+
+// proves: B-5, O-2
+#[test]
+fn the_binding_row_binds_its_servers_and_needs_no_upgrade() {
+    let row = raw(&stored_by(FEATURES, "bindings")[0]);
+    let (last, extension, _) = records().pop().unwrap();
+    assert_eq!(FacadeBinding::of(&extension.whole(&last.payload.inventory)).matches(&row), Ok(()));
+    assert!(FacadeBinding::is_current_format(&row));
+}
+
+#[test]
+fn every_receipt_verifies_and_matches_its_record() {
+    let (records, mut schemas) = (records(), BTreeSet::new());
+    for map in stored_by(FEATURES, "configmaps").iter().filter(|map| map["data"][DOCUMENT_KEY].is_string()) {
+        let stored = text(&map["data"][DOCUMENT_KEY]);
+        let receipt = ExtendedDocument::parse(stored).unwrap();
+        assert_eq!((receipt.to_json().as_str(), verify_extended(&receipt)), (stored, vec![]));
+        let of = (receipt.account.operation, receipt.record_version);
+        let (record, ..) = records.iter().find(|it| (it.0.operation, it.2) == of).unwrap();
+        assert_eq!(record.payload.receipt, Some(receipt.account_digest));
+        schemas.insert(receipt.schema);
+    }
+    assert_eq!(schemas, [1, 2].into());
+}
