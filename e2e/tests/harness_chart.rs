@@ -72,8 +72,18 @@ async fn stored(control_plane: &ControlPlane) -> Vec<Value> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn upgrade_rollback_and_removal_keep_the_objects() {
+    upgrade_roll_back_and_remove("helm").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_same_with_helm_3() {
+    upgrade_roll_back_and_remove("helm3").await;
+}
+
+async fn upgrade_roll_back_and_remove(helm: &'static str) {
     let work = WorkDir::new("chart").unwrap();
-    let control_plane = ControlPlane::start(work.path()).await.unwrap();
+    let mut control_plane = ControlPlane::start(work.path()).await.unwrap();
+    control_plane.helm = helm;
     let this = chart().unwrap().display().to_string();
     control_plane.helm(["install", "trial", &this, "--dry-run=server"]).await.unwrap();
     assert_eq!(control_plane.kubectl(MADE).await.unwrap(), "");

@@ -82,7 +82,7 @@ async fn it_holds_this_version_and_runs_as_nobody() {
         "tableplacements",
     ] {
         let file = std::fs::read_to_string(paths::root().join(format!("crds/{name}.yaml"))).unwrap();
-        let text = file.split_once('\n').unwrap().1;
+        let text = file.splitn(3, '\n').last().unwrap();
         assert!(printed.contains(text), "crds/{name}.yaml in {printed}");
     }
     let user = docker(&["image", "inspect", "--format", "{{.Config.User}}", TAG]).await.unwrap();

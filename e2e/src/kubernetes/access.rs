@@ -32,7 +32,7 @@ impl ControlPlane {
     }
 
     pub async fn helm<A: AsRef<std::ffi::OsStr>>(&self, args: impl IntoIterator<Item = A>) -> Result<String> {
-        paths::output(&mut self.program("helm", args)?, None).await
+        paths::output(&mut self.program(self.helm, args)?, None).await
     }
 
     /// What the API server says of a user's rights to one of our kinds (its plural) in a namespace.

@@ -42,6 +42,8 @@ pub struct ControlPlane {
     server: String,
     kubeconfig: PathBuf,
     client: KubeClient,
+    /// The program in `.tools/bin` that installs charts: `helm`, which is Helm 4, or `helm3`.
+    pub helm: &'static str,
 }
 
 #[derive(Debug)]
@@ -110,7 +112,7 @@ impl ControlPlane {
             pki,
             audit_log,
         });
-        Ok(Self { own, dir: dir.to_owned(), server, kubeconfig, client: KubeClient(client) })
+        Ok(Self { own, dir: dir.to_owned(), server, kubeconfig, client: KubeClient(client), helm: "helm" })
     }
 
     /// One that runs already; `dir` is for what kubectl and helm keep.
@@ -119,7 +121,14 @@ impl ControlPlane {
         let config = config_of(&text).await?;
         let server = config.cluster_url.to_string();
         let client = KubeClient(Client::try_from(config).context("Kubernetes client")?);
-        Ok(Self { own: None, dir: dir.to_owned(), server, kubeconfig: kubeconfig.to_owned(), client })
+        Ok(Self {
+            own: None,
+            dir: dir.to_owned(),
+            server,
+            kubeconfig: kubeconfig.to_owned(),
+            client,
+            helm: "helm",
+        })
     }
 
     fn own(&self) -> Result<&Own> {
