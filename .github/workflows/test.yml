@@ -19,7 +19,8 @@ jobs:
       CARGO_PROFILE_DEV_DEBUG: "false"
     steps:
       - uses: actions/checkout@v4
-        with: {persist-credentials: false}
+        # The suite semver reads the last release from the history.
+        with: {persist-credentials: false, fetch-depth: 0}
       # Rust, Python and Java are on the runner.
       - uses: actions/setup-go@v5
         with: {go-version: "1.26", cache: false}

@@ -31,7 +31,7 @@ pub fn operator() -> Result<PathBuf> {
     existing(path, "cargo build, or PUBLICATION_OPERATOR_BIN=<path to the binary>")
 }
 
-/// The operator of the last release. `tools/released-operator` builds it and sets the variable.
+/// The operator of a release. `tools/released-operator` builds it and sets the variable.
 pub fn released_operator() -> Result<PathBuf> {
     let remedy = "tools/test upgrade, or RELEASED_OPERATOR_BIN=<path to the binary>";
     match std::env::var_os("RELEASED_OPERATOR_BIN") {

@@ -1,5 +1,5 @@
-//! The operator of the last release is killed in each phase on real servers, and today's operator finishes the job.
-//! Run it with `tools/test upgrade`, which builds the released operator.
+//! The operator of a release is killed in each phase on real servers, and today's operator finishes the job.
+//! Run it with `tools/test upgrade`, which builds each released operator.
 
 #![allow(clippy::unwrap_used, clippy::panic)] // the whole target is tests
 
@@ -20,6 +20,11 @@ use std::time::Duration;
 const SOON: Duration = Duration::from_secs(180);
 const SPACE: &str = "shop";
 const TARGET: &str = "orders";
+
+/// The format of the records that this release writes.
+fn released_format() -> u64 {
+    std::env::var("RELEASED_FORMAT").expect("RELEASED_FORMAT is 1 or 2").parse().unwrap()
+}
 
 fn publication(database: &str) -> Publication {
     Publication::new(SPACE, &database.replace('_', "-"), database, TARGET, 5)
@@ -107,11 +112,15 @@ async fn assert_finished(env: &Environment, database: &str, left: &Slot) {
     }
     // A released record is admitted anew, with the rebuilt candidate. Its format depends on whether the fence came first.
     if left.phase != "RELEASED" {
-        assert_eq!((&now.payload["schema"], now.desired()), (&json!(1), left.desired()), "{database}");
+        assert_eq!(
+            (&now.payload["schema"], now.desired()),
+            (&json!(released_format()), left.desired()),
+            "{database}"
+        );
     }
 }
 
-/// A new operation on a target with a format 1 record writes format 2, and inherits the history.
+/// A new operation on a target with a released record writes format 2, and inherits the history.
 async fn assert_publishes_again(env: &Environment, database: &str, exchanges_in_all: usize) {
     let next = publish_next(env, database, 2).await;
     env.wait_outcome(SPACE, &next.name, "Succeeded", SOON).await.unwrap();
@@ -122,7 +131,7 @@ async fn assert_publishes_again(env: &Environment, database: &str, exchanges_in_
     assert_eq!(env.cluster.counts(database, TARGET).await.unwrap(), [5, 5], "{database}");
 }
 
-/// After a rollback the released operator refuses the cluster and a new publication, and writes nothing.
+/// After a rollback release 0.1.0 refuses the cluster and a new publication, and writes nothing.
 async fn assert_released_operator_refuses(env: &mut Environment) {
     env.operator(1).unwrap().kill9().await.unwrap();
     let before = env.slots().await.unwrap();
@@ -150,10 +159,14 @@ async fn todays_operator_finishes_what_the_release_left_in_each_phase() {
     let mut left = Vec::new();
     for (database, phase) in STOPS {
         let found = slot(&env, database).await.unwrap().unwrap();
-        assert_eq!((found.phase.as_str(), &found.payload["schema"]), (phase, &json!(1)), "{database}");
+        assert_eq!(
+            (found.phase.as_str(), &found.payload["schema"]),
+            (phase, &json!(released_format())),
+            "{database}"
+        );
         left.push((database, found));
     }
-    assert_eq!(binding_format(&env).await, "1");
+    assert_eq!(binding_format(&env).await, released_format().to_string());
     env.clear_faults().await.unwrap();
 
     env.start_operator().await.unwrap();
@@ -177,5 +190,7 @@ async fn todays_operator_finishes_what_the_release_left_in_each_phase() {
     assert_publishes_again(&env, "shop_completed", 2).await;
     check_one_shot(&env.records()).unwrap();
 
-    assert_released_operator_refuses(&mut env).await;
+    if released_format() == 1 {
+        assert_released_operator_refuses(&mut env).await;
+    }
 }
