@@ -14,6 +14,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("profile_that_changes_query_results", 2, |s| Box::pin(changes_results(s))),
     ("profile_with_four_concurrent_queries", 2, |s| Box::pin(four_queries(s))),
     ("profile_grant_inside_a_revoke", 2, |s| Box::pin(grant_inside_a_revoke(s))),
+    ("profile_grants_on_prefixes", 2, |s| Box::pin(grants_on_prefixes(s))),
 ];
 
 async fn doctor(s: &Stage, code: i32) -> Result<String> {
@@ -105,4 +106,48 @@ async fn grant_inside_a_revoke(s: &mut Stage) -> Result<()> {
     says(&doctor(s, 1).await?, &[&right])?;
     s.env.cluster.sql_everywhere(&format!("GRANT {right} TO {PUBLISHER}")).await?;
     publishes(s, 5).await
+}
+
+/// 25.8 has grants on a prefix, and `system.grants` shows them as grants on a name. 24.8 has none.
+// proves: B-4
+async fn grants_on_prefixes(s: &mut Stage) -> Result<()> {
+    const RIGHTS: &str = "INSERT, CREATE TABLE, DROP TABLE";
+    s.tables(true, 5).await?;
+    s.spoilt = true;
+    let (database, cluster) = (&s.database, &s.env.cluster);
+    let prefix = &database[..database.len() - 1];
+    // The role and the user get a database whose name only begins like the target's.
+    for statement in [
+        "CREATE ROLE OR REPLACE `on prefixes`".to_owned(),
+        format!("GRANT `on prefixes` TO {PUBLISHER}"),
+        format!("GRANT {RIGHTS} ON {prefix}.* TO `on prefixes`, {PUBLISHER}"),
+        format!("REVOKE {RIGHTS} ON {database}.* FROM {PUBLISHER}"),
+    ] {
+        cluster.sql_everywhere(&statement).await?;
+    }
+    s.env.publish(&s.publication(5)).await?;
+    lacks(s, &format!("lacks {RIGHTS} ON {database}.orders;")).await?;
+    if cluster.sql_everywhere(&format!("GRANT CREATE TABLE ON {prefix}*.* TO `on prefixes`")).await.is_err() {
+        return expect("the line without such grants", &s.lane.name(), &"24.8");
+    }
+    for statement in [
+        format!("GRANT DROP TABLE ON {database}.* TO {PUBLISHER}"),
+        format!("REVOKE DROP TABLE ON {database}.orders__ret* FROM {PUBLISHER}"),
+        format!("GRANT INSERT ON {database}.ord* TO {PUBLISHER}"),
+    ] {
+        cluster.sql_everywhere(&statement).await?;
+    }
+    lacks(s, &format!("lacks DROP TABLE ON {database}.orders__retired_*;")).await?;
+    cluster.sql_everywhere(&format!("GRANT SELECT, {RIGHTS} ON shop*.* TO {PUBLISHER}")).await?;
+    succeeded(s).await?;
+    s.published(5).await?;
+    let said = doctor(s, 0).await?;
+    expect(&format!("a missing grant in {said}"), &said.contains("it lacks"), &false)
+}
+
+async fn lacks(s: &Stage, what: &str) -> Result<()> {
+    s.wait(&s.name(), what, |object| {
+        object["status"]["error"]["message"].as_str()?.contains(what).then_some(())
+    })
+    .await
 }

@@ -51,6 +51,7 @@ const ON_BOTH_LINES: &[&str] = &[
     "candidate_replaced_after_prepared",
     "authority_foreign_facade_on_one_member",
     "no_doubtful_evidence_reaches_cleanup",
+    "profile_grants_on_prefixes",
 ];
 
 /// Slow variants of features that keep another case in the default run.

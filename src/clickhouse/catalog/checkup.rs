@@ -1,5 +1,6 @@
 //! What `doctor` asks beyond a probe: the user's rights on each member, and what is unfinished in the DDL queue.
 
+use super::prefixes;
 use super::preflight::{SELECT_SYSTEM, SHOW_GRANTS, failed, grant};
 use crate::clickhouse::ddl::evidence::EvidenceReader;
 use crate::clickhouse::rows::{ColumnRow, GrantRow};
@@ -43,5 +44,8 @@ async fn own_grants(
     let wildcards = !known.map_err(|failure| failed(endpoint, failure, SELECT_SYSTEM))?.is_empty();
     let rows = from.rows::<GrantRow>(connection, &sql::own_grants(wildcards)).await;
     let rows = rows.map_err(|failure| failed(endpoint, failure, SHOW_GRANTS))?;
-    Ok((server, rows.into_iter().map(grant).collect()))
+    let mut grants: Vec<Grant> = rows.into_iter().map(grant).collect();
+    let marked = prefixes::mark(connection, endpoint, &mut grants, |_| !wildcards).await;
+    marked.map_err(|failure| failed(endpoint, failure, SHOW_GRANTS))?;
+    Ok((server, grants))
 }

@@ -8,6 +8,7 @@ mod distribution;
 mod members;
 mod merged;
 mod partitions;
+mod prefixes;
 mod preflight;
 pub mod probe;
 pub(super) mod processes;

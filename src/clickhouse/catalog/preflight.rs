@@ -3,6 +3,7 @@
 
 use super::MemberCatalog;
 use super::merged::is_worth_splitting;
+use super::prefixes;
 use crate::clickhouse::ddl::evidence::EvidenceReader;
 use crate::clickhouse::nested::{Nested, rows};
 use crate::clickhouse::rows::{
@@ -199,6 +200,10 @@ async fn one(
         .map_err(|_| vec![failed(endpoint, ReadFailure::Malformed, SELECT_SYSTEM)])?;
     let paths: Vec<PathRow> = catalogs.paths.into_iter().map(PathRow::from).collect();
     let limits: Vec<LimitRow> = catalogs.limits.into_iter().map(LimitRow::from).collect();
+    let mut grants: Vec<Grant> = grants.into_iter().map(grant).collect();
+    let matters = |grant: &Grant| prefixes::matters(grant, ask, connection.control_database());
+    let marked = prefixes::mark(connection, endpoint, &mut grants, matters).await;
+    marked.map_err(|failure| vec![failed(endpoint, failure, SHOW_GRANTS)])?;
     Ok(MemberFacts {
         server_uuid: server,
         server_version,
@@ -212,7 +217,7 @@ async fn one(
             .into_iter()
             .map(|row| Policy { name: row.short_name, table: row.table, effect: row.effect })
             .collect(),
-        grants: grants.into_iter().map(grant).collect(),
+        grants,
         same_path: paths.iter().filter(|row| row.same == 1).map(path_owner).collect(),
         below_target: paths.iter().filter(|row| row.below == 1).map(path_owner).collect(),
         replicas: catalogs

@@ -3,6 +3,7 @@
 use super::{Inner, OWN_DATABASES, SERVER, Sql, joined, literal, literals};
 use publication_protocol::facade::FACADE_TABLE;
 use publication_protocol::preflight::PreflightAsk;
+use std::collections::BTreeSet;
 
 /// The small reads that need no right beyond SELECT on `system`, in one statement.
 pub(in crate::clickhouse) fn catalogs(ask: &PreflightAsk) -> Inner {
@@ -115,6 +116,10 @@ fn on_columns(database: &str, names: &[&str]) -> String {
 /// The user's own grants and its roles'.
 pub fn own_grants(wildcards: bool) -> Inner {
     grants_where(wildcard(wildcards), "")
+}
+
+pub(in crate::clickhouse) fn show_grants(grantees: &BTreeSet<&str>) -> Sql {
+    Sql(format!("SHOW GRANTS FOR {}", literals(grantees.iter().copied())))
 }
 
 fn wildcard(known: bool) -> &'static str {
