@@ -124,7 +124,7 @@ async fn statements(cluster: &ClickHouseCluster, names: &[String]) {
     assert_eq!(printed.len(), meant.len());
     for (printed, meant) in printed.iter().zip(meant) {
         let read = parse_statement(printed);
-        // 26.9 prints a name like @`` bare. It is not read then, and the operation fails closed (ForeignStatement).
+        // 26.x prints a name like @`` bare. It is not read then, and the operation fails closed (ForeignStatement).
         let bare = read.is_none() && printed.contains(".@`");
         assert!(bare || read.as_ref() == Some(&meant), "{printed}");
     }
@@ -156,7 +156,7 @@ async fn agree(name: &str, cluster: &ClickHouseCluster) {
 
 // proves: K01, D-3
 #[tokio::test(flavor = "multi_thread")]
-async fn names_on_26_9() {
+async fn names_on_the_newest_engine() {
     let work = WorkDir::new("quoting-26-9").unwrap();
     let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
     let (_engine, cluster) = in_process::start(&zookeeper.address(), work.path()).await;

@@ -247,7 +247,7 @@ async fn watches(bed: &Bed) {
 }
 
 fn python() -> PathBuf {
-    paths::existing(paths::root().join(".tools/venv/bin/python"), "tools/setup").unwrap()
+    paths::existing(paths::root().join(".tools/venv-26/bin/python"), "tools/setup").unwrap()
 }
 
 async fn colours(bed: &Bed) {

@@ -22,11 +22,11 @@ fn mixed_versions_are_said_and_hold_nothing_back() {
 
 // proves: B-4
 #[test]
-fn a_version_out_of_the_tested_range_blocks_each_admission() {
-    for tested in ["24.8", "24.8.4.1", "25.12.1", "26.9.2.1", "26.9.99"] {
+fn a_version_below_the_minimum_blocks_each_admission() {
+    for tested in ["24.8", "24.8.4.1", "25.12.1", "26.9.2.1", "26.11.99"] {
         assert_eq!(judged(true, &[], both(tested)), vec![], "{tested}");
     }
-    for untested in ["24.7.9", "23.12", "26.10.1.1", "27.1", "248.1", "25", "", "x.y", "-25.8", "25.x"] {
+    for untested in ["24.7.9", "23.12", "25", "", "x.y", "-25.8", "25.x"] {
         let found = judged(true, &[], both(untested));
         assert_eq!(found.len(), 2, "on each member: {found:?}");
         for (finding, member) in found.iter().zip([FIRST, SECOND]) {
@@ -39,11 +39,11 @@ fn a_version_out_of_the_tested_range_blocks_each_admission() {
 
 // proves: B-4
 #[test]
-fn a_member_that_was_upgraded_beyond_the_range_is_named_before_what_is_mixed() {
-    let found = judged(true, &[], |a| a.members[1].server_version = "26.10.1.1".into());
+fn a_member_that_was_upgraded_beyond_the_range_only_warns() {
+    let found = judged(true, &[], |a| a.members[1].server_version = "27.1.1.1".into());
     let told: Vec<(Severity, &str)> = found.iter().map(|f| (f.severity, f.message.as_str())).collect();
-    let [(Severity::Block, blocked), (Severity::Warn, mixed)] = told[..] else { panic!("{found:?}") };
-    assert!(blocked.contains(SECOND) && !blocked.contains(FIRST), "{blocked}");
+    let [(Severity::Warn, newer), (Severity::Warn, mixed)] = told[..] else { panic!("{found:?}") };
+    assert!(newer.contains(SECOND) && !newer.contains(FIRST), "{newer}");
     assert!(mixed.starts_with("server versions differ: "), "{mixed}");
 }
 
@@ -52,13 +52,13 @@ fn a_member_that_was_upgraded_beyond_the_range_is_named_before_what_is_mixed() {
 #[test]
 fn the_platform_may_accept_a_version_by_name() {
     let cases = [
-        ("26.10", "26.10.1.1", true),
-        ("26.10.1", "26.10.1.1", true),
-        ("26.10.1.1", "26.10.1.1", true),
-        ("26.1", "26.10.1.1", false),
-        ("26.10.2", "26.10.1.1", false),
-        ("26.10.1.1.1", "26.10.1.1", false),
-        ("23.8", "26.10.1.1", false),
+        ("27.10", "27.10.1.1", true),
+        ("27.10.1", "27.10.1.1", true),
+        ("27.10.1.1", "27.10.1.1", true),
+        ("27.1", "27.10.1.1", false),
+        ("27.10.2", "27.10.1.1", false),
+        ("27.10.1.1.1", "27.10.1.1", false),
+        ("23.8", "27.10.1.1", false),
     ];
     for (named, version, suffices) in cases {
         let accepted = Accepted { untested_versions: [named.to_owned()].into(), ..Accepted::default() };

@@ -14,6 +14,7 @@ mod health;
 mod keeper_queue;
 mod merged;
 mod newest_engine;
+mod newest_publications;
 mod publish;
 
 use clickhouse_support::live_spec;

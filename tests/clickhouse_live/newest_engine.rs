@@ -26,8 +26,8 @@ const TABLES: &[&str] = &[
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn reads_and_keeper_map_writes_on_26_9() {
-    let work = WorkDir::new("ch-26-9").unwrap();
+async fn reads_and_keeper_map_writes_on_the_newest_engine() {
+    let work = WorkDir::new("ch-26").unwrap();
     let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
     let (engine, cluster) = in_process::start(&zookeeper.address(), work.path()).await;
     let live = Live { cluster, zookeeper, _work: work };

@@ -1,6 +1,6 @@
 //! Starts the in-process 26.x engine behind `tools/in_process.py`.
 
-use publication_e2e::cluster::{CLUSTER, ClickHouseCluster};
+use publication_e2e::cluster::{CLUSTER, ClickHouseCluster, External};
 use publication_e2e::leash::{Launch, Leashed};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{paths, ports};
@@ -31,7 +31,16 @@ fn config(dir: &Path, zookeeper: &str, port: u16) -> String {
 
 /// The process, and a cluster with it as the only member.
 pub async fn start(zookeeper: &str, dir: &Path) -> (Leashed, ClickHouseCluster) {
-    let python = paths::existing(paths::root().join(".tools/venv/bin/python"), "tools/setup test").unwrap();
+    let (process, external) = start_external(zookeeper, dir).await;
+    let mut cluster = ClickHouseCluster::external(&external);
+    cluster.spec.members[0].server_uuid = SERVER_UUID.parse().unwrap();
+    (process, cluster)
+}
+
+/// The process, and its address. It logs each statement that it refuses to `engine.log`.
+pub async fn start_external(zookeeper: &str, dir: &Path) -> (Leashed, External) {
+    let python =
+        paths::existing(paths::root().join(".tools/venv-26/bin/python"), "tools/setup test").unwrap();
     let port = ports::free().unwrap();
     std::fs::write(dir.join("config.xml"), config(dir, zookeeper, port)).unwrap();
     std::fs::write(dir.join("users.xml"), USERS).unwrap();
@@ -41,17 +50,17 @@ pub async fn start(zookeeper: &str, dir: &Path) -> (Leashed, ClickHouseCluster) 
         .args([&port.to_string(), SERVER_UUID]);
     let mut process = launch.grace(Duration::ZERO).start().await.unwrap();
     let address = json!({
-        "engine": "26.9", "keeper": zookeeper, "publisherPassword": "", "admin": {"user": "default", "password": ""},
+        "engine": "26.11", "keeper": zookeeper, "publisherPassword": "unchecked", "admin": {"user": "default", "password": ""},
         "members": [{"host": "127.0.0.1", "tcpPort": port, "http": ports::loopback(port)}],
     });
-    let mut cluster = ClickHouseCluster::external(&serde_json::from_value(address).unwrap());
-    cluster.spec.members[0].server_uuid = SERVER_UUID.parse().unwrap();
+    let external = serde_json::from_value(address).unwrap();
+    let cluster = ClickHouseCluster::external(&external);
     let version: String = eventually(Duration::from_secs(120), "the engine answers", || {
         let (running, version) = (process.check_running(), cluster.sql(0, "SELECT version()"));
         async move { running.and(version.await).map(Seen::Done) }
     })
     .await
     .unwrap();
-    assert!(version.starts_with("26.9."), "{version}");
-    (process, cluster)
+    assert!(version.starts_with("26.11."), "{version}");
+    (process, external)
 }

@@ -14,7 +14,7 @@ pub(crate) mod retention;
 pub mod revalidation;
 mod terms;
 
-use crate::observation::database::{ReplicatedDatabase, is_replicated};
+use crate::observation::database::{LAZY_TABLES, ReplicatedDatabase, is_replicated};
 use crate::observation::generation::{GenerationIdentity, NotAGeneration, TableFact};
 use crate::observation::inventory::{Inventory, InventoryError, Member, MemberView};
 use crate::observation::members::{MemberAnswer, MembersAnswer};
@@ -213,6 +213,14 @@ impl<'a> Judge<'a> {
                 let message = match engine {
                     None => {
                         format!("database: {database} does not exist on {member}; create it on every replica")
+                    }
+                    Some(engine) if engine.ends_with(LAZY_TABLES) => {
+                        let message = format!(
+                            "database: {database} has the setting lazy_load_tables on {member}, which hides the keys and parts of unused tables"
+                        );
+                        let finding = Rule::B3.blocks(ErrorCode::TargetInvalid, message);
+                        self.findings.push(finding.remedied(remedies::LAZY_DATABASE));
+                        continue;
                     }
                     Some(engine) => format!(
                         "database: {database} has the engine {engine} on {member}; it must be Atomic on every replica, or Replicated on every replica"

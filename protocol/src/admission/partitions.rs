@@ -5,6 +5,8 @@ use crate::authority::read::AuthorityRead;
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::partitions::Replica;
 use crate::record::{Group, Mark, MemberTables, Partial, Retained, Stage};
+use crate::sql::parentheses::without_redundant;
+use crate::sql::parse::tokenize;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, RowExpectation};
@@ -210,7 +212,9 @@ impl<'a> Subject<'a> {
                 .predecessor
                 .as_ref()
                 .is_some_and(|target| target.schema_digest == tables.desired.schema_digest)
-        });
+        }) || replicas
+            .iter()
+            .all(|(_, its)| its.target.elements.is_some_and(|it| Some(it) == its.source.elements));
         let rest = "the order of the columns, their defaults, codecs or TTLs, or the indices, projections or constraints differ";
         let what = (replicas.iter().find_map(|(_, its)| difference(&its.target, &its.source)))
             .or_else(|| (!same_schema).then(|| rest.to_owned()))?;
@@ -317,7 +321,11 @@ fn difference(target: &PartedTable, source: &PartedTable) -> Option<String> {
     });
     let keys =
         ["partition key", "sorting key", "primary key"].into_iter().zip(target.keys.iter().zip(&source.keys));
-    let key = keys.filter(|(_, (old, new))| old != new).map(|(key, _)| format!("its {key} differs")).next();
+    let plain = |key: &str| tokenize(key).map(|tokens| without_redundant(&tokens));
+    let key = keys
+        .filter(|(_, (old, new))| plain(old) != plain(new))
+        .map(|(key, _)| format!("its {key} differs"))
+        .next();
     let named = [
         ("engine", &target.engine, &source.engine),
         ("storage policy", &target.storage_policy, &source.storage_policy),

@@ -3,6 +3,8 @@
 use super::failure::ReadFailure;
 use super::inventory::{Inventory, Member};
 use super::unread::read_failures;
+use crate::sql::parentheses::without_redundant;
+use crate::sql::parse::{fingerprint, table_elements, tokenize};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -75,9 +77,19 @@ pub struct PartedTable {
     pub columns: Vec<(String, String)>,
     /// By id. A partition without rows is left out.
     pub partitions: BTreeMap<String, Parts>,
+    /// Digest of its elements and sampling key. Unlike the stored schema digest, it ignores redundant parentheses.
+    pub(crate) elements: Option<Digest>,
 }
 
 impl PartedTable {
+    /// Notes what `create_table_query` and `sampling_key` say.
+    pub fn define(&mut self, create_query: &str, sampling_key: &str) {
+        self.elements = table_elements(create_query).zip(tokenize(sampling_key)).map(|(elements, key)| {
+            let [elements, key] = [elements, key].map(|tokens| fingerprint(&without_redundant(&tokens)));
+            Canonical::new("elements").text(&elements).text(&key).digest()
+        });
+    }
+
     /// Whether a merge can combine rows.
     pub(crate) fn merges_rows(&self) -> bool {
         !matches!(self.engine.as_str(), "MergeTree" | "ReplicatedMergeTree")

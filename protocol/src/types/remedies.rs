@@ -4,6 +4,9 @@
 /// B-3.
 pub const DATABASE: &str = "Create the database on every replica with the same engine, `Atomic` or `Replicated`, or create a new object with the correct `spec.database`.";
 
+/// B-3.
+pub(crate) const LAZY_DATABASE: &str = "Publish in a database without lazy_load_tables. RENAME TABLE moves a table between two Atomic databases.";
+
 /// P-4.
 pub(crate) const DISTRIBUTED_TARGET: &str = "Create a new object whose target is the local table in the message, with a candidate named after it. The Distributed table then reads the new rows.";
 
@@ -93,7 +96,7 @@ pub const DROP_LIMIT: &str = "Raise `max_table_size_to_drop` on that replica, in
 pub const VERSIONS: &str = "Finish the ClickHouse upgrade. Different versions can print the same table definition differently (J-5).";
 
 /// B-4.
-pub const SERVER_LACKS: &str = "Run a tested ClickHouse version (24.8 to 26.9) on every replica.";
+pub const SERVER_LACKS: &str = "Run a tested ClickHouse version (24.8 to 26.11) on every replica.";
 
 /// B-2.
 pub const BETWEEN_MEMBERS: &str = "Grant REMOTE ON *.* to the operator's user. If it already has that grant, set the same `<secret>` for the cluster in remote_servers on every replica, so that replicas query each other as this user, or give the `<user>` in remote_servers read access.";

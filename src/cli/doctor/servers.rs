@@ -149,7 +149,10 @@ fn alone(object: &PublicationCluster, servers: &[ServerProbe], told: &mut Told) 
             told.checks.push(plain(Level::Ok, check, rule, passed, None));
         }
         told.checks.extend(missing.into_iter().map(|(capability, finding)| Note {
-            remedy: Some(remedy(*capability, database)),
+            remedy: Some(match finding.remedy {
+                Some(own) if finding.severity == Severity::Warn => own.to_owned(),
+                _ => remedy(*capability, database),
+            }),
             ..named(check, finding, false)
         }));
     }
@@ -181,11 +184,11 @@ fn remedy(missing: Capability, database: &str) -> String {
                 .to_owned()
         }
         Capability::QueueSettings => {
-            "Grant the user SELECT on system.distributed_ddl_queue, and run a supported version (24.8 to 26.9)."
+            "Grant the user SELECT on system.distributed_ddl_queue, and run a supported version (24.8 or newer)."
                 .to_owned()
         }
         Capability::Version => {
-            "Run a supported version (24.8 to 26.9), or add this version to spec.accept.untestedVersions."
+            "Run a supported version (24.8 or newer), or add this version to spec.accept.untestedVersions."
                 .to_owned()
         }
     }

@@ -10,6 +10,7 @@ use crate::cli::note::Level;
 use crate::clickhouse::catalog::probe::ServerProbe;
 use crate::clickhouse::catalog::survey::{KnownCluster, Survey, Surveyor};
 use crate::cluster_access::examination::{Capability, inventory_of, missing_capabilities};
+use publication_protocol::finding::Severity;
 use publication_protocol::inventory::{accept_internal_replication_off, row_name};
 use publication_protocol::limits::MEMBERS_MAX;
 use serde_json::json;
@@ -153,7 +154,8 @@ impl Setup<'_> {
             let to_come = server.control_database_engine.is_none();
             let missing = missing_capabilities(&self.object, std::slice::from_ref(server)).into_iter();
             let missing = missing.filter(|(what, _)| !(to_come && *what == Capability::ControlDatabase));
-            self.notes.extend(missing.map(|(_, finding)| (Level::Block, finding.message)));
+            let level = |severity| if severity == Severity::Warn { Level::Warn } else { Level::Block };
+            self.notes.extend(missing.map(|(_, finding)| (level(finding.severity), finding.message)));
         }
         if let Some(member) = self.members.iter().find(|member| is_short(&member.address.host)) {
             let note = format!(

@@ -14,11 +14,14 @@ use publication_protocol::identity::ServerUuid;
 use publication_protocol::ports::ReadFailure;
 use serde::Deserialize;
 
+/// Name, engine, `engine_full`, storage policy, three keys, and the definition with the sampling key.
+type FoundTable = (String, String, String, String, String, String, String, (String, String));
+
 /// [`sql::parts`]
 #[derive(Row, Deserialize)]
 struct PartsRow {
     server: String,
-    found_tables: Vec<(String, String, String, String, String, String, String)>,
+    found_tables: Vec<FoundTable>,
     found_columns: Vec<(String, String, String)>,
     found_parts: Vec<(String, String, u64, u64, i64, i64)>,
     unwritable: u64,
@@ -59,9 +62,10 @@ impl Attributed for LogRow {
 impl PartsRow {
     /// The table, and its `engine_full`.
     fn table(&self, wanted: &str) -> Option<(PartedTable, String)> {
-        let (_, engine, full, policy, partition_key, sorting_key, primary_key) =
+        let (_, engine, full, policy, partition_key, sorting_key, primary_key, (create, sampling_key)) =
             self.found_tables.iter().find(|(name, ..)| name == wanted)?.clone();
         let mut table = PartedTable::default();
+        table.define(&create, &sampling_key);
         (table.engine, table.storage_policy, table.keys) =
             (engine, policy, [partition_key, sorting_key, primary_key]);
         let columns = self.found_columns.iter().filter(|(of, ..)| of == wanted).cloned();

@@ -5,6 +5,7 @@
 //! member's own.
 
 use publication_protocol::authority::Mutation;
+use publication_protocol::database::LAZY_TABLES;
 use publication_protocol::facade::{BINDING_KEY, FACADE_TABLE};
 use publication_protocol::identity::{REPAIR_INFIX, RETIRED_INFIX, RootId};
 use publication_protocol::quoting::{identifier, literal};
@@ -33,7 +34,7 @@ pub(super) use copies::copies;
 pub(super) use distribution::{layout, misplaced_rows};
 pub(super) use keeper_queue::{queue_listing, queue_paths, queue_window};
 pub(super) use merged::{Besides, member, whole_preflight};
-pub(super) use preflight::{catalogs, definitions_with_tables};
+pub(super) use preflight::{catalogs, definitions_with_tables, show_grants};
 pub(super) use records::{record_keys, records, target_replication, target_tables};
 
 pub use entries::{all_ours, bootstraps, queue};
@@ -217,7 +218,12 @@ pub fn running(query_ids: &[String]) -> Inner {
 
 /// B-3.
 pub fn database_engine(database: &str) -> Inner {
-    Inner(format!("SELECT {SERVER}, engine FROM system.databases WHERE name = {}", literal(database)))
+    Inner(format!(
+        "SELECT {SERVER}, concat(engine, if(match(engine_full, 'lazy_load_tables = .?[1tT]'), {}, '')) AS engine \
+         FROM system.databases WHERE name = {}",
+        literal(LAZY_TABLES),
+        literal(database)
+    ))
 }
 
 /// What the names are (A-4).

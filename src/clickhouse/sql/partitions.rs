@@ -27,7 +27,8 @@ pub(in crate::clickhouse) fn parts(ask: &PartitionAsk) -> Sql {
     let most = 4 * PARTITIONS_MAX;
     Sql(format!(
         "SELECT {SERVER}, \
-         (SELECT groupArray((name, engine, engine_full, storage_policy, partition_key, sorting_key, primary_key)) \
+         (SELECT groupArray((name, engine, engine_full, storage_policy, partition_key, sorting_key, primary_key, \
+         (create_table_query, sampling_key))) \
          FROM system.tables WHERE database = {database} AND name IN ({tables})) AS found_tables, \
          (SELECT groupArray((table, name, type)) FROM system.columns \
          WHERE database = {database} AND table IN ({target}, {source})) AS found_columns, \

@@ -63,8 +63,11 @@ async fn probe_all(
         judged => judged?,
     }
     observed.inventory_digest = Some(inventory.digest().to_string());
-    if let Some(finding) = capabilities(cluster, &servers).into_iter().next() {
-        return Err(finding);
+    for finding in capabilities(cluster, &servers) {
+        if finding.severity != Severity::Warn {
+            return Err(finding);
+        }
+        observed.warning.get_or_insert(finding);
     }
     if control_is_replicated(&servers) {
         let ask = DatabaseAsk::new(connection.control_database(), LogEntries::NONE);

@@ -12,6 +12,7 @@ use crate::admission::{Terms, read_failure, read_failures};
 use crate::observation::failure::{ReadFailure, Silence};
 use crate::observation::inventory::{Inventory, Member};
 use crate::sql::distributed::Distributed;
+use crate::sql::parentheses::without_redundant;
 use crate::sql::parse::TableName;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
@@ -186,7 +187,8 @@ fn key_on(names: &Names, distributed: &str, layout: &Layout, member: &str) -> Re
         return Err(refuse(&format!("uses the cluster {cluster}, not {},", names.cluster)));
     }
     let key = key.ok_or_else(|| refuse("has no sharding key"))?;
-    let key = ShardingKey::parse(&key).map_err(|why| refuse(&format!("has a sharding key that {why},")))?;
+    let key = ShardingKey::parse(&without_redundant(&key))
+        .map_err(|why| refuse(&format!("has a sharding key that {why},")))?;
 
     let candidate = layout.tables.get(&names.candidate).and_then(|(_, create)| columns_of(create));
     let (candidate, own) = (candidate.unwrap_or_default(), columns_of(create).unwrap_or_default());

@@ -8,15 +8,14 @@ use crate::types::rule::Rule;
 use std::collections::BTreeSet;
 
 /// First and last release line between the two engines that the project's tests run on, as year and month.
-const TESTED: [(u32, u32); 2] = [(24, 8), (26, 9)];
+const TESTED: [(u32, u32); 2] = [(24, 8), (26, 11)];
 
-/// Whether the version is of a tested line.
-fn is_tested(version: &str) -> bool {
+const NEWER: &str =
+    "Run `doctor --self-test`. If it passes, add the version to accept.untestedVersions to end this warning.";
+
+fn line(version: &str) -> Option<(u32, u32)> {
     let mut parts = version.split('.').map(str::parse::<u32>);
-    match (parts.next(), parts.next()) {
-        (Some(Ok(year)), Some(Ok(month))) => (TESTED[0]..=TESTED[1]).contains(&(year, month)),
-        _ => false,
-    }
+    Some((parts.next()?.ok()?, parts.next()?.ok()?))
 }
 
 /// Whether the platform named the version, or a line that it is of.
@@ -26,10 +25,15 @@ fn is_accepted(version: &str, accepted: &BTreeSet<String>) -> bool {
     })
 }
 
-/// What stands against a server's version.
+/// A version that is too old or unreadable blocks. A newer one only warns: what it must have is asked of the server itself.
 pub fn untested(version: &str, member: &str, accepted: &BTreeSet<String>) -> Option<Finding> {
-    if is_tested(version) || is_accepted(version, accepted) {
+    let (line, [oldest, newest]) = (line(version), TESTED);
+    if line.is_some_and(|line| (oldest..=newest).contains(&line)) || is_accepted(version, accepted) {
         return None;
+    }
+    if line > Some(newest) {
+        let message = format!("server version {version} on {member} is newer than the tested ones");
+        return Some(Rule::B4.warns(ErrorCode::CapabilityMissing, message).remedied(NEWER));
     }
     let message = format!(
         "server version {version} on {member} was not tested; to use it anyway, add it to accept.untestedVersions"
