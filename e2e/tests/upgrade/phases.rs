@@ -1,6 +1,6 @@
 //! Drives the released operator into each phase of the record, one database for each, and keeps it there.
 
-use crate::{SOON, SPACE, TARGET, publication, slot, verdict_not_applied};
+use crate::{SOON, SPACE, TARGET, publication, released_format, slot, verdict_not_applied};
 use publication_e2e::ddl::DdlEntry;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, Installed, Rule, StatementKind};
@@ -87,15 +87,22 @@ async fn release(env: &Environment, database: &str) {
     env.cluster.table_with_rows(database, &candidate, 5, 100).await.unwrap();
 }
 
-/// A replica of the new table falls behind right after the EXCHANGE, so the released operator postpones the cleanup.
+/// A replica of the new table is unhealthy right after the EXCHANGE, so the released operator postpones the cleanup. For 0.1.0 it
+/// is enough that the replica falls behind.
 async fn commit(env: &Environment, database: &str) {
     let exchange = lasting(env, Fault::HoldAnswer, StatementKind::Exchange, database, "");
     publish(env, database).await;
     exchange.reached(1, SOON).await.unwrap();
-    env.cluster.lag(1, database, TARGET).await.unwrap();
+    match released_format() {
+        1 => env.cluster.lag(1, database, TARGET).await.unwrap(),
+        _ => env.cluster.make_read_only(1, database, TARGET).await.unwrap(),
+    }
     exchange.remove();
     reached(env, database, "COMMITTED").await;
-    env.cluster.catch_up(1, database, TARGET).await.unwrap();
+    match released_format() {
+        1 => env.cluster.catch_up(1, database, TARGET).await.unwrap(),
+        _ => env.cluster.restore_replica(1, database, TARGET).await.unwrap(),
+    }
 }
 
 /// An EXCHANGE, a RENAME and a DROP wait in the DDL queue of member 1.
