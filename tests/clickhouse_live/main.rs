@@ -15,6 +15,7 @@ mod keeper_queue;
 mod merged;
 mod newest_engine;
 mod newest_partitions;
+mod newest_publications;
 mod publish;
 
 use clickhouse_support::live_spec;

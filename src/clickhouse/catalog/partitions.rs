@@ -16,11 +16,14 @@ use publication_protocol::ports::ReadFailure;
 use publication_protocol::sqltext::TableName;
 use serde::Deserialize;
 
+/// Name, engine, `engine_full`, storage policy, three keys, and the definition with the sampling key.
+type FoundTable = (String, String, String, String, String, String, String, (String, String));
+
 /// [`sql::parts`]
 #[derive(Row, Deserialize)]
 struct PartsRow {
     server: String,
-    found_tables: Vec<(String, String, String, String, String, String, String)>,
+    found_tables: Vec<FoundTable>,
     found_columns: Vec<(String, String, String, u8, u8, u8)>,
     found_parts: Vec<(String, String, u64, u64, i64, i64, u8)>,
     mutating: Vec<(String, String)>,
@@ -75,9 +78,10 @@ impl PartsRow {
     }
 
     fn table(&self, wanted: &str) -> Option<PartedTable> {
-        let (_, engine, full, policy, partition_key, sorting_key, primary_key) =
+        let (_, engine, full, policy, partition_key, sorting_key, primary_key, (create, sampling_key)) =
             self.found_tables.iter().find(|(name, ..)| name == wanted)?.clone();
         let mut table = PartedTable::default();
+        table.define(&create, &sampling_key);
         (table.engine, table.engine_full, table.storage_policy, table.keys) =
             (engine, full, policy, [partition_key, sorting_key, primary_key]);
         let columns = self.found_columns.iter().filter(|(of, ..)| of == wanted).cloned();

@@ -220,7 +220,9 @@ impl<'a> Subject<'a> {
                 .predecessor
                 .as_ref()
                 .is_some_and(|target| target.schema_digest == tables.desired.schema_digest)
-        });
+        }) || replicas
+            .iter()
+            .all(|(_, its)| its.target.elements.is_some_and(|it| Some(it) == its.source.elements));
         let rest = "the order of the columns, their defaults, codecs or TTLs, or the indices, projections or constraints differ";
         // The ids of a twin are the target's own, whatever zone the twin has by now.
         let zone = |its| structure::other_zone(its).filter(|_| self.terms.retention.restores.is_none());

@@ -1,6 +1,7 @@
 //! T-2: differences between the target and the source for which a server refuses REPLACE PARTITION, or misreads the parts after it.
 
 use crate::observation::partitions::{MemberPartitions, PartedTable};
+use crate::sql::parentheses::without_redundant;
 use crate::sql::parse::{Token, tokenize};
 
 /// The first words of the clauses of `engine_full`.
@@ -21,7 +22,11 @@ pub(super) fn difference(its: &MemberPartitions) -> Option<String> {
     });
     let keys =
         ["partition key", "sorting key", "primary key"].into_iter().zip(target.keys.iter().zip(&source.keys));
-    let key = keys.filter(|(_, (old, new))| old != new).map(|(key, _)| format!("its {key} differs")).next();
+    let plain = |key: &str| tokenize(key).map(|tokens| without_redundant(&tokens));
+    let key = keys
+        .filter(|(_, (old, new))| plain(old) != plain(new))
+        .map(|(key, _)| format!("its {key} differs"))
+        .next();
     let named = [
         ("engine", &target.engine, &source.engine),
         ("storage policy", &target.storage_policy, &source.storage_policy),
