@@ -37,9 +37,10 @@ fn objects_with_the_fields_of_0_1_1_keep_their_operation_ids() {
         let row: Value = serde_json::from_str(line).unwrap();
         let stored: Value = serde_json::from_str(row["payload"].as_str().unwrap()).unwrap();
         let (owner, root) = (&stored["owner"], serde_json::from_value(stored["root"].clone()).unwrap());
-        // A guest's record belongs to the publication of another table.
+        // A publication also owns the records of its guests and of its placement steps.
         let owns = |it: &&ExtendedPublication| {
-            it.metadata.uid.as_deref() == owner["uid"].as_str() && stored["names"]["target"] == it.spec.target
+            it.metadata.uid.as_deref() == owner["uid"].as_str()
+                && stored["names"]["candidate"] == it.spec.candidate
         };
         let Some(object) = objects.iter().find(owns) else { continue };
         let today = intent(owner["kubeUid"].as_str().unwrap(), object, &cluster, root, 0).unwrap();
