@@ -1,6 +1,6 @@
 //! The tables that the query reads. It runs on one server, which may lag behind or hold only one shard of them.
 
-use super::target::{groups, replicas};
+use super::target::{Replica, groups, replicas};
 use super::{Error, Query, Result, Session, Target};
 use crate::clickhouse::engine::Engine;
 use publication_protocol::quoting::literal;
@@ -149,7 +149,7 @@ impl Sources {
         table: &TableName,
     ) -> Result<()> {
         let mut copies = replicas(session, &target.cluster, &table.database, &table.table).await?;
-        copies.retain(|copy| copy.has_table());
+        copies.retain(Replica::has_table);
         let is_elsewhere = |group: &Vec<usize>| {
             group.iter().all(|at| copies[*at].server != target.definition.server)
                 && group.iter().any(|at| copies[*at].row_count > 0)
