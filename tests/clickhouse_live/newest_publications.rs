@@ -14,9 +14,14 @@ use std::time::Duration;
 
 const WITHIN: Duration = Duration::from_secs(120);
 const SHOP: &str = "shop";
-/// Probes for what this engine lacks, the conflict that the self-test provokes, and a value that its column cannot hold.
-const EXPECTED: [&str; 4] =
-    ["which cannot hold", "identifier 'system.zookeeper'", "There is no port named", "(Node exists)"];
+/// Probes for what this engine lacks, the conflict that the self-test provokes, and the end of a load with an unfit value.
+const EXPECTED: [&str; 5] = [
+    "which cannot hold",
+    "No query to kill",
+    "identifier 'system.zookeeper'",
+    "There is no port named",
+    "(Node exists)",
+];
 const PLAIN: &str = "(id UInt64, day UInt8, next UInt64 DEFAULT id + 1, INDEX i next TYPE minmax) \
                      ENGINE = MergeTree PARTITION BY day ORDER BY id";
 const PARENTHESISED: &str = "(id UInt64, day UInt8, next UInt64 DEFAULT (id + 1), INDEX i (next) TYPE minmax) \

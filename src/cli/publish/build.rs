@@ -104,6 +104,7 @@ async fn check(
     let sources = Sources::find(session, &target, &query).await?;
     if sources.include(&target) {
         query.check_as_copy(&target)?;
+        Content::check_visible(session, &target, &args.terms.partitions()).await?;
     }
     Ok((target, route, query, sources))
 }

@@ -1,7 +1,7 @@
 //! Notices writes to the target while a query copies it. The publication would discard them.
 
 use super::target::{groups, replicas};
-use super::{Result, Session, Target};
+use super::{Error, Result, Session, Target};
 use publication_protocol::quoting::literal;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,18 +26,17 @@ impl Content {
     /// Of the `listed` partitions, or else of the whole table. Each shard counts with the replica that is furthest.
     pub(crate) async fn read(session: &Session, target: &Target, listed: &BTreeSet<&str>) -> Result<Self> {
         let copies = replicas(session, &target.cluster, &target.database, &target.table).await?;
-        let ids = listed.iter().map(|id| literal(id)).collect::<Vec<_>>().join(", ");
         let sql = format!(
             "SELECT * FROM clusterAllReplicas({}, view(SELECT toString(serverUUID()) AS server, partition_id AS id, \
              sum(rows) AS row_count, max(greatest(toUInt64(max_block_number), data_version)) AS version FROM system.parts \
-             WHERE database = {} AND table = {} AND active{} GROUP BY partition_id))",
+             WHERE database = {} AND table = {} AND active AND {} GROUP BY partition_id))",
             literal(&target.cluster),
             literal(&target.database),
             literal(&target.table),
-            if listed.is_empty() { String::new() } else { format!(" AND partition_id IN ({ids})") }
+            among("partition_id", listed)
         );
         let parts: Vec<Partition> = match session.rows(&sql, &[]).await {
-            Err(super::Error::Refused(_)) if listed.is_empty() => Vec::new(),
+            Err(Error::Refused(_)) if listed.is_empty() => Vec::new(),
             read => read?,
         };
         let (mut rows, mut versions) = (0, BTreeMap::new());
@@ -60,6 +59,38 @@ impl Content {
         Ok(Self { uuids: copies.into_iter().map(|copy| copy.uuid).collect(), rows, versions })
     }
 
+    /// Fails if a row policy or the profile hides rows of the target. A copy would lack them, for everybody.
+    pub(crate) async fn check_visible(
+        session: &Session,
+        target: &Target,
+        listed: &BTreeSet<&str>,
+    ) -> Result<()> {
+        let (database, table) = (literal(&target.database), literal(&target.table));
+        let stored = match listed.is_empty() {
+            true => format!("total_rows FROM system.tables WHERE database = {database} AND name = {table}"),
+            false => format!(
+                "sum(rows) FROM system.parts WHERE database = {database} AND table = {table} AND active AND {}",
+                among("partition_id", listed)
+            ),
+        };
+        let hidden = format!(
+            "SELECT toString(hidden) AS name FROM (SELECT (SELECT {stored}) - (SELECT count() FROM {} WHERE {} \
+             SETTINGS apply_deleted_mask = 0, final = 0) AS hidden) WHERE hidden > 0",
+            target.sibling(&target.table),
+            among("_partition_id", listed)
+        );
+        // A merge between the two counts can remove rows, so one answer is not enough.
+        let mut rows = String::new();
+        for _ in 0..3 {
+            let Some(found) = session.names(&hidden).await?.pop() else { return Ok(()) };
+            rows = found;
+        }
+        Err(Error::Refused(format!(
+            "the query reads {}, but a row policy or your profile hides {rows} of its rows, which the publication would remove. Publish as a user who sees all rows",
+            target.shown()
+        )))
+    }
+
     /// What has happened to the target since `earlier`, in words.
     pub(crate) fn change_since(&self, earlier: &Self, target: &Target) -> Option<String> {
         let is_new = |(key, version)| earlier.versions.get(key).is_none_or(|before| before < version);
@@ -76,4 +107,10 @@ impl Content {
         };
         Some(format!("{} {what} while the query read it", target.shown()))
     }
+}
+
+/// The condition for the listed partitions, or for all if there are none.
+fn among(column: &str, listed: &BTreeSet<&str>) -> String {
+    let ids = listed.iter().map(|id| literal(id)).collect::<Vec<_>>().join(", ");
+    if listed.is_empty() { "1".to_owned() } else { format!("{column} IN ({ids})") }
 }

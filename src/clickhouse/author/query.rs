@@ -27,7 +27,12 @@ struct Described {
 impl Query {
     /// Lets the server analyse the query, and matches its columns to the target's by name.
     pub(crate) async fn check(session: &Session, target: &Target, text: &str) -> Result<Self> {
-        let formats = session.names("SELECT name FROM system.formats").await?;
+        // Not all of them, which would exceed a low max_result_rows.
+        let formats = format!(
+            "SELECT name FROM system.formats WHERE positionCaseInsensitive({}, name) > 0",
+            literal(text)
+        );
+        let formats = session.names(&formats).await?;
         let statement = Statement::parse(text, &formats).map_err(Error::Refused)?;
         let settings = [
             ("database", target.database.as_str()),
@@ -117,7 +122,7 @@ impl Query {
         let types = format!("the query returns {quoted} as {from}, and {shown} stores it as {to}");
         if rounds {
             self.warnings.push(format!(
-                "{types}, which may drop decimal places. Convert it in the query if that is meant"
+                "{types}, which may change its decimal places. Convert it in the query if that is meant"
             ));
         }
         let message = literal(&format!(

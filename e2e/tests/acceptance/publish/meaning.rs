@@ -121,7 +121,7 @@ pub async fn query_text(s: &mut Stage) -> Result<()> {
     desk.run(s, &["--query", &format!("{union}, limit = 1")], 1, "the setting limit").await?;
 
     // A limit that the query raises, and errors that no repeat can fix.
-    desk.profile(s, &[("max_partitions_per_insert_block", "3")]).await?;
+    desk.profile(s, &[("max_partitions_per_insert_block", "3"), ("max_result_rows", "60")]).await?;
     desk.run(s, &["--query", &rows(5)], 1, "max_partitions_per_insert_block").await?;
     let large = "SELECT toUInt64(uniqExact(number)) AS id, '' AS value FROM numbers(1e8) SETTINGS max_memory_usage = 2e7";
     desk.run(s, &["--query", large], 1, "MEMORY_LIMIT_EXCEEDED").await?;
@@ -171,7 +171,7 @@ pub async fn conversions(s: &mut Stage) -> Result<()> {
     let all = select(&values.join(", "));
     sql(s, &[&format!("INSERT INTO plain {all}"), "SYSTEM SYNC REPLICA ON CLUSTER main DB.plain"]).await?;
     let desk = Desk::new(s).await?;
-    desk.run(s, &["--query", &all], 0, "as Decimal(9, 2), which may drop decimal places").await?;
+    desk.run(s, &["--query", &all], 0, "as Decimal(9, 2), which may change its decimal places").await?;
     for (data_type, _, unfit) in TYPES {
         let at = fitting().position(|(its, _)| its == data_type).context("a column")?;
         for value in *unfit {
@@ -212,6 +212,32 @@ pub async fn materialized(s: &mut Stage) -> Result<()> {
     )
     .await?;
     on_every_replica(s, "SELECT kind FROM orders", "B").await
+}
+
+pub async fn hidden_rows(s: &mut Stage) -> Result<()> {
+    let create = format!(
+        "CREATE TABLE orders ON CLUSTER main ({COLUMNS}) ENGINE = {SHARDED} PARTITION BY id % 2 ORDER BY id"
+    );
+    sql(s, &[&create, &format!("INSERT INTO orders {}", rows(10)), "DELETE FROM orders WHERE id = 9"])
+        .await?;
+    s.platform(|cluster| cluster["spec"]["accept"]["dependents"] = serde_json::json!(["RowPolicy"])).await?;
+    let desk = Desk::new(s).await?;
+    crate::partitions::grant(s).await?;
+    let policy = format!("own ON {}.orders", s.database);
+    s.env.cluster.sql_everywhere(&format!("CREATE ROW POLICY {policy} USING id != 4 TO author")).await?;
+    desk.run(s, &["--query", "SELECT * FROM orders"], 1, "hides 1 of its rows").await?;
+    desk.run(
+        s,
+        &["--query", "SELECT * FROM orders WHERE id % 2 = 0", "--partition", "0"],
+        1,
+        "hides 1 of its rows",
+    )
+    .await?;
+    // Deleted rows, and hidden rows of other partitions, do not count.
+    desk.run(s, &["--query", "SELECT * FROM orders WHERE id % 2 = 1", "--partition", "1"], 0, "Succeeded")
+        .await?;
+    s.env.cluster.sql_everywhere(&format!("DROP ROW POLICY {policy}")).await?;
+    on_every_replica(s, "SELECT count() FROM orders", "9").await
 }
 
 /// Runs a load that reads `source`, and holds it at a URL until `statement` has run.

@@ -34,6 +34,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("publish_refuses_to_change_a_value", 2, |s| Box::pin(meaning::conversions(s))),
     ("publish_keeps_materialized_columns", 2, |s| Box::pin(meaning::materialized(s))),
     ("publish_notices_changes_during_the_load", 2, |s| Box::pin(meaning::changes_meanwhile(s))),
+    ("publish_refuses_to_copy_a_target_with_hidden_rows", 2, |s| Box::pin(meaning::hidden_rows(s))),
     ("publish_copies_unusual_tables", 2, |s| Box::pin(meaning::unusual_tables(s))),
     ("publish_refuses_to_read_one_shard", TWO_BY_TWO, |s| Box::pin(meaning::one_shard(s))),
 ];

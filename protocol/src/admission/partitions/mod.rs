@@ -26,6 +26,7 @@ const MARKS_MAX: usize = 1_024;
 /// Ids that a message lists.
 const SHOWN_MAX: usize = 5;
 
+const ALTER_THE_TWIN: &str = "The target was altered after these partitions were retained. Run the same ALTER on the retained table that the message names, on every replica.";
 const SAME_STRUCTURE: &str = "Create the candidate with CREATE TABLE … AS the target, or use `publish --partition`. To change the structure, publish the whole table.";
 const COPYABLE: &str = "Publish the whole table once with {uuid} in its Keeper path, or with a disk from the server's configuration. Or publish the partitions alone, without retain.";
 const LIST_OR_DROP: &str = "Add these ids to partitions, or drop these partitions from the candidate.";
@@ -230,7 +231,8 @@ impl<'a> Subject<'a> {
             .or_else(|| (!same_schema).then(|| rest.to_owned()))?;
         let Names { target, candidate, .. } = self.names;
         let message = format!("candidate: {candidate} does not have the structure of {target}: {what}");
-        Some(Rule::T2.blocks(ErrorCode::CandidateInvalid, message).remedied(SAME_STRUCTURE))
+        let remedy = if self.terms.retention.restores.is_some() { ALTER_THE_TWIN } else { SAME_STRUCTURE };
+        Some(Rule::T2.blocks(ErrorCode::CandidateInvalid, message).remedied(remedy))
     }
 
     /// The candidate has rows in the listed partitions, and in no other.

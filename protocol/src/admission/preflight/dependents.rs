@@ -28,6 +28,10 @@ const STOP_REFRESH: &str = "Drop the view, or let it write to another table and 
 const NARROW_PATTERN: &str = "Recreate it on every replica with a pattern that matches no name with `__` after the target's. Otherwise it reads the candidate and the old table too.";
 const POLICY_WAYS: &str = "Never drop the policy. With RowPolicy accepted it filters the new table, but not the candidate: grant its users single tables, not db.*. Or create it on db.*, or on a candidate that you name and load yourself.";
 
+const NOT_IN_THE_WAY: &str =
+    "This does not stop the publication. docs/guides/dependents.md says what happens to it.";
+const LATER_INSERTS: &str = "This does not stop the publication. A materialized view is not run for the published rows, so refill its table if it must match them.";
+
 /// How an object depends on a name. Orders and groups the findings.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Use {
@@ -106,7 +110,8 @@ fn finding(names: &Names, accepted: &BTreeSet<DependentKind>, one: &Use, members
         Some(DependentKind::View) if one.bar == Bar::Told => {
             Rule::N5.warns(code, said).remedied(remedies::VIEW_KEPT)
         }
-        Some(_) | None => Rule::B9.warns(code, said),
+        Some(DependentKind::MaterializedView) => Rule::B9.warns(code, said).remedied(LATER_INSERTS),
+        Some(_) | None => Rule::B9.warns(code, said).remedied(NOT_IN_THE_WAY),
     }
 }
 
