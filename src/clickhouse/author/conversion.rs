@@ -127,9 +127,16 @@ impl Conversion {
                     all.rounds |= element.rounds;
                 }
             }
-            _ => {
-                all.changes
-                    .extend(changes(value, &from, &to).iter().map(|changes| format!("ifNull({changes}, 0)")));
+            kinds => {
+                let mut value = value.to_owned();
+                // The CAST would fail on it, without the column's name.
+                if kinds.0 == Kind::Float && !matches!(kinds.1, Kind::Float | Kind::Text | Kind::Other) {
+                    all.changes.push(format!("ifNull(NOT isFinite({value}), 0)"));
+                    value = format!("ifNotFinite({value}, 0)");
+                }
+                all.changes.extend(
+                    changes(&value, &from, &to).iter().map(|changes| format!("ifNull({changes}, 0)")),
+                );
                 all.rounds = rounds(&from, &to);
             }
         }

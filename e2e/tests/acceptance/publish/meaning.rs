@@ -172,12 +172,16 @@ pub async fn conversions(s: &mut Stage) -> Result<()> {
     sql(s, &[&format!("INSERT INTO plain {all}"), "SYSTEM SYNC REPLICA ON CLUSTER main DB.plain"]).await?;
     let desk = Desk::new(s).await?;
     desk.run(s, &["--query", &all], 0, "as Decimal(9, 2), which may change its decimal places").await?;
+    let mut failures = Vec::new();
     for (data_type, _, unfit) in TYPES {
         let at = fitting().position(|(its, _)| its == data_type).context("a column")?;
         for value in *unfit {
-            desk.refuses_column(s, &select(&format!("{value} AS c{at}")), &format!("`c{at}`")).await?;
+            let refused =
+                desk.refuses_column(s, &select(&format!("{value} AS c{at}")), &format!("`c{at}`")).await;
+            failures.extend(refused.err().map(|error| error.to_string()));
         }
     }
+    expect("values that were not refused by name", &failures, &Vec::new())?;
     expect("the table", &state(s, "orders", "1").await?, &state(s, "plain", "1").await?)?;
 
     // Rows that the query itself leaves out are not converted.
