@@ -266,8 +266,9 @@ async fn refusals(s: &mut Stage) -> Result<()> {
     cluster.sql(0, &narrow).await?;
     let empty = s.publication(0).candidate("orders__pub_2");
     let planned = plan(s, &Publication { name: "narrow".into(), ..empty }, BLOCKED).await?;
-    let dependent =
-        format!("Distributed table {db}.orders_all reads orders, and the candidate lacks its column value");
+    let dependent = format!(
+        "Distributed table {db}.orders_all reads orders and would break (the candidate drops or changes column value)"
+    );
     says(&planned, &["DEPENDENTS_PRESENT (P-4)", &dependent, &s.member_name(3)])?;
     expect("statements with an effect", &s.effects(), &0)?;
     expect(
