@@ -77,6 +77,11 @@ impl Sources {
                     sources.tables.insert((TableName { database, table: name }, None));
                 } else if let Some((cluster, local)) = distributed(&engine_full) {
                     sources.tables.insert((local, Some(cluster)));
+                } else if engine == "Buffer" && flushes_into(&engine_full, target) {
+                    return Err(Error::Refused(format!(
+                        "the query reads the Buffer table {shown}, whose next flush would insert its rows into {} a second time. Flush it with OPTIMIZE TABLE, and read the target instead",
+                        target.shown()
+                    )));
                 } else if engine == "View" && views.insert(shown.clone()) {
                     selects.push((format!("the view {shown}"), as_select));
                 } else if engine == "Distributed" || OPAQUE.contains(&engine.as_str()) {
@@ -191,6 +196,11 @@ impl Sources {
             over.database, over.name
         )))
     }
+}
+
+fn flushes_into(engine_full: &str, target: &Target) -> bool {
+    let engine = Engine::parse(engine_full);
+    engine.text(0).as_ref() == Some(&target.database) && engine.text(1).as_ref() == Some(&target.table)
 }
 
 /// The cluster and the local table of a Distributed table, unless its database differs by replica.

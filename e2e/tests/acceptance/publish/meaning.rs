@@ -215,6 +215,9 @@ pub async fn materialized(s: &mut Stage) -> Result<()> {
         "`arrived`, which is therefore computed again",
     )
     .await?;
+    let buffer = "CREATE TABLE buffered (id UInt64) ENGINE = Buffer(currentDatabase(), orders, 1, 999, 999, 9, 9, 9999, 9999)";
+    sql(s, &[buffer, "INSERT INTO buffered VALUES (2)"]).await?;
+    desk.run(s, &["--query", "SELECT id FROM buffered"], 1, "a second time").await?;
     on_every_replica(s, "SELECT kind FROM orders", "B").await
 }
 
