@@ -122,6 +122,9 @@ pub struct AccessAdditions {
     /// The schema has the description of the type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approval: Option<ApprovalPolicy>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sql_requests: Option<super::SqlRequests>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

@@ -14,6 +14,7 @@ mod publication;
 mod publication_status;
 mod references;
 mod repair;
+mod requests;
 mod retention;
 mod rules;
 mod set;
@@ -49,6 +50,7 @@ pub use publication_status::{
 };
 pub use references::Reference;
 pub use repair::{Recovery, RepairStatus};
+pub use requests::SqlRequests;
 pub(crate) use retention::RETAIN_SECONDS_MAX;
 pub use retention::{Restore, Retain, RetainedStatus};
 pub use set::{
