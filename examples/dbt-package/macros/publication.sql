@@ -6,8 +6,21 @@
 {% materialization publication, adapter='clickhouse' %}
   {%- set own = context.get('publication', context) -%}
   {%- set packaged = own.publication_begin is defined -%}
-  {%- set suffix = var('publication', run_started_at.strftime('%Y%m%d%H%M%S')) -%}
   {%- set options = own.publication_options() -%}
+  {%- if own.publication_is_plain() -%}
+    {% do own.publication_add_table_settings() %}
+    {{ return(dbt.materialization_table_clickhouse()) }}
+  {%- elif var('publication_requests', none) -%}
+    {%- if not packaged -%}
+      {% do exceptions.raise_compiler_error(
+        'publication_requests needs the package. Install it, and delete your copy of publication.sql.') %}
+    {%- elif var('publication_set', none) -%}
+      {% do exceptions.raise_compiler_error(
+        'With publication_requests each model goes live on its own, so a run cannot be one set. Unset it or publication_set.') %}
+    {%- endif -%}
+    {{ return(publication.build()) }}
+  {%- endif -%}
+  {%- set suffix = var('publication', run_started_at.strftime('%Y%m%d%H%M%S')) -%}
   {%- set candidate = own.publication_candidate(suffix) -%}
   {#- On shards, rows are written and read through a Distributed table, which is dropped before the publication. -#}
   {%- set sharded = own.publication_is_sharded() -%}
@@ -43,9 +56,31 @@
   {{ return({'relations': [this]}) }}
 {% endmaterialization %}
 
+{#- Whether dbt builds this model itself, without the operator. A model that asks for a publication does so only if the project
+    says so: a forgotten variable must not swap a live table unchecked. -#}
+{% macro publication_is_plain() %}
+  {%- set targets = var('publication_targets', [target.name]) -%}
+  {%- set enabled = (config.get('meta') or {}).get('publication_enabled', true) -%}
+  {%- if targets is string or targets is not sequence -%}
+    {% do exceptions.raise_compiler_error('publication_targets must be a list of target names, such as [prod]') %}
+  {%- elif enabled is not boolean -%}
+    {% do exceptions.raise_compiler_error('publication_enabled must be true or false') %}
+  {%- elif target.name not in targets or not enabled -%}
+    {{ return(true) }}
+  {%- endif -%}
+  {%- set unset = not var('publication_cluster', none) and not var('publication_requests', none) -%}
+  {%- if unset and config.get('materialized') == 'publication' -%}
+    {% do exceptions.raise_compiler_error(
+      'Nothing would publish ' ~ this ~ '. Set the variable publication_requests or publication_cluster. For an ordinary table, '
+      ~ 'set publication_targets to a list without ' ~ target.name ~ '.') %}
+  {%- endif -%}
+  {{ return(unset) }}
+{% endmacro %}
+
 {#- The model's `publication_*` keys of `meta`, without the prefix. A misspelt or misplaced key would silently drop a check. -#}
 {% macro publication_options() %}
-  {%- set known = ['checks', 'approval', 'retain_seconds', 'deadline_seconds', 'distribute_by', 'allow_empty', 'allow_empty_shards'] -%}
+  {%- set known = ['checks', 'approval', 'retain_seconds', 'deadline_seconds', 'distribute_by', 'allow_empty', 'allow_empty_shards',
+    'enabled'] -%}
   {%- for key in model['config'] if key.startswith('publication_') -%}
     {% do exceptions.raise_compiler_error(key ~ " belongs in the model's meta: meta={'" ~ key ~ "': ...}") %}
   {%- endfor -%}
@@ -93,10 +128,14 @@
   {{ return(true) }}
 {% endmacro %}
 
+{#- The adapter adds its default table settings only for materializations that it knows. This call adds them to the model. -#}
+{% macro publication_add_table_settings() %}
+  {% do adapter.get_model_settings({'config': {'materialized': 'table', 'settings': model['config'].setdefault('settings', {})}}) %}
+{% endmacro %}
+
 {#- The table that materialized='table' would create. Fails if it exists: a publication may already be looking at it. -#}
 {% macro publication_create(candidate, sql, created) %}
-  {#- The adapter adds its default table settings only for materializations that it knows. This call adds them to the model. -#}
-  {% do adapter.get_model_settings({'config': {'materialized': 'table', 'settings': model['config'].setdefault('settings', {})}}) %}
+  {% do context.get('publication', context).publication_add_table_settings() %}
   {% call statement('create_candidate') %}
     {{ create_table_or_empty(false, candidate, sql, config.get('contract').enforced) }}
   {% endcall %}
@@ -215,16 +254,9 @@
   {{ return("'" ~ text.replace('\\', '\\\\').replace("'", "\\'") ~ "'") }}
 {% endmacro %}
 
-{% macro publication_manifest(candidate, suffix, whole, options) %}
-  {%- set own = context.get('publication', context) -%}
-  {%- set spec = {
-    'clusterRef': var('publication_cluster'),
-    'database': candidate.schema,
-    'target': this.identifier,
-    'candidate': candidate.identifier,
-    'rows': own.publication_rows(candidate, whole, options.allow_empty is sameas true),
-    'invocationId': 'dbt:' ~ candidate.schema ~ '.' ~ candidate.identifier,
-  } -%}
+{#- A publication's spec, without clusterRef and invocationId. -#}
+{% macro publication_spec(candidate, target_name, rows, options) %}
+  {%- set spec = {'database': candidate.schema, 'target': target_name, 'candidate': candidate.identifier, 'rows': rows} -%}
   {#- The API server validates the values. -#}
   {%- for option, field in {'checks': 'checks', 'approval': 'approval', 'deadline_seconds': 'admissionDeadlineSeconds'}.items() -%}
     {%- if option in options %}{% do spec.update({field: options[option]}) %}{% endif -%}
@@ -232,6 +264,14 @@
   {%- if 'retain_seconds' in options %}{% do spec.update(retain={'seconds': options.retain_seconds}) %}{% endif -%}
   {%- if 'distribute_by' in options %}{% do spec.update(distributeBy={'table': options.distribute_by}) %}{% endif -%}
   {%- if 'allow_empty_shards' in options %}{% do spec.rows.update(allowEmptyShards=options.allow_empty_shards) %}{% endif -%}
+  {{ return(spec) }}
+{% endmacro %}
+
+{% macro publication_manifest(candidate, suffix, whole, options) %}
+  {%- set own = context.get('publication', context) -%}
+  {%- set rows = own.publication_rows(candidate, whole, options.allow_empty is sameas true) -%}
+  {%- set spec = own.publication_spec(candidate, this.identifier, rows, options) -%}
+  {% do spec.update(clusterRef=var('publication_cluster'), invocationId='dbt:' ~ candidate.schema ~ '.' ~ candidate.identifier) %}
   {%- set name = (this.identifier ~ '-' ~ suffix) | lower | replace('_', '-') -%}
   {{ return('---\n' ~ toyaml({
     'apiVersion': 'clickhouse.dpone.dev/v1alpha1',

@@ -109,7 +109,7 @@
 {#- The on-run-end hook. Prints every manifest if the whole invocation succeeded. Otherwise it prints none, and drops the
     candidates, which nothing can publish. -#}
 {% macro publication_finish(results) %}
-  {%- if not execute or not results %}{{ return('') }}{% endif -%}
+  {%- if not execute or not results or var('publication_requests', none) %}{{ return('') }}{% endif -%}
   {%- set built = publication.publication_built() -%}
   {%- set passed = {} -%}
   {%- set failed = [] -%}
@@ -117,7 +117,8 @@
     {%- set node = result.node -%}
     {%- if result.status not in ['success', 'pass', 'warn', 'no-op'] -%}
       {% do failed.append(node.name) %}
-    {%- elif node.resource_type == 'model' and node.config.materialized == 'publication' and node.unique_id not in built -%}
+    {%- elif node.resource_type == 'model' and node.config.materialized == 'publication' and node.unique_id not in built
+      and target.name in var('publication_targets', [target.name]) and node.config.meta.get('publication_enabled', true) -%}
       {% do exceptions.raise_compiler_error(
         node.name ~ " was built by your project's own copy of publication.sql, which hides the package. Delete that copy.") %}
     {%- endif -%}
