@@ -2,5 +2,7 @@
 name: publication
 version: "0.1.0"
 require-dbt-version: [">=1.11.0", "<2.0.0"]
+on-run-start:
+  - "{{ publication.publication_check_project() }}"
 on-run-end:
   - "{{ publication.publication_finish(results) }}"

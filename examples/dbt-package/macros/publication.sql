@@ -119,13 +119,18 @@
     {% do exceptions.raise_compiler_error(
       this ~ ' has several shards. Set `sharding_key` to that of the Distributed table over it, or all rows would go to one shard.') %}
   {%- endif -%}
+  {% do own.publication_refuse_double_writes() %}
+  {{ return(true) }}
+{% endmacro %}
+
+{% macro publication_refuse_double_writes() %}
+  {%- set cluster = context.get('publication', context).publication_literal(adapter.get_clickhouse_cluster_name()[1:-1]) -%}
   {%- if run_query(
     'select cluster from system.clusters where replica_num > 1 and not internal_replication and cluster = ' ~ cluster).rows -%}
     {% do exceptions.raise_compiler_error(
       'The cluster ' ~ cluster ~ ' has internal_replication off, so each replica would store every row again. '
       ~ 'Name a cluster that has it on in the dbt profile.') %}
   {%- endif -%}
-  {{ return(true) }}
 {% endmacro %}
 
 {#- The adapter adds its default table settings only for materializations that it knows. This call adds them to the model. -#}
@@ -135,7 +140,7 @@
 
 {#- The table that materialized='table' would create. Fails if it exists: a publication may already be looking at it. -#}
 {% macro publication_create(candidate, sql, created) %}
-  {% do context.get('publication', context).publication_add_table_settings() %}
+  {%- if config.get('materialized') == 'publication' %}{% do context.get('publication', context).publication_add_table_settings() %}{% endif -%}
   {% call statement('create_candidate') %}
     {{ create_table_or_empty(false, candidate, sql, config.get('contract').enforced) }}
   {% endcall %}

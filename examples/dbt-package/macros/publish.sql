@@ -1,0 +1,93 @@
+{#- Tests a loaded candidate, and has the operator publish it. The model fails unless the table is live on every replica. A
+    candidate that is not published stays until the model's next run, so that its author can look at it. -#}
+{% macro publication_publish(candidate, whole, target, way) %}
+  {%- set options = publication.publication_options() -%}
+  {%- if config.get('materialized') != 'publication' -%}
+    {#- Plain dbt builds empty tables too. -#}
+    {% do options.setdefault('allow_empty', true) %}
+    {% do options.setdefault('allow_empty_shards', true) %}
+  {%- endif -%}
+  {%- set helpers = [] if whole is sameas candidate else [whole] -%}
+  {%- set partitions = publication.publication_partitions(whole) if way == 'partitions' else none -%}
+  {%- if partitions == [] %}{{ return(publication.publication_drop([candidate] + helpers)) }}{% endif -%}
+
+  {%- set columns = adapter.get_columns_in_relation(candidate) | map(attribute='quoted') | join(', ') if partitions -%}
+  {% do publication.publication_test(whole if not partitions else
+    '(select ' ~ columns ~ ' from ' ~ whole ~ ' union all select ' ~ columns ~ ' from ' ~ this
+    ~ " where _partition_id not in ('" ~ partitions | join("', '") ~ "'))") %}
+  {%- set rows = publication.publication_rows(candidate, whole, options.allow_empty is sameas true) -%}
+  {%- set spec = publication.publication_spec(candidate, target.identifier, rows, options) -%}
+  {%- if partitions %}{% do spec.update(partitions=partitions) %}{% endif -%}
+  {% do publication.publication_drop(helpers) %}
+
+  {#- Each refusal names one table that is in the way. -#}
+  {%- set dropped = [] -%}
+  {%- for attempt in range(1, graph.nodes | length + 3) -%}
+    {%- set answer = publication.publication_request(spec, attempt, ['APPROVAL_REQUIRED'] if dropped else []) -%}
+    {%- if answer.outcome == 'Succeeded' -%}
+      {{ return(log(model.name ~ ' is live. ' ~ answer.why)) }}
+    {%- elif answer.outcome != 'Failed' -%}
+      {% do exceptions.raise_compiler_error(
+        target ~ ' may still go live: its request is withdrawn, but has not ended. ' ~ answer.why
+        ~ (' The next run creates ' ~ dropped | join(', ', attribute='relation') ~ ' again.' if dropped)) %}
+    {%- endif -%}
+    {%- set obstacle = way != 'partitions' and publication.publication_obstacle(answer, target) -%}
+    {%- if not obstacle -%}
+      {%- for table in dropped | reverse %}{% do run_query(table.definition) %}{% endfor -%}
+      {% do exceptions.raise_compiler_error(
+        target ~ ' was not published, and is unchanged. ' ~ answer.why
+        ~ (' ' ~ dropped | join(', ', attribute='relation') ~ ' cannot stay during this change, and would be missing until it is approved.'
+           ~ ' Drop or change that first.' if dropped and answer.code == 'APPROVAL_REQUIRED')) %}
+    {%- endif -%}
+    {% do adapter.drop_relation(obstacle.relation) %}
+    {% do dropped.append(obstacle) %}
+  {%- endfor -%}
+  {% do exceptions.raise_compiler_error(target ~ ' was not published, because other tables kept getting in its way. Repeat the run.') %}
+{% endmacro %}
+
+{#- Takes the place of the adapter's exchange_tables_atomic(). -#}
+{% macro publication_exchange(built, live) %}
+  {%- set target = publication.publication_target() -%}
+  {%- set candidate = publication.publication_candidate_of(target, 'snapshot') -%}
+  {% do run_query('rename table ' ~ built ~ ' to ' ~ candidate ~ ' ' ~ on_cluster_clause(candidate)) %}
+  {% do publication.publication_publish(candidate, candidate, target, 'snapshot') %}
+{% endmacro %}
+
+{% macro publication_partitions(whole) %}
+  {#- As JSON, because dbt would take an id of digits for a number. -#}
+  {%- set ids = fromjson(run_query('select toJSONString(arraySort(groupUniqArray(toString(_partition_id)))) from ' ~ whole).rows[0][0]) -%}
+  {%- if ids | length > 256 -%}
+    {% do exceptions.raise_compiler_error(
+      'This run would replace ' ~ ids | length ~ ' partitions of ' ~ this ~ ', and a publication has at most 256. '
+      ~ 'Select fewer in each run, or use --full-refresh.') %}
+  {%- endif -%}
+  {{ return(ids) }}
+{% endmacro %}
+
+{#- The view or Distributed table for which the operator refused, if this run creates it again anyway: one that would lose a column,
+    or one that has the target's name. Returns its relation and the statement that restores it. -#}
+{% macro publication_obstacle(answer, target) %}
+  {%- set named = [] -%}
+  {%- if answer.code == 'TARGET_INVALID' -%}
+    {% do named.append(target) %}
+  {%- elif answer.code == 'DEPENDENTS_PRESENT' -%}
+    {%- for node in graph.nodes.values() if node.unique_id in selected_resources
+      and ' ' ~ node.schema ~ '.' ~ node.alias ~ ' reads ' ~ target.identifier ~ ' and would break' in answer.message -%}
+      {%- if node.unique_id == model.unique_id
+        or (node.config.materialized == 'view' and model.unique_id in publication.publication_ancestors(node)) -%}
+        {% do named.append(target.incorporate(path={'schema': node.schema, 'identifier': node.alias})) %}
+      {%- endif -%}
+    {%- endfor -%}
+  {%- endif -%}
+  {%- for relation in named -%}
+    {%- for row in run_query(
+      "select create_table_query from system.tables where engine in ('View', 'Distributed') and position(create_table_query, '[HIDDEN]') = 0"
+      ~ ' and database = ' ~ publication.publication_literal(relation.schema)
+      ~ ' and name = ' ~ publication.publication_literal(relation.identifier)).rows -%}
+      {%- set name = '(?:`(?:[^`\\\\]|\\\\.)*`|[^ .`]+)' -%}
+      {%- set end = modules.re.match('CREATE \\w+ ' ~ name ~ '\\.' ~ name, row[0]).end() -%}
+      {{ return({'relation': relation, 'definition': row[0][:end] ~ ' ' ~ on_cluster_clause(relation) ~ row[0][end:]}) }}
+    {%- endfor -%}
+  {%- endfor -%}
+  {{ return(none) }}
+{% endmacro %}
