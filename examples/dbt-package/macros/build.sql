@@ -33,14 +33,14 @@
   {% do publication.publication_publish(candidate, whole, target, way) %}
 
   {%- if distributed and way != 'partitions' %}{% do run_query(create_distributed_table(live, target)) %}{% endif -%}
-  {%- for table in [target, live] if distributed or loop.last -%}
+  {%- for table in ([target, live] if distributed else [live]) -%}
     {% do apply_grants(table, config.get('grants'), should_revoke=should_revoke(existing, true)) %}
   {%- endfor -%}
   {#- A new table got its comments as a candidate. -#}
   {%- if distributed or way != 'new' %}{% do persist_docs(live, model) %}{% endif -%}
   {{ run_hooks(post_hooks, inside_transaction=true) }}
   {{ run_hooks(post_hooks, inside_transaction=false) }}
-  {% do store_raw_result('main', message='OK') %}
+  {% do store_raw_result('main', message='OK', code='OK', rows_affected=none) %}
   {{ return({'relations': [live]}) }}
 {% endmacro %}
 

@@ -54,8 +54,7 @@
 {% endmacro %}
 
 {% macro publication_partitions(whole) %}
-  {#- As JSON, because dbt would take an id of digits for a number. -#}
-  {%- set ids = fromjson(run_query('select toJSONString(arraySort(groupUniqArray(toString(_partition_id)))) from ' ~ whole).rows[0][0]) -%}
+  {%- set ids = run_query('select distinct _partition_id from ' ~ whole).rows | map('first') | sort -%}
   {%- if ids | length > 256 -%}
     {% do exceptions.raise_compiler_error(
       'This run would replace ' ~ ids | length ~ ' partitions of ' ~ this ~ ', and a publication has at most 256. '

@@ -59,14 +59,12 @@
   {#- The longest range that Jinja allows lasts for more than three days. -#}
   {%- for _ in range(100000) -%}
     {%- set elapsed = modules.datetime.datetime.now().timestamp() - start -%}
-    {#- One JSON value, because dbt guesses the type of each text column. -#}
-    {%- for found in run_query(
-      "select toJSONString(map('outcome', outcome, 'code', code, 'message', message, 'object', object, 'answered', toString(toUInt32(answered))))"
-      ~ ' from ' ~ table ~ ' where id = ' ~ publication.publication_literal(id)).rows -%}
-      {%- set row = fromjson(found[0]) -%}
-      {%- if row.answered != answer.answered ~ '' %}{% set seen.answered = elapsed %}{% endif -%}
+    {%- for row in run_query(
+      'select outcome, code, message, object, toUInt32(answered) as answered from ' ~ table
+      ~ ' where id = ' ~ publication.publication_literal(id)).rows -%}
+      {%- if row.answered != answer.answered %}{% set seen.answered = elapsed %}{% endif -%}
       {%- if row.code != answer.code %}{% set seen.code = elapsed %}{% endif -%}
-      {% do answer.update(row) %}
+      {% do answer.update(row.dict()) %}
     {%- endfor -%}
     {% do answer.update(why=(answer.code ~ ': ' if answer.code) ~ answer.message ~ (' (' ~ answer.object ~ ')' if answer.object)) %}
     {#- The operator waits for a load to end, but this one has ended. -#}
