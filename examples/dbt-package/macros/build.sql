@@ -40,6 +40,7 @@
   {%- if distributed or way != 'new' %}{% do persist_docs(live, model) %}{% endif -%}
   {{ run_hooks(post_hooks, inside_transaction=true) }}
   {{ run_hooks(post_hooks, inside_transaction=false) }}
+  {% do publication.publication_finished().append(model.unique_id) %}
   {% do store_raw_result('main', message='OK', code='OK', rows_affected=none) %}
   {{ return({'relations': [live]}) }}
 {% endmacro %}

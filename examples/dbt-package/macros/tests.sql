@@ -58,16 +58,25 @@
     {%- set to = test.test_metadata.kwargs.to -%}
     {{ return(rows if modules.re.search('\\bref\\s*\\(', to) else render(to)) }}
   {%- endif -%}
-  {%- set other = graph.sources.get(id) or graph.nodes[id] -%}
-  {%- set built = publication.publication_ancestors(model) -%}
-  {%- set pending = ([id] + publication.publication_ancestors(other)) | select('in', selected_resources) | reject('in', built)
-    | select('in', graph.nodes) | list -%}
-  {%- set table = not pending and other.config.get('materialized') != 'ephemeral'
-    and adapter.get_relation('', other.schema, other.get('identifier') or other.alias) -%}
+  {%- if id in graph.sources %}{{ return(source(graph.sources[id].source_name, graph.sources[id].name)) }}{% endif -%}
+  {%- set other = graph.nodes[id] -%}
+  {%- set built = publication.publication_ancestors(model) + publication.publication_finished() -%}
+  {%- set pending = [] -%}
+  {%- for read in (publication.publication_ancestors(other) if other.config.materialized == 'view' else [id])
+    if read in graph.nodes and read in selected_resources and read not in built
+    and graph.nodes[read].config.materialized not in ['view', 'ephemeral'] -%}
+    {% do pending.append(read) %}
+  {%- endfor -%}
+  {%- set table = not pending and other.config.materialized != 'ephemeral' and adapter.get_relation('', other.schema, other.alias) -%}
   {%- if not table -%}
     {% do log(test.name ~ ' runs only after ' ~ model.name ~ ' is live, because ' ~ other.name ~ ' is not built before it.', info=true) %}
   {%- endif -%}
   {{ return(table or none) }}
+{% endmacro %}
+
+{#- The ids of the models that this invocation has published. All its nodes share `graph`. -#}
+{% macro publication_finished() %}
+  {{ return(graph.setdefault('publication_finished_' ~ invocation_id, [])) }}
 {% endmacro %}
 
 {% macro publication_ancestors(node) %}
