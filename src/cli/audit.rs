@@ -87,7 +87,7 @@ impl AuditView {
     }
 }
 
-fn change_rows(change: &ChangeStatus) -> Vec<[String; 2]> {
+pub(super) fn change_rows(change: &ChangeStatus) -> Vec<[String; 2]> {
     let row = |name: &str, value: String| [name.to_owned(), value];
     let Some(before) = change.previous_rows else {
         return vec![row("rows", format!("{} in a new table", change.rows))];

@@ -28,6 +28,9 @@ pub(in crate::cli) struct Args {
     /// Stop following after this long, with exit code 2. The rollback continues.
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     timeout: Option<Duration>,
+    /// On a terminal, show every step and the whole status instead of a summary.
+    #[arg(short, long)]
+    verbose: bool,
 }
 
 fn operation(text: &str) -> Result<String, String> {
@@ -74,6 +77,7 @@ impl Args {
             namespace: self.which.namespace.clone(),
             output: self.which.output,
             invocation_id: self.invocation_id.clone(),
+            verbose: self.verbose,
             name: None,
             deadline: self.deadline,
             timeout: self.timeout,

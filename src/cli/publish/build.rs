@@ -4,7 +4,7 @@
 //! load was cut short is never published, and an attempt that drops its table cannot harm another.
 
 use super::{Args, platform, progress};
-use crate::api::{COPIED_FROM_ANNOTATION, ClusterPublication};
+use crate::api::{COPIED_FROM_ANNOTATION, ChangeStatus, ClusterPublication};
 use crate::cli::access::stated;
 use crate::cli::submit::{Stop, Submission, note};
 use crate::clickhouse::author::{Candidate, Content, Error, Query, Route, Session, Sources, Target};
@@ -40,7 +40,15 @@ pub(super) async fn build_and_create(
         // Not interrupted: the CREATE could otherwise reach the servers after the DROP.
         candidate.create().await?;
         submission.ask_before_load(&name).await?;
-        submission.unless_interrupted(load(args, (&session, &target), &candidate, &query, &mut sources)).await
+        submission
+            .unless_interrupted(load(
+                (args, submission),
+                (&session, &target),
+                &candidate,
+                &query,
+                &mut sources,
+            ))
+            .await
     };
     let rows = match built.await {
         Ok(rows) => rows,
@@ -111,7 +119,7 @@ async fn check(
 
 /// Gives `spec.rows`.
 async fn load(
-    args: &Args,
+    (args, submission): (&Args, &Submission<'_>),
     (session, target): (&Session, &Target),
     candidate: &Candidate<'_>,
     query: &Query,
@@ -147,7 +155,14 @@ async fn load(
         }
         note(&format!("warning: {change}. The publication undoes that."));
     }
-    if !listed.is_empty() {
+    if listed.is_empty() {
+        let (rows, before) = (loaded.rows.cast_signed(), Some(loaded.previous_rows.cast_signed()));
+        submission.counted.get_or_init(|| ChangeStatus {
+            rows,
+            previous_rows: before,
+            ..ChangeStatus::default()
+        });
+    } else {
         loaded.emptied = args.terms.emptied_shard(&candidate.partitions(&listed).await?)?;
     }
     args.terms.rows_of(&loaded)

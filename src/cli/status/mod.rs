@@ -1,5 +1,6 @@
 //! `publication-operator status NAME`: what an object's status says. ClickHouse is not asked.
 
+pub(super) mod brief;
 pub mod changes;
 pub mod live;
 pub mod screen;
@@ -14,7 +15,7 @@ use super::output::{COULD_NOT_TELL, Format, could_not_tell, tell};
 use super::placement;
 use crate::api::Outcome;
 use clap::Args as ClapArgs;
-use kube::{Api, Client, ResourceExt};
+use kube::{Api, Client};
 use std::process::ExitCode;
 use watch::{Followed, Shown};
 
@@ -93,7 +94,8 @@ async fn watched<K: Followed>(
     object: &K,
     missing: impl Fn() -> Failure,
 ) -> Result<Option<Outcome>, Failure> {
-    let following = watch::Following { name: &object.name_any(), output: args.output, as_a_task: false };
     let api = Api::<K>::namespaced(client.clone(), namespace);
-    watch::follow(following, api, object.shown(), missing, std::future::pending()).await
+    let mut viewer = watch::Watch::new(args.output, false);
+    let is_final = |outcome| outcome != Outcome::Blocked;
+    watch::follow(&mut viewer, (api, object), is_final, missing, std::future::pending()).await
 }

@@ -3,7 +3,7 @@
 use super::screen::{condition_rows, error_part, stuck_part};
 use super::view::{ConditionView, ErrorView, View};
 use super::watch::{Followed, Shown};
-use crate::api::{ExtendedPublication, ExtendedSet, Outcome};
+use crate::api::{ClusterPublication, ExtendedPublication, ExtendedSet, Outcome};
 use crate::cli::audit::{AuditView, Audited};
 use crate::cli::output::columns;
 use serde::Serialize;
@@ -56,6 +56,10 @@ impl Followed for ExtendedSet {
             tables: self.tables().iter().map(table).collect(),
             whole,
         }
+    }
+
+    fn publications(&self) -> Vec<ClusterPublication> {
+        self.tables().iter().map(|table| ClusterPublication::clone(table)).collect()
     }
 }
 

@@ -12,7 +12,7 @@ use futures::StreamExt;
 use kube::core::NamespaceResourceScope;
 use kube::runtime::WatchStreamExt;
 use kube::runtime::watcher::{Error, watch_object};
-use kube::{Api, Resource};
+use kube::{Api, Resource, ResourceExt};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::time::{Duration, Instant};
@@ -32,6 +32,8 @@ pub(in crate::cli) trait Followed:
     type Shown: Shown;
 
     fn shown(&self) -> Self::Shown;
+    /// Itself, or each of its tables.
+    fn publications(&self) -> Vec<ClusterPublication>;
 }
 
 /// What is shown of such an object.
@@ -47,6 +49,10 @@ impl Followed for ClusterPublication {
 
     fn shown(&self) -> View {
         View::of(self)
+    }
+
+    fn publications(&self) -> Vec<ClusterPublication> {
+        vec![self.clone()]
     }
 }
 
@@ -64,18 +70,19 @@ impl Shown for View {
     }
 }
 
-/// What to follow, and for whom.
-#[derive(Clone, Copy)]
-pub(in crate::cli) struct Following<'a> {
-    pub name: &'a str,
-    pub output: Format,
-    /// For a scheduler: Blocked ends the watch too, and JSON or YAML is one document at the end.
-    pub as_a_task: bool,
+/// Shows an object while it is followed. `next` and `tick` say whether anybody still reads.
+pub(in crate::cli) trait Viewer<K> {
+    fn next(&mut self, object: &K) -> Result<bool, Failure>;
+    /// A second has passed. `silent`: the API server is not responding.
+    fn tick(&mut self, silent: bool) -> Result<bool, Failure>;
+    fn end(&mut self) -> Result<(), Failure>;
 }
 
-/// What it looked like so far.
-struct Watch<'a, S> {
-    args: Following<'a>,
+/// Shows every change of the status.
+pub(in crate::cli) struct Watch<S> {
+    output: Format,
+    /// For a scheduler: JSON or YAML is one document at the end.
+    as_a_task: bool,
     /// Drawn over itself.
     live: bool,
     begun: Instant,
@@ -83,47 +90,46 @@ struct Watch<'a, S> {
     happened: Vec<String>,
     /// Lines stand above the end's status.
     lined: bool,
+    silent: bool,
 }
 
-/// Until it has Succeeded or Failed, `stop` is ready, or nobody reads any more.
+/// Until `ends` holds for the outcome, `stop` is ready, or nobody reads any more.
 pub(in crate::cli) async fn follow<K: Followed>(
-    args: Following<'_>,
-    api: Api<K>,
-    first: K::Shown,
+    viewer: &mut dyn Viewer<K>,
+    (api, first): (Api<K>, &K),
+    ends: fn(Outcome) -> bool,
     missing: impl Fn() -> Failure,
     stop: impl Future<Output = ()>,
 ) -> Result<Option<Outcome>, Failure> {
-    let live = args.output == Format::Table && draws();
-    let mut watch =
-        Watch { args, live, begun: Instant::now(), shown: None, happened: Vec::new(), lined: false };
-    let mut read = watch.next(first)?;
-    let mut changes = watch_object(api, args.name).default_backoff().boxed();
+    let mut outcome = first.shown().whole().outcome;
+    let mut read = viewer.next(first)?;
+    let mut changes = watch_object(api, &first.name_any()).default_backoff().boxed();
     let mut tick = tokio::time::interval(TICK);
     let mut silent = false;
     let mut stop = std::pin::pin!(stop);
-    while read && !watch.is_final() {
+    while read && !outcome.is_some_and(ends) {
         tokio::select! {
             found = changes.next() => match found {
                 Some(Ok(found)) => {
-                    silent = false;
-                    read = watch.next(found.ok_or_else(&missing)?.shown())?;
+                    let object = found.ok_or_else(&missing)?;
+                    (outcome, silent) = (object.shown().whole().outcome, false);
+                    read = viewer.next(&object)?;
                 }
                 // It asks for a new list by itself.
                 Some(Err(Error::WatchError(_))) => {}
                 Some(Err(error)) if passes(&error) => {
-                    if !std::mem::replace(&mut silent, true) && !live {
-                        eprintln!("The API server is not responding. Retrying.");
-                    }
+                    silent = true;
+                    read = viewer.tick(silent)?;
                 }
                 Some(Err(error)) => return Err(error.into()),
                 None => return Err("the watch ended".into()),
             },
             () = &mut stop => break,
-            _ = tick.tick(), if live => read = watch.draw(silent)?,
+            _ = tick.tick() => read = viewer.tick(silent)?,
         }
     }
-    watch.end()?;
-    Ok(watch.shown.and_then(|view| view.whole().outcome))
+    viewer.end()?;
+    Ok(outcome)
 }
 
 /// A refusal stays one; a server that is gone comes back.
@@ -136,25 +142,54 @@ fn passes(error: &Error) -> bool {
     !matches!(cause, kube::Error::Api(status) if matches!(status.code, 401 | 403 | 404))
 }
 
-impl<S: Shown> Watch<'_, S> {
-    fn is_final(&self) -> bool {
-        let ends = |view: &View| view.is_final() || (self.args.as_a_task && view.outcome.is_some());
-        self.shown.as_ref().map(S::whole).is_some_and(ends)
+impl<K: Followed> Viewer<K> for Watch<K::Shown> {
+    fn next(&mut self, object: &K) -> Result<bool, Failure> {
+        self.silent = false;
+        self.show(object.shown())
     }
 
-    /// Says whether anybody reads.
-    fn next(&mut self, view: S) -> Result<bool, Failure> {
+    fn tick(&mut self, silent: bool) -> Result<bool, Failure> {
+        if self.live {
+            return self.draw(silent);
+        }
+        if !std::mem::replace(&mut self.silent, silent) && silent {
+            eprintln!("The API server is not responding. Retrying.");
+        }
+        Ok(true)
+    }
+
+    fn end(&mut self) -> Result<(), Failure> {
+        self.leave()
+    }
+}
+
+impl<S: Shown> Watch<S> {
+    pub(in crate::cli) fn new(output: Format, as_a_task: bool) -> Self {
+        let (live, begun) = (output == Format::Table && draws(), Instant::now());
+        Self {
+            output,
+            as_a_task,
+            live,
+            begun,
+            shown: None,
+            happened: Vec::new(),
+            lined: false,
+            silent: false,
+        }
+    }
+
+    fn show(&mut self, view: S) -> Result<bool, Failure> {
         if self.shown.as_ref() == Some(&view) {
             return Ok(true);
         }
         let before = self.shown.replace(view);
         let Some(now) = &self.shown else { return Ok(true) };
-        if self.args.output != Format::Table {
-            if self.args.as_a_task {
+        if self.output != Format::Table {
+            if self.as_a_task {
                 return Ok(true);
             }
-            let text = render(now, self.args.output, S::screen)?;
-            let apart = if self.args.output == Format::Yaml { "---\n" } else { "" };
+            let text = render(now, self.output, S::screen)?;
+            let apart = if self.output == Format::Yaml { "---\n" } else { "" };
             return Ok(put(&format!("{apart}{text}"))?);
         }
         // What ended before anybody watched has no history.
@@ -188,11 +223,11 @@ impl<S: Shown> Watch<'_, S> {
     }
 
     /// The whole status stays.
-    fn end(&self) -> Result<(), Failure> {
+    fn leave(&self) -> Result<(), Failure> {
         let Some(now) = &self.shown else { return Ok(()) };
-        let status = render(now, self.args.output, S::screen)?;
-        if self.args.output != Format::Table {
-            if self.args.as_a_task {
+        let status = render(now, self.output, S::screen)?;
+        if self.output != Format::Table {
+            if self.as_a_task {
                 put(&status)?;
             }
         } else if self.live {

@@ -6,10 +6,11 @@ mod options;
 pub(super) use options::{Options, cluster, duration};
 
 use super::access::stated;
-use super::output::{COULD_NOT_TELL, causes, screen};
-use super::status::watch::{Followed, Following, follow};
-use super::{Failure, called};
-use crate::api::{self, ClusterPublication, Outcome};
+use super::output::{COULD_NOT_TELL, Format, causes, screen};
+use super::status::brief::Brief;
+use super::status::watch::{Followed, Viewer, Watch, follow};
+use super::{Failure, called, colour};
+use crate::api::{self, ChangeStatus, ClusterPublication, Outcome};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use kube::{Api, Client, ResourceExt};
@@ -18,6 +19,7 @@ use serde_json::{Value, json};
 use std::io::Write;
 use std::marker::PhantomData;
 use std::process::ExitCode;
+use std::sync::OnceLock;
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -91,6 +93,8 @@ pub(super) struct Submission<'a, K = ClusterPublication> {
     spec: Value,
     digest: String,
     interrupt: Shared<BoxFuture<'static, ()>>,
+    /// The rows before and after, if this run loaded the candidate.
+    pub(super) counted: OnceLock<ChangeStatus>,
 }
 
 impl<'a> Submission<'a> {
@@ -128,7 +132,17 @@ impl<'a, K: Followed> Submission<'a, K> {
         let name = options.name.clone().unwrap_or_else(|| name_of(&spec));
         let client = Client::try_from(config).map_err(Failure::from)?;
         let interrupt = interrupt().map_err(Failure::from)?.shared();
-        Ok(Self { kind: PhantomData, options, client, namespace, name, spec, digest, interrupt })
+        Ok(Self {
+            kind: PhantomData,
+            options,
+            client,
+            namespace,
+            name,
+            spec,
+            digest,
+            interrupt,
+            counted: OnceLock::new(),
+        })
     }
 
     pub(super) fn client(&self) -> &Client {
@@ -208,9 +222,13 @@ impl<'a, K: Followed> Submission<'a, K> {
                 () = timeout => {}
             }
         };
-        let following = Following { name: &self.name, output: self.options.output, as_a_task: true };
+        let Options { output, verbose, .. } = *self.options;
+        let mut viewer: Box<dyn Viewer<K>> = match output == Format::Table && colour::draws() && !verbose {
+            true => Box::new(Brief::new(object, self.counted.get().cloned())),
+            false => Box::new(Watch::new(output, true)),
+        };
         let missing = || Failure::from(format!("{} was deleted", self.shown()));
-        let outcome = follow(following, self.api(), object.shown(), missing, stop).await?;
+        let outcome = follow(viewer.as_mut(), (self.api(), object), |_| true, missing, stop).await?;
         let watch = format!("publication-operator status {} -n {} --watch", self.name, self.namespace);
         Ok(match outcome {
             Some(Outcome::Succeeded) => 0,

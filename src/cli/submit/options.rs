@@ -24,6 +24,9 @@ pub(in crate::cli) struct Options {
     /// Output format.
     #[arg(short, long, value_enum, default_value_t)]
     pub output: Format,
+    /// On a terminal, show every step and the whole status instead of a summary.
+    #[arg(short, long)]
+    pub verbose: bool,
     /// Id of this run. A repeat with the same id resumes its publication.
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new(), help_heading = HEADING)]
     pub invocation_id: Option<String>,

@@ -41,6 +41,8 @@ pub(crate) struct Candidate<'a> {
 pub(crate) struct Loaded {
     /// Of all shards together.
     pub rows: u64,
+    /// What the whole target had before the load.
+    pub previous_rows: u64,
     /// No merge can lower `rows`.
     pub exact: bool,
     /// A server whose shard has rows in the target and none in the candidate.
@@ -182,6 +184,10 @@ impl<'a> Candidate<'a> {
             shards.iter().find(|shard| rows(shard) == 0 && shard.iter().any(|at| live[*at].row_count > 0));
         Ok(Loaded {
             rows: shards.iter().map(|shard| rows(shard)).sum(),
+            previous_rows: shards
+                .iter()
+                .filter_map(|shard| shard.iter().map(|at| live[*at].row_count).max())
+                .sum(),
             exact: engine.keeps_rows(),
             emptied: emptied.map(|shard| loaded[shard[0]].host.clone()),
         })

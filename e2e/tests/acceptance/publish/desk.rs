@@ -100,7 +100,7 @@ impl Desk {
             "-c",
             "import os, pty, sys; sys.exit(os.waitstatus_to_exitcode(pty.spawn(sys.argv[1:])))",
         ]);
-        python.arg(paths::operator()?);
+        python.arg(paths::operator()?).env("TERM", "xterm").env("NO_COLOR", "1");
         self.start_as(s, python, args)
     }
 

@@ -18,6 +18,7 @@ use serde_json::{Value, json};
 use tokio::io::AsyncReadExt;
 
 pub const CASES: &[(&str, usize, Case)] = &[
+    ("publish_sums_up_on_a_terminal", 2, |s| Box::pin(on_a_terminal(s))),
     ("publish_loads_a_query_once", 2, |s| Box::pin(loads_once(s))),
     ("publish_refuses_bad_input", 2, |s| Box::pin(bad_input(s))),
     ("publish_never_publishes_a_cut_load", 2, |s| Box::pin(cut_load(s))),
@@ -170,6 +171,25 @@ async fn cut_load(s: &mut Stage) -> Result<()> {
     expect("rows", &s.env.cluster.counts(&s.database, "orders").await?, &vec![5, 5])?;
     expect("candidates in the end", &candidates(s).await?, &left)?;
     expect("EXCHANGE entries", &s.entries("EXCHANGE").await?, &1)
+}
+
+async fn on_a_terminal(s: &mut Stage) -> Result<()> {
+    s.env.cluster.table_with_rows(&s.database, "orders", 3, 0).await?;
+    let (desk, query) = (Desk::new(s).await?, rows(5));
+    let shown =
+        ends(desk.start_on_a_terminal(s, &["--query", &query, "--retain", "1h"])?, 0, "3 -> 5 (+2)").await?;
+    for words in [".orders is live.", "2/2", "kept until", "Succeeded in "] {
+        expect(&format!("{words} in {shown}"), &shown.contains(words), &true)?;
+    }
+    expect(&format!("detail in {shown}"), &shown.contains("TerminalSuccess"), &false)?;
+
+    let undo =
+        shown.split_once("To undo it:").and_then(|(_, rest)| rest.lines().next()).context("a command")?;
+    s.shell(undo.trim()).await?;
+    expect("rows after the rollback", &s.env.cluster.counts(&s.database, "orders").await?, &vec![3, 3])?;
+    ends(desk.start_on_a_terminal(s, &["--query", &query, "--verbose"])?, 0, "TerminalSuccess")
+        .await
+        .map(drop)
 }
 
 async fn exit_codes(s: &mut Stage) -> Result<()> {

@@ -1,0 +1,134 @@
+//! What a person at a terminal sees of `publish` and `rollback`: one line while it runs, and a summary at the end.
+
+use super::Failure;
+use super::changes::seconds;
+use super::live::{Size, fitted};
+use super::screen::{error_part, stuck_part, warning_part};
+use super::view::View;
+use super::watch::{Followed, Shown, Viewer};
+use crate::api::{ChangeStatus, ClusterPublication, Outcome};
+use crate::cli::audit::{AuditView, change_rows};
+use crate::cli::output::{columns, for_people, put, screen};
+use kube::ResourceExt;
+use std::time::{Duration, Instant};
+
+const CLEAR_LINE: &str = "\r\x1b[K";
+/// Most waits are over sooner, and are not worth lines that stay on the screen.
+const EXPLAIN_AFTER: Duration = Duration::from_secs(3);
+
+pub(in crate::cli) struct Brief<K> {
+    object: K,
+    /// What the command counted itself. A status has the rows only if there are checks or an approval.
+    counted: Option<ChangeStatus>,
+    begun: Instant,
+    /// The code or cause of the present wait, and when to explain it, unless that is done.
+    wait: (Option<String>, Option<Instant>),
+}
+
+impl<K: Followed> Brief<K> {
+    pub(in crate::cli) fn new(object: &K, counted: Option<ChangeStatus>) -> Self {
+        Self { object: object.clone(), counted, begun: Instant::now(), wait: (None, None) }
+    }
+}
+
+impl<K: Followed> Viewer<K> for Brief<K> {
+    fn next(&mut self, object: &K) -> Result<bool, Failure> {
+        self.object = object.clone();
+        self.tick(false)
+    }
+
+    fn tick(&mut self, silent: bool) -> Result<bool, Failure> {
+        let shown = self.object.shown();
+        let view = shown.whole();
+        let wait = view.error.as_ref().map(|error| error.code.clone()).or(view.cause.clone());
+        if wait != self.wait.0 {
+            self.wait = (wait, Some(Instant::now() + EXPLAIN_AFTER));
+        }
+        let due = self.wait.1.take_if(|at| *at <= Instant::now());
+        let explained = due.map(|_| screen(&(error_part(view) + &stuck_part(view)))).unwrap_or_default();
+        let doing = match (&self.wait.0, &view.replicas_committed) {
+            _ if silent => "the API server is not responding".to_owned(),
+            (Some(wait), _) => format!("waiting ({wait})"),
+            (None, Some(count)) => format!("published on {count} replicas"),
+            (None, None) => "waiting for the operator".to_owned(),
+        };
+        let line = screen(&format!("  {}  {doing}", seconds(self.begun.elapsed())));
+        // A line that wraps could not be drawn over.
+        let line = fitted(&line, &[], "", Size { rows: usize::MAX, ..Size::now() }).concat();
+        Ok(put(&format!("{CLEAR_LINE}{}{line}", for_people(&explained)))?)
+    }
+
+    fn end(&mut self) -> Result<(), Failure> {
+        let shown = self.object.shown();
+        let text = match shown.whole().outcome {
+            Some(Outcome::Succeeded) => summary(&self.object, self.counted.as_ref()),
+            _ => shown.screen(),
+        };
+        put(&format!("{CLEAR_LINE}{}", for_people(&screen(&text))))?;
+        Ok(())
+    }
+}
+
+fn summary<K: Followed>(object: &K, counted: Option<&ChangeStatus>) -> String {
+    let (shown, tables) = (object.shown(), object.publications());
+    let whole = shown.whole();
+    let (name, namespace) = (object.name_any(), object.namespace().unwrap_or_default());
+    let mut out: String = tables.iter().map(|table| table_summary(table, counted)).collect();
+    let took = whole.started.as_ref().zip(whole.completed.as_ref());
+    let took = took.map(|(from, to)| format!(" in {} s", to.0.duration_since(from.0).as_secs().max(1)));
+    out += &format!("Succeeded{}.\n{}", took.unwrap_or_default(), warning_part(whole));
+    if tables.iter().all(|table| kept_until(table).is_some()) {
+        let what = match tables.as_slice() {
+            [table] if K::kind(&()) == "ClusterPublication" => {
+                let (spec, id) = (&table.spec, whole.operation.as_deref().unwrap_or_default());
+                let cluster =
+                    format!("{}/{}", spec.cluster_ref.namespace_or(&namespace), spec.cluster_ref.name);
+                let [target, database] = [&spec.target, &spec.database].map(|name| shell_word(name));
+                format!("{target} --database {database} --cluster {cluster} --to {id:.12}")
+            }
+            _ => format!("set/{name}"),
+        };
+        out += &format!("To undo it:  publication-operator rollback {what} -n {namespace}\n");
+    }
+    out + &format!("Details:     publication-operator status {name} -n {namespace}\n")
+}
+
+fn table_summary(table: &ClusterPublication, counted: Option<&ChangeStatus>) -> String {
+    let (view, audit) = (View::of(table), AuditView::of(table.status.as_ref()));
+    let row = |name: &str, value: String| [name.to_owned(), value];
+    let mut rows = match (&audit.change, counted, table.spec.rows.exact) {
+        (Some(change), ..) => change_rows(change),
+        // Only the rows were counted.
+        (None, Some(counted), _) => change_rows(counted).into_iter().take(1).collect(),
+        (None, None, exact) => exact.map(|exact| row("rows", exact.to_string())).into_iter().collect(),
+    };
+    rows.extend(view.replicas_committed.map(|count| row("replicas", count)));
+    for check in audit.checks.iter().chain(&audit.references) {
+        let message = check.message.as_deref().map(|message| format!(": {message}")).unwrap_or_default();
+        rows.push(row("check", format!("{} {}{message}", check.name, check.result)));
+    }
+    let partial = crate::cli::named::is_partial(&view.candidate, &view.target);
+    let old = if partial { "old partitions" } else { "old table" };
+    match kept_until(table) {
+        Some(until) => rows.push(row(old, format!("kept until {until}"))),
+        None if table.status.as_ref().is_some_and(|status| status.predecessor.is_some()) => {
+            rows.push(row(old, "not kept; --retain 1d would allow a rollback".to_owned()));
+        }
+        None => {}
+    }
+    let what = if partial { "Partitions of " } else { "" };
+    format!("{what}{} {} live.\n{}", view.target, if partial { "are" } else { "is" }, columns("  ", &rows))
+}
+
+fn kept_until(table: &ClusterPublication) -> Option<String> {
+    let status = table.status.as_ref()?;
+    let own = status.retained.iter().find(|kept| Some(&kept.operation_id) == status.operation_id.as_ref())?;
+    Some(own.until.0.to_string())
+}
+
+fn shell_word(name: &str) -> String {
+    match name.chars().all(|c| c.is_alphanumeric() || c == '_') {
+        true => name.to_owned(),
+        false => format!("'{}'", name.replace('\'', r"'\''")),
+    }
+}
