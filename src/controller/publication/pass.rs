@@ -3,6 +3,7 @@
 use super::context::Remembered;
 use super::input::Input;
 use super::owners::ObjectOwners;
+use super::reconcile::Subject;
 use super::resolve::{Operation, Resolved};
 use super::status::phase_time;
 use super::{Context, log};
@@ -32,24 +33,34 @@ pub(super) async fn run(input: &Input, ctx: &Context, resolved: &Resolved) -> Co
         Err(why) => remembered.tracker.not_connected(&input.state, why, now(), &System.random()),
     };
     ctx.remembered.set(&input.uid, remembered);
-    super::retention::tell_upkeep(input, ctx, &conclusion);
-    if let Some(slot) = &conclusion.report.slot {
-        ctx.shared.served_waits.note(&input.cluster, &slot.record);
+    account_for(input, ctx, &conclusion, &[]).await;
+    conclusion
+}
+
+/// Tells the upkeep, the metrics and the events what a pass did. `of_tables` is empty for a single publication.
+pub(super) async fn account_for(
+    subject: &impl Subject,
+    ctx: &Context,
+    whole: &Conclusion,
+    of_tables: &[Conclusion],
+) {
+    let each = if of_tables.is_empty() { std::slice::from_ref(whole) } else { of_tables };
+    for (table, conclusion) in subject.tables().iter().zip(each) {
+        super::retention::tell_upkeep(table, ctx, conclusion);
+        if let Some(slot) = &conclusion.report.slot {
+            ctx.shared.served_waits.note(&table.cluster, &slot.record);
+        }
     }
-    ctx.shared.metrics.record(&conclusion.report);
-    ctx.shared.metrics.references.record(&conclusion, &[]);
-    if conclusion.report.end == End::Halted {
+    ctx.shared.metrics.record(&whole.report);
+    ctx.shared.metrics.references.record(whole, of_tables);
+    if whole.report.end == End::Halted {
         ctx.shared.halt();
     }
-    let (about, spec) = (input.object.object_ref(&()), &input.object.spec);
-    repairs::announce(
-        (&ctx.shared, &ctx.recorder),
-        &about,
-        (&spec.database, &spec.target),
-        &conclusion.repair,
-    )
-    .await;
-    conclusion
+    let about = subject.stored().0.object_ref(&());
+    for (table, conclusion) in subject.tables().iter().zip(each) {
+        let target = (table.object.spec.database.as_str(), table.object.spec.target.as_str());
+        repairs::announce((&ctx.shared, &ctx.recorder), &about, target, &conclusion.repair).await;
+    }
 }
 
 /// Fails with the reason why ClickHouse cannot be asked.
@@ -139,7 +150,9 @@ async fn drive(
         reconcile(request, &mut remembered.tracker, &ports, || hold(input, ctx), log::phase).await;
 
     metrics.scanned(ddl.scans());
-    control.judge(|writes| last_write(&conclusion.report, writes - conclusion.move_writes));
+    control.judge(|writes| {
+        last_write(&conclusion.report, conclusion.report.passed.len() == writes - conclusion.move_writes)
+    });
     let (left, entered) = phase_time::left(remembered.entered.take(), &conclusion.report);
     left.into_iter().for_each(|(phase, ms)| metrics.phase_left(phase, ms));
     remembered.entered = entered;
@@ -169,9 +182,9 @@ fn owners(input: &Input, ctx: &Context, operation: &Operation) -> ObjectOwners {
 }
 
 /// C-5: the result of the last write that the server acknowledged. A pass ends at the first write that fails.
-fn last_write(report: &Report, writes: usize) -> Cas {
+pub(super) fn last_write(report: &Report, all_verified: bool) -> Cas {
     let conflict = || report.findings.iter().any(|f| f.code == ErrorCode::CasConflict);
-    match report.passed.len() == writes {
+    match all_verified {
         true => Cas::Verified,
         false if conflict() => Cas::Conflict,
         false => Cas::Unknown,

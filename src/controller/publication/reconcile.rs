@@ -1,4 +1,4 @@
-//! One reconcile of a ClusterPublication: resolve -> observe -> decide -> perform -> report.
+//! One reconcile of a ClusterPublication or a PublicationSet: resolve -> observe -> decide -> perform -> report.
 
 use super::input::{Input, Stage};
 use super::report::{self, report};
@@ -8,14 +8,18 @@ use super::scheduling::turns::wake_next;
 use super::{Context, expiry, log, pass};
 use crate::api::ExtendedPublication;
 use crate::environment::now;
-use crate::kubernetes::writes::{Finalizer, has_finalizer, set_finalizer};
+use crate::kubernetes::writes::{Finalizer, Guarded, Version, has_finalizer, set_finalizer};
 use futures::TryFutureExt;
+use futures::future::join_all;
 use kube::runtime::controller::Action;
 use kube::runtime::reflector::ObjectRef;
 use publication_protocol::driver::{Conclusion, End, Report, Requeue};
 use publication_protocol::finding::Finding;
 use publication_protocol::limits::STALLED_REOBSERVE_MS;
 use publication_protocol::phase::Phase;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 use tracing::Instrument;
@@ -25,43 +29,87 @@ const LIMIT_RETRY: Duration = Duration::from_secs(2);
 /// A deadline has passed only when more than its whole seconds have.
 const DEADLINE_SLACK_MS: u64 = 50;
 
-/// Reconciles one object.
-pub(crate) async fn reconcile(object: Arc<ExtendedPublication>, ctx: Arc<Context>) -> kube::Result<Action> {
-    let span = log::span(&object);
-    by_stage(object, &ctx).inspect_err(crate::controller::log::failed).instrument(span).await
+/// A ClusterPublication or a PublicationSet, as one reconcile sees it.
+pub(super) trait Subject: Sync {
+    type Stored: Guarded + Clone + DeserializeOwned + Serialize + Debug + Sync;
+
+    /// The object, and the version that every write of this reconcile goes over.
+    fn stored(&self) -> (&Self::Stored, &Version);
+    /// The object as one publication, with its outcome and deadline.
+    fn whole(&self) -> &Input;
+    fn tables(&self) -> &[Input];
+    /// Runs one pass of the protocol, and shows its result. `resolved` has an entry for each table.
+    fn pass(
+        &self,
+        ctx: &Context,
+        resolved: &[Resolved],
+    ) -> impl Future<Output = kube::Result<Conclusion>> + Send;
 }
 
-async fn by_stage(object: Arc<ExtendedPublication>, ctx: &Context) -> kube::Result<Action> {
-    let caches = &ctx.shared.caches;
+impl Subject for Input {
+    type Stored = ExtendedPublication;
+
+    fn stored(&self) -> (&ExtendedPublication, &Version) {
+        (&self.object, &self.version)
+    }
+
+    fn whole(&self) -> &Input {
+        self
+    }
+
+    fn tables(&self) -> &[Input] {
+        std::slice::from_ref(self)
+    }
+
+    async fn pass(&self, ctx: &Context, resolved: &[Resolved]) -> kube::Result<Conclusion> {
+        let conclusion = pass::run(self, ctx, &resolved[0]).await;
+        log::tell(&self.object, &conclusion.report);
+        report(self, ctx, &resolved[0], &conclusion).await?;
+        Ok(conclusion)
+    }
+}
+
+/// Reconciles one ClusterPublication.
+pub(crate) async fn reconcile(object: Arc<ExtendedPublication>, ctx: Arc<Context>) -> kube::Result<Action> {
+    let (span, caches) = (log::span(&object), &ctx.shared.caches);
     // An empty cache would say that there is no such cluster, and nobody else in the queue.
     if !caches.ready.is_ready() || caches.written.is_ahead_of(object.as_ref()) {
         return Ok(caches.retry());
     }
-    let input = Input::new(object, &caches.written, now().wall_ms);
-    if ctx.pending_releases.take(&input.object) {
-        release_slot(&input, ctx).await;
-        // The API server shows the object as finished, and the cache has yet to.
-        if input.stage != Stage::Finished {
-            return Ok(Action::await_change());
+    let work = async {
+        let input = Input::new(object, &caches.written, now().wall_ms);
+        if ctx.pending_releases.take(&input.object) {
+            release_slot(&input, &ctx).await;
+            // The API server shows the object as finished, and the cache has yet to.
+            if input.stage != Stage::Finished {
+                return Ok(Action::await_change());
+            }
         }
-    }
-    match input.stage {
+        by_stage(&input, &ctx).await
+    };
+    work.inspect_err(crate::controller::log::failed).instrument(span).await
+}
+
+pub(super) async fn by_stage(subject: &impl Subject, ctx: &Context) -> kube::Result<Action> {
+    let whole = subject.whole();
+    match whole.stage {
         Stage::New => {
             // The write comes back as a change of the object, which starts the next reconcile.
-            set_finalizer(&ctx.shared.client, input.object.as_ref(), Finalizer::Add, &input.version).await?;
+            let (object, version) = subject.stored();
+            set_finalizer(&ctx.shared.client, object, Finalizer::Add, version).await?;
             Ok(Action::await_change())
         }
-        Stage::Active => within_limit(&input, ctx, advance(&input, ctx)).await,
+        Stage::Active => within_limit(whole, ctx, advance(subject, ctx)).await,
         Stage::Finished | Stage::Leaving => {
-            ctx.just_ended.forget(&input.object);
-            let_go(&input, ctx).await?;
-            expiry::settle(&input.object, ctx).await
+            subject.tables().iter().for_each(|table| ctx.just_ended.forget(&table.object));
+            let_go(subject, ctx).await?;
+            expiry::settle(&whole.object, ctx).await
         }
     }
 }
 
 /// Does the work if the cluster has a free place, and else puts it off.
-pub(super) async fn within_limit(
+async fn within_limit(
     input: &Input,
     ctx: &Context,
     work: impl Future<Output = kube::Result<Action>>,
@@ -78,32 +126,31 @@ pub(super) async fn within_limit(
     action
 }
 
-async fn advance(input: &Input, ctx: &Context) -> kube::Result<Action> {
-    // Resolve.
-    let resolved = resolve(input, ctx).await;
-    super::gate::before_pass(input, ctx, &resolved);
-    // Observe, decide and perform: the driver repeats these until it has to wait.
-    let conclusion = pass::run(input, ctx, &resolved).await;
-    // Report.
-    log::tell(&input.object, &conclusion.report);
-    report(input, ctx, &resolved, &conclusion).await?;
-    probe_cluster(&input.object, ctx, &conclusion.report);
+async fn advance(subject: &impl Subject, ctx: &Context) -> kube::Result<Action> {
+    let (whole, tables) = (subject.whole(), subject.tables());
+    let resolved: Vec<Resolved> = join_all(tables.iter().map(|table| resolve(table, ctx))).await;
+    tables.iter().zip(&resolved).for_each(|(table, resolved)| super::gate::before_pass(table, ctx, resolved));
+    let conclusion = subject.pass(ctx, &resolved).await?;
+    probe_cluster(&whole.object, ctx, &conclusion.report);
 
     if conclusion.is_final() {
-        wake_next(&input.object, ctx);
-        return let_go(input, ctx).await;
+        tables.iter().for_each(|table| wake_next(&table.object, ctx));
+        return let_go(subject, ctx).await;
     }
-    if input.state.deleted && conclusion.is_standing_still() && is_given_up(input, ctx, &resolved) {
+    let given_up = || tables.iter().zip(&resolved).any(|(table, resolved)| is_given_up(table, ctx, resolved));
+    if whole.state.deleted && conclusion.is_standing_still() && given_up() {
         tracing::warn!(
             "deleting an unresolved publication, as the orphan annotation allows; its Keeper record stays"
         );
-        let action = let_go(input, ctx).await;
-        // a repair no longer has this object to carry it out.
-        let target = (input.object.spec.database.clone(), input.object.spec.target.clone());
-        ctx.shared.agenda.look_after(input.cluster.clone(), target, 0);
+        let action = let_go(subject, ctx).await;
+        // Without the object, the upkeep has to carry on its repair or its set (Q-1, S-4).
+        for table in tables {
+            let target = (table.object.spec.database.clone(), table.object.spec.target.clone());
+            ctx.shared.agenda.look_after(whole.cluster.clone(), target, 0);
+        }
         return action;
     }
-    let deadline_in_ms = input.deadline_ms.map(|at| at.saturating_sub(now().wall_ms));
+    let deadline_in_ms = whole.deadline_ms.map(|at| at.saturating_sub(now().wall_ms));
     Ok(next_look(conclusion.report.requeue, deadline_in_ms))
 }
 
@@ -127,7 +174,7 @@ pub(crate) async fn end_lost(
 
 /// Whether the platform listed the operation on the PublicationCluster. The record stays, and a verdict can still end it.
 /// Under a new root the operation has another id than the status shows, so either id counts.
-pub(super) fn is_given_up(input: &Input, ctx: &Context, resolved: &Resolved) -> bool {
+fn is_given_up(input: &Input, ctx: &Context, resolved: &Resolved) -> bool {
     let ids =
         [resolved.intent().map(|intent| intent.operation.to_string()), input.status.operation_id.clone()];
     let cluster = ctx.shared.caches.clusters.get(&input.cluster);
@@ -146,16 +193,18 @@ async fn release_slot(input: &Input, ctx: &Context) {
 }
 
 /// Forgets the object and removes our finalizer.
-async fn let_go(input: &Input, ctx: &Context) -> kube::Result<Action> {
-    ctx.forget(&input.uid);
-    if has_finalizer(input.object.as_ref()) {
-        set_finalizer(&ctx.shared.client, input.object.as_ref(), Finalizer::Remove, &input.version).await?;
+async fn let_go(subject: &impl Subject, ctx: &Context) -> kube::Result<Action> {
+    subject.tables().iter().for_each(|table| ctx.forget(&table.uid));
+    ctx.set_trackers.remove(&subject.whole().uid);
+    let (object, version) = subject.stored();
+    if has_finalizer(object) {
+        set_finalizer(&ctx.shared.client, object, Finalizer::Remove, version).await?;
     }
     Ok(Action::await_change())
 }
 
 /// A blocked object is reconciled rarely, but not later than its deadline.
-pub(super) fn next_look(requeue: Requeue, deadline_in_ms: Option<u64>) -> Action {
+fn next_look(requeue: Requeue, deadline_in_ms: Option<u64>) -> Action {
     match requeue {
         Requeue::Now => Action::requeue(Duration::from_millis(50)),
         Requeue::AfterMs(ms) => {

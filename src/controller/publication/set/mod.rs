@@ -5,16 +5,15 @@ mod pass;
 mod report;
 pub(crate) mod status;
 
-use super::input::{Input, Stage};
-use super::reconcile::{is_given_up, next_look, within_limit};
-use super::resolve::{Resolved, resolve};
+use super::input::Input;
+use super::reconcile::{Subject, by_stage};
+use super::resolve::Resolved;
 use super::scheduling::turns::wake_next;
-use super::{Context, expiry, gate, log, reprobe};
-use crate::api::{ExtendedPublication, ExtendedSet, SetTable};
+use super::{Context, log};
+use crate::api::{ExtendedPublication, ExtendedSet};
 use crate::environment::{System, now};
-use crate::kubernetes::writes::{Finalizer, Version, has_finalizer, set_finalizer};
+use crate::kubernetes::writes::Version;
 use futures::TryFutureExt;
-use futures::future::join_all;
 use kube::runtime::controller::Action;
 use kube::{Api, ResourceExt};
 use publication_protocol::driver::set::SetTracker;
@@ -49,60 +48,38 @@ impl SetInput {
     }
 }
 
-/// Reconciles one object.
-pub(crate) async fn reconcile(object: Arc<ExtendedSet>, ctx: Arc<Context>) -> kube::Result<Action> {
-    let (namespace, name) = (object.namespace(), object.name_any());
-    let span = error_span!(parent: None, "set", namespace, object = name);
-    by_stage(object, &ctx).inspect_err(crate::controller::log::failed).instrument(span).await
+impl Subject for SetInput {
+    type Stored = ExtendedSet;
+
+    fn stored(&self) -> (&ExtendedSet, &Version) {
+        (&self.object, &self.version)
+    }
+
+    fn whole(&self) -> &Input {
+        &self.whole
+    }
+
+    fn tables(&self) -> &[Input] {
+        &self.tables
+    }
+
+    async fn pass(&self, ctx: &Context, resolved: &[Resolved]) -> kube::Result<Conclusion> {
+        let conclusion = pass::run(self, ctx, resolved).await;
+        log::tell(&self.whole.object, &conclusion.set.report);
+        report::report(self, ctx, resolved, &conclusion).await?;
+        Ok(conclusion.set)
+    }
 }
 
-async fn by_stage(object: Arc<ExtendedSet>, ctx: &Context) -> kube::Result<Action> {
-    let caches = &ctx.shared.caches;
+/// Reconciles one PublicationSet.
+pub(crate) async fn reconcile(object: Arc<ExtendedSet>, ctx: Arc<Context>) -> kube::Result<Action> {
+    let (namespace, name, caches) = (object.namespace(), object.name_any(), &ctx.shared.caches);
     if !caches.ready.is_ready() || caches.written.is_ahead_of(object.as_ref()) {
         return Ok(caches.retry());
     }
-    let set = SetInput::new(object, ctx);
-    match set.whole.stage {
-        Stage::New => {
-            set_finalizer(&ctx.shared.client, set.object.as_ref(), Finalizer::Add, &set.version).await?;
-            Ok(Action::await_change())
-        }
-        Stage::Active => within_limit(&set.whole, ctx, advance(&set, ctx)).await,
-        Stage::Finished | Stage::Leaving => {
-            set.tables.iter().for_each(|table| ctx.just_ended.forget(&table.object));
-            let_go(&set, ctx).await?;
-            expiry::settle(&set.whole.object, ctx).await
-        }
-    }
-}
-
-async fn advance(set: &SetInput, ctx: &Context) -> kube::Result<Action> {
-    let resolved: Vec<Resolved> = join_all(set.tables.iter().map(|table| resolve(table, ctx))).await;
-    let tables = || set.tables.iter().zip(&resolved);
-    tables().for_each(|(table, resolved)| gate::before_pass(table, ctx, resolved));
-    let conclusion = pass::run(set, ctx, &resolved).await;
-    let whole = &conclusion.set;
-    log::tell(&set.whole.object, &whole.report);
-    report::report(set, ctx, &resolved, &conclusion).await?;
-    reprobe::probe_cluster(&set.whole.object, ctx, &whole.report);
-
-    if whole.is_final() {
-        set.tables.iter().for_each(|table| wake_next(&table.object, ctx));
-        return let_go(set, ctx).await;
-    }
-    let given_up = || tables().any(|(table, resolved)| is_given_up(table, ctx, resolved));
-    if set.whole.state.deleted && whole.is_standing_still() && given_up() {
-        tracing::warn!(
-            "deleting an unresolved set, as the orphan annotation allows; its Keeper records stay"
-        );
-        let action = let_go(set, ctx).await;
-        // S-4: the upkeep now has to carry it on.
-        for SetTable { database, target, .. } in set.object.spec.tables.iter().cloned() {
-            ctx.shared.agenda.look_after(set.whole.cluster.clone(), (database, target), 0);
-        }
-        return action;
-    }
-    Ok(next_look(whole.report.requeue, set.whole.deadline_ms.map(|at| at.saturating_sub(now().wall_ms))))
+    let span = error_span!(parent: None, "set", namespace, object = name);
+    let set = SetInput::new(object, &ctx);
+    by_stage(&set, &ctx).inspect_err(crate::controller::log::failed).instrument(span).await
 }
 
 /// B-6: ends the set of a table whose records the platform gave up.
@@ -132,14 +109,4 @@ pub(super) async fn end_lost(
     ctx.shared.wake.publication(table);
     set.tables.iter().for_each(|table| wake_next(&table.object, ctx));
     Ok(())
-}
-
-/// Forgets the set and removes our finalizer.
-async fn let_go(set: &SetInput, ctx: &Context) -> kube::Result<Action> {
-    set.tables.iter().for_each(|table| ctx.forget(&table.uid));
-    ctx.set_trackers.remove(&set.whole.uid);
-    if has_finalizer(set.object.as_ref()) {
-        set_finalizer(&ctx.shared.client, set.object.as_ref(), Finalizer::Remove, &set.version).await?;
-    }
-    Ok(Action::await_change())
 }

@@ -3,17 +3,14 @@
 use super::{SetInput, status};
 use crate::clickhouse::{Authority, DistributedDdl, MemberCatalog};
 use crate::cluster_access::credentials::connect;
+use crate::controller::publication::Context;
 use crate::controller::publication::owners::is_gone;
-use crate::controller::publication::pass::{hold, request, settle, start_checks};
+use crate::controller::publication::pass::{account_for, hold, last_write, request, settle, start_checks};
 use crate::controller::publication::resolve::{Operation, Resolved};
-use crate::controller::publication::{Context, retention};
-use crate::controller::repairs;
 use crate::environment::{System, kube_now, now};
 use crate::kubernetes::writes::apply_status_over;
-use crate::telemetry::metered::{Cas, Metered};
-use kube::{Resource, ResourceExt};
-use publication_protocol::code::ErrorCode;
-use publication_protocol::driver::End;
+use crate::telemetry::metered::Metered;
+use kube::ResourceExt;
 use publication_protocol::driver::set::{SetConclusion, SetTracker, reconcile};
 use publication_protocol::finding::Finding;
 use publication_protocol::identity::RootId;
@@ -37,28 +34,7 @@ pub(super) async fn run(set: &SetInput, ctx: &Context, resolved: &[Resolved]) ->
         }
     };
     ctx.set_trackers.set(&set.whole.uid, tracker);
-    for (table, conclusion) in set.tables.iter().zip(&conclusion.tables) {
-        retention::tell_upkeep(table, ctx, conclusion);
-        if let Some(slot) = &conclusion.report.slot {
-            ctx.shared.served_waits.note(&table.cluster, &slot.record);
-        }
-    }
-    ctx.shared.metrics.record(&conclusion.set.report);
-    ctx.shared.metrics.references.record(&conclusion.set, &conclusion.tables);
-    if conclusion.set.report.end == End::Halted {
-        ctx.shared.halt();
-    }
-    let about = set.object.object_ref(&());
-    for (table, conclusion) in set.tables.iter().zip(&conclusion.tables) {
-        let spec = &table.object.spec;
-        repairs::announce(
-            (&ctx.shared, &ctx.recorder),
-            &about,
-            (&spec.database, &spec.target),
-            &conclusion.repair,
-        )
-        .await;
-    }
+    account_for(set, ctx, &conclusion.set, &conclusion.tables).await;
     conclusion
 }
 
@@ -111,12 +87,7 @@ async fn attempt(
     let mut conclusion = reconcile(requests, tracker, &ports, || hold(&set.whole, ctx), written).await;
 
     metrics.scanned(ddl.scans());
-    let conflict = conclusion.set.report.findings.iter().any(|f| f.code == ErrorCode::CasConflict);
-    control.judge(|writes| match writes == conclusion.writes {
-        true => Cas::Verified,
-        false if conflict => Cas::Conflict,
-        false => Cas::Unknown,
-    });
+    control.judge(|writes| last_write(&conclusion.set.report, writes == conclusion.writes));
     for ((table, operation), conclusion) in tables().zip(&mut conclusion.tables) {
         settle(table, ctx, &connection, conclusion).await;
         start_checks(table, ctx, operation, Arc::clone(&connection), conclusion);
