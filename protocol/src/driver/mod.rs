@@ -1,6 +1,7 @@
 //! State machines without I/O. Each says which call to make next and takes its result.
 
 pub mod bootstrap;
+mod cas;
 mod chores;
 pub mod diagnose;
 pub mod drift;

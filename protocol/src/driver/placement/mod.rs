@@ -108,7 +108,7 @@ pub async fn pass<C: ControlTable, K: Catalog, D: Ddl, E: Environment>(
                 // A publication may have begun since the record was read, and half a swap looks like a broken table.
                 let moved =
                     finding.severity == Severity::Block && held.has_moved(&request.slot, ports.control).await;
-                outcome = outcome.stopped_by(if moved { record::conflict() } else { finding });
+                outcome = outcome.stopped_by(if moved { super::cas::conflict() } else { finding });
                 break;
             }
         }

@@ -4,7 +4,8 @@ use super::Request;
 use super::look::Held;
 use crate::authority::control_table::record_format;
 use crate::authority::local::{LocalOrder, LocalPermit};
-use crate::authority::{CasResult, Now, PendingCas};
+use crate::authority::{Now, PendingCas};
+use crate::driver::cas;
 use crate::driver::intent::check_size;
 use crate::driver::ports::ControlTable;
 use crate::observation::generation::GenerationIdentity;
@@ -205,10 +206,6 @@ fn bound_tables(held: &Held, survey: &Survey<'_>) -> Result<Vec<MemberTables>, F
     tables.ok_or_else(|| Rule::V1.blocks(ErrorCode::TargetInvalid, "table: no replica has it"))
 }
 
-pub(super) fn conflict() -> Finding {
-    Rule::C5.waits(ErrorCode::CasConflict, "the Keeper record has changed; retrying")
-}
-
 impl Held {
     /// C-2, C-3, C-6: only a verified write gives permits.
     pub(super) async fn write(
@@ -219,30 +216,14 @@ impl Held {
         now: Now,
     ) -> Result<Vec<LocalPermit>, Unwritten> {
         let server = self.server.clone();
-        let (cas, mutation) = match &self.slot {
+        let (pending, mutation) = match &self.slot {
             Some(slot) => PendingCas::swap(slot, record, extension.clone(), None, server, now),
             None => PendingCas::create(record, extension.clone(), server, now),
         };
-        let cas = cas.permitting(orders);
-        let (result, permits) = match cas.after_answer(control.mutate(&self.server, &mutation).await) {
-            Some(result) => (result, Vec::new()),
-            None => {
-                let (server, key) = cas.exact_read();
-                cas.after_read_permitting(control.read_exact(&server, &key).await)
-            }
-        };
-        Err(Unwritten::Because(match result {
-            CasResult::Verified(slot, _) => {
-                (self.slot, self.extension) = (Some(*slot), extension);
-                return Ok(permits);
-            }
-            CasResult::OneShotViolation => return Err(Unwritten::OneShotViolation),
-            CasResult::Conflict => conflict(),
-            CasResult::Refused => crate::driver::verdict::outcome::access_denied(),
-            CasResult::OutcomeUnknown => {
-                let message = "the Keeper write got no response; the operator will re-read the record";
-                Rule::C7.waits(ErrorCode::CasOutcomeUnknown, message)
-            }
-        }))
+        let (result, permits) = cas::write(control, pending.permitting(orders), &mutation).await;
+        let slot = cas::written(result)
+            .map_err(|why| why.map_or(Unwritten::OneShotViolation, Unwritten::Because))?;
+        (self.slot, self.extension) = (Some(*slot), extension);
+        Ok(permits)
     }
 }

@@ -2,7 +2,6 @@
 
 use super::coordinator::{Outcome, Step};
 use super::pass::Pass;
-use crate::authority::{CasResult, Mutation, PendingCas};
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
 use crate::driver::publisher::{Ports, drive};
 use crate::driver::{Driver, Gate, Tick};
@@ -50,7 +49,7 @@ where
             Step::Write(at, change) => {
                 let Some((cas, mutation)) = pass.write(at, &change, env.now()) else { continue };
                 let extension = cas.extension().clone();
-                let result = swap(ports.control, cas, &mutation).await;
+                let (result, _) = crate::driver::cas::write(ports.control, cas, &mutation).await;
                 pass.written(at, &change, extension, result);
                 pass.tables[at].freed.into_iter().for_each(|phase| written(at, phase));
                 continue;
@@ -111,16 +110,6 @@ async fn drive_all<C, K, D, O, E>(
     }
     let reports = side_by_side(runs, at_once).await;
     positions.into_iter().zip(reports).for_each(|(at, report)| pass.ran(at, report));
-}
-
-/// C-3.
-pub(super) async fn swap<C: ControlTable>(control: &C, cas: PendingCas, mutation: &Mutation) -> CasResult {
-    let (server, key) = cas.exact_read();
-    let answer = control.mutate(&server, mutation).await;
-    match cas.after_answer(answer) {
-        Some(result) => result,
-        None => cas.after_read(control.read_exact(&server, &key).await),
-    }
 }
 
 /// The results, in the order of the futures. This crate has no runtime to do it.

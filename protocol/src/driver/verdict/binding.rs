@@ -1,11 +1,12 @@
 //! J-4: the facade's binding row, changed by its own CAS.
 
-use super::{Outcome, Ports, access_denied, agreed_row, wait};
+use super::{Outcome, Ports, agreed_row, wait};
 use crate::admission::inventory;
 use crate::authority::control_table::{BINDING_KEY, FacadeBinding};
 use crate::authority::read::AuthorityRead;
 use crate::authority::{Mutation, MutationOutcome, Predicate};
 use crate::driver::Memory;
+use crate::driver::cas::access_denied;
 use crate::driver::ports::{Catalog, ControlTable};
 use crate::observation::inventory::Inventory;
 use crate::observation::members::{MembersAnswer, MembersAsk, Scope};

@@ -29,7 +29,7 @@ use crate::types::limits::Deadlines;
 use crate::types::rule::Rule;
 use crate::verdict::evidence;
 use crate::verdict::{Afresh, Decision, Verdict, judge_extended};
-use outcome::{access_denied, already_applied, no_record, store, undecided};
+use outcome::{already_applied, no_record, store, undecided};
 
 /// A slot by name, as a verdict or `inspect` names it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

@@ -1,9 +1,9 @@
 //! How a pass over a verdict ends: it was stored earlier, it is not stored, or it is stored now by compare-and-swap.
 
 use super::{Outcome, Ports, wait};
-use crate::authority::{CasResult, MutationAnswer, Now, PendingCas};
-use crate::driver::Memory;
+use crate::authority::{Now, PendingCas};
 use crate::driver::ports::{ControlTable, Processes};
+use crate::driver::{Memory, cas};
 use crate::record::{Extension, Record, Slot};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
@@ -41,32 +41,11 @@ where
     let Some(server) = afresh.members.members.first().map(|m| m.server_uuid.clone()) else {
         return wait(Rule::B2.waits(ErrorCode::EndpointUnavailable, "no replica responded"), memory);
     };
-    let (cas, mutation) = PendingCas::swap(&afresh.slot, record, extension, None, server.clone(), now);
-    let answer: MutationAnswer = ports.control.mutate(&server, &mutation).await;
-    let result = match cas.after_answer(answer) {
-        Some(result) => result,
-        None => {
-            let (server, key) = cas.exact_read();
-            cas.after_read(ports.control.read_exact(&server, &key).await)
-        }
-    };
-    match result {
-        CasResult::Verified(slot, _) => Outcome::Applied(slot),
-        CasResult::OneShotViolation => Outcome::Halted,
-        CasResult::Refused => wait(access_denied(), memory),
-        // The record tells: the verdict is noted there, or its evidence is stale now.
-        CasResult::Conflict => {
-            wait(Rule::C5.waits(ErrorCode::CasConflict, "the Keeper record has changed; retrying"), memory)
-        }
-        CasResult::OutcomeUnknown => {
-            let message = "the Keeper write got no response; the operator will re-read the record";
-            wait(Rule::C7.waits(ErrorCode::CasOutcomeUnknown, message), memory)
-        }
+    let (pending, mutation) = PendingCas::swap(&afresh.slot, record, extension, None, server, now);
+    match cas::written(cas::write(ports.control, pending, &mutation).await.0) {
+        Ok(slot) => Outcome::Applied(slot),
+        // The next read of the record tells whether the verdict is noted there, or its evidence is stale.
+        Err(Some(finding)) => wait(finding, memory),
+        Err(None) => Outcome::Halted,
     }
-}
-
-/// Nothing was written; whoever grants the right need not decide anew.
-pub(crate) fn access_denied() -> Finding {
-    let message = "ClickHouse refused the write to the control table; check the grants and settings of the operator's user";
-    Rule::C4.waits(ErrorCode::AccessDenied, message)
 }
