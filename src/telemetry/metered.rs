@@ -110,6 +110,7 @@ impl<P: ControlTable + Sync> ControlTable for Metered<'_, P> {
     }
 }
 
+#[deny(clippy::missing_trait_methods, reason = "the defaults are for released programs, and do nothing")]
 impl<P: Ddl + Sync> Ddl for Metered<'_, P> {
     async fn send(&self, permit: DispatchPermit, order: &Order) -> SendOutcome {
         self.dispatch(permit, order).await.0

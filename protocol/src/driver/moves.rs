@@ -123,7 +123,7 @@ impl PlannedMove {
         }
         if exists && self.to == Destination::Dropped {
             // N-4.
-            let unfit = strategy::of(&record).cleanup_findings(&record, Classification::Cleanup, answer);
+            let unfit = strategy::cleanup_findings(&record, Classification::Cleanup, answer);
             unfit.into_iter().next().map_or(Ok(()), Err)?;
         }
         Ok((record, extension))

@@ -16,7 +16,7 @@ impl Record {
     /// A dispatch that is not consistent with the record has no statement, and [`Self::decode`] refuses such a record.
     /// For one that was built by hand the result is a [`Ddl::CreateIfNotExists`], for which no permit is ever issued.
     pub fn statement(&self, dispatch: &Dispatch) -> Statement {
-        strategy::of(self).statement(self, dispatch).unwrap_or_else(|| {
+        strategy::statement(self, dispatch).unwrap_or_else(|| {
             let names = &self.payload.names;
             let table = TableName { database: names.database.clone(), table: dispatch.from.clone() };
             Statement { ddl: Ddl::CreateIfNotExists { table }, cluster: names.cluster.clone() }
@@ -25,7 +25,7 @@ impl Record {
 
     /// D-3..D-6: what the rows of a scan say of one dispatch; after a Rebound, of its own hosts that survive.
     pub fn queue_view(&self, dispatch: &Dispatch, rows: &[QueueRow]) -> QueueView {
-        let Some(statement) = strategy::of(self).statement(self, dispatch) else {
+        let Some(statement) = strategy::statement(self, dispatch) else {
             return QueueView::Unknown(QueueDoubt::ForeignStatement);
         };
         let sought = Sought {

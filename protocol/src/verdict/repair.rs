@@ -83,7 +83,7 @@ pub(crate) fn judge(
 /// Where each member has its tables.
 pub(crate) fn held(afresh: &Afresh, extension: &Extension) -> Result<Vec<Holding>, Finding> {
     let record = &afresh.slot.record;
-    let evidence = strategy::of(record).evidence(record, extension, &afresh.members, BTreeMap::new());
+    let evidence = strategy::evidence(record, extension, &afresh.members, BTreeMap::new());
     holdings(record, extension, &evidence, &afresh.members)
 }
 

@@ -221,6 +221,7 @@ impl MemberCatalog {
     }
 }
 
+#[deny(clippy::missing_trait_methods, reason = "the defaults are for released programs, and do nothing")]
 impl Catalog for MemberCatalog {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
         match ask.scope {

@@ -112,6 +112,7 @@ impl DistributedDdl {
     }
 }
 
+#[deny(clippy::missing_trait_methods, reason = "the defaults are for released programs, and do nothing")]
 impl Ddl for DistributedDdl {
     async fn send(&self, permit: DispatchPermit, order: &Order) -> SendOutcome {
         self.dispatch(permit, order).await.0

@@ -63,8 +63,7 @@ impl Driver {
         if tick.stopping {
             return self.held_back(tick);
         }
-        let next =
-            strategy::of(&slot.record).begin(&slot.record, self.intent.deadlines, tick.now, &tick.random);
+        let next = strategy::begin(&slot.record, self.intent.deadlines, tick.now, &tick.random);
         self.swap(slot, next, After::Dispatch, tick)
     }
 }

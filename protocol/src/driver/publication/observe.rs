@@ -109,8 +109,7 @@ impl Driver {
             _ => return self.finish(End::Waiting, vec![], Requeue::Now),
         }
         self.evidence = self.queue_evidence.map(|queue| evidence::digest(&slot, queue, answer));
-        let strategy = strategy::of(&slot.record);
-        let mut evidence = strategy.evidence(&slot.record, &self.extension, answer, queues);
+        let mut evidence = strategy::evidence(&slot.record, &self.extension, answer, queues);
         let mut findings = self.weigh_database(&slot.record, &mut evidence);
         let today = self.intent.deadlines;
         // A missing entry is the last one's: what was dispatched before it is settled (G-4).
@@ -127,7 +126,7 @@ impl Driver {
             deadlines: today,
         };
         let decided =
-            strategy.decide(&slot.record, &self.extension, &evidence, allowance, tick.now, &tick.random);
+            strategy::decide(&slot.record, &self.extension, &evidence, allowance, tick.now, &tick.random);
         // P-6: a replica that began to recover between two queries tears an observation too.
         let may_be_recovering = decided.decision == Decision::FailClosed && self.extension.database.is_some();
         if self.doubt.repeats(&evidence.states, may_be_torn(decided.class) || may_be_recovering) {
@@ -138,7 +137,7 @@ impl Driver {
         // A recovering replica explains a wait, and never hides what a person must act on.
         let at = if decided.class.is_transient() { findings.len() } else { 0 };
         findings.splice(at..at, explain(&slot.record, decided.class, &evidence));
-        findings.extend(strategy.cleanup_findings(&slot.record, decided.class, answer));
+        findings.extend(strategy::cleanup_findings(&slot.record, decided.class, answer));
         let repairing = self.repairing(&slot.record, (&decided, &evidence, answer), seen_for, tick);
         let taken_back = self.without_refused(&slot, decided.class, &evidence, allowance, tick);
         self.states = evidence.states;

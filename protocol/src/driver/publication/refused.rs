@@ -73,9 +73,7 @@ impl Driver {
         before.epoch -= 1;
         // Both were true of the previous statement, or did not matter, when the refused one was dispatched.
         let allowance = Allowance { visibility_over: true, retry_failed_drop: true, ..allowance };
-        match strategy::of(&before)
-            .decide(&before, &self.extension, evidence, allowance, tick.now, &tick.random)
-            .decision
+        match strategy::decide(&before, &self.extension, evidence, allowance, tick.now, &tick.random).decision
         {
             Decision::Dispatch(next) if next.phase == slot.record.phase => Some(*next),
             _ => None,

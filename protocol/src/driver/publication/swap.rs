@@ -71,7 +71,7 @@ impl Driver {
         }
         let Some(server) = self.server.clone() else { return self.halt() };
         let last = record.last_dispatch().filter(|_| dispatches);
-        let statement = last.and_then(|last| strategy::of(&record).statement(&record, last));
+        let statement = last.and_then(|last| strategy::statement(&record, last));
         let statement = statement.map(|statement| extension.addressed(statement));
         if dispatches && statement.is_none() {
             return self.halt();

@@ -3,6 +3,7 @@
 use crate::admission::Terms;
 use crate::admission::checks::CheckTerms;
 use crate::admission::partitions::PartitionTerms;
+use crate::admission::references::ReferenceTerms;
 use crate::driver::intent::Intent;
 use crate::record::{Extension, Owner, Record};
 use crate::sql::parse::TableName;
@@ -49,7 +50,10 @@ pub(super) fn recorded_terms(extension: &Extension) -> Terms {
         unreplicated_targets: true,
         retention: extension.retention.clone(),
         checks: CheckTerms { bound: extension.checked.is_some(), ..CheckTerms::default() },
-        ..Terms::default()
+        distribute_by: None,
+        copied_from: None,
+        references: ReferenceTerms::default(),
+        guests: Vec::new(),
     }
 }
 

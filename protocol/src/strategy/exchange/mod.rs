@@ -7,10 +7,10 @@
 
 pub mod classify;
 mod cleanup;
-mod cleanup_health;
+pub(crate) mod cleanup_health;
 mod keep;
 pub mod replica;
-mod statements;
+pub(super) mod statements;
 pub(crate) mod step;
 
 use crate::authority::Now;
@@ -18,68 +18,37 @@ use crate::observation::members::MembersAnswer;
 use crate::observation::queue::QueueView;
 use crate::record::{Dispatch, Extension, Record};
 use crate::sql::parse::Statement;
-use crate::strategy::Strategy;
-use crate::strategy::decision::{Allowance, Evidence, Step};
+use crate::strategy::decision::Evidence;
 use crate::strategy::dispatches::with_dispatch;
-use crate::types::finding::Finding;
 use crate::types::identity::{Action, Names, Random};
 use crate::types::limits::Deadlines;
 use crate::types::phase::Phase;
-use classify::Classification;
 use std::collections::BTreeMap;
 
-#[derive(Debug)]
-pub(crate) struct Exchange;
+/// The record that follows a PREPARED one, with the first dispatch.
+pub(crate) fn begin(prepared: &Record, deadlines: Deadlines, now: Now, random: &Random) -> Record {
+    let next = Record { phase: Phase::Dispatching, ..prepared.clone() };
+    let Names { candidate, target, .. } = prepared.payload.names.clone();
+    with_dispatch(next, (Action::Publish, candidate, Some(target)), deadlines, now, random)
+}
 
-impl Strategy for Exchange {
-    fn plan(&self, names: &Names, target_exists: bool) -> Vec<(Action, Statement)> {
-        statements::plan(names, target_exists)
+/// The statement of a dispatch, or `None` when the dispatch is not consistent with the record.
+pub(crate) fn statement(record: &Record, dispatch: &Dispatch) -> Option<Statement> {
+    // T-1: some partitions are never swapped in as the whole table.
+    if dispatch.action == Action::Publish && record.payload.names.is_partial() {
+        return None;
     }
+    let target_exists = record.payload.predecessor.is_some();
+    Some(statements::of(&record.payload.names, target_exists, &record.effect(dispatch)?))
+}
 
-    fn begin(&self, prepared: &Record, deadlines: Deadlines, now: Now, random: &Random) -> Record {
-        let next = Record { phase: Phase::Dispatching, ..prepared.clone() };
-        let Names { candidate, target, .. } = prepared.payload.names.clone();
-        with_dispatch(next, (Action::Publish, candidate, Some(target)), deadlines, now, random)
-    }
-
-    fn statement(&self, record: &Record, dispatch: &Dispatch) -> Option<Statement> {
-        // T-1: some partitions are never swapped in as the whole table.
-        if dispatch.action == Action::Publish && record.payload.names.is_partial() {
-            return None;
-        }
-        let target_exists = record.payload.predecessor.is_some();
-        Some(statements::of(&record.payload.names, target_exists, &record.effect(dispatch)?))
-    }
-
-    fn evidence(
-        &self,
-        record: &Record,
-        extension: &Extension,
-        answer: &MembersAnswer,
-        queues: BTreeMap<u64, QueueView>,
-    ) -> Evidence {
-        let (states, drift) = replica::observe_extended(record, extension, answer);
-        Evidence { states, drift, queues, healthy: cleanup_health::healthy(record, answer) }
-    }
-
-    fn decide(
-        &self,
-        record: &Record,
-        extension: &Extension,
-        evidence: &Evidence,
-        allowance: Allowance,
-        now: Now,
-        random: &Random,
-    ) -> Step {
-        step::step_with(record, extension, evidence, allowance, now, random)
-    }
-
-    fn cleanup_findings(
-        &self,
-        record: &Record,
-        class: Classification,
-        answer: &MembersAnswer,
-    ) -> Vec<Finding> {
-        cleanup_health::unfit(record, class, answer)
-    }
+/// What the replicas' answers and the DDL queue prove about the record.
+pub(crate) fn evidence(
+    record: &Record,
+    extension: &Extension,
+    answer: &MembersAnswer,
+    queues: BTreeMap<u64, QueueView>,
+) -> Evidence {
+    let (states, drift) = replica::observe_extended(record, extension, answer);
+    Evidence { states, drift, queues, healthy: cleanup_health::healthy(record, answer) }
 }

@@ -16,7 +16,7 @@ pub(super) fn of(names: &Names, target_exists: bool, effect: &Effect<'_>) -> Sta
     Statement { ddl, cluster: names.cluster.clone() }
 }
 
-pub(super) fn plan(names: &Names, target_exists: bool) -> Vec<(Action, Statement)> {
+pub(crate) fn plan(names: &Names, target_exists: bool) -> Vec<(Action, Statement)> {
     let retired = RetiredName::placeholder(names);
     let mut steps = vec![(Action::Publish, Effect::Publish)];
     if target_exists {

@@ -17,7 +17,7 @@ pub fn step(record: &Record, evidence: &Evidence, allowance: Allowance, now: Now
 }
 
 /// Like [`step`], for a record that may retain its old table, or was repaired.
-pub(super) fn step_with(
+pub(crate) fn step_with(
     record: &Record,
     extension: &Extension,
     evidence: &Evidence,
