@@ -70,12 +70,15 @@
   {%- if answer.code == 'TARGET_INVALID' -%}
     {% do named.append(target) %}
   {%- elif answer.code == 'DEPENDENTS_PRESENT' -%}
-    {%- for node in graph.nodes.values() if node.unique_id in selected_resources
-      and ' ' ~ node.schema ~ '.' ~ node.alias ~ ' reads ' ~ target.identifier ~ ' and would break' in answer.message -%}
-      {%- if node.unique_id == model.unique_id
-        or (node.config.materialized == 'view' and model.unique_id in publication.publication_ancestors(node)) -%}
-        {% do named.append(target.incorporate(path={'schema': node.schema, 'identifier': node.alias})) %}
-      {%- endif -%}
+    {%- for node in graph.nodes.values() if node.resource_type == 'model' -%}
+      {%- set kind, own = node.config.materialized, node.unique_id == model.unique_id -%}
+      {#- The adapter leaves a view of a distributed_incremental model's query behind, which nothing reads. -#}
+      {%- set names = ([node.alias] if own or (kind == 'view' and node.unique_id in selected_resources) else [])
+        + ([node.alias ~ '__dbt_view_tmp'] if kind == 'distributed_incremental' else []) -%}
+      {%- for name in names if ' ' ~ node.schema ~ '.' ~ name ~ ' reads ' ~ target.identifier ~ ' and would break' in answer.message
+        and (own or model.unique_id in publication.publication_ancestors(node)) -%}
+        {% do named.append(target.incorporate(path={'schema': node.schema, 'identifier': name})) %}
+      {%- endfor -%}
     {%- endfor -%}
   {%- endif -%}
   {%- for relation in named -%}
