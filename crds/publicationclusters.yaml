@@ -200,11 +200,36 @@ spec:
                       required:
                       - seconds
                       type: object
+                    sqlRequests:
+                      description: The schema has the description of the type.
+                      properties:
+                        namespace:
+                          description: Namespace in which the operator creates the publications. This access entry must allow it.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        table:
+                          description: Name of the request table in the control database. Each access entry needs its own.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[A-Za-z]([A-Za-z0-9_]*[A-Za-z0-9])?$
+                          type: string
+                          x-kubernetes-validations:
+                          - message: 'sqlRequests.table: publication_authority is the control table (W-1): choose another name'
+                            rule: self != 'publication_authority'
+                      required:
+                      - namespace
+                      - table
+                      type: object
                   required:
                   - databases
                   type: object
                 maxItems: 64
                 type: array
+                x-kubernetes-validations:
+                - message: 'access: two entries have the same sqlRequests.table (W-1): give each entry its own table'
+                  rule: self.all(a, !has(a.sqlRequests) || self.exists_one(b, has(b.sqlRequests) && b.sqlRequests.table == a.sqlRequests.table))
               auth:
                 description: Credentials that the operator uses on these replicas.
                 properties:

@@ -192,7 +192,7 @@ impl Keeper {
             let names = children(&client, &format!("{KEEPER_MAP_PREFIX}{path}")).await?;
             if names.iter().any(|n| n == "data") && names.iter().any(|n| n == "metadata") {
                 roots.push(path);
-            } else if path.matches('/').count() < 4 {
+            } else if path.matches('/').count() < 4 && path != "/publication_requests" {
                 queue.extend(names.iter().map(|n| format!("{path}/{n}")));
             }
         }

@@ -2,7 +2,7 @@
 
 use super::{
     ClusterPublication, ClusterPublicationStatus, ConditionType, ExtendedCluster, ORPHAN_ANNOTATION, Outcome,
-    Phase, PublicationCluster, Word,
+    Phase, PublicationCluster, REQUEST_TABLE_LABEL, WITHDRAWN_LABEL, Word,
 };
 use kube::ResourceExt;
 use kube::runtime::reflector::ObjectRef;
@@ -23,6 +23,21 @@ impl ClusterPublication {
     /// See [`ClusterPublicationStatus::holds_slot`].
     pub(crate) fn holds_slot(&self) -> bool {
         self.status.as_ref().is_some_and(ClusterPublicationStatus::holds_slot)
+    }
+
+    /// The table whose row requested this object, if it was requested from SQL.
+    pub(crate) fn request_table(&self) -> Option<&str> {
+        self.labels().get(REQUEST_TABLE_LABEL).map(String::as_str)
+    }
+
+    /// Whether somebody has asked for the object's deletion.
+    pub(crate) fn is_deleted(&self) -> bool {
+        self.metadata.deletion_timestamp.is_some()
+    }
+
+    /// Whether the publication is no longer wanted. The protocol treats a withdrawn request like a deleted object.
+    pub(crate) fn is_called_off(&self) -> bool {
+        self.is_deleted() || (self.request_table().is_some() && self.labels().contains_key(WITHDRAWN_LABEL))
     }
 
     /// The deadline ended the object, and a slot that it may have prepared is not known to be released.

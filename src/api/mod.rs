@@ -54,6 +54,12 @@ pub(crate) const COPIED_FROM_ANNOTATION: &str = "clickhouse.dpone.dev/copied-fro
 /// `status.lastHandledRequestedAt` acknowledges it.
 pub const REQUESTED_AT_ANNOTATION: &str = "clickhouse.dpone.dev/requestedAt";
 
+/// Label on an object that was requested from SQL: the name of the request table.
+pub(crate) const REQUEST_TABLE_LABEL: &str = "clickhouse.dpone.dev/request-table";
+
+/// Label on such an object: its request was withdrawn, so it fails unless its statement was sent.
+pub(crate) const WITHDRAWN_LABEL: &str = "clickhouse.dpone.dev/withdrawn";
+
 /// The CRDs as they are installed; use these rather than `T::crd()`.
 ///
 /// # Errors

@@ -12,6 +12,7 @@ mod engine;
 mod facade;
 mod nested;
 pub(crate) mod records;
+pub(crate) mod requests;
 pub mod rows;
 pub mod scratch;
 pub mod sql;

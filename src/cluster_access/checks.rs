@@ -42,8 +42,8 @@ pub(super) fn terms(
     let mut terms = CheckTerms::default();
     terms.list = list(&own.checks)?;
     terms.approval = demands.map(need).max().unwrap_or_default();
-    terms.sql_user =
-        entries.iter().find_map(|entry| Some(entry.check_user.as_ref()?.secret_ref.name.clone()));
+    let mut usable = entries.iter().filter(|entry| super::is_own_entry(object, Some(entry)));
+    terms.sql_user = usable.find_map(|entry| Some(entry.check_user.as_ref()?.secret_ref.name.clone()));
     Ok(terms)
 }
 

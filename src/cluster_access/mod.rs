@@ -57,9 +57,13 @@ pub(crate) async fn admitted<'a>(
     };
     let admits = |at: &usize| rules[*at].admits(&namespace, &own, &labels, database);
     let admitting: Vec<usize> = (0..rules.len()).filter(admits).collect();
-    if !admitting.is_empty() {
+    // What was sent is carried through, also when the request table is no longer configured.
+    let sent =
+        object.status.as_ref().is_some_and(|status| status.holds_slot() && status.dispatch_time.is_some());
+    let counts = |at: &usize| sent || is_own_entry(object, cluster.additions().access.get(*at));
+    if admitting.iter().any(counts) {
         references::permitted(object, |other| {
-            rules.iter().any(|rule| rule.admits(&namespace, &own, &labels, other))
+            (0..rules.len()).filter(counts).any(|at| rules[at].admits(&namespace, &own, &labels, other))
         })?;
         return Ok(admitting.into_iter().filter_map(|at| cluster.additions().access.get(at)).collect());
     }
@@ -68,6 +72,12 @@ pub(crate) async fn admitted<'a>(
         cluster.name_any()
     );
     Err(Rule::Api.blocks(ErrorCode::ReferenceDenied, message))
+}
+
+/// W-2: a request from SQL has the rights and defaults of its table's access entry only. Other objects have those of any entry.
+fn is_own_entry(object: &ClusterPublication, entry: Option<&AccessAdditions>) -> bool {
+    let requests = entry.and_then(|entry| entry.sql_requests.as_ref());
+    object.request_table().is_none_or(|table| requests.is_some_and(|requests| requests.table == table))
 }
 
 /// What is said of a reference to nothing.
@@ -89,7 +99,7 @@ pub(crate) fn not_going(object: &ClusterPublication, cluster: &PublicationCluste
     Err(Rule::Api.blocks(ErrorCode::ReferenceNotFound, message))
 }
 
-async fn labels(client: &Client, namespace: &str) -> Result<BTreeMap<String, String>, Finding> {
+pub(crate) async fn labels(client: &Client, namespace: &str) -> Result<BTreeMap<String, String>, Finding> {
     let api: Api<Namespace> = Api::all(client.clone());
     match api.get_metadata_opt(namespace).await {
         Ok(found) => Ok(found.and_then(|n| n.metadata.labels).unwrap_or_default()),
@@ -209,7 +219,7 @@ pub(crate) fn intent(
         declared_internal_replication: cluster.spec.declare.internal_replication,
         accepted: accepted(&cluster.spec.accept),
         deadlines: deadlines(cluster),
-        deleted: object.metadata.deletion_timestamp.is_some(),
+        deleted: object.is_called_off(),
         deadline_passed: deadline_passed(object, now_ms),
         suspended: cluster.spec.suspend,
         behind: None,

@@ -13,7 +13,8 @@ use publication_protocol::rule::Rule;
 /// The object's own `retain`, or else the longest default of the access entries that admit it.
 pub(super) fn asked(object: &ExtendedPublication, entries: &[&AccessAdditions]) -> Retention {
     let spec = object.additions();
-    let default = entries.iter().filter_map(|entry| entry.retain.as_ref()).map(|retain| retain.seconds).max();
+    let own = entries.iter().filter(|entry| super::is_own_entry(object, Some(entry)));
+    let default = own.filter_map(|entry| entry.retain.as_ref()).map(|retain| retain.seconds).max();
     let seconds = spec.retain.as_ref().map(|retain| retain.seconds).or(default);
     let restores =
         spec.restore.as_ref().and_then(|restore| Digest::try_from(restore.operation_id.clone()).ok());

@@ -5,8 +5,9 @@ use crate::api::{ConditionType, ExtendedCluster, Reason};
 use crate::environment::now;
 use crate::kubernetes::conditions::Conditions;
 use kube::runtime::reflector::ObjectRef;
+use publication_protocol::finding::Finding;
 use std::sync::{Mutex, PoisonError};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 
 /// A table by database and name.
 pub(crate) type Target = (String, String);
@@ -71,6 +72,10 @@ pub(crate) struct Agenda {
     pub(crate) wake: Notify,
     /// By the cluster's UID.
     pub(crate) told: PerObject<Told>,
+    /// What is wrong with a cluster's request tables, by the cluster's UID.
+    pub(crate) request_trouble: PerObject<Option<Finding>>,
+    /// Signals that the cache has a new version of an object that was requested from SQL.
+    pub(crate) request_changed: watch::Sender<()>,
 }
 
 impl Agenda {

@@ -14,6 +14,7 @@ mod plan;
 mod publication;
 mod queues;
 mod repairs;
+mod requests;
 mod running;
 mod served_waits;
 mod set_cache;
@@ -238,7 +239,7 @@ async fn work(parts: Parts, planner: Option<plan::Planner>, stop: future::Shared
         publication_writer,
         shared.caches.undecodable.clone(),
         ready.caches(),
-        |p: &ExtendedPublication| intent_hash(p, None),
+        requests::watching::<ExtendedPublication>(&shared),
     );
     let (verdicts, verdict_writer) = reflector::store();
     let verdict_stream = changes(at, verdict_writer, undecodable(), ready.caches(), |v: &ExtendedVerdict| {
@@ -279,6 +280,7 @@ async fn work(parts: Parts, planner: Option<plan::Planner>, stop: future::Shared
     let for_sets = sets::run(Arc::clone(&of_publications), sets.1, wakes, stop_clusters.clone());
     let for_placements = placement::run(Arc::clone(&shared), woken.placements, stop_clusters.clone());
     let for_plans = plan::run(Arc::clone(&shared), planner, stop_clusters.clone());
+    let for_requests = requests::run(Arc::clone(&shared), stop_clusters.clone());
     let config = Config::default().concurrency(CONCURRENCY);
     let for_clusters = Controller::for_stream(cluster_stream, clusters)
         .with_config(config.clone())
@@ -346,6 +348,7 @@ async fn work(parts: Parts, planner: Option<plan::Planner>, stop: future::Shared
         for_sets,
         for_placements,
         for_plans,
+        for_requests,
         for_approvals,
         for_verdicts
     );

@@ -5,7 +5,7 @@ use super::running::{PUBLICATIONS, caught, retry, told};
 use super::set_cache::until_forbidden;
 use super::shared::WokenSet;
 use crate::api::{ExtendedCluster, ExtendedSet};
-use crate::kubernetes::watch::{changes, intent_hash};
+use crate::kubernetes::watch::changes;
 use futures::channel::mpsc::UnboundedReceiver;
 use futures::future::{self, BoxFuture};
 use futures::{StreamExt, stream};
@@ -37,8 +37,13 @@ pub(super) async fn run(
         }
     };
     let at = (&shared.client, &shared.scope);
-    let sets =
-        changes(at, writer, cache.undecodable.clone(), listed, |set: &ExtendedSet| intent_hash(set, None));
+    let sets = changes(
+        at,
+        writer,
+        cache.undecodable.clone(),
+        listed,
+        super::requests::watching::<ExtendedSet>(&shared),
+    );
     let woken = woken.map({
         let ctx = Arc::clone(&ctx);
         move |WokenSet { set, verdict_on }| {

@@ -77,6 +77,7 @@ pub(crate) struct Metrics {
     pub(crate) repairs: RepairMetrics,
     pub(crate) checks: CheckMetrics,
     pub(crate) references: super::references::ReferenceMetrics,
+    pub(crate) requests: super::requests::RequestMetrics,
 }
 
 impl Metrics {
@@ -99,6 +100,7 @@ impl Metrics {
             repairs: RepairMetrics::new(),
             checks: CheckMetrics::new(),
             references: Default::default(),
+            requests: Default::default(),
         };
         metrics.begin();
         metrics.registered(census)
@@ -158,6 +160,7 @@ impl Metrics {
         self.repairs.register(r);
         self.checks.register(r);
         self.references.register(r);
+        self.requests.register(r);
         r.register_collector(Box::new(census));
         self
     }

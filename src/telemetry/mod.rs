@@ -8,3 +8,4 @@ pub(crate) mod metered;
 pub(crate) mod metrics;
 mod references;
 mod repairs;
+mod requests;

@@ -60,10 +60,10 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 - apiGroups: [clickhouse.dpone.dev]
   resources: [publicationclusters, clusterpublications, publicationsets]
   verbs: [get, patch]
-# Finished ones, after history.publicationTTLSeconds.
+# It creates those that access[].sqlRequests asks for, and deletes finished ones.
 - apiGroups: [clickhouse.dpone.dev]
   resources: [clusterpublications, publicationsets]
-  verbs: [delete]
+  verbs: [create, delete]
 - apiGroups: [clickhouse.dpone.dev]
   resources: [publicationclusters/status, clusterpublications/status, publicationverdicts/status, publicationapprovals/status, publicationsets/status]
   verbs: [patch]

@@ -54,6 +54,7 @@ mod repair_command;
 mod replicated;
 mod replicated_faults;
 mod requested;
+mod requests;
 mod retention;
 mod rollback;
 mod scenarios;
@@ -98,6 +99,7 @@ fn main() {
         answers::CASES,
         faults::CASES,
         requested::CASES,
+        requests::CASES,
         stuck::CASES,
         speed::CASES,
         drift::CASES,

@@ -181,6 +181,14 @@ pub enum Rule {
     T5,
     #[strum(serialize = "N-9")]
     N9,
+    #[strum(serialize = "W-1")]
+    W1,
+    #[strum(serialize = "W-2")]
+    W2,
+    #[strum(serialize = "W-3")]
+    W3,
+    #[strum(serialize = "W-4")]
+    W4,
 }
 
 impl Rule {

@@ -87,7 +87,12 @@ impl NamespacePolicy {
         self.from == NamespaceFrom::Selector
     }
 
-    fn matches(&self, own_namespace: &str, namespace: &str, labels: &BTreeMap<String, String>) -> bool {
+    pub(crate) fn matches(
+        &self,
+        own_namespace: &str,
+        namespace: &str,
+        labels: &BTreeMap<String, String>,
+    ) -> bool {
         match (self.from, &self.selector) {
             (NamespaceFrom::Same, _) => own_namespace == namespace,
             // A selector that cannot be read admits nobody.

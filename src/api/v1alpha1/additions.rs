@@ -85,6 +85,9 @@ pub struct ClusterAdditions {
     pub recovery: Option<super::Recovery>,
     /// Further fields of each entry of `access`, at the same index.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[x_kube(validation = Rule::new(
+        "self.all(a, !has(a.sqlRequests) || self.exists_one(b, has(b.sqlRequests) && b.sqlRequests.table == a.sqlRequests.table))"
+    ).message("access: two entries have the same sqlRequests.table (W-1): give each entry its own table"))]
     pub access: Vec<AccessAdditions>,
     /// Further fields of `accept`.
     #[serde(default, skip_serializing_if = "is_default")]

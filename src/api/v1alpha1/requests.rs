@@ -1,16 +1,19 @@
 //! Publications that authors request with an INSERT.
 
-use schemars::JsonSchema;
+use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
 /// Lets ClickHouse users request publications with an INSERT into a table that the operator creates. Whoever may insert into it
 /// may publish to the databases of this access entry.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct SqlRequests {
     /// Name of the request table in the control database. Each access entry needs its own.
-    #[schemars(length(min = 1, max = 63), regex(pattern = r"^[A-Za-z_][A-Za-z0-9_]*$"))]
+    #[schemars(length(min = 1, max = 63), regex(pattern = r"^[A-Za-z]([A-Za-z0-9_]*[A-Za-z0-9])?$"))]
+    #[x_kube(validation = Rule::new("self != 'publication_authority'").message(
+        "sqlRequests.table: publication_authority is the control table (W-1): choose another name"
+    ))]
     pub table: String,
     /// Namespace in which the operator creates the publications. This access entry must allow it.
     #[schemars(length(min = 1, max = 63), regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]

@@ -27,6 +27,7 @@ mod orphans;
 pub(super) mod partitions;
 mod preflight;
 mod records;
+pub(crate) mod requests;
 mod scratch;
 pub(super) mod survey;
 

@@ -123,7 +123,7 @@ pub(in crate::clickhouse) fn sync(wait: Duration) -> Settings {
     vec![("receive_timeout", seconds(wait))]
 }
 
-fn awaited(wait: Duration) -> Settings {
+pub(in crate::clickhouse) fn awaited(wait: Duration) -> Settings {
     vec![
         ("distributed_ddl_output_mode", "throw".into()),
         ("distributed_ddl_task_timeout", seconds(wait)),

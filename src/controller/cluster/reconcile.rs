@@ -25,7 +25,7 @@ async fn steps(object: &ExtendedCluster, ctx: &Context) -> kube::Result<Action> 
         return Ok(action);
     }
 
-    let (observed, replicas) = observe::replicas(&cluster, ctx).await;
+    let (mut observed, replicas) = observe::replicas(&cluster, ctx).await;
 
     // The state machine in `publication_protocol::driver::bootstrap` decides. `perform` makes its calls.
     let (progress, finding) = match replicas {
@@ -33,6 +33,7 @@ async fn steps(object: &ExtendedCluster, ctx: &Context) -> kube::Result<Action> 
         Err(finding) => (Default::default(), Some(finding)),
     };
 
+    observed.warning = ctx.shared.agenda.request_trouble.get(&cluster.uid).or(observed.warning);
     let upkeep = ctx.shared.agenda.told.get(&cluster.uid);
     let examined = Examined { observed, progress, in_use: cluster.in_use.clone(), upkeep };
     let failures = ctx.count_failures(&cluster.uid, finding.is_some() || examined.progress.loss_is_pending());

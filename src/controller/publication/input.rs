@@ -57,7 +57,7 @@ impl Input {
     pub(super) fn new(object: Arc<ExtendedPublication>, written: &Arc<Written>, now_ms: u64) -> Self {
         let status = object.status.clone().unwrap_or_default();
         let state = state(&object, &status, now_ms);
-        let stage = match (object.is_finished(), has_finalizer(object.as_ref()), state.deleted) {
+        let stage = match (object.is_finished(), has_finalizer(object.as_ref()), object.is_deleted()) {
             (true, _, _) => Stage::Finished,
             (false, true, _) => Stage::Active,
             (false, false, true) => Stage::Leaving,
@@ -96,7 +96,7 @@ fn state(object: &ExtendedPublication, status: &ClusterPublicationStatus, now_ms
     let ready = status.conditions.iter().find(|c| c.type_ == ConditionType::Ready.as_str());
 
     let mut state = ObjectState::default();
-    state.deleted = object.metadata.deletion_timestamp.is_some();
+    state.deleted = object.is_called_off();
     state.deadline_passed = deadline_passed(object, now_ms);
     state.holds_slot = status.holds_slot();
     state.shares_operation = object.spec.invocation_id.is_some();

@@ -83,8 +83,9 @@ async fn advance(input: &Input, ctx: &Context) -> kube::Result<Action> {
     let resolved = resolve(input, ctx).await;
     super::gate::before_pass(input, ctx, &resolved);
     // Observe, decide and perform: the driver repeats these until it has to wait.
-    let conclusion = pass::run(input, ctx, &resolved).await;
+    let mut conclusion = pass::run(input, ctx, &resolved).await;
     // Report.
+    report::fail_withdrawn(input, &mut conclusion);
     log::tell(&input.object, &conclusion.report);
     report(input, ctx, &resolved, &conclusion).await?;
     probe_cluster(&input.object, ctx, &conclusion.report);
@@ -93,7 +94,7 @@ async fn advance(input: &Input, ctx: &Context) -> kube::Result<Action> {
         wake_next(&input.object, ctx);
         return let_go(input, ctx).await;
     }
-    if input.state.deleted && conclusion.is_standing_still() && is_given_up(input, ctx, &resolved) {
+    if input.object.is_deleted() && conclusion.is_standing_still() && is_given_up(input, ctx, &resolved) {
         tracing::warn!(
             "deleting an unresolved publication, as the orphan annotation allows; its Keeper record stays"
         );

@@ -6,8 +6,27 @@ use super::{Context, events, status};
 use crate::api::Outcome;
 use crate::environment::kube_now;
 use crate::kubernetes::writes::apply_status_over;
+use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{Conclusion, End};
 use publication_protocol::intent::Intent;
+use publication_protocol::rule::Rule;
+
+/// W-4: an ordinary object that is deleted before its dispatch goes without an outcome. A request needs one for its row, and
+/// only this pass knows that nothing was sent.
+pub(super) fn fail_withdrawn(input: &Input, conclusion: &mut Conclusion) {
+    if conclusion.report.end != End::Gone || input.object.request_table().is_none() {
+        return;
+    }
+    let what = if input.object.is_deleted() { "the object was deleted" } else { "the request was withdrawn" };
+    let before = input
+        .status
+        .error
+        .as_ref()
+        .map(|error| format!("; it waited for: {}: {}", error.code, error.message));
+    let message = format!("{what}, and no table was changed{}", before.unwrap_or_default());
+    conclusion.report.end = End::Failed;
+    conclusion.report.findings = vec![Rule::W4.blocks(ErrorCode::AdmissionDeadline, message)];
+}
 
 /// Shows the conclusion, unless the status says more than this pass could find out.
 pub(super) async fn report(
@@ -39,7 +58,7 @@ pub(super) fn facts<'a>(
     let (object, report) = (&input.object, &conclusion.report);
     status::Facts {
         generation: object.metadata.generation,
-        deleted: input.state.deleted,
+        deleted: object.is_deleted(),
         release_pending: conclusion.release_pending,
         uid: object.metadata.uid.clone(),
         operation: intent.map(|intent| intent.operation.to_string()),

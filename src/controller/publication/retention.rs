@@ -19,7 +19,7 @@ pub(super) fn tell_upkeep(input: &Input, ctx: &Context, conclusion: &Conclusion)
     let retains = extension.retains() || object.additions().restore.is_some();
     // Somebody may take the finalizer off a deleted object. The upkeep then goes by the cluster's `recovery`.
     let mut upkeep = Upkeep::new(Vec::new());
-    upkeep.automatic_repair = input.state.deleted;
+    upkeep.automatic_repair = input.object.is_deleted();
     let slot = conclusion.report.slot.as_ref();
     if !retains && slot.is_none_or(|slot| upkeep.due_ms(&slot.record, extension).is_none()) {
         return;
@@ -27,7 +27,7 @@ pub(super) fn tell_upkeep(input: &Input, ctx: &Context, conclusion: &Conclusion)
     let wrote = !conclusion.report.passed.is_empty() || extension.retention.moves.is_some();
     let within_ms = match conclusion.is_final() {
         true => 0,
-        false if wrote || input.state.deleted => HEAD_START_MS,
+        false if wrote || input.object.is_deleted() => HEAD_START_MS,
         false => return,
     };
     let target = (object.spec.database.clone(), object.spec.target.clone());

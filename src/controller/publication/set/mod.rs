@@ -80,7 +80,10 @@ async fn advance(set: &SetInput, ctx: &Context) -> kube::Result<Action> {
     let resolved: Vec<Resolved> = join_all(set.tables.iter().map(|table| resolve(table, ctx))).await;
     let tables = || set.tables.iter().zip(&resolved);
     tables().for_each(|(table, resolved)| gate::before_pass(table, ctx, resolved));
-    let conclusion = pass::run(set, ctx, &resolved).await;
+    let mut conclusion = pass::run(set, ctx, &resolved).await;
+    for concluded in conclusion.tables.iter_mut().chain([&mut conclusion.set]) {
+        super::report::fail_withdrawn(&set.whole, concluded);
+    }
     let whole = &conclusion.set;
     log::tell(&set.whole.object, &whole.report);
     report::report(set, ctx, &resolved, &conclusion).await?;
@@ -91,7 +94,7 @@ async fn advance(set: &SetInput, ctx: &Context) -> kube::Result<Action> {
         return let_go(set, ctx).await;
     }
     let given_up = || tables().any(|(table, resolved)| is_given_up(table, ctx, resolved));
-    if set.whole.state.deleted && whole.is_standing_still() && given_up() {
+    if set.whole.object.is_deleted() && whole.is_standing_still() && given_up() {
         tracing::warn!(
             "deleting an unresolved set, as the orphan annotation allows; its Keeper records stay"
         );
