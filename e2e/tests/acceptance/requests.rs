@@ -119,13 +119,14 @@ impl Requests {
                     .as_str()
                     .is_some_and(|message| !message.is_empty() && message.contains(part))
         };
-        let row = eventually(SOON, &format!("{id} is {outcome} {code}: {part}"), || async {
+        let what = format!("{id} is {outcome} {code}: {part}");
+        let row = eventually(SOON, &what, || async {
             let row = self.row(s, id).await?;
             let ended = is_it(&row) || row["outcome"] == "Succeeded" || row["outcome"] == "Failed";
             Ok(if ended { Seen::Done(row) } else { Seen::not_yet(row) })
         });
         let row = row.await?;
-        expect(&format!("{id} is {outcome} {code}: {part}, in {row}"), &is_it(&row), &true).map(|()| row)
+        expect(&format!("{what}, in {row}"), &is_it(&row), &true).map(|()| row)
     }
 }
 

@@ -125,7 +125,7 @@ pub struct AccessAdditions {
     /// The schema has the description of the type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approval: Option<ApprovalPolicy>,
-    /// The schema has the description of the type.
+    /// Lets ClickHouse users request publications with an INSERT into a table that the operator creates. Whoever may insert into it may publish to the databases of this entry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sql_requests: Option<super::SqlRequests>,
 }

@@ -3,8 +3,7 @@
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
-/// Lets ClickHouse users request publications with an INSERT into a table that the operator creates. Whoever may insert into it
-/// may publish to the databases of this access entry.
+/// The request table of an access entry.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]

@@ -107,7 +107,7 @@ fn ended(object: &Requested) -> Option<i64> {
 
 /// `history` removes succeeded objects by age. This bounds their number, and removes failed ones, which no Git repository would
 /// create again.
-fn expired_objects(mut objects: Vec<Requested>, now: i64) -> Vec<Requested> {
+pub(super) fn expired_objects(mut objects: Vec<Requested>, now: i64) -> Vec<Requested> {
     objects.retain(|object| ended(object).is_some() && !object.whole.is_deleted());
     objects.sort_by_key(|object| Reverse(ended(object)));
     let (mut of_table, mut of_target) = (HashMap::new(), HashMap::new());

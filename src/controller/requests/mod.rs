@@ -10,6 +10,8 @@ mod poll;
 mod reply;
 mod spec;
 mod tables;
+#[cfg(test)]
+mod tests;
 
 use super::shared::Shared;
 use crate::api::{ExtendedCluster, REQUEST_TABLE_LABEL};
