@@ -85,6 +85,9 @@ pub struct ClusterAdditions {
     pub recovery: Option<super::Recovery>,
     /// Further fields of each entry of `access`, at the same index.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[x_kube(validation = Rule::new(
+        "self.all(a, !has(a.sqlRequests) || self.exists_one(b, has(b.sqlRequests) && b.sqlRequests.table == a.sqlRequests.table))"
+    ).message("access: two entries have the same sqlRequests.table (W-1): give each entry its own table"))]
     pub access: Vec<AccessAdditions>,
     /// Further fields of `accept`.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -122,7 +125,7 @@ pub struct AccessAdditions {
     /// The schema has the description of the type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approval: Option<ApprovalPolicy>,
-    /// The schema has the description of the type.
+    /// Lets ClickHouse users request publications with an INSERT into a table that the operator creates. Whoever may insert into it may publish to the databases of this entry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sql_requests: Option<super::SqlRequests>,
 }

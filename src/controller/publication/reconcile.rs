@@ -62,7 +62,8 @@ impl Subject for Input {
     }
 
     async fn pass(&self, ctx: &Context, resolved: &[Resolved]) -> kube::Result<Conclusion> {
-        let conclusion = pass::run(self, ctx, &resolved[0]).await;
+        let mut conclusion = pass::run(self, ctx, &resolved[0]).await;
+        report::fail_withdrawn(self, &mut conclusion);
         log::tell(&self.object, &conclusion.report);
         report(self, ctx, &resolved[0], &conclusion).await?;
         Ok(conclusion)
@@ -138,7 +139,7 @@ async fn advance(subject: &impl Subject, ctx: &Context) -> kube::Result<Action> 
         return let_go(subject, ctx).await;
     }
     let given_up = || tables.iter().zip(&resolved).any(|(table, resolved)| is_given_up(table, ctx, resolved));
-    if whole.state.deleted && conclusion.is_standing_still() && given_up() {
+    if whole.object.is_deleted() && conclusion.is_standing_still() && given_up() {
         tracing::warn!(
             "deleting an unresolved publication, as the orphan annotation allows; its Keeper record stays"
         );

@@ -64,7 +64,10 @@ impl Subject for SetInput {
     }
 
     async fn pass(&self, ctx: &Context, resolved: &[Resolved]) -> kube::Result<Conclusion> {
-        let conclusion = pass::run(self, ctx, resolved).await;
+        let mut conclusion = pass::run(self, ctx, resolved).await;
+        for concluded in conclusion.tables.iter_mut().chain([&mut conclusion.set]) {
+            super::report::fail_withdrawn(&self.whole, concluded);
+        }
         log::tell(&self.whole.object, &conclusion.set.report);
         report::report(self, ctx, resolved, &conclusion).await?;
         Ok(conclusion.set)
