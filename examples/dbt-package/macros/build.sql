@@ -112,7 +112,7 @@
       'With publication_requests each model goes live on its own, so a run cannot be one set. Unset it or publication_set.') %}
   {%- endif -%}
   {%- set missing = [] -%}
-  {%- for node in graph.nodes.values() if node.unique_id in selected_resources
+  {%- for node in graph.nodes.values() if (node.unique_id in selected_resources or not selected_resources)
     and node.config.materialized in ['table', 'distributed_table', 'incremental', 'distributed_incremental', 'snapshot']
     and (node.config.meta or {}).get('publication_enabled', true) -%}
     {%- set kind = node.config.materialized -%}

@@ -3,7 +3,9 @@
 {#- `rows` is a table or subquery with the rows that the table will have. -#}
 {% macro publication_test(rows) %}
   {%- set failed = [] -%}
-  {%- for test in graph.nodes.values() if test.attached_node == model.unique_id and test.unique_id in selected_resources -%}
+  {#- `dbt retry` has no selection, and must not publish what failed a test before. -#}
+  {%- for test in graph.nodes.values() if test.attached_node == model.unique_id
+    and (test.unique_id in selected_resources if selected_resources else flags.WHICH == 'build') -%}
     {%- set sql = publication.publication_test_sql(test, rows) -%}
     {%- if sql -%}
       {%- set its = test.config -%}
@@ -63,8 +65,9 @@
   {%- set built = publication.publication_ancestors(model) + publication.publication_finished() -%}
   {%- set pending = [] -%}
   {%- for read in (publication.publication_ancestors(other) if other.config.materialized == 'view' else [id])
-    if read in graph.nodes and read in selected_resources and read not in built
-    and graph.nodes[read].config.materialized not in ['view', 'ephemeral'] -%}
+    if read in graph.nodes and read not in built and graph.nodes[read].config.materialized not in ['view', 'ephemeral']
+    and (read in selected_resources if selected_resources
+      else model.unique_id in [read] + publication.publication_ancestors(graph.nodes[read])) -%}
     {% do pending.append(read) %}
   {%- endfor -%}
   {%- set table = not pending and other.config.materialized != 'ephemeral' and adapter.get_relation('', other.schema, other.alias) -%}
