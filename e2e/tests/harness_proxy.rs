@@ -19,6 +19,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 const SOON: Duration = Duration::from_secs(10);
+/// As the second request it is refused, because its `query_id` is still in use.
+const LINGERS: &str = "SELECT 'lingers'";
 
 /// Answers `effect N: <body>` to the Nth request.
 struct Upstream {
@@ -45,6 +47,9 @@ impl Upstream {
                         let mut answer = Response::new(Full::new(Bytes::from(text)));
                         if let Some(seen) = seen {
                             answer.headers_mut().insert("x-seen", seen);
+                        }
+                        if n == 2 && body == LINGERS {
+                            answer.headers_mut().insert("x-clickhouse-exception-code", 216.into());
                         }
                         Ok::<_, hyper::Error>(answer)
                     }
@@ -206,6 +211,13 @@ async fn sent_twice_takes_effect_twice() {
     proxy.rule(Rule::new(Fault::SendTwice));
     assert_eq!(ask(&proxy, "a", "SELECT 1").await.unwrap().1, "effect 2: SELECT 1");
     assert_eq!((upstream.effects(), proxy.records()[0].forwarded), (2, 2));
+}
+
+#[tokio::test]
+async fn a_repetition_that_comes_too_early_is_sent_again() {
+    let (_upstream, proxy) = pair().await;
+    proxy.rule(Rule::new(Fault::SendTwice));
+    assert_eq!(ask(&proxy, "a", LINGERS).await.unwrap().1, format!("effect 3: {LINGERS}"));
 }
 
 #[tokio::test]

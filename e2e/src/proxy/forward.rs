@@ -14,6 +14,10 @@ use super::rules::{Fault, Installed};
 use super::statement::Statement;
 use crate::error::{Context, Error, Result};
 
+const EXCEPTION_CODE: &str = "X-ClickHouse-Exception-Code";
+/// A server answers a query before it gives up its `query_id`. Until then it refuses a repetition, without effect.
+const SAME_ID_IS_RUNNING: &str = "216";
+
 /// What the client gets: an answer, or (`Err`) the end of its connection without a byte.
 pub(super) type Answer = Result<Response<Answering>>;
 
@@ -74,7 +78,12 @@ pub(super) async fn carry(
         }
         Fault::SendTwice => {
             forward(upstream, request.clone(), &entry).await?;
-            let answer = forward(upstream, request, &entry).await?;
+            let answer = loop {
+                let answer = forward(upstream, request.clone(), &entry).await?;
+                if answer.headers().get(EXCEPTION_CODE).is_none_or(|code| code != SAME_ID_IS_RUNNING) {
+                    break answer;
+                }
+            };
             rule.reach();
             Ok(answered(&entry, answer))
         }
@@ -140,7 +149,7 @@ fn exception(code: u16) -> Answer {
     let text = format!("Code: {code}. DB::Exception: from the fault proxy.\n");
     Response::builder()
         .status(StatusCode::INTERNAL_SERVER_ERROR)
-        .header("X-ClickHouse-Exception-Code", code)
+        .header(EXCEPTION_CODE, code)
         .body(Answering::whole(text.into()))
         .context("an error answer")
 }

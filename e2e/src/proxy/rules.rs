@@ -23,7 +23,7 @@ pub enum Fault {
     HoldAnswer,
     /// Forwarded; the head promises the whole body, half of it comes.
     TruncateBody,
-    /// Forwarded twice, as a retrying proxy would; the second answer goes back.
+    /// Forwarded again until the server takes it a second time, as a retrying proxy would; that answer goes back.
     SendTwice,
     /// Answered with this status, never forwarded.
     Status(u16),

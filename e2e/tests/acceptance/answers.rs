@@ -178,6 +178,8 @@ async fn exchange_sent_twice(s: &mut Stage) -> Result<()> {
     let (generations, _) = publish_with(s, rule).await?;
     let object = s.blocked("OUTCOME_UNKNOWN").await?;
     expect("cause", &text(&object["status"]["cause"]), &"SeveralEntries")?;
+    // That is reported as soon as both are queued, wherever they have run.
+    s.has_ended("EXCHANGE").await?;
     s.stays_as_it_is().await?;
     s.expect_entries(2, 0, 0).await?;
     s.expect_tables(&[generations.before(), generations.before()]).await?;

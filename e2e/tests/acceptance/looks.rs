@@ -253,13 +253,18 @@ impl Stage {
 
     /// The same of statements of this kind.
     pub async fn ends(&self, kind: &str) -> Result<()> {
+        self.has_ended(kind).await?;
+        self.nudge().await
+    }
+
+    /// The same, and the operator is not told.
+    pub async fn has_ended(&self, kind: &str) -> Result<()> {
         eventually(SOON, &format!("the {kind} is terminal"), || async {
             let entries = self.own_entries().await?;
             let ends = entries.iter().filter(|e| e.kind() == kind).all(DdlEntry::is_terminal_everywhere);
             Ok(Seen::when(ends, format!("{entries:?}")))
         })
-        .await?;
-        self.nudge().await
+        .await
     }
 
     /// Restarts the operator, which remembers nothing, and waits until it has observed the unchanged object.

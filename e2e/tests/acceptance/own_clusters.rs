@@ -89,6 +89,7 @@ async fn with_its_cluster_in_use(s: &mut Stage) -> Result<()> {
     expect(&said, &said.contains(&format!("{space}/{OBJECT}")), &true)?;
     // The entry ends without anybody who looks.
     s.env.cluster.member(1)?.ddl_resume().await?;
+    s.has_ended("EXCHANGE").await?;
     let own = format!("-n {space} annotate");
     s.run_sh("orphan", &[("OPERATION", &operation), ("-n platform annotate", &own)]).await?;
     s.namespace_gone(&space).await?;

@@ -77,6 +77,7 @@ async fn unsafe_identity(s: &mut Stage) -> Result<()> {
 }
 
 async fn make_private(s: &Stage) -> Result<()> {
+    s.has_ended("RENAME").await?;
     let tables = s.tables_of(1).await?;
     let retired = tables.keys().find(|name| name.contains("__retired_")).context("a retired name")?;
     s.run_sql_with("private-retired", 0, &[("orders__retired_0123456789abcdef", retired)]).await
@@ -91,6 +92,7 @@ async fn retire_sent_twice(s: &mut Stage) -> Result<()> {
     s.env.publish(&s.publication(5)).await?;
     let object = s.blocked("CLEANUP_BLOCKED").await?;
     expect("cause", &text(&object["status"]["cause"]), &"SeveralEntries")?;
+    s.has_ended("RENAME").await?;
     s.stays_as_it_is().await?;
     s.expect_entries(1, 2, 0).await?;
     make_private(s).await?;
