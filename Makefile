@@ -8,7 +8,7 @@ help:
 	@printf '%s\n' \
 	  'make demo        a publication end to end on real ClickHouse servers; KEEP=1 leaves them running; BACKEND=pods runs it in pods' \
 	  'make test        every layer at a size that suits each commit (ONLY="protocol acceptance" runs some suites)' \
-	  'make test-full   the same at full size, with acceptance on both server lines, plus planted bugs, mutants, the image, the upgrade, Airflow and dlt' \
+	  'make test-full   the same at full size, with acceptance on both server lines, plus planted bugs, mutants, the image, the upgrade, Airflow and dlt (PART=model runs one part)' \
 	  'make acceptance  every scenario and field case on both server lines; writes target/acceptance-report.json' \
 	  'make e2e-binary  make acceptance on your own server, CLICKHOUSE_BINARY=/path/to/clickhouse' \
 	  'make e2e-pods    the operator and a cluster as pods of a local node (root; Linux with namespaces)' \
@@ -52,8 +52,7 @@ test:
 
 test-full:
 	@tools/setup all
-	@tools/test --full $(ONLY)
-	@$(if $(ONLY),,tools/check-suites target/suites.ran tools/suites.expected tools/suites-full.expected)
+	@$(if $(ONLY),tools/test --full $(ONLY),tools/test-full $(PART))
 
 acceptance:
 	@tools/setup servers

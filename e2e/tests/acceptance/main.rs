@@ -92,7 +92,6 @@ fn main() {
     arguments.test_threads =
         Some(if external.is_some() { 1 } else { arguments.test_threads.unwrap_or(stage::AT_ONCE) });
     let runtime = Arc::new(tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap());
-    let stages = Arc::new(stage::Stages::new(external.clone(), arguments.test_threads.unwrap_or(1)));
     let topics = [
         basics::CASES,
         answers::CASES,
@@ -161,13 +160,21 @@ fn main() {
     let cases = topics.concat();
     let unknown = selection::unknown(&cases.iter().map(|(name, ..)| *name).collect::<Vec<_>>());
     assert!(unknown.is_empty(), "selection.rs names cases that do not exist: {unknown:?}");
-    let mut trials: Vec<_> = cases
+    let (share, shares) = selection::share();
+    let played: Vec<_> = cases
         .iter()
         .flat_map(|case| {
             selection::lines(case.0, external.is_some(), arguments.filter.is_some())
                 .into_iter()
                 .map(move |lane| (lane, case))
         })
+        .skip(share - 1)
+        .step_by(shares)
+        .collect();
+    let kinds: Vec<_> = played.iter().map(|(lane, case)| (case.1, *lane)).collect();
+    let stages = Arc::new(stage::Stages::new(external.clone(), &kinds));
+    let mut trials: Vec<_> = played
+        .into_iter()
         .enumerate()
         .map(|(at, (lane, &(name, shape, case)))| {
             let (runtime, stages) = (Arc::clone(&runtime), Arc::clone(&stages));
@@ -179,7 +186,7 @@ fn main() {
                     let said = run.as_ref().map_or_else(ToString::to_string, |()| "ok".to_owned());
                     eprintln!("case {name} after {} s: {said}", begun.elapsed().as_secs());
                 }
-                run.map_err(|error| Failed::from(error.to_string()))
+                run.map_err(|error| Failed::from(format!("on {}: {error}", lane.name())))
             });
             // Printed with the name, for the report of `make acceptance`.
             let trial = trial.with_kind(external.as_ref().map_or(lane.name(), |external| &external.engine));

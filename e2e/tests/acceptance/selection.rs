@@ -24,6 +24,13 @@ pub fn lines(case: &str, external: bool, named: bool) -> Vec<Lane> {
     }
 }
 
+/// `E2E_SHARE=2/4` plays every fourth case, from the second on.
+pub fn share() -> (usize, usize) {
+    let Some(text) = std::env::var("E2E_SHARE").ok().filter(|text| !text.is_empty()) else { return (1, 1) };
+    let numbers = text.split_once('/').and_then(|(share, of)| Some((share.parse().ok()?, of.parse().ok()?)));
+    numbers.filter(|(share, of)| (1..=*of).contains(share)).expect("E2E_SHARE is like 2/4")
+}
+
 /// Names in the lists below that no case has.
 pub fn unknown(cases: &[&str]) -> Vec<&'static str> {
     [ON_BOTH_LINES, FULL_ONLY, ON_FOREIGN_SERVERS]
@@ -43,10 +50,7 @@ const ON_BOTH_LINES: &[&str] = &[
     "two_operators_one_object",
     "dispatching_answer_lost",
     "exchange_sent_twice",
-    "refusal_of_the_exchange_with_every_listed_code",
     "refusal_115_comes_before_the_queue_and_201_after",
-    "refusal_relayed_from_a_host_never_releases",
-    "refusal_to_swap_while_the_queue_is_unreadable",
     "cleanup_answers_lost",
     "candidate_replaced_after_prepared",
     "authority_foreign_facade_on_one_member",
@@ -56,6 +60,14 @@ const ON_BOTH_LINES: &[&str] = &[
 
 /// Slow variants of features that keep another case in the default run.
 const FULL_ONLY: &[&str] = &[
+    "three_members",
+    "target_replaced_after_prepared",
+    "distribution_doctor_on_one_server",
+    "installers_bitnami",
+    "repair_automatic_on_shards",
+    "replicated_server_killed",
+    "shards_answer_lost",
+    "shards_operator_killed",
     "retain_expiry_blocked",
     "retain_on_shards",
     "sets_killed_at_every_step",

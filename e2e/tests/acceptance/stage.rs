@@ -11,7 +11,6 @@ use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{Environment, Error, Options, Result};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::runtime::Handle;
@@ -314,27 +313,31 @@ pub fn expect<T: PartialEq + std::fmt::Debug>(what: &str, found: &T, wanted: &T)
 
 /// Stages that exist at once: most of a case is waiting, and the machine has two cores.
 pub const AT_ONCE: usize = 6;
+/// Those of several shards have more servers.
+const SHARDED_AT_ONCE: usize = 2;
+/// Starting a stage costs as much as playing a few cases, so it takes this many for one more.
+const CASES_FOR_A_STAGE: usize = 5;
 
 /// All stages of the run. A case has one for itself.
 pub struct Stages {
     free: Mutex<Vec<Stage>>,
     external: Option<External>,
-    /// One environment starts at a time: a port that was free for one must not be found by the next.
+    /// One environment starts at a time: several at once would miss their deadlines on a small machine.
     starting: Mutex<()>,
-    /// Stages of several shards are expensive, so the cases of one such shape take turns on a few.
-    turns: Mutex<BTreeMap<(usize, Lane), Arc<Semaphore>>>,
-    threads: usize,
+    /// The cases of one shape and line take turns on so many stages.
+    turns: BTreeMap<(usize, Lane), Semaphore>,
 }
 
 impl Stages {
-    pub fn new(external: Option<External>, threads: usize) -> Self {
-        Self {
-            external,
-            free: Mutex::default(),
-            starting: Mutex::default(),
-            turns: Mutex::default(),
-            threads,
-        }
+    /// `cases` has the shape and line of each case.
+    pub fn new(external: Option<External>, cases: &[(usize, Lane)]) -> Self {
+        let turns = |kind: &(usize, Lane)| {
+            let most = if replicas_by_shard(kind.0).len() > 1 { SHARDED_AT_ONCE } else { usize::MAX };
+            let alike = cases.iter().filter(|case| *case == kind).count();
+            (*kind, Semaphore::new(alike.div_ceil(CASES_FOR_A_STAGE).min(most)))
+        };
+        let turns = cases.iter().map(turns).collect();
+        Self { external, free: Mutex::default(), starting: Mutex::default(), turns }
     }
 
     /// A free stage of this kind, or a new one in the place of a free one of another kind.
@@ -352,10 +355,7 @@ impl Stages {
     }
 
     pub async fn run(&self, shape: usize, lane: Lane, case: crate::Case) -> Result<()> {
-        let stages = if replicas_by_shard(shape).len() > 1 { self.threads.div_ceil(3) } else { self.threads };
-        let new = || Arc::new(Semaphore::new(stages));
-        let turns = Arc::clone(self.turns.lock().await.entry((shape, lane)).or_insert_with(new));
-        let _turn = turns.acquire().await;
+        let _turn = self.turns[&(shape, lane)].acquire().await;
         let mut stage = self.take(shape, lane).await?;
         // A failed case may have left its fault in place, so its stage ends with it.
         stage.play(case).await?;
