@@ -201,7 +201,7 @@ spec:
                       - seconds
                       type: object
                     sqlRequests:
-                      description: The schema has the description of the type.
+                      description: Lets ClickHouse users request publications with an INSERT into a table that the operator creates. Whoever may insert into it may publish to the databases of this entry.
                       properties:
                         namespace:
                           description: Namespace in which the operator creates the publications. This access entry must allow it.

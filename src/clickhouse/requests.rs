@@ -120,6 +120,12 @@ impl RequestTables {
         Ok(definition.map(|text| path_of(&text).as_deref() == Some(path)))
     }
 
+    /// Whether the replica has this table, in any database.
+    pub(crate) async fn has_table(&self, database: &str, table: &str) -> Result<bool, ReadFailure> {
+        let name = TableName { database: database.to_owned(), table: table.to_owned() };
+        Ok(self.bytes(&sql::definition(&name)).await?.is_some())
+    }
+
     pub(crate) async fn create(&self, table: &str, path: &str) -> Result<(), ReadFailure> {
         self.write(&sql::create(&self.name(table), path)).await
     }

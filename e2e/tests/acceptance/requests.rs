@@ -12,6 +12,7 @@ use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Door, Fault, Rule, StatementKind};
 use publication_e2e::{Error, Result};
 use serde_json::{Value, json};
+use std::time::Duration;
 
 pub const CASES: &[(&str, usize, Case)] = &[
     ("sql_requests_publish_once", 2, |s| Box::pin(then_close(s, publish_once))),
@@ -22,6 +23,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("sql_requests_withdrawn_after_the_statement", 2, |s| Box::pin(then_close(s, withdrawn_too_late))),
     ("sql_requests_when_the_platform_changes", 2, |s| Box::pin(then_close(s, platform_changes))),
     ("sql_requests_keep_a_racing_withdrawal", 2, |s| Box::pin(then_close(s, racing_withdrawal))),
+    ("sql_requests_with_two_operators", 2, |s| Box::pin(then_close(s, two_operators))),
 ];
 
 const AUTHOR: (&str, &str) = ("requester", "requester's password");
@@ -122,7 +124,7 @@ impl Requests {
         let what = format!("{id} is {outcome} {code}: {part}");
         let row = eventually(SOON, &what, || async {
             let row = self.row(s, id).await?;
-            let ended = is_it(&row) || row["outcome"] == "Succeeded" || row["outcome"] == "Failed";
+            let ended = is_it(&row) || is_final(&row);
             Ok(if ended { Seen::Done(row) } else { Seen::not_yet(row) })
         });
         let row = row.await?;
@@ -132,7 +134,12 @@ impl Requests {
 
 const PUBLISHED: (&str, &str, &str) = ("Succeeded", "", "verified on every replica");
 const WITHDRAWN: (&str, &str, &str) = ("Failed", "ADMISSION_DEADLINE", "withdrawn, and no table was changed");
+const REBUILT: (&str, &str, &str) = ("Failed", "CANDIDATE_NAME_SPENT", "is not published");
 const UNAPPROVED: (&str, &str, &str) = ("", "APPROVAL_REQUIRED", "");
+
+fn is_final(row: &Value) -> bool {
+    row["outcome"] == "Succeeded" || row["outcome"] == "Failed"
+}
 
 fn spec(s: &Stage, target: &str, rows: u64) -> Value {
     json!({"database": s.database, "target": target, "candidate": format!("{target}__pub_1"), "rows": {"exact": rows}})
@@ -164,7 +171,9 @@ async fn publish_once(s: &mut Stage) -> Result<()> {
     const ID: &str = "run '17' \\ \n ü";
     let requests = Requests::open(s, &json!({"retain": {"seconds": 3600}})).await?;
     s.tables(true, 5).await?;
-    let orders = spec(s, "orders", 5);
+    let check = json!({"name": "grows", "maxShrinkPercent": 0, "severity": "Warn"});
+    let orders = with(spec(s, "orders", 5), &json!({"checks": [check]}));
+    s.env.cluster.load_rows(&s.database, "orders", 7, 10).await?;
 
     // The operator dies when the table is live and the row does not say so yet.
     let lost = Rule::new(Fault::Status(503)).containing("outcome = 'Succeeded'").lasting();
@@ -175,6 +184,7 @@ async fn publish_once(s: &mut Stage) -> Result<()> {
     lost.remove();
     s.env.operator(0)?.restart().await?;
     let row = requests.says(s, ID, PUBLISHED).await?;
+    expect_in(&row["message"].to_string(), "warning: check grows: ")?;
     expect_rows(s, "orders", 5).await?;
     let object = s.env.publication(SPACE, object_name(&row)?).await?;
     expect(
@@ -186,6 +196,9 @@ async fn publish_once(s: &mut Stage) -> Result<()> {
     requests.insert(s, ID, &format!("{orders:#}")).await?;
     requests.says(s, ID, ("Succeeded", "", "is not run again")).await?;
     let (db, cluster) = (&s.database, &s.env.cluster);
+    cluster.table_with_rows(db, "orders__pub_1", 5, 900).await?;
+    requests.insert(s, ID, &orders).await?;
+    requests.says(s, ID, REBUILT).await?;
     cluster.table_with_rows(db, "items__pub_1", 7, 0).await?;
     cluster.table_with_rows(db, "users__pub_1", 2, 0).await?;
     let set = json!({"tables": [spec(s, "items", 7), spec(s, "users", 2)]});
@@ -371,6 +384,15 @@ async fn platform_changes(s: &mut Stage) -> Result<()> {
     requests.configure(s, &gated).await?;
     ready_says(s, "").await?;
 
+    let suspend = json!({"spec": {"suspend": true}});
+    s.env.control_plane.merge_patch(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, &suspend).await?;
+    s.examined().await?;
+    requests.insert(s, "suspended", &spec(s, "orders", 5)).await?;
+    requests.withdraw(s, "suspended").await?;
+    requests.says(s, "suspended", WITHDRAWN).await?;
+    let resume = json!({"spec": {"suspend": false}});
+    s.env.control_plane.merge_patch(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, &resume).await?;
+
     // The entry that remains asks for no approval.
     requests.insert(s, "removed", &spec(s, "orders", 5)).await?;
     requests.says(s, "removed", UNAPPROVED).await?;
@@ -400,4 +422,41 @@ async fn racing_withdrawal(s: &mut Stage) -> Result<()> {
     s.env.operator(0)?.restart().await?;
     requests.says(s, "forced", ("Blocked", "OUTCOME_UNKNOWN", "may have changed")).await?;
     expect_rows(s, "orders", 3).await
+}
+
+// proves: W-3, W-4
+async fn two_operators(s: &mut Stage) -> Result<()> {
+    const TABLES: u64 = 6;
+    let requests = Requests::open(s, &json!({})).await?;
+    s.env.start_operator().await?;
+    let (db, cluster) = (&s.database, &s.env.cluster);
+    let targets: Vec<String> = (0..TABLES).map(|n| format!("t{n}")).collect();
+    for target in &targets {
+        cluster.table_with_rows(db, &format!("{target}__pub_1"), 5, 0).await?;
+    }
+    // Each withdrawal comes at another point of its publication. Whatever the answer, the table must agree with it.
+    for (n, target) in (0..).zip(&targets) {
+        requests.insert(s, target, &spec(s, target, 5)).await?;
+        tokio::time::sleep(Duration::from_millis(n * n * 150)).await;
+        requests.withdraw(s, target).await?;
+    }
+    for target in &targets {
+        let row = eventually(SOON, "a final outcome", || async {
+            let row = requests.row(s, target).await?;
+            Ok(if is_final(&row) { Seen::Done(row) } else { Seen::not_yet(row) })
+        });
+        let (row, candidate) = (row.await?, format!("{target}__pub_1"));
+        expect_rows(s, if row["outcome"] == "Succeeded" { target } else { &candidate }, 5).await?;
+    }
+
+    // An id whose row and object are gone.
+    cluster.table_with_rows(db, "again__pub_1", 5, 0).await?;
+    requests.insert(s, "again", &spec(s, "again", 5)).await?;
+    requests.says(s, "again", ("Succeeded", "", "")).await?;
+    s.env.control_plane.forget_publications().await?;
+    cluster.sql(0, &format!("ALTER TABLE {} DELETE WHERE id = 'again'", requests.table)).await?;
+    cluster.table_with_rows(db, "again__pub_1", 5, 100).await?;
+    requests.insert(s, "again", &spec(s, "again", 5)).await?;
+    requests.says(s, "again", REBUILT).await?;
+    s.one_operator().await
 }

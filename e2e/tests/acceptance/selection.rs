@@ -58,6 +58,8 @@ const ON_BOTH_LINES: &[&str] = &[
 const FULL_ONLY: &[&str] = &[
     "retain_expiry_blocked",
     "retain_on_shards",
+    "sql_requests_when_the_platform_changes",
+    "sql_requests_with_two_operators",
     "sets_killed_at_every_step",
     "sets_in_a_sharded_replicated_database",
     "sets_on_shards",

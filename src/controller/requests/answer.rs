@@ -1,10 +1,12 @@
 //! Takes one open row as far as it can go now. Each step may be repeated, because the object's name derives from the id.
 
 use super::object::{self, Requested};
-use super::reply::{self, BLOCKED, FAILED, WAITING};
+use super::reply::{self, BLOCKED, FAILED, SUCCEEDED, WAITING};
 use super::spec::{Spec, invalid};
 use super::{Served, Table, tables};
+use crate::api::ClusterPublicationSpec;
 use crate::clickhouse::requests::{Reply, RequestRow, RequestTables};
+use crate::kubernetes::scope;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::rule::Rule;
@@ -41,6 +43,7 @@ impl<'a> Request<'a> {
         let (table, name) = (served.tables.get(&row.table)?, object::name(&served.reference(), row));
         // The platform may have changed the namespace since the object was created.
         let earlier = row.object_name.strip_suffix(&name).and_then(|rest| rest.strip_suffix('/'));
+        let earlier = earlier.filter(|name| scope::namespace(name).is_ok());
         Some(Self { served, row, table, namespace: earlier.unwrap_or(&table.namespace), name })
     }
 
@@ -136,6 +139,19 @@ impl<'a> Request<'a> {
         let mut reply = reply::of_object(object);
         if !object.has_text_of(row) && !self.spec(server).await?.is_ok_and(|spec| spec.is_that_of(object)) {
             return Ok(reply::of_reused_id(&reply));
+        }
+        if reply.outcome == SUCCEEDED && (row.object_name.is_empty() || object.is_repetition()) {
+            // A publication leaves no table under its candidate name, so this one was built afterwards.
+            for ClusterPublicationSpec { database, candidate, .. } in object.tables.iter().map(|it| &it.spec)
+            {
+                if server.has_table(database, candidate).await.map_err(|_| Stop::Unread)? {
+                    let message = format!(
+                        "id: has already published an earlier {database}.{candidate}; the table that has this name now is not published: rename it, and insert a request with a new id"
+                    );
+                    let finding = Rule::W3.blocks(ErrorCode::CandidateNameSpent, message);
+                    return Ok(reply::of_finding(FAILED, &finding, &reply.object));
+                }
+            }
         }
         let ended = object.whole.status.as_ref().and_then(|status| status.completion_time.as_ref());
         if let Some(time) = ended.filter(|_| row.object_name.is_empty()) {

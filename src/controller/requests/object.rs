@@ -3,7 +3,7 @@
 use super::spec::Spec;
 use crate::api::{
     ExtendedCluster, ExtendedPublication, ExtendedSet, FINALIZER, GROUP, REQUEST_TABLE_LABEL, VERSION,
-    WITHDRAWN_LABEL,
+    WITHDRAWN_LABEL, Word,
 };
 use crate::clickhouse::requests::RequestRow;
 use crate::controller::shared::Shared;
@@ -137,6 +137,12 @@ impl Requested {
     /// Whether the row has the text that the object was made from.
     pub(super) fn has_text_of(&self, row: &RequestRow) -> bool {
         self.whole.labels().get(SPEC_LABEL) == Some(&row.spec_digest)
+    }
+
+    /// H-2: whether it only reports what an earlier object of the same id has published.
+    pub(super) fn is_repetition(&self) -> bool {
+        let statuses = self.tables.iter().chain([&self.whole]).filter_map(|table| table.status.as_ref());
+        statuses.flat_map(|status| &status.conditions).any(|it| it.reason == Word::AlreadyPublished.as_str())
     }
 
     /// Whether its row may still need its outcome.

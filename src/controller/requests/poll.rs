@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The pause between two polls while clients are active, and otherwise.
-const PAUSE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_millis(750));
+const PAUSE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_millis(500));
 /// How long clients count as active after an answer was written.
 const ACTIVE: Duration = Duration::from_secs(10);
 /// A replica that takes longer is left out, so that one that hangs does not silence the answers. The next round waits longer,

@@ -56,10 +56,16 @@ pub(super) fn of_object(object: &Requested) -> Reply {
     let mut tables = object.tables.iter().filter_map(|table| table.status.as_ref());
     let outcome = match status.outcome {
         Some(Outcome::Succeeded) => {
-            let warned = condition(ConditionType::Admitted)
-                .filter(|it| it.reason == Word::AdmittedWithWarnings.as_str());
-            if let Some(warnings) = warned {
-                message = format!("{message}; warning: {}", printable(&warnings.message, MESSAGE_BYTES_MAX));
+            let admitted = condition(ConditionType::Admitted);
+            let warned = admitted.filter(|it| it.reason == Word::AdmittedWithWarnings.as_str());
+            let checks = tables.flat_map(|table| table.checks.iter().chain(&table.references));
+            let checks = checks.filter(|check| check.result == "Warned").map(|check| {
+                format!("check {}: {}", check.name, check.message.as_deref().unwrap_or(&check.result))
+            });
+            let warnings: Vec<String> = checks.chain(warned.map(|it| it.message.clone())).collect();
+            if !warnings.is_empty() {
+                message =
+                    format!("{message}; warning: {}", printable(&warnings.join("; "), MESSAGE_BYTES_MAX));
             }
             SUCCEEDED
         }

@@ -30,13 +30,15 @@ fn publication(name: &str, target: &str, status: &Value) -> Requested {
 // proves: W-4
 #[test]
 fn a_failed_object_whose_table_may_be_new_is_not_a_failed_request() {
-    let failed = |code: &str| publication("p", "orders", &json!({"outcome": "Failed", "error": {"code": code}}));
+    let failed =
+        |code: &str| publication("p", "orders", &json!({"outcome": "Failed", "error": {"code": code}}));
     assert_eq!(reply::of_object(&failed("SUPERSEDED")).outcome, "Failed");
     assert_eq!(reply::of_object(&failed("AUTHORITY_LOST")).outcome, "Blocked");
 
     let of_set = |outcomes: [&str; 2]| {
         let tables = outcomes.map(|outcome| json!({"database": "shop", "target": "t", "outcome": outcome}));
-        reply::of_object(&Requested::from(&set(&json!({}), &json!({"outcome": "Failed", "tables": tables})))).outcome
+        reply::of_object(&Requested::from(&set(&json!({}), &json!({"outcome": "Failed", "tables": tables}))))
+            .outcome
     };
     assert_eq!([of_set(["Failed", "Failed"]), of_set(["Failed", "Succeeded"])], ["Failed", "Blocked"]);
 
