@@ -284,7 +284,8 @@ async fn rights_of_the_operator(s: &mut Stage) -> Result<()> {
         ("list", "", "namespaces", false),
         ("create", "", "pods", false),
         ("watch", GROUP, "clusterpublications", true),
-        ("create", GROUP, "clusterpublications", false),
+        // Requests from SQL.
+        ("create", GROUP, "clusterpublications", true),
         // Finished ones, after their time.
         ("delete", GROUP, "clusterpublications", true),
         ("deletecollection", GROUP, "clusterpublications", false),
@@ -295,7 +296,7 @@ async fn rights_of_the_operator(s: &mut Stage) -> Result<()> {
         ("patch", GROUP, "publicationverdicts", false),
         ("create", GROUP, "publicationapprovals", false),
         ("patch", GROUP, "publicationapprovals", false),
-        ("create", GROUP, "publicationsets", false),
+        ("create", GROUP, "publicationsets", true),
         ("create", GROUP, "tableplacements", false),
         ("escalate", "rbac.authorization.k8s.io", "clusterroles", false),
     ];
