@@ -106,7 +106,7 @@ fn the_types_keep_every_field_of_every_good_object() {
     for fixture in fixtures("good") {
         let object: Value = serde_yaml::from_str(&fixture.text).expect("yaml");
         let again = match object["kind"].as_str() {
-            Some("PublicationCluster") => round_trip::<PublicationCluster>(&object),
+            Some("PublicationCluster") => round_trip::<api::ExtendedCluster>(&object),
             Some("ClusterPublication") => round_trip::<ClusterPublication>(&object),
             Some("PublicationApproval") => round_trip::<api::PublicationApproval>(&object),
             Some("PublicationSet") => round_trip::<api::ExtendedSet>(&object),

@@ -141,6 +141,7 @@ fn clickhouse_folders_import_only_earlier_ones() {
         "authority",
         "catalog",
         "records",
+        "requests",
         "scratch",
         "author",
     ];
@@ -163,6 +164,7 @@ fn controllers_import_only_earlier_ones() {
         "running",
         "approval",
         "publication",
+        "requests",
         "sets",
         "cluster",
         "upkeep",

@@ -1,9 +1,9 @@
 //! W: the request tables as one replica has them. Every write is strict, so it never undoes what a client wrote meanwhile.
 
-use super::Connection;
 use super::facade::Facade;
 use super::rows::Read;
 use super::sql::{Sql, requests as sql};
+use super::transport::connection::Connection;
 use super::transport::error::read_failure;
 use super::transport::{Answer, Endpoint, settings};
 use clickhouse::Row;
@@ -13,26 +13,10 @@ use publication_protocol::sqltext::TableName;
 use serde::Deserialize;
 use std::sync::Arc;
 
+pub(crate) use super::sql::requests::{Reply, RequestRow};
+
 /// So many of the longest ids fit ClickHouse's default `max_query_size`.
 const ROWS_PER_WRITE: usize = 400;
-
-/// One request, without its long texts.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Row, Deserialize)]
-pub(crate) struct RequestRow {
-    pub(crate) table: String,
-    /// The id as hexadecimal digits.
-    pub(crate) key: String,
-    pub(crate) version: i32,
-    /// Short enough for a label.
-    pub(crate) spec_digest: String,
-    pub(crate) withdraw: bool,
-    /// It has no final outcome.
-    pub(crate) open: bool,
-    pub(crate) object_name: String,
-    pub(crate) reply_digest: String,
-    /// Seconds since `answered`, by the server's clock.
-    pub(crate) age: i64,
-}
 
 impl Read for RequestRow {
     const OF: &'static str = "a request table";
@@ -46,21 +30,6 @@ impl RequestRow {
 
     pub(crate) fn shows(&self, reply: &Reply) -> bool {
         Digest::of_bytes(reply.columns().join("\n").as_bytes()).to_string() == self.reply_digest
-    }
-}
-
-/// The columns that the operator writes.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Reply {
-    pub(crate) outcome: &'static str,
-    pub(crate) code: String,
-    pub(crate) message: String,
-    pub(crate) object: String,
-}
-
-impl Reply {
-    pub(super) fn columns(&self) -> [&str; 4] {
-        [self.outcome, &self.code, &self.message, &self.object]
     }
 }
 

@@ -1,9 +1,10 @@
 //! W: the statements on a request table. Ids and specs can be any bytes, so they travel as hexadecimal digits.
 
 use super::{Sql, table};
-use crate::clickhouse::requests::{Reply, RequestRow};
+use clickhouse::Row;
 use publication_protocol::quoting::literal;
 use publication_protocol::sqltext::TableName;
+use serde::Deserialize;
 
 /// The Keeper path of every request table begins with this.
 pub(crate) const PATH_PREFIX: &str = "/publication_requests/";
@@ -12,6 +13,39 @@ pub(crate) const ROWS_MAX: usize = 1_000;
 
 const OPEN: &str = "outcome NOT IN ('Succeeded', 'Failed')";
 const SPEC_DIGEST: &str = "lower(hex(SHA224(spec)))";
+
+/// One request, without its long texts.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Row, Deserialize)]
+pub(crate) struct RequestRow {
+    pub(crate) table: String,
+    /// The id as hexadecimal digits.
+    pub(crate) key: String,
+    pub(crate) version: i32,
+    /// Short enough for a label.
+    pub(crate) spec_digest: String,
+    pub(crate) withdraw: bool,
+    /// It has no final outcome.
+    pub(crate) open: bool,
+    pub(crate) object_name: String,
+    pub(crate) reply_digest: String,
+    /// Seconds since `answered`, by the server's clock.
+    pub(crate) age: i64,
+}
+
+/// The columns that the operator writes.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Reply {
+    pub(crate) outcome: &'static str,
+    pub(crate) code: String,
+    pub(crate) message: String,
+    pub(crate) object: String,
+}
+
+impl Reply {
+    pub(in crate::clickhouse) fn columns(&self) -> [&str; 4] {
+        [self.outcome, &self.code, &self.message, &self.object]
+    }
+}
 
 /// ClickHouse checks constraints only on INSERT, so the third one does not hinder the operator's UPDATE.
 pub(crate) fn create(name: &TableName, path: &str) -> Sql {
