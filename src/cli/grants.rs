@@ -3,6 +3,7 @@
 
 use super::inspect::{At, Failure, runtime};
 use super::output::{Format, could_not_tell, put, render, wrapped};
+use super::request_grants;
 use crate::api::{ExtendedCluster, PublicationCluster};
 use crate::cli::access::stated;
 use crate::cluster_access::credentials::{check_user_as_caller, user_as_caller};
@@ -34,6 +35,9 @@ pub struct Args {
     /// Also print the grants that publications of partitions need.
     #[arg(long)]
     partitions: bool,
+    /// Also give the authors' role of each sqlRequests entry the grants that dbt needs.
+    #[arg(long)]
+    dbt: bool,
     /// Output format. `table` prints SQL.
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
@@ -77,7 +81,7 @@ pub struct Report {
 }
 
 const RELOAD: &str = "SYSTEM RELOAD DICTIONARY";
-const NO_PREFIXES: &str = "ClickHouse 24.8 does not support grants on a prefix. On 24.8, run this statement for each database by name.";
+pub(super) const NO_PREFIXES: &str = "ClickHouse 24.8 does not support grants on a prefix. On 24.8, run this statement for each database by name.";
 
 /// From the object alone.
 pub fn report(name: String, object: &PublicationCluster, user: String) -> Report {
@@ -157,7 +161,17 @@ async fn gather(args: &Args) -> Result<Report, Failure> {
     if args.placement {
         report.statements.extend(for_placement(&object, &report.user));
     }
+    let requests = for_requests(&object, &report.user, args.dbt);
+    if args.dbt && requests.is_empty() {
+        return Err("--dbt: no entry of spec.access has sqlRequests; add it, or leave the option out".into());
+    }
+    report.statements.extend(requests);
     Ok(report)
+}
+
+fn for_requests(object: &ExtendedCluster, user: &str, dbt: bool) -> Vec<Statement> {
+    let entries = request_grants::entries(object);
+    entries.flat_map(|(entry, table, _)| request_grants::of(entry, &table, user, dbt)).collect()
 }
 
 fn for_placement(object: &PublicationCluster, user: &str) -> Vec<Statement> {

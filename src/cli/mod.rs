@@ -25,6 +25,7 @@ mod proxy;
 mod publish;
 pub mod receipt;
 mod repair;
+mod request_grants;
 pub mod rules;
 pub mod run;
 pub mod status;

@@ -54,6 +54,7 @@ mod repair_command;
 mod replicated;
 mod replicated_faults;
 mod requested;
+mod requests_setup;
 mod retention;
 mod rollback;
 mod scenarios;
@@ -149,6 +150,7 @@ fn main() {
         first_time::CASES,
         init::CASES,
         installers::CASES,
+        requests_setup::CASES,
         scenarios::CASES,
         keeper_lost::CASES,
         shards::CASES,

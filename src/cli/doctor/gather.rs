@@ -1,7 +1,7 @@
 //! Reads for `doctor`, with the caller's rights: the object, its Secret, then what an examination reads of the members.
 
 use super::judge::{Seen, named, plain, unreadable};
-use super::{databases, evidence, selftest, settings};
+use super::{databases, evidence, requests, selftest, settings};
 use crate::api::{ExtendedCluster, PublicationCluster};
 use crate::cli::access::stated;
 use crate::cli::inspect::At;
@@ -45,6 +45,8 @@ pub(super) async fn gather(at: &At, self_test: bool) -> Seen {
                 Ok(connection) => {
                     let connection = Arc::new(connection);
                     members(&connection, &object, &mut seen).await;
+                    let requests = requests::checks(&client, &connection, &object, &seen).await;
+                    seen.notes.extend(requests);
                     if self_test {
                         seen.self_test = Some(tried(&connection, &object, &seen).await);
                     }

@@ -6,6 +6,7 @@ mod evidence;
 mod gather;
 pub mod judge;
 pub mod report;
+mod requests;
 pub mod screen;
 pub mod selftest;
 mod servers;

@@ -12,6 +12,7 @@ use super::output::{could_not_tell, put};
 use super::{Failure, USAGE};
 use clap::{Args as ClapArgs, ValueHint};
 use login::{Address, Login, password};
+use publication_protocol::facade::FACADE_TABLE;
 use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -64,6 +65,9 @@ pub(super) struct Args {
     /// Namespace that may publish. Repeatable. Defaults to that of the PublicationCluster.
     #[arg(long = "allow-namespace", value_name = "NAME", value_parser = namespace_name, help_heading = OUTPUT)]
     authors: Vec<String>,
+    /// Let authors publish with an INSERT into this table. Publications go to the first --allow-namespace, or to --namespace.
+    #[arg(long, value_name = "TABLE", value_parser = request_table, requires = "databases", help_heading = OUTPUT)]
+    sql_requests: Option<String>,
     /// Database of the control table. Defaults to the one that has it already, or else to `publication`.
     #[arg(long, value_name = "NAME", value_parser = clickhouse_name, help_heading = OUTPUT)]
     control_database: Option<String>,
@@ -76,6 +80,24 @@ pub(super) struct Args {
     /// Name of the Secret with that user's login.
     #[arg(long, value_name = "NAME", default_value = "ch-publisher", value_parser = object_name, help_heading = OUTPUT)]
     secret: String,
+}
+
+impl Args {
+    /// The table and namespace of `sqlRequests`.
+    fn requests(&self) -> Option<(&str, String)> {
+        let namespace = self.authors.first().cloned().or(super::access::stated(self.namespace.as_ref()));
+        self.sql_requests.as_deref().zip(namespace)
+    }
+}
+
+fn request_table(name: &str) -> Result<String, &'static str> {
+    let plain = name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_');
+    if !plain || name.len() > 63 || !name.starts_with(char::is_alphabetic) || name.ends_with('_') {
+        return Err(
+            "name the table without a database, in at most 63 letters, digits and inner underscores, a letter first",
+        );
+    }
+    (name != FACADE_TABLE).then(|| name.to_owned()).ok_or("that is the control table; choose another name")
 }
 
 /// What the PublicationCluster's schema takes as the name of a cluster or a database.
@@ -108,6 +130,11 @@ struct Given {
 fn given(args: &Args) -> Result<Given, String> {
     if let Some(namespace) = super::access::stated(args.namespace.as_ref()) {
         namespace_name(&namespace).map_err(|why| format!("--namespace: {why}"))?;
+    }
+    if args.sql_requests.is_some() && args.requests().is_none() {
+        return Err(
+            "--sql-requests: name the namespace of the publications with --allow-namespace".to_owned()
+        );
     }
     let endpoint = Address::parse("--endpoint", &args.endpoint)?;
     let members: Vec<Address> =

@@ -2,11 +2,12 @@
 
 use super::choice::size;
 use super::setup::Setup;
-use crate::cli::grants;
 use crate::cli::output::{screen, wrapped};
+use crate::cli::{grants, request_grants};
 use crate::environment::System;
 use publication_protocol::ports::Environment;
 use publication_protocol::quoting::{identifier, literal};
+use publication_protocol::sqltext::TableName;
 use sha2::{Digest, Sha256};
 
 const WIDTH: usize = 110;
@@ -66,6 +67,13 @@ fn spec(setup: &Setup<'_>) -> Vec<String> {
             names.join(", ")
         ));
     }
+    if let Some((table, namespace)) = args.requests() {
+        lines.push(format!(
+            "    sqlRequests: {{table: {}, namespace: {}}}",
+            quoted(table),
+            quoted(&namespace)
+        ));
+    }
     lines.extend(["accept:", "  dependents: [View, MaterializedView, Dictionary]"].map(str::to_owned));
     if setup.internal_replication_off {
         lines.push("  internalReplicationOff: true".to_owned());
@@ -119,8 +127,15 @@ fn statements(setup: &Setup<'_>, hash: &str) -> Vec<String> {
         "CREATE USER IF NOT EXISTS {}{on} IDENTIFIED WITH sha256_hash BY {hash};",
         identifier(user)
     ));
-    let grants = grants::report(String::new(), &setup.object, user.clone()).statements;
-    statements.extend(grants.iter().map(|grant| grant.sql.replacen("GRANT", &format!("GRANT{on}"), 1) + ";"));
+    let mut grants = grants::report(String::new(), &setup.object, user.clone()).statements;
+    for (entry, table) in setup.object.spec.access.iter().zip(&setup.args.sql_requests) {
+        let table = TableName { database: setup.control_database.clone(), table: table.clone() };
+        grants.extend(request_grants::of(entry, &table, user, false));
+    }
+    statements.extend(grants.iter().map(|grant| match grant.sql.strip_prefix("GRANT") {
+        Some(rest) => format!("GRANT{on}{rest};"),
+        None => format!("{}{on};", grant.sql),
+    }));
     statements
 }
 

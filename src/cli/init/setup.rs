@@ -7,6 +7,7 @@ use crate::api::PublicationCluster;
 use crate::cli::access::stated;
 use crate::cli::installer::Installer;
 use crate::cli::note::Level;
+use crate::cli::request_grants::role;
 use crate::clickhouse::catalog::probe::ServerProbe;
 use crate::clickhouse::catalog::survey::{KnownCluster, Survey, Surveyor};
 use crate::cluster_access::examination::{Capability, inventory_of, missing_capabilities};
@@ -187,6 +188,13 @@ impl Setup<'_> {
         if self.internal_replication_off {
             let note = "internal_replication is off, and the manifest accepts that. An INSERT through a Distributed table then writes each row to every replica, which can duplicate rows. Load candidates into the local tables.";
             self.notes.push((Level::Warn, note.to_owned()));
+        }
+        if let Some(table) = &self.args.sql_requests {
+            let note = format!(
+                "Grant the role {} to each author. Turn on table_engines_require_grant on every server, or an author who learns the Keeper path of a request table or of the control table can write to it.",
+                role(table)
+            );
+            self.notes.push((Level::Warn, note));
         }
         if self.args.databases.is_empty() {
             let note = "Authors may replace tables in every database that exists now. Pass --database to allow fewer.";

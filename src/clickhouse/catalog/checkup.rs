@@ -3,7 +3,8 @@
 use super::prefixes;
 use super::preflight::{SELECT_SYSTEM, SHOW_GRANTS, failed, grant};
 use crate::clickhouse::ddl::evidence::EvidenceReader;
-use crate::clickhouse::rows::{ColumnRow, GrantRow};
+use crate::clickhouse::facade::Facade;
+use crate::clickhouse::rows::{ColumnRow, DefinitionRow, GrantRow};
 use crate::clickhouse::sql;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::ask::From;
@@ -11,7 +12,9 @@ use crate::clickhouse::transport::connection::Connection;
 use futures::future::join_all;
 use futures::join;
 use publication_protocol::identity::ServerUuid;
+use publication_protocol::ports::ReadFailure;
 use publication_protocol::preflight::{Backlog, FailedRead, Grant};
+use std::collections::BTreeMap;
 
 /// What was read.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,6 +33,19 @@ pub async fn checkup(connection: &Connection) -> Checkup {
     let needs = SELECT_SYSTEM;
     let backlog = backlog.map_err(|(endpoint, failure)| FailedRead { endpoint, failure, needs });
     Checkup { grants, backlog }
+}
+
+/// The tables of the control database on one server, each with its Keeper path if it is a KeeperMap table.
+pub(crate) async fn keeper_paths(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    server: &ServerUuid,
+) -> Result<BTreeMap<String, Option<String>>, ReadFailure> {
+    let tables = sql::definitions_in(connection.control_database());
+    let rows = From::Server(endpoint, server).rows::<DefinitionRow>(connection, &tables).await?;
+    let path =
+        |row: DefinitionRow| (row.name, Facade::read(&row.database, &row.create_table_query).keeper_root);
+    Ok(rows.into_iter().map(path).collect())
 }
 
 async fn own_grants(

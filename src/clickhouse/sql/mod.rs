@@ -35,7 +35,7 @@ pub(super) use copies::copies;
 pub(super) use distribution::{layout, misplaced_rows};
 pub(super) use keeper_queue::{queue_listing, queue_paths, queue_window};
 pub(super) use merged::{Besides, member, whole_preflight};
-pub(super) use preflight::{catalogs, definitions_with_tables, show_grants};
+pub(super) use preflight::{catalogs, definitions_in, definitions_with_tables, show_grants};
 pub(super) use records::{record_keys, records, target_replication, target_tables};
 
 pub use entries::{all_ours, bootstraps, queue};

@@ -53,6 +53,14 @@ pub fn definitions(target: &str) -> Inner {
     ))
 }
 
+/// Every table of one database.
+pub(in crate::clickhouse) fn definitions_in(database: &str) -> Inner {
+    Inner(format!(
+        "SELECT {SERVER}, database, name, engine, create_table_query FROM system.tables WHERE database = {}",
+        literal(database)
+    ))
+}
+
 /// The longest part of a name that every way of quoting leaves as it is.
 fn plain_part(name: &str) -> &str {
     name.split(|c: char| !c.is_alphanumeric() && c != '_').max_by_key(|part| part.len()).unwrap_or_default()

@@ -196,6 +196,11 @@ pub(super) fn missing_for_partitions(
     })
 }
 
+/// Whether the user, or one of its roles, holds `access` on a table, by itself or through one of `groups`.
+pub fn holds(grants: &[Grant], access: &str, groups: &[&str], on: &TableName) -> bool {
+    granted(grants, |given| given == "ALL" || given == access || groups.contains(&given), Some(on))
+}
+
 /// Whether the user, or one of its roles, holds a right, or one that gives it.
 fn held(grants: &[Grant], right: Right, on: Option<&TableName>) -> bool {
     given_by(right).into_iter().any(|giving| held_whole(grants, giving, on))

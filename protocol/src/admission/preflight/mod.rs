@@ -20,7 +20,7 @@ pub use aftermath::readers_of;
 pub use drop_limit::{RetainedSize, RetainedSizes};
 pub use subject::Subject;
 
-pub use grants::{cluster_rights, cluster_rights_with};
+pub use grants::{cluster_rights, cluster_rights_with, holds};
 
 pub use facts::{
     Accepted, ConfiguredDictionary, Definition, DependentKind, FailedRead, Grant, Limits, MemberFacts,

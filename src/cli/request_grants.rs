@@ -1,0 +1,109 @@
+//! The grants for one `sqlRequests` entry: the operator's on the request table, and a role for its authors.
+
+use super::grants::{NO_PREFIXES, Reason, Statement};
+use crate::api::{AccessRule, ExtendedCluster};
+use crate::cluster_access::scope;
+use publication_protocol::preflight::rights::{Grantee, Right, statements};
+use publication_protocol::quoting::identifier;
+use publication_protocol::rule::Rule;
+use publication_protocol::sqltext::TableName;
+
+/// The operator's rights on a request table: each with the groups that include it, and what it is for.
+pub(super) const OPERATOR: [(&str, &[&str], &str); 4] = [
+    ("SELECT", &[], "the operator reads the requests"),
+    ("ALTER UPDATE", &["ALTER TABLE", "ALTER"], "the operator answers a request"),
+    ("ALTER DELETE", &["ALTER TABLE", "ALTER"], "the operator removes finished requests"),
+    ("CREATE TABLE", &["CREATE"], "the operator creates the request table"),
+];
+
+/// Rights, what they are held on, and what they are for. Without an object, they are for each database of the entry.
+type Rights = (&'static str, Option<&'static str>, &'static str);
+
+const ENGINE: &str = "needed where table_engines_require_grant is on; add the other engines of your tables, but never KeeperMap";
+
+const AUTHOR: [Rights; 4] = [
+    ("SELECT, INSERT, CREATE TABLE, DROP TABLE", None, "authors build candidates"),
+    ("CLUSTER", Some("*.*"), "authors create candidates ON CLUSTER"),
+    ("TABLE ENGINE", Some("ReplicatedMergeTree"), ENGINE),
+    ("TABLE ENGINE", Some("MergeTree"), "the same, for tables without replicas"),
+];
+
+const DBT: [Rights; 10] = [
+    ("CREATE DATABASE, CREATE VIEW, DROP VIEW, ALTER VIEW", None, "dbt builds schemas and views"),
+    ("CREATE DICTIONARY, DROP DICTIONARY, dictGet", None, "dbt builds and reads dictionaries"),
+    ("ALTER TABLE, TRUNCATE, SYSTEM SYNC REPLICA", None, "dbt changes seeds and incremental models in place"),
+    ("CREATE TEMPORARY TABLE", Some("*.*"), "dbt runs unit tests"),
+    (
+        "REMOTE",
+        Some("*.*"),
+        "dbt reads all replicas; without a cluster secret it does so as the user in remote_servers",
+    ),
+    ("SELECT", Some("system.clusters"), "dbt finds the shards"),
+    ("SELECT", Some("system.parts"), "dbt finds the partitions that it replaces"),
+    ("SELECT", Some("system.replicas"), "dbt waits until a model's sources are replicated"),
+    ("TABLE ENGINE", Some("Distributed"), "dbt loads the shards"),
+    ("TABLE ENGINE", Some("Memory"), "the engine of dbt's temporary tables"),
+];
+
+/// Each access entry with `sqlRequests`, with its table and namespace.
+pub(super) fn entries(object: &ExtendedCluster) -> impl Iterator<Item = (&AccessRule, TableName, &str)> {
+    object.spec.access.iter().zip(&object.additions().access).filter_map(|(entry, added)| {
+        let requests = added.sql_requests.as_ref()?;
+        let table =
+            TableName { database: object.spec.control_database.clone(), table: requests.table.clone() };
+        Some((entry, table, requests.namespace.as_str()))
+    })
+}
+
+pub(super) fn role(table: &str) -> String {
+    format!("{table}_author")
+}
+
+pub(super) fn quoted(table: &TableName) -> String {
+    format!("{}.{}", identifier(&table.database), identifier(&table.table))
+}
+
+/// In the order in which they must run.
+pub(super) fn of(entry: &AccessRule, table: &TableName, operator: &str, dbt: bool) -> Vec<Statement> {
+    let reason = |right, why| Reason { right, rule: Rule::W1.id(), why };
+    let grant = |rights: Vec<Reason>, on: &str, to: &str| {
+        let granted: Vec<&str> = rights.iter().map(|reason| reason.right).collect();
+        let sql = format!("GRANT {} ON {on} TO {}", granted.join(", "), identifier(to));
+        Statement { sql, rights, note: None }
+    };
+    let plain = |sql, note| Statement { sql, rights: Vec::new(), note: Some(note) };
+    let role = role(&table.table);
+    let mut all = vec![
+        grant(OPERATOR.map(|(right, _, why)| reason(right, why)).into(), &quoted(table), operator),
+        plain(
+            format!("CREATE ROLE IF NOT EXISTS {}", identifier(&role)),
+            "Grant this role to each user who may publish through that request table.",
+        ),
+    ];
+    let rights = || AUTHOR.iter().chain(DBT.iter().filter(|_| dbt));
+    let databases: Vec<_> = entry.databases.iter().filter_map(scope).collect();
+    let to = Grantee { user: Some(&role), databases: &databases, facade: table };
+    for &(right, _, why) in rights().filter(|(_, on, _)| on.is_none()) {
+        all.extend(statements(&[Right::Select], &to).into_iter().map(|select| Statement {
+            sql: select.sql.replacen(Right::Select.access(), right, 1),
+            rights: vec![reason(right, why)],
+            note: select.prefix.then_some(NO_PREFIXES),
+        }));
+    }
+    for database in [table.database.as_str(), "system"] {
+        if entry.databases.iter().any(|pattern| pattern.matches(database)) {
+            all.push(plain(
+                format!("REVOKE ALL ON {}.* FROM {}", identifier(database), identifier(&role)),
+                "The access entry matches this database too, and authors must have no rights in it.",
+            ));
+        }
+    }
+    all.extend(rights().filter_map(|&(right, on, why)| Some(grant(vec![reason(right, why)], on?, &role))));
+    let requests = vec![
+        reason("SELECT", "authors read the outcome"),
+        reason("INSERT(id, spec)", "authors request a publication"),
+        reason("ALTER UPDATE(withdraw)", "authors withdraw a request"),
+    ];
+    all.push(grant(requests, &quoted(table), &role));
+    all
+}
