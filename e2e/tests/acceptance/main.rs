@@ -54,6 +54,7 @@ mod repair_command;
 mod replicated;
 mod replicated_faults;
 mod requested;
+mod requests;
 mod requests_setup;
 mod retention;
 mod rollback;
@@ -99,6 +100,7 @@ fn main() {
         answers::CASES,
         faults::CASES,
         requested::CASES,
+        requests::CASES,
         stuck::CASES,
         speed::CASES,
         drift::CASES,
