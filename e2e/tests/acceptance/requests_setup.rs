@@ -21,6 +21,7 @@ async fn set_up(s: &mut Stage) -> Result<()> {
     // No other case expects request tables.
     s.spoilt = true;
     follow_the_guide(s).await?;
+    s.env.cluster.reset_publisher().await?;
     from_init(s).await?;
     wrong_entries(s).await
 }
