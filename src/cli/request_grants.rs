@@ -23,7 +23,11 @@ const ENGINE: &str = "needed where table_engines_require_grant is on; add the ot
 
 const AUTHOR: [Rights; 4] = [
     ("SELECT, INSERT, CREATE TABLE, DROP TABLE", None, "authors build candidates"),
-    ("CLUSTER", Some("*.*"), "authors create candidates ON CLUSTER, which also lets them copy any table; not needed in Replicated databases"),
+    (
+        "CLUSTER",
+        Some("*.*"),
+        "authors create candidates ON CLUSTER, which also lets them copy any table; not needed in Replicated databases",
+    ),
     ("TABLE ENGINE", Some("ReplicatedMergeTree"), ENGINE),
     ("TABLE ENGINE", Some("MergeTree"), "the same, for tables without replicas"),
 ];
