@@ -55,6 +55,7 @@ mod replicated;
 mod replicated_faults;
 mod requested;
 mod requests;
+mod requests_setup;
 mod retention;
 mod rollback;
 mod scenarios;
@@ -150,6 +151,7 @@ fn main() {
         first_time::CASES,
         init::CASES,
         installers::CASES,
+        requests_setup::CASES,
         scenarios::CASES,
         keeper_lost::CASES,
         shards::CASES,
