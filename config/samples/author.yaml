@@ -14,4 +14,4 @@ spec:                                   # immutable, like a Job
   target: orders
   candidate: orders__pub_20261130       # always <target>__pub_<suffix>, a new suffix each time
   rows: {exact: 1482233}                # or {min: 1, max: 2000000}; {exact: 0} says that empty is meant
-  retain: {seconds: 86400}              # keep the old table for a day, for `kubectl publication rollback`
+  retain: {seconds: 86400}              # keep the old table for a day, for `publication-operator rollback`
