@@ -120,13 +120,13 @@ fn the_runbook_begins_with_repair_and_has_no_sql() {
 
 /// A block without a name is run by nobody (see e2e/tests/acceptance/page.rs).
 #[test]
-fn every_command_has_a_name_unless_it_is_called_untested() {
+fn every_command_has_a_name_or_a_reason_why_it_is_not_run() {
     let pages = PAGE.to_owned() + &MANUAL_STEPS.concat();
     let lines: Vec<&str> = pages.lines().collect();
     let is_command = |line: &str| matches!(line, "```sh" | "```sql");
-    let nameless =
-        lines.windows(2).filter(|w| is_command(w[1]) && !w[0].starts_with("<!-- command: ")).count();
-    assert_eq!(nameless, pages.matches("(**untested**").count());
+    let is_marker = |line: &str| line.starts_with("<!-- command: ") || line.starts_with("<!-- not run: ");
+    let unmarked: Vec<_> = lines.windows(3).filter(|w| is_command(w[1]) && !is_marker(w[0])).collect();
+    assert!(unmarked.is_empty(), "{unmarked:?}");
 }
 
 /// What the rows are about: `CODE Cause`, or the code alone.
