@@ -1,7 +1,6 @@
 //! Every relative link in every Markdown file of the repository leads to a file that is there, and to a heading of it.
 #![allow(clippy::unwrap_used)]
 
-use publication_protocol::code::ErrorCode;
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -36,6 +35,10 @@ fn page(text: &str) -> Page {
             Event::End(TagEnd::Heading(_)) => {
                 let anchor = anchor(&heading.take().unwrap(), &page.anchors);
                 page.anchors.insert(anchor);
+            }
+            Event::Html(html) | Event::InlineHtml(html) => {
+                let ids = html.split("<a id=\"").skip(1).filter_map(|rest| rest.split('"').next());
+                page.anchors.extend(ids.map(str::to_owned));
             }
             _ => {}
         }
@@ -83,30 +86,17 @@ fn every_relative_link_leads_to_a_file_and_its_heading() {
     assert!(seen > 100, "found only {seen} links");
 }
 
-/// Paths in `docs/` that release 0.1.0 prints in alerts, messages and `explain`, apart from the error pages.
-const RELEASED: [&str; 12] = [
-    "alerts.md#publicationoperatorabsent",
-    "alerts.md#publicationnoleader",
-    "alerts.md#publicationstalled",
-    "alerts.md#publicationwaitingtoolong",
-    "cli.md",
-    "compatibility.md#clickhouse",
-    "namespaces.md",
-    "receipt.schema.json",
-    "receipts.md",
-    "recovery.md",
-    "rules.md",
-    "stuck.md",
-];
-
+/// Each line has a released file and its anchors.
 #[test]
-fn every_link_that_a_release_prints_still_resolves() {
-    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
-    let errors = ErrorCode::ALL.iter().map(|code| format!("errors/{code}.md"));
-    for link in RELEASED.map(str::to_owned).into_iter().chain(errors) {
-        let (file, anchor) = link.split_once('#').unwrap_or((&link, ""));
-        let text = std::fs::read_to_string(docs.join(file)).unwrap_or_default();
-        assert!(!text.is_empty(), "docs/{file} is missing: keep a page there that links to its new place");
-        assert!(anchor.is_empty() || page(&text).anchors.contains(anchor), "docs/{link}: no such heading");
+fn every_released_link_still_resolves() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    for line in include_str!("released-links.txt").lines() {
+        let mut words = line.split(' ');
+        let file = words.next().unwrap();
+        let text = std::fs::read_to_string(root.join(file)).unwrap_or_default();
+        assert!(!text.is_empty(), "{file} is missing: keep a page there that links to its new place");
+        let anchors = page(&text).anchors;
+        let lost: Vec<&str> = words.filter(|anchor| !anchors.contains(*anchor)).collect();
+        assert!(lost.is_empty(), "{file}: keep a heading or an <a id> for {lost:?}");
     }
 }
