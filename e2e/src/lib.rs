@@ -3,6 +3,7 @@
 
 pub mod cluster;
 pub mod cost;
+pub mod dbt;
 pub mod ddl;
 pub mod demo;
 mod diagnosis;

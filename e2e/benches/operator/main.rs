@@ -6,6 +6,7 @@
 mod bed;
 mod checks;
 mod crowd;
+mod dbt;
 mod faults;
 mod figures;
 mod hand;
@@ -33,6 +34,7 @@ async fn main() -> Result<()> {
         ("idle", idle::measure().boxed_local()),
         ("checks", checks::measure().boxed_local()),
         ("faults", faults::measure().boxed_local()),
+        ("dbt", dbt::measure().boxed_local()),
         ("placement", placement::measure().boxed_local()),
     ];
     let names = parts.each_ref().map(|(name, _)| *name);

@@ -5,6 +5,7 @@
 mod dbt;
 mod package;
 mod schedulers;
+mod waiting;
 
 use futures::future::LocalBoxFuture;
 use libtest_mimic::{Arguments, Trial};
@@ -53,6 +54,7 @@ fn main() -> ExitCode {
     } else {
         (vec![gitops], [CASES, dbt::CASES, package::CASES].concat())
     };
+    trials.extend(waiting::trials(runtime.handle(), std::env::var_os("RECIPES_FULL").is_some()));
     let bed = Arc::new(OnceCell::new());
     trials.extend(cases.into_iter().map(|(name, case)| {
         let (handle, bed) = (runtime.handle().clone(), Arc::clone(&bed));

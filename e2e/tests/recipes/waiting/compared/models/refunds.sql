@@ -1,0 +1,1 @@
+select id from {{ ref('orders_view') }} where amount < 0

@@ -1,0 +1,2 @@
+{{ config(incremental_strategy='delete+insert', unique_key='id', query_settings={'insert_quorum': 2}) }}
+{{ orders_since('id % 4 = 0 or ' ~ last_two_days()) }}

@@ -1,0 +1,2 @@
+-- A materialized view writes here.
+select toUInt64(0) as id where 0

@@ -1,0 +1,3 @@
+{{ config(materialized='materialized_view') }}
+{{ materialization_target_table(ref('clicks')) }}
+select id from {{ source('shop_raw', 'events') }}

@@ -1,0 +1,2 @@
+{{ config(materialized='materialized_view') }}
+select id, country from {{ ref('customers') }}
