@@ -36,7 +36,6 @@ pub async fn serve_requests(env: &mut Environment, mut cluster: Value) -> Result
     env.apply(&cluster).await?;
     env.start_operator().await?;
     env.wait_cluster_ready(READY_WITHIN).await?;
-    if std::env::var_os("JUDGE_PLAIN").is_some() { return Ok(()); } // TEMP
     let read = format!("SELECT count() FROM {REQUESTS}");
     let served = || async { env.cluster.sql_everywhere(&read).await.map(Some) };
     eventually(READY_WITHIN, "the request table", served).await.map_err(|error| env.explain(&error))
@@ -73,7 +72,6 @@ impl Project {
     /// The same with the package and the guide's set-up. It waits for publications when a run has the variable.
     pub async fn packaged(env: &Environment, name: &str, source: &str) -> Result<Self> {
         let project = Self::plain(env, name, source).await?;
-        if std::env::var_os("JUDGE_PLAIN").is_some() { return Ok(project); } // TEMP
         project.write("macros/publication.sql", &fixture("publication.sql")?)?;
         // What `dbt deps` does for a local package.
         let packages = project.folder.join("dbt_packages");

@@ -42,7 +42,7 @@ pub async fn distributed_models_equal_plain_dbt_on_two_shards() -> Result<()> {
     pair.next_batch().await?;
     pair.step(command, &[rebuilt, "spread_overwritten_local"]).await?;
     pair.next_batch().await?;
-    pair.set("COLUMNS", "new");
+    pair.set("SCHEMA_VERSION", "new");
     pair.step(command, &[rebuilt, "spread_overwritten_local/partitions"]).await?;
     let shards = pair.env.cluster.counts(&pair.packaged.name, "spread_local").await?;
     assert_eq!(shards, [20, 20, 18, 18]);
@@ -70,6 +70,10 @@ impl Pair {
             // The adapter's default, 3, makes only ClickHouse Cloud wait.
             project.profile["custom_settings"] =
                 json!({"mutations_sync": 2, "lightweight_deletes_sync": 2, "alter_sync": 2});
+            // With its default, 25.8 fails an INSERT … WITH into a replicated table, which ephemeral models need.
+            project.profile["custom_settings"]["parallel_distributed_insert_select"] = 0.into();
+            // The legacy strategy needs it on shards.
+            project.profile["custom_settings"]["distributed_product_mode"] = "global".into();
             if replicated {
                 project.profile["database_engine"] = "Replicated".into();
             }
@@ -83,18 +87,18 @@ impl Pair {
         }
         // Without it, what plain dbt builds depends on how fast the replicas fetch.
         plain.profile["custom_settings"]["insert_quorum"] = "auto".into();
-        if std::env::var_os("JUDGE_PLAIN").is_some() { packaged.profile["custom_settings"]["insert_quorum"] = "auto".into(); } // TEMP
         env.cluster.table_with_rows("shop_raw", "events", 0, 0).await?;
         set_source(&env, "broken", "SELECT 1 AS id WHERE 0").await?;
         let mut pair = Self { env, plain, packaged, distributed: !replicated, batch: 0, seen: BTreeSet::new() };
         pair.set("DISTRIBUTED", &pair.distributed.to_string());
-        pair.set("COLUMNS", "old");
+        pair.set("SCHEMA_VERSION", "old");
         Ok(pair)
     }
 
     async fn play(mut self) -> Result<()> {
         self.next_batch().await?;
-        self.step("build", &[REBUILT, INCREMENTAL]).await?;
+        // No materialized view writes to `clicks` yet.
+        self.step("build", &[REBUILT, INCREMENTAL, "clicks"]).await?;
 
         // Only this batch has an unknown channel, which the test of a view must see at once.
         self.next_batch().await?;
@@ -102,7 +106,7 @@ impl Pair {
         assert_eq!(run.node("known_channel")?.status, "warn");
 
         self.next_batch().await?;
-        self.set("COLUMNS", "new");
+        self.set("SCHEMA_VERSION", "new");
         let run = self.step("build", &[REBUILT, PARTITIONS]).await?;
         assert_eq!(run.node("known_channel")?.status, "pass");
 
@@ -136,7 +140,7 @@ impl Pair {
             "SELECT number AS id, toUInt64(id % 5) AS customer_id, toDate('2026-01-01') + intDiv(id, 10) AS day, \
              toUInt64({batch}) AS batch, if(id % 4 = 0, batch, 0) AS version, id * 10 + version AS amount, \
              multiIf(id = 0, 'test', id % 2, 'new', 'paid') AS status, if(batch = 2 AND id = 5, 'fax', 'web') AS channel, \
-             toDateTime('2026-02-01', 'UTC') + version AS updated_at FROM numbers(20 + 10 * {batch})"
+             toDateTime('2026-02-01') + version AS updated_at FROM numbers(20 + 10 * {batch})"
         );
         set_source(&self.env, "orders", &orders).await?;
         self.env.cluster.load_rows("shop_raw", "events", 2, 2 * batch).await
@@ -164,9 +168,7 @@ impl Pair {
         let expected = published.iter().flat_map(|names| names.split(' '));
         let expected: BTreeSet<&str> = expected.filter(|name| self.distributed || !name.starts_with("spread")).collect();
         let published = self.newly_published().await;
-        if std::env::var_os("JUDGE_PLAIN").is_none() { // TEMP
         assert_eq!(published, Vec::from_iter(expected), "{step}: {}", run.output);
-        } // TEMP
 
         // What was published must be complete on every replica without our help.
         let published: Vec<&str> = published.iter().map(|name| name.trim_end_matches("/partitions")).collect();
@@ -174,7 +176,8 @@ impl Pair {
         let mut wanted = self.contents(&self.plain, &[]).await?;
         // A failed model's tables stay until its next run.
         let is_kept = |name: &str| failing.is_some_and(|model| name.starts_with(&format!("{model}__")));
-        found.retain(|(name, _), _| !is_kept(name));
+        // The adapter's distributed_incremental leaves this view.
+        found.retain(|(name, _), _| !is_kept(name) && !name.ends_with("__dbt_view_tmp"));
         wanted.retain(|(name, _), _| !name.contains("__dbt_"));
         complete_definitions(&mut wanted, &self.seen_targets().await);
         let differences: Vec<String> = BTreeSet::from_iter(wanted.keys().chain(found.keys()))

@@ -164,7 +164,6 @@ pub async fn bad_rows_do_not_go_live() -> Result<()> {
         ("merged", "unique_merged_id"),
         ("partitioned", "unique_partitioned_id"),
         ("explicit", "unique_explicit_id"),
-        ("checked", "one_row_each"),
         ("newcomer", "unique_newcomer_id"),
     ] {
         let message = assert_failed(&run, model, reason);
@@ -173,13 +172,14 @@ pub async fn bad_rows_do_not_go_live() -> Result<()> {
         } else {
             assert_eq!(shop.live(model).await?, (10, 1), "{model}");
         }
-        // The message names a table in which the author finds the bad rows.
-        let kept = shop.tables(&format!("^{model}(_local)?__")).await?;
-        let named = kept.iter().find(|table| message.contains(*table));
-        let named = named.unwrap_or_else(|| panic!("none of {kept:?} is in: {message}"));
-        let bad = format!("SELECT count() FROM {DATABASE}.{named} WHERE status = 'odd'");
-        assert_eq!(shop.env.cluster.sql(0, &bad).await?.trim(), "2", "{model}");
+        // The message has the query for the failing rows.
+        let (_, query) = message.split_once("To see them:").unwrap();
+        let query = query.split("> in macro").next().unwrap();
+        assert_eq!(shop.env.cluster.rows(0, query).await?.len(), 1, "{query}");
     }
+    assert_failed(&run, "checked", "one_row_each");
+    assert_eq!(shop.live("checked").await?, (10, 1));
+    assert_eq!(shop.live(&shop.tables("^checked__").await?.concat()).await?, (12, 2));
     shop.env.cluster.sql_everywhere(&format!("SYSTEM SYNC REPLICA {DATABASE}.opted_out")).await?;
     for model in ["outside_where", "warned", "tolerated", "opted_out"] {
         assert_eq!(shop.live(model).await?, (12, 2), "{model}: {}", run.output);
@@ -197,7 +197,10 @@ pub async fn bad_rows_do_not_go_live() -> Result<()> {
     for model in ["duplicated", "spread", "merged", "partitioned", "explicit", "checked", "newcomer"] {
         assert_eq!(shop.live(model).await?, (10, 3), "{model}");
     }
-    shop.assert_nothing_is_left().await
+    // Runs for different partitions may overlap, so their candidates stay for a day.
+    let left = shop.tables("__").await?;
+    assert!(left.len() == 1 && left[0].starts_with("partitioned__part_"), "{left:?}");
+    Ok(())
 }
 
 pub async fn an_abandoned_request_does_not_go_live() -> Result<()> {
@@ -225,7 +228,7 @@ pub async fn an_abandoned_request_does_not_go_live() -> Result<()> {
     // Nobody approves in time.
     shop.stage(3, false).await?;
     let run = shop.project.run(command, &waiting_and(json!({"publication_wait_seconds": 1}))).await?;
-    assert_failed(&run, "reviewed", "publication_wait_seconds");
+    assert_failed(&run, "reviewed", "is unchanged");
     shop.all_requests_end().await?;
     assert_eq!(shop.live("reviewed").await?, (10, 2));
 

@@ -1,4 +1,4 @@
-# An ordinary project, which comparison.rs runs with and without the package. COLUMNS=new is its change of schema.
+# An ordinary project, which comparison.rs runs with and without the package. SCHEMA_VERSION=new is its change of schema.
 name: compared
 version: "1.0"
 profile: shop

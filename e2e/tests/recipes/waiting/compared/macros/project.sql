@@ -1,4 +1,4 @@
-{% macro changed(old, new) %}{{ return(new if env_var('COLUMNS') == 'new' else old) }}{% endmacro %}
+{% macro changed(old, new) %}{{ return(new if env_var('SCHEMA_VERSION') == 'new' else old) }}{% endmacro %}
 
 {# Every order, or on a later run those that the condition selects. #}
 {% macro orders_since(condition, more='') %}
