@@ -30,7 +30,10 @@ pub async fn serve_requests(env: &mut Environment, mut cluster: Value) -> Result
     });
     manifests::merge(&mut cluster["spec"], &spec);
     let partitions = format!("GRANT ALTER DELETE, SYSTEM SYNC REPLICA ON {DATABASE_PREFIX}*.* TO {PUBLISHER}");
-    env.cluster.sql_everywhere(&partitions).await?;
+    let requests = format!("GRANT SELECT, CREATE TABLE, ALTER UPDATE, ALTER DELETE ON {REQUESTS} TO {PUBLISHER}");
+    for grant in [partitions, requests] {
+        env.cluster.sql_everywhere(&grant).await?;
+    }
     env.namespace(NAMESPACE).await?;
     env.apply_platform().await?;
     env.apply(&cluster).await?;
