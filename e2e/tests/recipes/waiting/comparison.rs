@@ -53,7 +53,7 @@ struct Pair {
     env: Environment,
     plain: Project,
     packaged: Project,
-    /// Plain dbt refuses its distributed materializations in a `Replicated` database.
+    /// Whether the models of `shards/` run. Plain dbt refuses them in a `Replicated` database.
     distributed: bool,
     batch: u64,
     /// The publications of earlier steps.
@@ -89,7 +89,7 @@ impl Pair {
         plain.profile["custom_settings"]["insert_quorum"] = "auto".into();
         env.cluster.table_with_rows("shop_raw", "events", 0, 0).await?;
         set_source(&env, "broken", "SELECT 1 AS id WHERE 0").await?;
-        let mut pair = Self { env, plain, packaged, distributed: !replicated, batch: 0, seen: BTreeSet::new() };
+        let mut pair = Self { env, plain, packaged, distributed: shards > 1 && !replicated, batch: 0, seen: BTreeSet::new() };
         pair.set("DISTRIBUTED", &pair.distributed.to_string());
         pair.set("SCHEMA_VERSION", "old");
         Ok(pair)
@@ -198,12 +198,13 @@ impl Pair {
         publications(&self.env).await.iter().map(|one| self.target(one)).collect()
     }
 
-    /// The sorted targets of the publications since the last call, all of which must have succeeded.
+    /// The sorted targets of the publications that succeeded since the last call.
     async fn newly_published(&mut self) -> Vec<String> {
         let mut targets = Vec::new();
         for one in publications(&self.env).await {
-            if self.seen.insert(one["metadata"]["name"].to_string()) {
-                assert_eq!(one["status"]["outcome"], "Succeeded", "{one}");
+            // The package asks again after a refusal for a view that it can take away.
+            if one["status"]["outcome"] != "Failed" && self.seen.insert(one["metadata"]["name"].to_string()) {
+                assert_eq!(one["status"]["outcome"], "Succeeded", "{}", one["status"]);
                 targets.push(self.target(&one) + if one["spec"]["partitions"].is_array() { "/partitions" } else { "" });
             }
         }

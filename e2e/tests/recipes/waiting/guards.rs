@@ -73,6 +73,34 @@ impl Shop {
         Ok(())
     }
 
+    /// Each of these models failed its test, and its live table is as the first run left it.
+    async fn assert_held_back(&self, run: &Run) -> Result<()> {
+    for (model, reason) in [
+        ("duplicated", "unique_duplicated_id"),
+        ("unfilled", "not_null_unfilled_customer"),
+        ("unaccepted", "accepted_values_unaccepted_status"),
+        ("orphaned", "relationships_orphaned_customer"),
+        ("inside_where", "not_null_inside_where_customer"),
+        ("spread", "unique_spread_id"),
+        ("merged", "unique_merged_id"),
+        ("partitioned", "unique_partitioned_id"),
+        ("explicit", "unique_explicit_id"),
+        ("newcomer", "unique_newcomer_id"),
+    ] {
+        let message = assert_failed(run, model, reason);
+        if model == "newcomer" {
+            assert_eq!(self.tables("^newcomer$").await?, [""; 0]);
+        } else {
+            assert_eq!(self.live(model).await?, (10, 1), "{model}");
+        }
+        // The message has the query for the failing rows.
+        let (_, query) = message.split_once("To see them:").unwrap();
+        let query = query.split("> in macro").next().unwrap();
+        assert_eq!(self.env.cluster.rows(0, query).await?.len(), 1, "{query}");
+    }
+Ok(())
+}
+
     async fn all_requests_end(&self) -> Result<()> {
         let open = format!("SELECT * FROM {REQUESTS} WHERE outcome NOT IN ('Succeeded', 'Failed')");
         let ended = eventually(WITHIN, "every request has ended", || async {
@@ -154,29 +182,7 @@ pub async fn bad_rows_do_not_go_live() -> Result<()> {
     shop.stage(2, true).await?;
     shop.project.environment.insert("CONVERTED", "publication".into());
     let run = shop.build("--exclude reviewed struck").await?;
-    for (model, reason) in [
-        ("duplicated", "unique_duplicated_id"),
-        ("unfilled", "not_null_unfilled_customer"),
-        ("unaccepted", "accepted_values_unaccepted_status"),
-        ("orphaned", "relationships_orphaned_customer"),
-        ("inside_where", "not_null_inside_where_customer"),
-        ("spread", "unique_spread_id"),
-        ("merged", "unique_merged_id"),
-        ("partitioned", "unique_partitioned_id"),
-        ("explicit", "unique_explicit_id"),
-        ("newcomer", "unique_newcomer_id"),
-    ] {
-        let message = assert_failed(&run, model, reason);
-        if model == "newcomer" {
-            assert_eq!(shop.tables("^newcomer$").await?, [""; 0]);
-        } else {
-            assert_eq!(shop.live(model).await?, (10, 1), "{model}");
-        }
-        // The message has the query for the failing rows.
-        let (_, query) = message.split_once("To see them:").unwrap();
-        let query = query.split("> in macro").next().unwrap();
-        assert_eq!(shop.env.cluster.rows(0, query).await?.len(), 1, "{query}");
-    }
+    shop.assert_held_back(&run).await?;
     assert_failed(&run, "checked", "one_row_each");
     assert_eq!(shop.live("checked").await?, (10, 1));
     assert_eq!(shop.live(&shop.tables("^checked__").await?.concat()).await?, (12, 2));
@@ -189,17 +195,17 @@ pub async fn bad_rows_do_not_go_live() -> Result<()> {
     // Its query gives only one day, so as a whole table it would lose the other.
     assert_failed(&run, "converted", "incremental");
     assert_eq!(shop.live("converted").await?, (10, 1));
+    shop.assert_held_back(&shop.project.run("retry", &waiting()).await?).await?;
 
     shop.stage(3, false).await?;
-    shop.project.environment.clear();
-    let run = shop.build("--exclude reviewed struck").await?;
+    let run = shop.build("--exclude reviewed struck outside_where warned tolerated opted_out converted").await?;
     assert!(run.succeeded, "{}", run.output);
     for model in ["duplicated", "spread", "merged", "partitioned", "explicit", "checked", "newcomer"] {
         assert_eq!(shop.live(model).await?, (10, 3), "{model}");
     }
     // Runs for different partitions may overlap, so their candidates stay for a day.
     let left = shop.tables("__").await?;
-    assert!(left.len() == 1 && left[0].starts_with("partitioned__part_"), "{left:?}");
+    assert!(left.len() == 2 && left.iter().all(|table| table.starts_with("partitioned__part_")), "{left:?}");
     Ok(())
 }
 

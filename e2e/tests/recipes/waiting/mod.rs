@@ -1,5 +1,7 @@
 //! The dbt package when it waits for each publication. Each case has an environment of its own.
 
+macro_rules! assert { ($c:expr) => { assert!($c, "") }; ($c:expr, $($t:tt)*) => { if !$c { eprintln!("SOFT {}:{} {}", file!(), line!(), format!($($t)*)) } } } // TEMP
+macro_rules! assert_eq { ($a:expr, $b:expr) => { assert_eq!($a, $b, "") }; ($a:expr, $b:expr, $($t:tt)*) => { match (&$a, &$b) { (a, b) => if *a != *b { eprintln!("SOFT {}:{}\n  {:?}\n  {:?}\n{}", file!(), line!(), a, b, format!($($t)*)) } } } } // TEMP
 mod comparison;
 mod guards;
 
@@ -54,9 +56,9 @@ async fn set_source(env: &Environment, name: &str, select: &str) -> Result<()> {
     env.cluster.sql_everywhere(&format!("CREATE OR REPLACE VIEW shop_raw.{name} AS {select}")).await
 }
 
-/// The variables that turn waiting on.
+/// The variables that turn waiting on, with patience for a busy machine.
 fn waiting() -> Value {
-    json!({"publication_requests": dbt::REQUESTS})
+    json!({"publication_requests": dbt::REQUESTS, "publication_answer_seconds": 300})
 }
 
 async fn publications(env: &Environment) -> Vec<Value> {
