@@ -7,6 +7,7 @@
   {%- set own = context.get('publication', context) -%}
   {%- set packaged = own.publication_begin is defined -%}
   {%- set options = own.publication_options() -%}
+  {% do own.publication_refuse_increments() %}
   {%- if own.publication_is_plain() -%}
     {% do own.publication_add_table_settings() %}
     {{ return(dbt.materialization_table_clickhouse()) }}
@@ -14,22 +15,21 @@
     {%- if not packaged -%}
       {% do exceptions.raise_compiler_error(
         'publication_requests needs the package. Install it, and delete your copy of publication.sql.') %}
-    {%- elif var('publication_set', none) -%}
-      {% do exceptions.raise_compiler_error(
-        'With publication_requests each model goes live on its own, so a run cannot be one set. Unset it or publication_set.') %}
     {%- endif -%}
     {{ return(publication.build()) }}
+  {%- elif not packaged -%}
+    {% do own.publication_refuse_readers() %}
   {%- endif -%}
   {%- set suffix = var('publication', run_started_at.strftime('%Y%m%d%H%M%S')) -%}
   {%- set candidate = own.publication_candidate(suffix) -%}
   {#- On shards, rows are written and read through a Distributed table, which is dropped before the publication. -#}
   {%- set sharded = own.publication_is_sharded() -%}
   {%- set whole = candidate.incorporate(path={'identifier': candidate.identifier ~ '_all'}) if sharded else candidate -%}
-  {%- set built = own.publication_begin(whole) if packaged else {'created': []} -%}
+  {%- set built = own.publication_begin(candidate, whole) if packaged else {'created': []} -%}
 
-  {{ run_hooks(pre_hooks, inside_transaction=false) }}
-  {{ run_hooks(pre_hooks, inside_transaction=true) }}
+  {% do own.publication_run_hooks(pre_hooks, 'pre_hook') %}
   {% do own.publication_create(candidate, sql, built.created) %}
+  {% do own.publication_refuse_hidden_columns(candidate, options) %}
   {% if sharded %}
     {% do own.publication_create_distributed(whole, candidate, built.created) %}
   {% endif %}
@@ -44,8 +44,7 @@
   {%- set manifest = none if partial else own.publication_manifest(candidate, suffix, whole, options) -%}
   {#- ClickHouse grants belong to the name, so they go to the target. -#}
   {% do apply_grants(this, config.get('grants'), should_revoke=true) %}
-  {{ run_hooks(post_hooks, inside_transaction=true) }}
-  {{ run_hooks(post_hooks, inside_transaction=false) }}
+  {% do own.publication_run_hooks(post_hooks, 'post_hook') %}
   {#- Last, so that a model that fails has no manifest. -#}
   {% if packaged %}
     {% do built.update(manifest=manifest) %}
@@ -93,6 +92,108 @@
     {% do options.update({name: value}) %}
   {%- endfor -%}
   {{ return(options) }}
+{% endmacro %}
+
+{#- An incremental model selects only some of its rows, and these would replace all. -#}
+{% macro publication_refuse_increments() %}
+  {%- set signs = [] -%}
+  {%- for key in ['incremental_strategy', 'unique_key', 'inserts_only', 'incremental_predicates', 'predicates'] if config.get(key) -%}
+    {% do signs.append(key) %}
+  {%- endfor -%}
+  {#- Projects often set this one for all models, so it counts only in the model's own file. -#}
+  {%- if config.get('on_schema_change') not in [none, 'ignore'] and 'on_schema_change' in model.raw_code -%}
+    {% do signs.append('on_schema_change') %}
+  {%- endif -%}
+  {#- The loop also visits what it appends: the macros that these macros call. -#}
+  {%- set macros = model.depends_on.macros | list -%}
+  {%- for id in macros -%}
+    {%- set package, name = id.split('.')[1:3] -%}
+    {%- if name == 'is_incremental' -%}
+      {% do signs.append('is_incremental()') %}
+    {%- elif context.get(package) is mapping and name in context[package] -%}
+      {% do macros.extend(context[package][name].macro.depends_on.macros | reject('in', macros) | list) %}
+    {%- endif -%}
+  {%- endfor -%}
+  {%- if signs -%}
+    {% do exceptions.raise_compiler_error(
+      model.name ~ ' uses ' ~ signs | unique | join(', ') ~ ", but materialized='publication' replaces all rows of the table. "
+      ~ "Use materialized='incremental' and set the variable publication_requests. If the query gives all rows, remove that use.") %}
+  {%- endif -%}
+{% endmacro %}
+
+{#- Without the package ref() is the live table, so whatever reads this model later in the run would get its old rows. -#}
+{% macro publication_refuse_readers() %}
+  {%- set shown = [model.unique_id] -%}
+  {%- for id in shown -%}
+    {%- for node in graph.nodes.values() if id in node.depends_on.get('nodes', []) and node.unique_id not in shown
+      and node.config.meta.get('publication_reads') != 'live' and node.config.materialized != 'materialized_view' -%}
+      {%- if node.resource_type == 'model' and node.config.materialized in ['view', 'ephemeral', 'dictionary'] -%}
+        {% do shown.append(node.unique_id) %}
+      {%- elif node.unique_id in selected_resources -%}
+        {% do exceptions.raise_compiler_error(
+          node.name ~ ' would get the old rows of ' ~ model.name ~ '. Install the package and set the variable publication_requests, '
+          ~ "or run it after the publication. To accept the old rows, give it meta={'publication_reads': 'live'}.") %}
+      {%- endif -%}
+    {%- endfor -%}
+  {%- endfor -%}
+{% endmacro %}
+
+{#- Runs the hooks with publication_hook_statement() in place of statement(). That also sees what a hook's macros send with
+    run_query(), and renders no hook twice. -#}
+{% macro publication_run_hooks(hooks, kind) %}
+  {%- set hook = {'kind': kind, 'statement': context['statement']} -%}
+  {% do context.update(publication_hook=hook, statement=context.get('publication', context).publication_hook_statement) %}
+  {% do run_hooks(hooks, inside_transaction=kind == 'post_hook') %}
+  {% do run_hooks(hooks, inside_transaction=kind == 'pre_hook') %}
+  {% do context.update(statement=hook.statement) %}
+{% endmacro %}
+
+{#- `this` is the old table in every hook. A pre-hook expects that, but must not change the rows that are live. A post-hook
+    expects the new table, so it may only do what belongs to the name. -#}
+{% macro publication_hook_statement(name=none, fetch_result=false, auto_begin=true, language='sql') %}
+  {%- set re, sql = modules.re, caller() -%}
+  {%- set code = re.sub("(?s)'(?:[^'\\\\]|\\\\.)*'|--[^\\n]*|/\\*.*?\\*/", ' ', sql) | replace('`', '') | replace('"', '') | trim -%}
+  {%- set names = [this.identifier, (config.get('meta') or {}).get('publication_distribute_by') or this.identifier] -%}
+  {%- set table = '(?-i:' ~ re.escape(names[0]) ~ '|' ~ re.escape(names[1]) ~ ')(?![\\w.])' -%}
+  {%- set schema = '(?:' ~ re.escape(this.schema) ~ '\\.)' -%}
+  {%- set either = '\\s+' ~ schema ~ ('?' if this.schema == target.schema else '') ~ table -%}
+  {%- if publication_hook.kind == 'pre_hook' -%}
+    {%- if re.match('(?is)(truncate|drop|detach|rename|exchange|update|delete\\s+from|insert\\s+into)(\\s+tables?)?(\\s+if\\s+exists)?' ~ either
+      ~ '|alter\\s+table' ~ either ~ '.*\\b(delete\\s+(where|in)|update|(drop|detach|replace|clear)\\s+(part|partition|column))\\b', code) -%}
+      {% do exceptions.raise_compiler_error(
+        'A pre_hook of ' ~ model.name ~ ' would change the live table ' ~ this ~ ' before the new one has passed its tests and checks. '
+        ~ 'Remove it: the publication replaces all rows.') %}
+    {%- endif -%}
+  {%- elif re.search('(?i)\\b' ~ schema ~ table ~ '|\\b(from|join|into|table|tables|exists|truncate|update)' ~ either, code)
+    and not re.match('(?is)grant|revoke|system\\s+(sync|flush)|(create|alter|drop)\\s+(or\\s+replace\\s+)?(row\\s+)?policy'
+      ~ '|create\\s+(or\\s+replace\\s+)?(view|dictionary|materialized\\s+view(?!.*\\bpopulate\\b)'
+      ~ '|table\\b.*\\bengine\\s*=?\\s*(distributed|merge|buffer)\\s*\\()', code) -%}
+    {% do exceptions.raise_compiler_error(
+      'A post_hook of ' ~ model.name ~ ' would run on the old table, because ' ~ this ~ ' is published after dbt has ended. '
+      ~ 'Set the variable publication_requests, or do its work in the model. If it is meant to read the old table, make it a pre_hook.') %}
+  {%- endif -%}
+  {% call publication_hook.statement(name, fetch_result, auto_begin, language) %}{{ sql }}{% endcall %}
+{% endmacro %}
+
+{#- The names of a table's columns. Empty if there is no such table. -#}
+{% macro publication_column_names(schema, table) %}
+  {%- set own = context.get('publication', context) -%}
+  {{ return(run_query('select name from system.columns where database = ' ~ own.publication_literal(schema)
+    ~ ' and table = ' ~ own.publication_literal(table) ~ ' order by position').rows | map('first') | list) }}
+{% endmacro %}
+
+{#- A Distributed table keeps its own columns, so its readers would not see a new one. -#}
+{% macro publication_refuse_hidden_columns(candidate, options) %}
+  {%- set own = context.get('publication', context) -%}
+  {%- set shown = own.publication_column_names(this.schema, options.distribute_by) if options.distribute_by else [] -%}
+  {%- if not shown %}{{ return('') }}{% endif -%}
+  {%- set known = shown + own.publication_column_names(this.schema, this.identifier) -%}
+  {%- set hidden = own.publication_column_names(this.schema, candidate.identifier) | reject('in', known) | list -%}
+  {%- if hidden -%}
+    {% do exceptions.raise_compiler_error(
+      'The Distributed table ' ~ options.distribute_by ~ ' lacks the new columns of ' ~ model.name ~ ': ' ~ hidden | join(', ')
+      ~ ". Add them with ALTER TABLE, or use materialized='distributed_table' and set the variable publication_requests.") %}
+  {%- endif -%}
 {% endmacro %}
 
 {% macro publication_candidate(suffix) %}
@@ -267,12 +368,25 @@
   {{ return(spec) }}
 {% endmacro %}
 
+{#- A Kubernetes name: the text itself if that can be one and is not `shared`, or else what is left of `exact` and its digest. -#}
+{% macro publication_object_name(text, exact, shared=false) %}
+  {%- set name = text | lower | replace('_', '-') -%}
+  {%- set label = '[a-z0-9]([-a-z0-9]*[a-z0-9])?' -%}
+  {%- if shared or name | length > 253 or not modules.re.fullmatch(label ~ '(\\.' ~ label ~ ')*', name) -%}
+    {%- set name = (modules.re.sub('[^a-z0-9]+', '-', exact | lower)[:240] ~ '-' ~ local_md5(exact)[:8]).lstrip('-') -%}
+  {%- endif -%}
+  {{ return(name) }}
+{% endmacro %}
+
 {% macro publication_manifest(candidate, suffix, whole, options) %}
   {%- set own = context.get('publication', context) -%}
   {%- set rows = own.publication_rows(candidate, whole, options.allow_empty is sameas true) -%}
   {%- set spec = own.publication_spec(candidate, this.identifier, rows, options) -%}
   {% do spec.update(clusterRef=var('publication_cluster'), invocationId='dbt:' ~ candidate.schema ~ '.' ~ candidate.identifier) %}
-  {%- set name = (this.identifier ~ '-' ~ suffix) | lower | replace('_', '-') -%}
+  {%- set aliases = graph.nodes.values() | selectattr('config.materialized', 'equalto', 'publication') | map(attribute='alias') -%}
+  {%- set namesakes = aliases | map('lower') | map('replace', '_', '-') | select('equalto', this.identifier | lower | replace('_', '-')) -%}
+  {%- set name = own.publication_object_name(
+    this.identifier ~ '-' ~ suffix, this.schema ~ '.' ~ this.identifier ~ '-' ~ suffix, namesakes | list | length > 1) -%}
   {{ return('---\n' ~ toyaml({
     'apiVersion': 'clickhouse.dpone.dev/v1alpha1',
     'kind': 'ClusterPublication',

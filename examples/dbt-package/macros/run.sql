@@ -1,4 +1,4 @@
-{#- What one dbt invocation knows about its candidates: who reads them, and whether they are published in the end. -#}
+{#- What one dbt invocation knows about its candidates, and whether they are published in the end. -#}
 
 {#- The models that this invocation has begun to build as candidates, by unique id. `graph` is the one object that all nodes and
     hooks of an invocation share. -#}
@@ -7,137 +7,124 @@
 {% endmacro %}
 
 {#- Called before the model creates anything. Returns its entry of publication_built(). -#}
-{% macro publication_begin(whole) %}
+{% macro publication_begin(candidate, whole) %}
   {%- if context['ref'] is sameas builtins.ref or context['ref']('__publication_probe__') is not sameas true -%}
     {% do exceptions.raise_compiler_error(
       'Tests would read the live table instead of the candidate. Add this macro to your project: '
       ~ '{' ~ '% macro ref() %}{{ return(publication.publication_ref(varargs, kwargs)) }}{' ~ '% endmacro %}') %}
   {%- endif -%}
   {% do publication.publication_check_set() %}
-  {% do publication.publication_refuse_old_rows(model) %}
+  {% do publication.publication_drop_failed(candidate) %}
   {%- set entry = {'reads': whole, 'created': [], 'manifest': none, 'first': load_cached_relation(this) is none} -%}
   {% do publication.publication_built().update({model.unique_id: entry}) %}
   {{ return(entry) }}
 {% endmacro %}
 
-{#- dbt's ref(), except that tests and published models get a candidate that this invocation has built. -#}
-{% macro publication_ref(arguments, named) %}
-  {%- if arguments | list == ['__publication_probe__'] %}{{ return(true) }}{% endif -%}
-  {%- set relation = builtins.ref(*arguments, **named) -%}
-  {%- set built = publication.publication_built() if execute else {} -%}
-  {%- if not built or model.resource_type not in ['model', 'test', 'snapshot'] %}{{ return(relation) }}{% endif -%}
-
-  {#- With --defer the relation may be in another schema, so the schema only decides between namesakes. -#}
-  {%- set parents = [] -%}
-  {%- for id in model.depends_on.nodes if id in graph.nodes -%}
-    {%- set node = graph.nodes[id] -%}
-    {%- if node.name == arguments[-1] and node.alias == relation.identifier %}{% do parents.append(node) %}{% endif -%}
-  {%- endfor -%}
-  {%- set parent = (parents | selectattr('schema', 'equalto', relation.schema) | list or parents) | first -%}
-  {%- if not parent or parent.unique_id not in built %}{{ return(relation) }}{% endif -%}
-
-  {%- set entry = built[parent.unique_id] -%}
-  {%- if publication.publication_reads(model) == 'candidate' -%}
-    {{ return(relation.incorporate(path={'schema': entry.reads.schema, 'identifier': entry.reads.identifier})) }}
-  {%- elif entry.first and relation.schema == entry.reads.schema -%}
-    {% do exceptions.raise_compiler_error(
-      model.name ~ ' reads the live table ' ~ parent.name ~ ', which does not exist yet. Publish it once without this model: '
-      ~ 'dbt build --select +' ~ parent.name) %}
-  {%- endif -%}
-  {{ return(relation) }}
+{#- Whether the operator publishes this node of the graph as materialized='publication'. -#}
+{% macro publication_publishes(node) %}
+  {{ return(node.config.materialized == 'publication' and node.config.meta.get('publication_enabled', true)
+    and target.name in var('publication_targets', [target.name])) }}
 {% endmacro %}
 
-{#- 'candidate' or 'live': what this node gets from ref(). -#}
-{% macro publication_reads(node) %}
-  {%- set kind = node.config.materialized -%}
-  {%- set stated = (node.config.meta or {}).get('publication_reads') -%}
-  {%- if stated not in [none, 'live', 'candidate'] -%}
-    {% do exceptions.raise_compiler_error(node.name ~ ": publication_reads must be 'live' or 'candidate'") %}
-  {%- elif stated == 'candidate' and kind in ['view', 'materialized_view', 'dictionary'] -%}
-    {% do exceptions.raise_compiler_error(node.name ~ " cannot read a candidate: it would keep a name that the publication removes") %}
-  {%- elif kind != 'ephemeral' -%}
-    {{ return(stated or ('candidate' if node.resource_type == 'test' or kind == 'publication' else 'live')) }}
-  {%- endif -%}
-
-  {#- dbt compiles an ephemeral model once for all models that include it. -#}
-  {%- set wanted = publication.publication_readers_want(node) | unique | list -%}
-  {%- if wanted | length > 1 or (stated and wanted and wanted != [stated]) -%}
-    {% do exceptions.raise_compiler_error(
-      'The ephemeral model ' ~ node.name ~ ' would have to read a candidate for some models and the live table for others. '
-      ~ 'Split it in two, or build those models in separate runs.') %}
-  {%- endif -%}
-  {{ return(stated or wanted | first or 'candidate') }}
-{% endmacro %}
-
-{% macro publication_readers_want(ephemeral) %}
-  {%- set wanted = [] -%}
-  {%- for node in graph.nodes.values() if node.resource_type in ['model', 'snapshot'] and ephemeral.unique_id in node.depends_on.nodes -%}
-    {%- if node.config.materialized == 'ephemeral' -%}
-      {% do wanted.extend(publication.publication_readers_want(node)) %}
-    {%- elif node.unique_id in selected_resources -%}
-      {% do wanted.append(publication.publication_reads(node)) %}
+{#- The on-run-start hook. `dbt retry`, the only command that runs without a selection, skips the models that succeeded. Their
+    candidates would never be published. -#}
+{% macro publication_start() %}
+  {%- if not execute or target.name not in var('publication_targets', [target.name]) %}{{ return('') }}{% endif -%}
+  {%- if var('publication_requests', none) -%}
+    {%- if var('publication_set', none) -%}
+      {% do exceptions.raise_compiler_error(
+        'With publication_requests each model goes live on its own, so a run cannot be one set. Unset it or publication_set.') %}
     {%- endif -%}
-  {%- endfor -%}
-  {{ return(wanted) }}
+  {%- elif not selected_resources and flags.WHICH in ['run', 'build'] -%}
+    {%- for node in graph.nodes.values() if publication.publication_publishes(node) -%}
+      {%- if var('publication_keep_failed', none) is sameas false or publication.publication_tables(node.schema, node.alias ~ '__pub_') -%}
+        {% do publication.publication_refuse_retry(node.name) %}
+      {%- endif -%}
+    {%- endfor -%}
+  {%- endif -%}
+  {{ return('') }}
 {% endmacro %}
 
-{#- A view or table between two published models reads the live table, so the later one would be built from the old rows. -#}
-{% macro publication_refuse_old_rows(reader) %}
-  {%- set built = publication.publication_built() -%}
-  {%- set pending = [] if publication.publication_reads(reader) == 'live' else [reader] -%}
-  {%- set seen = {} -%}
-  {#- The loop also visits what it appends. -#}
-  {%- for node in pending -%}
-    {%- for id in node.depends_on.nodes if id in graph.nodes -%}
-      {%- set parent = graph.nodes[id] -%}
-      {%- if id in built -%}
-        {%- if publication.publication_reads(node) == 'live' and not (node.config.meta or {}).get('publication_reads') -%}
-          {% do exceptions.raise_compiler_error(
-            reader.name ~ ' would get the old rows of ' ~ parent.name ~ ', because ' ~ node.name ~ ' reads the live table. '
-            ~ 'Use ref() on ' ~ parent.name ~ ' directly, or set meta.publication_reads on ' ~ node.name
-            ~ ": 'candidate' for a table, or 'live' to accept the old rows.") %}
-        {%- endif -%}
-      {%- elif id not in seen and parent.resource_type in ['model', 'snapshot']
-        and (id in selected_resources or parent.config.materialized in ['view', 'ephemeral']) -%}
-        {% do seen.update({id: true}) %}
-        {% do pending.append(parent) %}
-      {%- endif -%}
+{% macro publication_refuse_retry(name) %}
+  {% do exceptions.raise_compiler_error(
+    'dbt retry may skip ' ~ name ~ ', which the failed run did not publish. Repeat the whole command, '
+    ~ 'or set the variable publication_requests.') %}
+{% endmacro %}
+
+{#- The name and engine of each table whose name has this prefix. -#}
+{% macro publication_tables(schema, prefix) %}
+  {{ return(run_query('select name, engine from system.tables where database = ' ~ publication.publication_literal(schema)
+    ~ ' and startsWith(name, ' ~ publication.publication_literal(prefix) ~ ')').rows | list) }}
+{% endmacro %}
+
+{#- Leaves the candidate of a failed run for inspection. An empty table beside it says that it has no manifest. -#}
+{% macro publication_mark_failed(candidate) %}
+  {%- set mark = candidate.derivative('_failed') -%}
+  {% do run_query('create table ' ~ mark ~ ' ' ~ on_cluster_clause(mark) ~ ' (failed Bool) engine = Null') %}
+{% endmacro %}
+
+{#- Drops the model's marked candidates, with the tables and views that read them. The mark goes first, so that it never stands
+    beside a later candidate of the same name. -#}
+{% macro publication_drop_failed(candidate) %}
+  {%- set tables = publication.publication_tables(this.schema, this.identifier ~ '__pub_') -%}
+  {%- for mark, engine in tables if engine == 'Null' and mark.endswith('_failed') -%}
+    {%- set failed = mark[:-('_failed' | length)] -%}
+    {%- set names = [failed] -%}
+    {%- for name, engine in tables if name.startswith(failed ~ '_') and engine in ['Distributed', 'View'] -%}
+      {% do names.append(name) %}
+    {%- endfor -%}
+    {%- for name in (names + [mark]) | reverse -%}
+      {% do publication.publication_drop([candidate.incorporate(path={'identifier': name})]) %}
     {%- endfor -%}
   {%- endfor -%}
 {% endmacro %}
 
-{#- The on-run-end hook. Prints every manifest if the whole invocation succeeded. Otherwise it prints none, and drops the
-    candidates, which nothing can publish. -#}
+{#- The on-run-end hook. Prints every manifest if the whole invocation succeeded, and otherwise none. -#}
 {% macro publication_finish(results) %}
   {%- if not execute or not results or var('publication_requests', none) %}{{ return('') }}{% endif -%}
   {%- set built = publication.publication_built() -%}
-  {%- set passed = {} -%}
+  {%- set ran = {} -%}
   {%- set failed = [] -%}
   {%- for result in results -%}
     {%- set node = result.node -%}
     {%- if result.status not in ['success', 'pass', 'warn', 'no-op'] -%}
       {% do failed.append(node.name) %}
-    {%- elif node.resource_type == 'model' and node.config.materialized == 'publication' and node.unique_id not in built
-      and target.name in var('publication_targets', [target.name]) and node.config.meta.get('publication_enabled', true) -%}
+    {%- elif node.resource_type == 'model' and publication.publication_publishes(node) and node.unique_id not in built -%}
       {% do exceptions.raise_compiler_error(
         node.name ~ " was built by your project's own copy of publication.sql, which hides the package. Delete that copy.") %}
     {%- endif -%}
-    {% do passed.update({node.unique_id: true}) %}
+    {% do ran.update({node.unique_id: true}) %}
+  {%- endfor -%}
+  {#- A retry in the process of the failed run still has that run's selection. -#}
+  {%- set skipped = [] -%}
+  {%- for id in selected_resources if not failed and flags.WHICH in ['run', 'build'] and id not in ran and id in graph.nodes -%}
+    {%- if publication.publication_publishes(graph.nodes[id]) %}{% do skipped.append(graph.nodes[id].name) %}{% endif -%}
   {%- endfor -%}
   {#- A test without a result has not passed. -#}
-  {%- for id in selected_resources if id.startswith('test.') and id not in passed %}{% do failed.append(id) %}{% endfor -%}
+  {%- for id in selected_resources if id.startswith('test.') and id not in ran %}{% do failed.append(id) %}{% endfor -%}
+  {%- set misfit = publication.publication_misfit(results) if built else none -%}
 
   {%- set manifests = [] -%}
+  {%- set keep = var('publication_keep_failed', none) -%}
   {%- for entry in built.values() -%}
-    {%- if entry.manifest and not failed -%}
+    {%- if entry.manifest and not (failed or skipped or misfit) -%}
       {% do publication.publication_drop(entry.created[1:]) %}
       {% do manifests.append(entry.manifest) %}
-    {%- elif var('publication_keep_failed', false) is not sameas true -%}
+    {%- elif entry.manifest and keep is none -%}
+      {% do publication.publication_mark_failed(entry.created[0]) %}
+    {%- elif keep is not sameas true -%}
       {% do publication.publication_drop(entry.created) %}
     {%- endif -%}
   {%- endfor -%}
-  {%- if built and failed -%}
+  {%- if skipped -%}
+    {% do publication.publication_refuse_retry(skipped[0]) %}
+  {%- elif misfit -%}
+    {% do exceptions.raise_compiler_error('Nothing is published. ' ~ misfit) %}
+  {%- elif built and failed -%}
     {% do log('Nothing is published, because these did not pass: ' ~ failed | join(', '), info=true) %}
+  {%- elif manifests -%}
+    {% do log('The tables go live when you apply the manifests. A target that the variable publication_targets does not list '
+      ~ 'builds ordinary tables instead.', info=true) %}
   {%- endif -%}
   {%- if manifests and var('publication_set', none) -%}
     {% do print(publication.publication_set(manifests)) %}
@@ -155,7 +142,7 @@
     {% do exceptions.raise_compiler_error('publication_set must be a name of lower-case letters, digits and -, such as nightly') %}
   {%- endif -%}
   {%- set models = [] -%}
-  {%- for id in selected_resources if id in graph.nodes and graph.nodes[id].config.materialized == 'publication' -%}
+  {%- for id in selected_resources if id in graph.nodes and publication.publication_publishes(graph.nodes[id]) -%}
     {% do models.append(id) %}
   {%- endfor -%}
   {%- if models | length > 32 -%}
@@ -173,7 +160,8 @@
     {%- for field, values in own.items() if field in spec %}{% do values.append(spec.pop(field)) %}{% endfor -%}
   {%- endfor -%}
   {%- set suffix = var('publication', run_started_at.strftime('%Y%m%d%H%M%S')) -%}
-  {%- set name = (var('publication_set') ~ '-' ~ suffix) | lower | replace('_', '-') -%}
+  {%- set text = var('publication_set') ~ '-' ~ suffix -%}
+  {%- set name = publication.publication_object_name(text, text) -%}
   {#- Threads finish in any order. -#}
   {%- set spec = {'clusterRef': own.clusterRef[0], 'invocationId': 'dbt:' ~ name, 'tables': specs | sort(attribute='database,target')} -%}
   {#- A misspelt value comes last, so that the API server refuses it. -#}
