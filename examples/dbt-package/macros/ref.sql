@@ -42,6 +42,14 @@
     if parent.config.materialized == 'publication' else relation) }}
 {% endmacro %}
 
+{% macro publication_require_ref(why) %}
+  {%- if context['ref'] is sameas builtins.ref or context['ref']('__publication_probe__') is not sameas true -%}
+    {% do exceptions.raise_compiler_error(
+      why ~ ' Add this macro to your project: '
+      ~ '{' ~ '% macro ref() %}{{ return(publication.publication_ref(varargs, kwargs)) }}{' ~ '% endmacro %}') %}
+  {%- endif -%}
+{% endmacro %}
+
 {% macro publication_refuse_old_rows(reader, id) %}
   {% do exceptions.raise_compiler_error(
     reader.name ~ ' would get the old rows of ' ~ graph.nodes[id].name ~ ', which is published after dbt has ended. '

@@ -8,11 +8,7 @@
 
 {#- Called before the model creates anything. Returns its entry of publication_built(). -#}
 {% macro publication_begin(candidate, whole) %}
-  {%- if context['ref'] is sameas builtins.ref or context['ref']('__publication_probe__') is not sameas true -%}
-    {% do exceptions.raise_compiler_error(
-      'Tests would read the live table instead of the candidate. Add this macro to your project: '
-      ~ '{' ~ '% macro ref() %}{{ return(publication.publication_ref(varargs, kwargs)) }}{' ~ '% endmacro %}') %}
-  {%- endif -%}
+  {% do publication.publication_require_ref('Tests would read the live table instead of the candidate.') %}
   {% do publication.publication_check_set() %}
   {% do publication.publication_drop_failed(candidate) %}
   {%- set entry = {'reads': whole, 'created': [], 'manifest': none, 'first': load_cached_relation(this) is none} -%}
@@ -26,16 +22,10 @@
     and target.name in var('publication_targets', [target.name])) }}
 {% endmacro %}
 
-{#- The on-run-start hook. `dbt retry`, the only command that runs without a selection, skips the models that succeeded. Their
-    candidates would never be published. -#}
-{% macro publication_start() %}
-  {%- if not execute or target.name not in var('publication_targets', [target.name]) %}{{ return('') }}{% endif -%}
-  {%- if var('publication_requests', none) -%}
-    {%- if var('publication_set', none) -%}
-      {% do exceptions.raise_compiler_error(
-        'With publication_requests each model goes live on its own, so a run cannot be one set. Unset it or publication_set.') %}
-    {%- endif -%}
-  {%- elif not selected_resources and flags.WHICH in ['run', 'build'] -%}
+{#- An on-run-start hook. `dbt retry`, which runs without a selection, skips the models that succeeded. Their candidates would
+    never be published. -#}
+{% macro publication_check_retry() %}
+  {%- if execute and not selected_resources and flags.WHICH in ['run', 'build'] and not var('publication_requests', none) -%}
     {%- for node in graph.nodes.values() if publication.publication_publishes(node) -%}
       {%- if var('publication_keep_failed', none) is sameas false or publication.publication_tables(node.schema, node.alias ~ '__pub_') -%}
         {% do publication.publication_refuse_retry(node.name) %}

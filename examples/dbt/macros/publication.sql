@@ -15,6 +15,8 @@
     {%- if not packaged -%}
       {% do exceptions.raise_compiler_error(
         'publication_requests needs the package. Install it, and delete your copy of publication.sql.') %}
+    {%- elif own.publication_is_sharded() -%}
+      {% do own.publication_require_ref("ref() would give one shard of this model, unless it had materialized='distributed_table'.") %}
     {%- endif -%}
     {{ return(publication.build()) }}
   {%- elif not packaged -%}
@@ -210,10 +212,9 @@
 {#- Whether the rows must be routed: the cluster has several shards, and the Keeper path is not the same on all of them. -#}
 {% macro publication_is_sharded() %}
   {%- set own = context.get('publication', context) -%}
-  {%- set cluster = own.publication_literal(adapter.get_clickhouse_cluster_name()[1:-1]) -%}
   {%- set path = modules.re.match("Replicated\\w*\\s*\\(\\s*'([^']*)'", config.get('engine', '')) -%}
   {%- set everywhere = path and not modules.re.search('{[^}]*shard', path.group(1)) and not config.get('sharding_key') -%}
-  {%- if everywhere or run_query('select count() from cluster(' ~ cluster ~ ', system.one)').rows[0][0] | int == 1 -%}
+  {%- if everywhere or not own.publication_has_shards() -%}
     {{ return(false) }}
   {%- endif -%}
   {%- if not config.get('sharding_key') -%}
@@ -222,6 +223,12 @@
   {%- endif -%}
   {% do own.publication_refuse_double_writes() %}
   {{ return(true) }}
+{% endmacro %}
+
+{% macro publication_has_shards() %}
+  {%- set cluster = adapter.get_clickhouse_cluster_name() -%}
+  {{ return(cluster and run_query('select count() from cluster('
+    ~ context.get('publication', context).publication_literal(cluster[1:-1]) ~ ', system.one)').rows[0][0] | int > 1) }}
 {% endmacro %}
 
 {% macro publication_refuse_double_writes() %}

@@ -12,3 +12,7 @@ models:
       - name: value
         data_tests:
           - accepted_values: {arguments: {values: [other]}, config: {severity: warn}}
+  - name: sales_view
+    columns:
+      - name: id
+        data_tests: [unique]

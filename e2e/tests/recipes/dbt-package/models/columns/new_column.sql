@@ -1,0 +1,2 @@
+{{ config(materialized='view') }}
+select colour from {{ ref('stock') }}

@@ -1,0 +1,5 @@
+unit_tests:
+  - name: counts_rows
+    model: unit_tested
+    given: [{input: ref('stock'), rows: [{id: 5}]}]
+    expect: {rows: [{id: 1}]}

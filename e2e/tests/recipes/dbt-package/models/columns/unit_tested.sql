@@ -1,0 +1,1 @@
+select count() id from {{ ref('stock') }}

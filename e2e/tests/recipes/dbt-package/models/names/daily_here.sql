@@ -1,0 +1,2 @@
+{{ config(alias='daily') }}
+select 1 id

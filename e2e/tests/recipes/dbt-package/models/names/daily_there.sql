@@ -1,0 +1,2 @@
+{{ config(alias='daily', schema='there') }}
+select 1 id

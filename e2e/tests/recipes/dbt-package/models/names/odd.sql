@@ -1,0 +1,2 @@
+{{ config(alias='_größe') }}
+select 1 id

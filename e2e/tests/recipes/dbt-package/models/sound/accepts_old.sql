@@ -1,0 +1,2 @@
+{{ config(materialized='table', meta={'publication_reads': 'live'}) }}
+select count() id from {{ ref('stock') }}

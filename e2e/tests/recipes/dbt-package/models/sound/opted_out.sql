@@ -1,0 +1,2 @@
+{{ config(meta={'publication_enabled': false}) }}
+select 1 id

@@ -1,0 +1,1 @@
+select number id from numbers(10) {{ only_new() }}

@@ -1,0 +1,2 @@
+{{ config(post_hook="{{ erase(this) }}") }}
+select number id from numbers(10)

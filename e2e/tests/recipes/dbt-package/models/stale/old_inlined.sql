@@ -1,0 +1,2 @@
+{{ config(materialized='table') }}
+select id from {{ ref('old_rows') }}

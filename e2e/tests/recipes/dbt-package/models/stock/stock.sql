@@ -1,0 +1,1 @@
+select * from shop.raw_stock

@@ -1,0 +1,2 @@
+{{ config(materialized='ephemeral') }}
+select id, value from {{ ref('stock_view') }}

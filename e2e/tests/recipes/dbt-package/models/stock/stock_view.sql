@@ -1,0 +1,2 @@
+{{ config(materialized='view') }}
+select stock.id, value from {{ ref('stock') }}

@@ -1,1 +1,0 @@
-select id from {{ ref('sales_view') }}
