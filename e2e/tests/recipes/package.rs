@@ -102,7 +102,8 @@ async fn unmarked(bed: &Bed) -> Result<Vec<String>> {
 
 /// The source of the model `stock`: ten rows, with an id and these columns.
 async fn supply(bed: &Bed, columns: &str) -> Result<()> {
-    let view = format!("CREATE OR REPLACE VIEW shop.raw_stock AS SELECT number AS id, {columns} FROM numbers(10)");
+    let view =
+        format!("CREATE OR REPLACE VIEW shop.raw_stock AS SELECT number AS id, {columns} FROM numbers(10)");
     bed.env.cluster.sql(0, &view).await.map(drop)
 }
 
@@ -115,7 +116,8 @@ async fn stocked<'a>(bed: &'a Bed, folder: &'static str) -> Result<Project<'a>> 
 }
 
 async fn forget_stock(bed: &Bed) -> Result<()> {
-    let tables = "SELECT name FROM system.tables WHERE database = 'shop' AND match(name || as_select, 'stock')";
+    let tables =
+        "SELECT name FROM system.tables WHERE database = 'shop' AND match(name || as_select, 'stock')";
     for table in bed.env.cluster.sql(0, tables).await?.lines() {
         bed.env.cluster.sql_everywhere(&format!("DROP TABLE IF EXISTS shop.{table} SYNC")).await?;
     }
@@ -220,7 +222,8 @@ async fn dbt_package_refuses_what_would_read_or_change_the_old_table(bed: &Bed) 
         "pre_hook of truncates would change the live table",
         "publication_requests",
     ];
-    let command = "dbt build --select path:models/stock path:models/stale old_snapshot --exclude test_type:generic";
+    let command =
+        "dbt build --select path:models/stock path:models/stale old_snapshot --exclude test_type:generic";
     project.assert_refused(command, &reasons).await?;
     for table in hooked {
         assert_eq!(cluster.counts(SPACE, table).await?, [10, 10], "{table}");
@@ -248,7 +251,10 @@ async fn dbt_package_tests_views_on_the_new_rows_and_runs_harmless_hooks(bed: &B
     assert_eq!(cluster.sql(0, counted).await?.trim(), "10\t1\t2\t1");
     let log = cluster.sql(0, "SELECT * FROM shop.hooked_log ORDER BY id").await?;
     assert_eq!(log.trim(), "0\t`shop`.`hooked`\n3\tbefore");
-    assert_eq!(cluster.sql(1, "SHOW GRANTS FOR stocktaker").await?.trim(), "GRANT SELECT ON shop.hooked TO stocktaker");
+    assert_eq!(
+        cluster.sql(1, "SHOW GRANTS FOR stocktaker").await?.trim(),
+        "GRANT SELECT ON shop.hooked TO stocktaker"
+    );
     assert_eq!(candidates(bed, "stock").await?, "");
     Ok(())
 }
@@ -272,7 +278,10 @@ async fn dbt_package_refuses_a_retry_that_would_skip_a_candidate(_: &Bed) -> Res
     supply(&bed, "'a' AS value").await?;
     project.sh("dbt --quiet retry > set.yaml; kubectl apply -f set.yaml").await?;
     project.sh("kubectl wait -f set.yaml --for=jsonpath={.status.outcome}=Succeeded --timeout=2m").await?;
-    assert_eq!(cluster.sql(1, "SELECT id, (SELECT count() FROM shop.stock) FROM shop.child").await?.trim(), "10\t10");
+    assert_eq!(
+        cluster.sql(1, "SELECT id, (SELECT count() FROM shop.stock) FROM shop.child").await?.trim(),
+        "10\t10"
+    );
     Ok(())
 }
 
@@ -288,7 +297,9 @@ async fn dbt_package_names_the_remedy_for_a_missing_table_or_column(bed: &Bed) -
     supply(bed, "'a' AS value, 'red' AS colour").await?;
     for view in ["new_column", "all_columns"] {
         let reason = format!("{view} takes its columns from the live table stock, which lacks colour");
-        project.assert_refused(&format!("dbt build --select +{view}"), &[&reason, "publication_requests"]).await?;
+        project
+            .assert_refused(&format!("dbt build --select +{view}"), &[&reason, "publication_requests"])
+            .await?;
     }
     bed.env.cluster.sql_everywhere("DROP VIEW shop.all_columns").await?;
     project.publish("--select +stock_view").await?;
@@ -308,7 +319,10 @@ async fn dbt_package_builds_ordinary_tables_on_other_targets(bed: &Bed) -> Resul
     assert_eq!(cluster.sql(0, "SELECT count() FROM dev.old_table").await?.trim(), "3");
     assert_eq!(project.sh(&format!("{build} stock stock_view old_table unit_tested")).await?.trim(), "");
     assert_eq!(cluster.sql(0, "SELECT count() FROM dev.old_table").await?.trim(), "10");
-    assert_eq!(cluster.sql(0, "SHOW TABLES FROM dev").await?.trim(), "old_table\nstock\nstock_view\nunit_tested");
+    assert_eq!(
+        cluster.sql(0, "SHOW TABLES FROM dev").await?.trim(),
+        "old_table\nstock\nstock_view\nunit_tested"
+    );
     assert_eq!(cluster.counts(SPACE, "stock").await?, [3, 3]);
     let unset = "dbt run --select stock --vars '{publication_cluster: null}'";
     project.assert_refused(unset, &["Nothing would publish"]).await
@@ -317,7 +331,8 @@ async fn dbt_package_builds_ordinary_tables_on_other_targets(bed: &Bed) -> Resul
 async fn dbt_package_gives_each_model_a_valid_name_of_its_own(bed: &Bed) -> Result<()> {
     let project = Project::local(bed, "names").await?;
     let command = "dbt --quiet run --select path:models/names";
-    let accepted = project.sh(&format!("{command} | kubectl create --dry-run=server -o name -f - | sort -u")).await?;
+    let accepted =
+        project.sh(&format!("{command} | kubectl create --dry-run=server -o name -f - | sort -u")).await?;
     assert_eq!(accepted.lines().count(), 3, "{accepted}");
 
     // Their manifests may be applied at any time, so a later run leaves these candidates alone.
@@ -336,7 +351,12 @@ async fn dbt_package_works_on_shards_and_in_a_replicated_database(_: &Bed) -> Re
             cluster.create_replicated_database(SPACE).await?;
         } else {
             cluster.create_database(SPACE).await?;
-            project.assert_refused("dbt build --select path:models/shards", &["Set `sharding_key`", "counted would get the rows of only one shard"]).await?;
+            project
+                .assert_refused(
+                    "dbt build --select path:models/shards",
+                    &["Set `sharding_key`", "counted would get the rows of only one shard"],
+                )
+                .await?;
         }
         // Its test sees all ten rows.
         project.publish("--select spread").await?;
@@ -344,10 +364,13 @@ async fn dbt_package_works_on_shards_and_in_a_replicated_database(_: &Bed) -> Re
         assert_eq!(candidates(&bed, "").await?, "");
     }
 
-    let distributed = "CREATE TABLE shop.spread_all AS shop.spread ENGINE = Distributed(main, shop, spread, id >= 3)";
+    let distributed =
+        "CREATE TABLE shop.spread_all AS shop.spread ENGINE = Distributed(main, shop, spread, id >= 3)";
     cluster.sql(0, distributed).await?;
     let wider = "--select spread --vars '{routed: true, more: \", 1 extra\"}'";
-    project.assert_refused(&format!("dbt build {wider}"), &["spread_all lacks the new columns of spread: extra"]).await?;
+    project
+        .assert_refused(&format!("dbt build {wider}"), &["spread_all lacks the new columns of spread: extra"])
+        .await?;
     cluster.sql(0, "ALTER TABLE shop.spread_all ADD COLUMN extra UInt8").await?;
     project.publish(wider).await?;
     assert_eq!(cluster.sql(0, "SELECT sum(extra) FROM shop.spread_all").await?.trim(), "10");

@@ -28,17 +28,16 @@
   {%- if execute and not selected_resources and flags.WHICH in ['run', 'build'] and not var('publication_requests', none) -%}
     {%- for node in graph.nodes.values() if publication.publication_publishes(node) -%}
       {%- if var('publication_keep_failed', none) is sameas false or publication.publication_tables(node.schema, node.alias ~ '__pub_') -%}
-        {% do publication.publication_refuse_retry(node.name) %}
+        {% do exceptions.raise_compiler_error(publication.publication_retry_skips(node.name)) %}
       {%- endif -%}
     {%- endfor -%}
   {%- endif -%}
   {{ return('') }}
 {% endmacro %}
 
-{% macro publication_refuse_retry(name) %}
-  {% do exceptions.raise_compiler_error(
-    'dbt retry may skip ' ~ name ~ ', which the failed run did not publish. Repeat the whole command, '
-    ~ 'or set the variable publication_requests.') %}
+{% macro publication_retry_skips(name) %}
+  {{ return('dbt retry may skip ' ~ name ~ ', which the failed run did not publish. Repeat the whole command, '
+    ~ 'or set the variable publication_requests.') }}
 {% endmacro %}
 
 {#- The name and engine of each table whose name has this prefix. -#}
@@ -92,12 +91,12 @@
   {%- endfor -%}
   {#- A test without a result has not passed. -#}
   {%- for id in selected_resources if id.startswith('test.') and id not in ran %}{% do failed.append(id) %}{% endfor -%}
-  {%- set misfit = publication.publication_misfit(results) if built else none -%}
+  {%- set problem = publication.publication_retry_skips(skipped[0]) if skipped else publication.publication_misfit(results) -%}
 
   {%- set manifests = [] -%}
   {%- set keep = var('publication_keep_failed', none) -%}
   {%- for entry in built.values() -%}
-    {%- if entry.manifest and not (failed or skipped or misfit) -%}
+    {%- if entry.manifest and not (failed or problem) -%}
       {% do publication.publication_drop(entry.created[1:]) %}
       {% do manifests.append(entry.manifest) %}
     {%- elif entry.manifest and keep is none -%}
@@ -106,10 +105,9 @@
       {% do publication.publication_drop(entry.created) %}
     {%- endif -%}
   {%- endfor -%}
-  {%- if skipped -%}
-    {% do publication.publication_refuse_retry(skipped[0]) %}
-  {%- elif misfit -%}
-    {% do exceptions.raise_compiler_error('Nothing is published. ' ~ misfit) %}
+  {%- if problem -%}
+    {#- dbt would report an exception in this hook as a keyboard interrupt. -#}
+    {{ return('select throwIf(1, ' ~ publication.publication_literal('Nothing is published. ' ~ problem) ~ ')') }}
   {%- elif built and failed -%}
     {% do log('Nothing is published, because these did not pass: ' ~ failed | join(', '), info=true) %}
   {%- elif manifests -%}

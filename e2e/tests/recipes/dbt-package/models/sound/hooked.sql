@@ -2,7 +2,7 @@
     pre_hook="insert into shop.hooked_log select count(), 'before' from {{ this }}",
     post_hook=[
         "grant on cluster main select on {{ this }} to stocktaker",
-        "insert into shop.hooked_log values (0, '{{ this }}') -- from {{ this }}",
+        "insert into shop.hooked_log select 0, '{{ this }}' -- from {{ this }}",
         "create or replace view shop.hooked_view on cluster main as select id from {{ this }}",
     ],
 ) }}
