@@ -223,7 +223,7 @@ async fn dbt_package_refuses_what_would_read_or_change_the_old_table(bed: &Bed) 
         "publication_requests",
     ];
     let command =
-        "dbt build --select path:models/stock path:models/stale old_snapshot --exclude test_type:generic";
+        "dbt build --select path:models/base path:models/stale old_snapshot --exclude test_type:generic";
     project.assert_refused(command, &reasons).await?;
     for table in hooked {
         assert_eq!(cluster.counts(SPACE, table).await?, [10, 10], "{table}");
@@ -235,7 +235,7 @@ async fn dbt_package_tests_views_on_the_new_rows_and_runs_harmless_hooks(bed: &B
     let (project, cluster) = (stocked(bed, "sound").await?, &bed.env.cluster);
     cluster.sql(0, "TRUNCATE TABLE shop.stock SETTINGS alter_sync = 2").await?;
     supply(bed, "if(id = 7, 'bad', 'a') AS value").await?;
-    let command = "dbt --no-use-colors build --select path:models/stock";
+    let command = "dbt --no-use-colors build --select path:models/base";
     project.assert_refused(command, &["FAIL 1 accepted_values_stock_outer"]).await?;
     assert_eq!(project.failing_rows("accepted_values_stock_outer").await?, "bad\t1");
 
@@ -245,7 +245,7 @@ async fn dbt_package_tests_views_on_the_new_rows_and_runs_harmless_hooks(bed: &B
     cluster.sql(0, "CREATE USER stocktaker ON CLUSTER main").await?;
     cluster.table_with_rows(SPACE, "hooked", 3, 0).await?;
     cluster.table_with_rows(SPACE, "hooked_log", 0, 0).await?;
-    assert_eq!(project.publish("--select path:models/stock path:models/sound").await?.len(), 3);
+    assert_eq!(project.publish("--select path:models/base path:models/sound").await?.len(), 3);
     let counted = "SELECT (SELECT id FROM shop.behind_views), (SELECT id FROM shop.accepts_old), \
                    (SELECT count() FROM shop.hooked_view), (SELECT id FROM shop.opted_out)";
     assert_eq!(cluster.sql(0, counted).await?.trim(), "10\t1\t2\t1");
