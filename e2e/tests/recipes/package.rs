@@ -351,12 +351,7 @@ async fn dbt_package_works_on_shards_and_in_a_replicated_database(_: &Bed) -> Re
             cluster.create_replicated_database(SPACE).await?;
         } else {
             cluster.create_database(SPACE).await?;
-            project
-                .assert_refused(
-                    "dbt build --select path:models/shards",
-                    &["Set `sharding_key`", "counted would get the rows of only one shard"],
-                )
-                .await?;
+            project.assert_refused("dbt build --select path:models/shards", &["Set `sharding_key`"]).await?;
         }
         // Its test sees all ten rows.
         project.publish("--select spread").await?;
@@ -364,6 +359,9 @@ async fn dbt_package_works_on_shards_and_in_a_replicated_database(_: &Bed) -> Re
         assert_eq!(candidates(&bed, "").await?, "");
     }
 
+    project
+        .assert_refused("dbt run --select counted", &["counted would get the rows of only one shard"])
+        .await?;
     let distributed =
         "CREATE TABLE shop.spread_all AS shop.spread ENGINE = Distributed(main, shop, spread, id >= 3)";
     cluster.sql(0, distributed).await?;
@@ -374,8 +372,11 @@ async fn dbt_package_works_on_shards_and_in_a_replicated_database(_: &Bed) -> Re
     cluster.sql(0, "ALTER TABLE shop.spread_all ADD COLUMN extra UInt8").await?;
     project.publish(wider).await?;
     assert_eq!(cluster.sql(0, "SELECT sum(extra) FROM shop.spread_all").await?.trim(), "10");
-    // In a later run too, ref() gives all shards.
-    let shown = project.sh("dbt --quiet show --select counted --output json --vars '{routed: true}'").await?;
+    project.sh("sed 's/cluster: main/&\\n      database_engine: Replicated/' \"$DBT_PROFILES_DIR/profiles.yml\" > profiles.yml").await?;
+    project.sh("dbt run --profiles-dir . --select counted --vars '{routed: true}'").await?;
+    assert_eq!(cluster.sql(0, "SELECT id FROM shop.counted").await?.trim(), "10");
+    let waiting = "--vars '{routed: true, publication_requests: publication.requests}'";
+    let shown = project.sh(&format!("dbt --quiet show --select counted --output json {waiting}")).await?;
     assert_eq!(serde_json::from_str::<Value>(&shown).unwrap()["show"], json!([{"id": 10}]));
     Ok(())
 }

@@ -1,2 +1,2 @@
-{{ config(materialized='table', engine='MergeTree', meta={'publication_reads': 'live'}) }}
+{{ config(materialized='table', meta={'publication_reads': 'live'}) }}
 select count() id from {{ ref('spread') }}
