@@ -199,7 +199,7 @@ async fn dbt_package_installs_from_git_and_refuses_wrong_projects(bed: &Bed) -> 
     project
         .assert_refused("(rm macros/ref.sql; dbt build --select sales)", &["Add this macro to your project"])
         .await?;
-    let alone = "(cp dbt_packages/publication/macros/publication.sql macros; rm -r dbt_packages packages.yml package-lock.yml; \
+    let alone = "(cp dbt_packages/publication/macros/publication.sql macros; rm -r target dbt_packages packages.yml package-lock.yml; \
                  dbt run --select sales totals)";
     project.assert_refused(alone, &["totals would get the old rows of sales"]).await
 }
@@ -263,7 +263,7 @@ async fn dbt_package_refuses_a_retry_that_would_skip_a_candidate(_: &Bed) -> Res
     // A candidate of another case would refuse the last retry too.
     let bed = Bed::start(Options { name: "recipes-retry".into(), ..Options::default() }).await?;
     let (project, cluster) = (stocked(&bed, "retry").await?, &bed.env.cluster);
-    let child = "select count() id from {{ ref('stock') }} where id in (select id from shop.late)";
+    let child = "select count() id from {{ ref('stock') }} where (select count() from shop.late) > 0";
     bed.env.work.write("retry/models/child.sql", child)?;
     let command = "dbt build --select +child --vars '{publication_set: nightly}'";
     project.assert_refused(command, &["late"]).await?;
