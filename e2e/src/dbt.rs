@@ -29,8 +29,10 @@ pub async fn serve_requests(env: &mut Environment, mut cluster: Value) -> Result
         "access": [{"sqlRequests": {"table": "shop_requests", "namespace": NAMESPACE}}],
     });
     manifests::merge(&mut cluster["spec"], &spec);
-    let partitions = format!("GRANT ALTER DELETE, SYSTEM SYNC REPLICA ON {DATABASE_PREFIX}*.* TO {PUBLISHER}");
-    let requests = format!("GRANT SELECT, CREATE TABLE, ALTER UPDATE, ALTER DELETE ON {REQUESTS} TO {PUBLISHER}");
+    let partitions =
+        format!("GRANT ALTER DELETE, SYSTEM SYNC REPLICA ON {DATABASE_PREFIX}*.* TO {PUBLISHER}");
+    let requests =
+        format!("GRANT SELECT, CREATE TABLE, ALTER UPDATE, ALTER DELETE ON {REQUESTS} TO {PUBLISHER}");
     for grant in [partitions, requests] {
         env.cluster.sql_everywhere(&grant).await?;
     }
@@ -59,7 +61,8 @@ impl Project {
     /// A copy of this folder of the repository, without the package.
     pub async fn plain(env: &Environment, name: &str, source: &str) -> Result<Self> {
         let folder = env.work.join(name);
-        paths::output(Command::new("cp").arg("-r").arg(paths::root().join(source)).arg(&folder), None).await?;
+        paths::output(Command::new("cp").arg("-r").arg(paths::root().join(source)).arg(&folder), None)
+            .await?;
         env.cluster.sql_everywhere(&format!("CREATE USER {name} IDENTIFIED BY 'secret'")).await?;
         for grant in fixture("grants.sql")?.lines() {
             env.cluster.sql_everywhere(&grant.replace("{author}", name)).await?;

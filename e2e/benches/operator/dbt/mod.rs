@@ -15,7 +15,8 @@ const GOAL_SECONDS: f64 = 1.0;
 
 pub async fn measure() -> Result<Vec<Figure>> {
     let mut env = Environment::start(Options { name: "bench-dbt".into(), ..Options::default() }).await?;
-    let direct: Vec<String> = env.cluster.members.iter().map(|one| format!("http://{}", one.http())).collect();
+    let direct: Vec<String> =
+        env.cluster.members.iter().map(|one| format!("http://{}", one.http())).collect();
     dbt::serve_requests(&mut env, manifests::publication_cluster(&direct)).await?;
     let projects = [
         Project::plain(&env, "shop_plain", PROJECT).await?,
@@ -45,7 +46,8 @@ pub async fn measure() -> Result<Vec<Figure>> {
             }
         }
     }
-    let published = env.cluster.sql(0, &format!("SELECT count() FROM {REQUESTS} WHERE outcome = 'Succeeded'")).await?;
+    let published =
+        env.cluster.sql(0, &format!("SELECT count() FROM {REQUESTS} WHERE outcome = 'Succeeded'")).await?;
     if published.trim() != (models * (rounds + 1)).to_string() {
         return Err(Error::other("not every model was published", published));
     }

@@ -89,7 +89,14 @@ impl Pair {
         plain.profile["custom_settings"]["insert_quorum"] = "auto".into();
         env.cluster.table_with_rows("shop_raw", "events", 0, 0).await?;
         set_source(&env, "broken", "SELECT 1 AS id WHERE 0").await?;
-        let mut pair = Self { env, plain, packaged, distributed: shards > 1 && !replicated, batch: 0, seen: BTreeSet::new() };
+        let mut pair = Self {
+            env,
+            plain,
+            packaged,
+            distributed: shards > 1 && !replicated,
+            batch: 0,
+            seen: BTreeSet::new(),
+        };
         pair.set("DISTRIBUTED", &pair.distributed.to_string());
         pair.set("SCHEMA_VERSION", "old");
         Ok(pair)
@@ -159,19 +166,19 @@ impl Pair {
         failing: Option<&str>,
     ) -> Result<Run> {
         let step = format!("batch {}, dbt {command}", self.batch);
-        let begun = std::time::Instant::now(); // TEMP
         let (plain, run) = tokio::try_join!(self.plain.run(command, vars), self.packaged.run(command, vars))?;
-        eprintln!("{step}: {:?}", begun.elapsed()); // TEMP
         assert_eq!(plain.succeeded, failing.is_none(), "plain dbt, {step}: {}", plain.output);
         assert_eq!(verdicts(&run), verdicts(&plain), "{step}: {}", run.output);
 
         let expected = published.iter().flat_map(|names| names.split(' '));
-        let expected: BTreeSet<&str> = expected.filter(|name| self.distributed || !name.starts_with("spread")).collect();
+        let expected: BTreeSet<&str> =
+            expected.filter(|name| self.distributed || !name.starts_with("spread")).collect();
         let published = self.newly_published().await;
         assert_eq!(published, Vec::from_iter(expected), "{step}: {}", run.output);
 
         // What was published must be complete on every replica without our help.
-        let published: Vec<&str> = published.iter().map(|name| name.trim_end_matches("/partitions")).collect();
+        let published: Vec<&str> =
+            published.iter().map(|name| name.trim_end_matches("/partitions")).collect();
         let mut found = self.contents(&self.packaged, &published).await?;
         let mut wanted = self.contents(&self.plain, &[]).await?;
         // A failed model's tables stay until its next run.
@@ -190,7 +197,8 @@ impl Pair {
     }
 
     fn target(&self, publication: &Value) -> String {
-        let [database, target] = ["database", "target"].map(|field| publication["spec"][field].as_str().unwrap());
+        let [database, target] =
+            ["database", "target"].map(|field| publication["spec"][field].as_str().unwrap());
         short_name(&self.packaged, database, target)
     }
 
@@ -205,7 +213,9 @@ impl Pair {
             // The package asks again after a refusal for a view that it can take away.
             if one["status"]["outcome"] != "Failed" && self.seen.insert(one["metadata"]["name"].to_string()) {
                 assert_eq!(one["status"]["outcome"], "Succeeded", "{}", one["status"]);
-                targets.push(self.target(&one) + if one["spec"]["partitions"].is_array() { "/partitions" } else { "" });
+                targets.push(
+                    self.target(&one) + if one["spec"]["partitions"].is_array() { "/partitions" } else { "" },
+                );
             }
         }
         targets.sort();
@@ -231,7 +241,8 @@ impl Pair {
         }
         for (member, tables) in members.iter().zip(&tables) {
             for table in tables {
-                let rows = member.sql(&format!("SELECT * FROM {}.{} ORDER BY ALL", table[0], table[1])).await?;
+                let rows =
+                    member.sql(&format!("SELECT * FROM {}.{} ORDER BY ALL", table[0], table[1])).await?;
                 let name = short_name(project, &table[0], &table[1]);
                 contents.insert((name, member.index), Table { definition: table[3].clone(), rows });
             }

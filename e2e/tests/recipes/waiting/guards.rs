@@ -75,31 +75,31 @@ impl Shop {
 
     /// Each of these models failed its test, and its live table is as the first run left it.
     async fn assert_held_back(&self, run: &Run) -> Result<()> {
-    for (model, reason) in [
-        ("duplicated", "unique_duplicated_id"),
-        ("unfilled", "not_null_unfilled_customer"),
-        ("unaccepted", "accepted_values_unaccepted_status"),
-        ("orphaned", "relationships_orphaned_customer"),
-        ("inside_where", "not_null_inside_where_customer"),
-        ("spread", "unique_spread_id"),
-        ("merged", "unique_merged_id"),
-        ("partitioned", "unique_partitioned_id"),
-        ("explicit", "unique_explicit_id"),
-        ("newcomer", "unique_newcomer_id"),
-    ] {
-        let message = assert_failed(run, model, reason);
-        if model == "newcomer" {
-            assert_eq!(self.tables("^newcomer$").await?, [""; 0]);
-        } else {
-            assert_eq!(self.live(model).await?, (10, 1), "{model}");
+        for (model, reason) in [
+            ("duplicated", "unique_duplicated_id"),
+            ("unfilled", "not_null_unfilled_customer"),
+            ("unaccepted", "accepted_values_unaccepted_status"),
+            ("orphaned", "relationships_orphaned_customer"),
+            ("inside_where", "not_null_inside_where_customer"),
+            ("spread", "unique_spread_id"),
+            ("merged", "unique_merged_id"),
+            ("partitioned", "unique_partitioned_id"),
+            ("explicit", "unique_explicit_id"),
+            ("newcomer", "unique_newcomer_id"),
+        ] {
+            let message = assert_failed(run, model, reason);
+            if model == "newcomer" {
+                assert_eq!(self.tables("^newcomer$").await?, [""; 0]);
+            } else {
+                assert_eq!(self.live(model).await?, (10, 1), "{model}");
+            }
+            // The message has the query for the failing rows.
+            let (_, query) = message.split_once("To see them:").unwrap();
+            let query = query.split("> in macro").next().unwrap();
+            assert_eq!(self.env.cluster.rows(0, query).await?.len(), 1, "{query}");
         }
-        // The message has the query for the failing rows.
-        let (_, query) = message.split_once("To see them:").unwrap();
-        let query = query.split("> in macro").next().unwrap();
-        assert_eq!(self.env.cluster.rows(0, query).await?.len(), 1, "{query}");
+        Ok(())
     }
-Ok(())
-}
 
     async fn all_requests_end(&self) -> Result<()> {
         let open = format!("SELECT * FROM {REQUESTS} WHERE outcome NOT IN ('Succeeded', 'Failed')");
@@ -114,7 +114,9 @@ Ok(())
     async fn unapproved(&self, known: &Value) -> Result<Value> {
         eventually(WITHIN, "a publication waits for approval", || async {
             let is_new = |one: &Value| one["metadata"]["name"] != known["metadata"]["name"];
-            let waits = |one: &Value| one["status"]["approvalDigest"].is_string() && one["status"]["outcome"].is_null();
+            let waits = |one: &Value| {
+                one["status"]["approvalDigest"].is_string() && one["status"]["outcome"].is_null()
+            };
             Ok(publications(&self.env).await.into_iter().find(|one| is_new(one) && waits(one)))
         })
         .await
@@ -147,7 +149,6 @@ Ok(())
             self.env.operator(0)?.restart().await?;
         }
         let run = dbt.end().await?;
-        eprintln!("{how:?}: {}", run.succeeded); // TEMP
         if !run.succeeded {
             assert_failed(&run, "struck", "may still go live");
             self.all_requests_end().await?;
@@ -198,7 +199,8 @@ pub async fn bad_rows_do_not_go_live() -> Result<()> {
     shop.assert_held_back(&shop.project.run("retry", &waiting()).await?).await?;
 
     shop.stage(3, false).await?;
-    let run = shop.build("--exclude reviewed struck outside_where warned tolerated opted_out converted").await?;
+    let run =
+        shop.build("--exclude reviewed struck outside_where warned tolerated opted_out converted").await?;
     assert!(run.succeeded, "{}", run.output);
     for model in ["duplicated", "spread", "merged", "partitioned", "explicit", "checked", "newcomer"] {
         assert_eq!(shop.live(model).await?, (10, 3), "{model}");
@@ -280,7 +282,8 @@ pub async fn faults_leave_no_wrong_table() -> Result<()> {
         killed.process.kill9().await?;
         shop.stage(version + 1, false).await?;
         let dbt = shop.project.start("build --select struck", &waiting()).await?;
-        let untouched = format!("SELECT id FROM {REQUESTS} WHERE outcome IN ('', 'Blocked') AND NOT withdraw");
+        let untouched =
+            format!("SELECT id FROM {REQUESTS} WHERE outcome IN ('', 'Blocked') AND NOT withdraw");
         eventually(WITHIN, "the killed run's request is withdrawn or has ended", || async {
             let open = shop.env.cluster.sql(0, &untouched).await?;
             Ok(Seen::when(open.is_empty(), open))

@@ -1,7 +1,5 @@
 //! The dbt package when it waits for each publication. Each case has an environment of its own.
 
-macro_rules! assert { ($c:expr) => { assert!($c, "") }; ($c:expr, $($t:tt)*) => { if !$c { eprintln!("SOFT {}:{} {}", file!(), line!(), format!($($t)*)) } } } // TEMP
-macro_rules! assert_eq { ($a:expr, $b:expr) => { assert_eq!($a, $b, "") }; ($a:expr, $b:expr, $($t:tt)*) => { match (&$a, &$b) { (a, b) => if *a != *b { eprintln!("SOFT {}:{}\n  {:?}\n  {:?}\n{}", file!(), line!(), a, b, format!($($t)*)) } } } } // TEMP
 mod comparison;
 mod guards;
 
@@ -45,7 +43,8 @@ pub fn trials(runtime: &Handle, full: bool) -> Vec<Trial> {
 
 /// With the database `shop_raw` for the sources.
 async fn start(shards: usize) -> Result<Environment> {
-    let mut env = Environment::start(Options { name: "waiting".into(), shards, ..Options::default() }).await?;
+    let mut env =
+        Environment::start(Options { name: "waiting".into(), shards, ..Options::default() }).await?;
     let cluster = env.publication_cluster();
     dbt::serve_requests(&mut env, cluster).await?;
     env.cluster.create_database("shop_raw").await?;
@@ -62,6 +61,7 @@ fn waiting() -> Value {
 }
 
 async fn publications(env: &Environment) -> Vec<Value> {
-    let list = env.control_plane.api(Kind::Publication, NAMESPACE).list(&ListParams::default()).await.unwrap();
+    let list =
+        env.control_plane.api(Kind::Publication, NAMESPACE).list(&ListParams::default()).await.unwrap();
     list.iter().map(|object| json!(object)).collect()
 }
