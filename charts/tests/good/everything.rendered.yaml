@@ -538,6 +538,20 @@ data:
               "legendFormat": "cleared"
             }
           ]
+        },
+        {
+          "id": 43,
+          "type": "timeseries",
+          "title": "Requests from SQL",
+          "description": "Final outcomes per second, rows without one, and request tables that the operator cannot use.",
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "gridPos": {"h": 8, "w": 8, "x": 0, "y": 60},
+          "fieldConfig": {"defaults": {"unit": "short"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "expr": "sum by (outcome) (rate(publication_requests_total{namespace=~\"$namespace\", job=~\"$job\"}[$__rate_interval]))", "legendFormat": "{{outcome}}"},
+            {"refId": "B", "expr": "max(publication_requests_open{namespace=~\"$namespace\", job=~\"$job\"})", "legendFormat": "open"},
+            {"refId": "C", "expr": "max(publication_request_tables_unusable{namespace=~\"$namespace\", job=~\"$job\"})", "legendFormat": "unusable tables"}
+          ]
         }
       ]
     }
