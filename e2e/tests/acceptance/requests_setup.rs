@@ -34,7 +34,6 @@ fn blocks(s: &Stage) -> Result<[String; 7]> {
         .replace("\"shop\"", &format!("\"{}\"", s.database))
         .replace("name: shop", &format!("name: {}", s.database))
         .replace("team: shop", "kubernetes.io/metadata.name: shop")
-        .replace("kubectl publication", "publication-operator")
         .replace("--cluster analytics", &format!("--cluster {CLUSTER_OBJECT}"));
     let fenced = page.split("```").skip(1).step_by(2).filter_map(|block| block.split_once('\n'));
     let blocks: Vec<String> = fenced.map(|(_, body)| body.to_owned()).collect();
