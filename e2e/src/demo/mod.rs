@@ -216,7 +216,7 @@ fn keep_running(ui: &Terminal, env: &Environment) {
     ui.quote(&format!("export KUBECONFIG={}", env.control_plane.kubeconfig().display()));
     ui.quote(&format!("alias kubectl={}", shown(paths::tool("kubectl"), "kubectl")));
     ui.quote(&format!("alias publication-operator={}", shown(paths::operator(), "publication-operator")));
-    ui.text("Commands to try (where a guide says `kubectl publication`, type `publication-operator`):");
+    ui.text("Commands to try:");
     ui.quote(
         "publication-operator doctor --cluster analytics -n platform       # checks the cluster; read-only",
     );

@@ -13,6 +13,7 @@
   {%- elif way != 'merged' -%}
     {% do publication.publication_create(candidate, query, []) %}
   {%- endif -%}
+  {%- if kind == 'publication' %}{% do publication.publication_refuse_hidden_columns(candidate, publication.publication_options()) %}{% endif -%}
   {%- if routed %}{% do run_query(create_distributed_table(whole, candidate)) %}{% endif -%}
   {%- if way != 'merged' %}{% do publication.publication_load(whole, query) %}{% endif -%}
   {%- if routed and config.get('engine', '').startswith('Replicated') -%}

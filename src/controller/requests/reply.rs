@@ -1,7 +1,7 @@
 //! W-4: what a row says. `Failed` promises that this request leaves every table as it was, so whatever is not known is `Blocked`.
 
 use super::object::Requested;
-use crate::api::{ConditionType, Outcome, Word};
+use crate::api::{ClusterPublicationStatus, ConditionType, Outcome, Word};
 use crate::clickhouse::requests::Reply;
 use kube::ResourceExt;
 use publication_protocol::code::ErrorCode;
@@ -81,7 +81,7 @@ pub(super) fn of_object(object: &Requested) -> Reply {
         }
         Some(Outcome::Blocked) | None => {
             let blocked = status.outcome.is_some();
-            if (blocked || object.whole.is_called_off()) && tables.any(|table| table.holds_slot()) {
+            if (blocked || object.whole.is_called_off()) && tables.any(ClusterPublicationStatus::holds_slot) {
                 message =
                     format!("the statement may have been sent, so the table may still go live: {message}");
             }
