@@ -159,9 +159,9 @@ async fn expect_rows(s: &Stage, table: &str, rows: u64) -> Result<()> {
 }
 
 /// The ClickHouse error code of a refused statement.
-fn refused<T>(result: Result<T>) -> Option<i32> {
+fn refused<T>(result: &Result<T>) -> Option<i32> {
     match result {
-        Err(Error::Sql { code, .. }) => code,
+        Err(Error::Sql { code, .. }) => *code,
         _ => None,
     }
 }
@@ -252,13 +252,13 @@ async fn bad_input(s: &mut Stage) -> Result<()> {
 
     expect(
         "a long spec",
-        &refused(requests.insert(s, "long", &" ".repeat(32 * 1024 + 1)).await),
+        &refused(&requests.insert(s, "long", &" ".repeat(32 * 1024 + 1)).await),
         &Some(469),
     )?;
-    expect("an empty id", &refused(requests.insert(s, "", &good).await), &Some(469))?;
+    expect("an empty id", &refused(&requests.insert(s, "", &good).await), &Some(469))?;
     let forged = format!("INSERT INTO {table} (id, outcome) VALUES ('forged', 'Succeeded')");
-    expect("the author's outcome", &refused(Requests::sql(s, &forged).await), &Some(497))?;
-    expect("the administrator's outcome", &refused(s.env.cluster.sql(0, &forged).await), &Some(469))?;
+    expect("the author's outcome", &refused(&Requests::sql(s, &forged).await), &Some(497))?;
+    expect("the administrator's outcome", &refused(&s.env.cluster.sql(0, &forged).await), &Some(469))?;
 
     // Without an operator a row has no answer. It can be withdrawn, also when the table is full.
     s.env.operator(0)?.kill9().await?;
@@ -270,7 +270,7 @@ async fn bad_input(s: &mut Stage) -> Result<()> {
     s.env.cluster.sql(0, &fill).await?;
     let finish = "UPDATE outcome = 'Failed', answered = now() - 60 WHERE startsWith(id, 'f')";
     s.env.cluster.sql(0, &format!("ALTER TABLE {table} {finish}")).await?;
-    expect("a full table", &refused(requests.insert(s, "more", &good).await), &Some(290))?;
+    expect("a full table", &refused(&requests.insert(s, "more", &good).await), &Some(290))?;
     expect("answered", &requests.row(s, "late").await?["at"], &json!(0))?;
     requests.withdraw(s, "late").await?;
     s.env.operator(0)?.restart().await?;

@@ -165,9 +165,9 @@ fn assert_failed<'a>(run: &'a Run, model: &str, reason: &str) -> &'a str {
     message
 }
 
-fn waiting_and(more: Value) -> Value {
+fn waiting_and(more: &Value) -> Value {
     let mut vars = waiting();
-    manifests::merge(&mut vars, &more);
+    manifests::merge(&mut vars, more);
     vars
 }
 
@@ -235,14 +235,14 @@ pub async fn an_abandoned_request_does_not_go_live() -> Result<()> {
 
     // Nobody approves in time.
     shop.stage(3, false).await?;
-    let run = shop.project.run(command, &waiting_and(json!({"publication_wait_seconds": 1}))).await?;
+    let run = shop.project.run(command, &waiting_and(&json!({"publication_wait_seconds": 1}))).await?;
     assert_failed(&run, "reviewed", "is unchanged");
     shop.all_requests_end().await?;
     assert_eq!(shop.live("reviewed").await?, (10, 2));
 
     // No operator runs. The one that starts later does not publish what dbt has reported as failed.
     shop.env.operator(0)?.kill9().await?;
-    let impatient = waiting_and(json!({"publication_answer_seconds": 1}));
+    let impatient = waiting_and(&json!({"publication_answer_seconds": 1}));
     let run = shop.project.run("build --select struck", &impatient).await?;
     assert_failed(&run, "struck", "may still go live");
     shop.env.operator(0)?.restart().await?;
