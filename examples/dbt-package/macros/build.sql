@@ -105,8 +105,10 @@
 
 {#- The on-run-start hook. Without its line in the project, a materialization would swap tables unchecked and unapproved. -#}
 {% macro publication_check_project() %}
-  {%- if not execute or not var('publication_requests', none) or target.name not in var('publication_targets', [target.name]) -%}
+  {%- if not execute or not var('publication_requests', none) -%}
     {{ return('') }}
+  {%- elif target.name not in var('publication_targets', [target.name]) -%}
+    {{ return(log('publication_targets does not list ' ~ target.name ~ ', so this run builds plain tables.', info=true)) }}
   {%- elif var('publication_set', none) -%}
     {% do exceptions.raise_compiler_error(
       'With publication_requests each model goes live on its own, so a run cannot be one set. Unset it or publication_set.') %}

@@ -70,7 +70,7 @@
     {{ return(true) }}
   {%- endif -%}
   {%- set unset = not var('publication_cluster', none) and not var('publication_requests', none) -%}
-  {%- if unset and config.get('materialized') == 'publication' -%}
+  {%- if unset and (config.get('materialized') == 'publication' or var('publication_targets', none)) -%}
     {% do exceptions.raise_compiler_error(
       'Nothing would publish ' ~ this ~ '. Set the variable publication_requests or publication_cluster. For an ordinary table, '
       ~ 'set publication_targets to a list without ' ~ target.name ~ '.') %}
@@ -302,6 +302,8 @@
       ~ ' and database = ' ~ own.publication_literal(parent.schema) ~ ' and table = ' ~ own.publication_literal(name) -%}
     {%- if parent.config.get('materialized') in ['view', 'ephemeral'] -%}
       {% do own.publication_wait_for_parents(parent, since) %}
+    {%- elif not own.publication_is_replicated(parent.schema, name) -%}
+      {#- It fetches nothing. -#}
     {%- elif not run_query("select name from system.tables where database = 'system' and name = 'replicas'").rows -%}
       {% do log('Cannot tell whether this replica has all rows of ' ~ name ~ '. Grant SELECT on system.replicas.', info=true) %}
     {%- else -%}
@@ -315,6 +317,24 @@
       {%- endfor -%}
     {%- endif -%}
   {%- endfor -%}
+{% endmacro %}
+
+{#- Fails if the table is not replicated and its rows are on another server: the model would be published without them. -#}
+{% macro publication_is_replicated(schema, name) %}
+  {%- set own = context.get('publication', context) -%}
+  {%- set cluster = adapter.get_clickhouse_cluster_name() -%}
+  {%- set which = ' where database = ' ~ own.publication_literal(schema) ~ ' and name = ' ~ own.publication_literal(name) -%}
+  {%- for engine, rows in run_query('select engine, total_rows from system.tables' ~ which).rows -%}
+    {%- if engine.startswith('Replicated') -%}
+      {{ return(true) }}
+    {%- elif cluster and engine.endswith('MergeTree') and rows == 0 and run_query(
+      'select name from clusterAllReplicas(' ~ own.publication_literal(cluster[1:-1]) ~ ', system.tables)' ~ which ~ ' and total_rows > 0').rows -%}
+      {% do exceptions.raise_compiler_error(
+        schema ~ '.' ~ name ~ ' is empty on this server, but has rows on another. Give it a Replicated engine, '
+        ~ 'or connect to the server that has its rows.') %}
+    {%- endif -%}
+  {%- endfor -%}
+  {{ return(false) }}
 {% endmacro %}
 
 {#- A replicated table drops an inserted block that equals an earlier one, even within one INSERT. A parallel INSERT would leave

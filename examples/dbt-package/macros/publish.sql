@@ -25,6 +25,9 @@
   {%- for attempt in range(1, graph.nodes | length + 3) -%}
     {%- set answer = publication.publication_request(spec, attempt, ['APPROVAL_REQUIRED'] if dropped else []) -%}
     {%- if answer.outcome == 'Succeeded' -%}
+      {%- for table in dropped if table.relation.identifier != this.identifier and '__dbt_' not in table.relation.identifier -%}
+        {% do log(table.relation ~ ' is dropped until this run builds it again, because ' ~ model.name ~ ' changed its columns.', info=true) %}
+      {%- endfor -%}
       {{ return(log(model.name ~ ' is live. ' ~ answer.why)) }}
     {%- elif answer.outcome != 'Failed' -%}
       {% do exceptions.raise_compiler_error(
@@ -36,6 +39,7 @@
       {%- for table in dropped | reverse %}{% do run_query(table.definition) %}{% endfor -%}
       {% do exceptions.raise_compiler_error(
         target ~ ' was not published, and is unchanged. ' ~ answer.why
+        ~ (' If a view of this project would break, select it too, with dbt build and not dbt retry.' if 'would break' in answer.message)
         ~ (' ' ~ dropped | join(', ', attribute='relation') ~ ' cannot stay during this change, and would be missing until it is approved.'
            ~ ' Drop or change that first.' if dropped and answer.code == 'APPROVAL_REQUIRED')) %}
     {%- endif -%}

@@ -182,8 +182,16 @@ pub async fn bad_rows_do_not_go_live() -> Result<()> {
 
     shop.stage(2, true).await?;
     shop.project.environment.insert("CONVERTED", "publication".into());
+    // Only the replica that dbt does not use has the rows of this source.
+    shop.env
+        .cluster
+        .sql_everywhere("CREATE TABLE shop_raw.local (id UInt8) ENGINE = MergeTree ORDER BY id")
+        .await?;
+    shop.env.cluster.sql(1, "INSERT INTO shop_raw.local SELECT 1").await?;
+    shop.project.write("models/lopsided.sql", "select * from {{ source('shop_raw', 'local') }}")?;
     let run = shop.build("--exclude reviewed struck").await?;
     shop.assert_held_back(&run).await?;
+    assert_failed(&run, "lopsided", "has rows on another");
     assert_failed(&run, "checked", "one_row_each");
     assert_eq!(shop.live("checked").await?, (10, 1));
     assert_eq!(shop.live(&shop.tables("^checked__").await?.concat()).await?, (12, 2));
@@ -199,8 +207,9 @@ pub async fn bad_rows_do_not_go_live() -> Result<()> {
     shop.assert_held_back(&shop.project.run("retry", &waiting()).await?).await?;
 
     shop.stage(3, false).await?;
-    let run =
-        shop.build("--exclude reviewed struck outside_where warned tolerated opted_out converted").await?;
+    let run = shop
+        .build("--exclude reviewed struck outside_where warned tolerated opted_out converted lopsided")
+        .await?;
     assert!(run.succeeded, "{}", run.output);
     for model in ["duplicated", "spread", "merged", "partitioned", "explicit", "checked", "newcomer"] {
         assert_eq!(shop.live(model).await?, (10, 3), "{model}");

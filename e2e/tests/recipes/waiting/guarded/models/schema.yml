@@ -1,5 +1,5 @@
 sources:
-  - {name: shop_raw, tables: [{name: sales}, {name: customers}]}
+  - {name: shop_raw, tables: [{name: sales}, {name: customers}, {name: local}]}
 models:
   - name: duplicated
     columns: &unique [{name: id, data_tests: [unique]}]
