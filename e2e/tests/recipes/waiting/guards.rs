@@ -35,6 +35,8 @@ impl Shop {
         for model in serde_yaml::from_str::<Value>(&schema).unwrap()["models"].as_array().unwrap() {
             project.write(&format!("models/{}.sql", model["name"].as_str().unwrap()), QUERY)?;
         }
+        // materialized='publication' refuses is_incremental().
+        project.write("models/explicit.sql", "select * from {{ source('shop_raw', 'sales') }}")?;
         Ok(Self { env, project })
     }
 

@@ -1,4 +1,4 @@
-# guards.rs writes a file for each model of schema.yml. All have the same query.
+# guards.rs writes a file for each model of schema.yml.
 name: guarded
 version: "1.0"
 profile: shop
