@@ -255,17 +255,18 @@
   {% do created.append(candidate) %}
 
   {#- The adapter's add_index_and_projections() does not wait for its ALTER. A replica that applies it late would write parts
-      without the index, and lose the column comments. -#}
+      without the index, and lose the column comments. It also reaches only one shard. Shards may share a Keeper path, so the
+      addition may already exist. -#}
   {%- set additions = [] -%}
   {%- for projection in config.get('projections') or [] -%}
-    {% do additions.append('add ' ~ clickhouse_projection_ddl(projection)) %}
+    {% do additions.append('add ' ~ clickhouse_projection_ddl(projection) | trim | replace('PROJECTION ', 'PROJECTION if not exists ', 1)) %}
   {%- endfor -%}
   {%- for index in config.get('indexes') or [] -%}
-    {% do additions.append('add index ' ~ index['name'] ~ ' ' ~ index['definition']) %}
+    {% do additions.append('add index if not exists ' ~ index['name'] ~ ' ' ~ index['definition']) %}
   {%- endfor -%}
   {% if additions %}
     {% call statement('add_projections_and_indexes') %}
-      alter table {{ candidate }} {{ additions | join(', ') }} settings alter_sync = 2
+      alter table {{ candidate }} {{ on_cluster_clause(candidate) }} {{ additions | join(', ') }} settings alter_sync = 2
     {% endcall %}
   {% endif %}
   {#- Two statements: an ALTER with both table and column comments reaches only one replica, even ON CLUSTER. -#}
