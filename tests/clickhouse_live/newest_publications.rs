@@ -104,7 +104,7 @@ fn publication(target: &str, suffix: &str, rows: u64) -> Publication {
     Publication::new(SHOP, &candidate.replace('_', "-"), SHOP, target, rows).candidate(&candidate)
 }
 
-async fn publish(env: &Environment, publication: Publication, outcome: &str) -> Value {
+async fn apply_until(env: &Environment, publication: Publication, outcome: &str) -> Value {
     env.apply(&publication.manifest()).await.unwrap();
     env.wait_outcome(SHOP, &publication.name, outcome, WITHIN).await.unwrap()
 }
@@ -115,7 +115,7 @@ async fn roll_back(env: &Environment, target: &str) {
 
 async fn whole_tables(env: &Environment) {
     table(env, "orders__pub_1", PLAIN, &[10, 20]).await;
-    publish(env, publication("orders", "pub_1", 2), "Succeeded").await;
+    apply_until(env, publication("orders", "pub_1", 2), "Succeeded").await;
     sql(env, "CREATE TABLE shop.orders_all AS shop.orders ENGINE = Distributed(main, shop, orders, (id))")
         .await;
     table(env, "orders__pub_2", PARENTHESISED, &[11, 21]).await;
@@ -130,7 +130,7 @@ async fn whole_tables(env: &Environment) {
     let checked = publication("orders", "pub_2", 2).with(
         json!({"checks": checks, "distributeBy": {"table": "orders_all"}, "retain": {"seconds": 3600}}),
     );
-    publish(env, checked, "Succeeded").await;
+    apply_until(env, checked, "Succeeded").await;
     assert_ids(env, "orders", &[11, 21]).await;
     roll_back(env, "orders").await;
     assert_ids(env, "orders", &[10, 20]).await;
@@ -144,11 +144,11 @@ async fn partitions(env: &Environment) {
     table(env, "visits", PLAIN, &[10, 20, 30]).await;
     table(env, "visits__part_1", &PARENTHESISED.replace("id + 1", "id + 2"), &[11, 21]).await;
     let terms = json!({"partitions": ["1", "2"], "retain": {"seconds": 3600}});
-    let other = publish(env, publication("visits", "part_1", 2).with(terms.clone()), "Blocked").await;
+    let other = apply_until(env, publication("visits", "part_1", 2).with(terms.clone()), "Blocked").await;
     assert_eq!(other["status"]["error"]["code"], "CANDIDATE_INVALID");
     env.control_plane.kubectl(["delete", "cpub", "-n", SHOP, "visits--part-1"]).await.unwrap();
     table(env, "visits__part_2", PARENTHESISED, &[11, 21]).await;
-    publish(env, publication("visits", "part_2", 2).with(terms), "Succeeded").await;
+    apply_until(env, publication("visits", "part_2", 2).with(terms), "Succeeded").await;
     assert_ids(env, "visits", &[11, 21, 30]).await;
     roll_back(env, "visits").await;
     assert_ids(env, "visits", &[10, 20, 30]).await;
@@ -173,7 +173,7 @@ async fn a_repair(env: &Environment) {
     table(env, "stock", PLAIN, &[10]).await;
     table(env, "stock__pub_1", PLAIN, &[20]).await;
     env.rule(Rule::new(Fault::SendTwice).kind(StatementKind::Exchange).containing("stock__pub_1")).unwrap();
-    publish(env, publication("stock", "pub_1", 1), "Succeeded").await;
+    apply_until(env, publication("stock", "pub_1", 1), "Succeeded").await;
     assert_ids(env, "stock", &[20]).await;
     assert_eq!(sql(env, "SHOW TABLES FROM shop LIKE 'stock%'").await, "stock");
 }
@@ -202,7 +202,8 @@ async fn lazy_tables_are_refused(env: &Environment) {
     sql(env, "CREATE DATABASE shop_lazy ENGINE = Atomic SETTINGS lazy_load_tables = true").await;
     sql(env, &format!("CREATE TABLE shop_lazy.orders__pub_1 {PLAIN}")).await;
     for name in ["loaded", "proxy"] {
-        let refused = publish(env, Publication::new(SHOP, name, "shop_lazy", "orders", 0), "Blocked").await;
+        let refused =
+            apply_until(env, Publication::new(SHOP, name, "shop_lazy", "orders", 0), "Blocked").await;
         let error = &refused["status"]["error"];
         assert_eq!(error["code"], "TARGET_INVALID", "{error}");
         assert!(error["message"].as_str().unwrap().contains("has the setting lazy_load_tables"), "{error}");
