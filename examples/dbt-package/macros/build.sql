@@ -5,16 +5,16 @@
   {%- set plain = dbt['materialization_snapshot_default' if kind == 'snapshot' else 'materialization_' ~ kind | replace('publication', 'table') ~ '_clickhouse'] -%}
   {%- if not var('publication_requests', none) or publication.publication_is_plain() %}{{ return(plain()) }}{% endif -%}
 
+  {%- if flags.EMPTY or invocation_args_dict.get('sample') -%}
+    {% do exceptions.raise_compiler_error(
+      '--empty and --sample would leave the live table ' ~ this ~ ' without its rows. Use a target that builds plain tables.') %}
+  {%- endif -%}
   {#- A misspelt key fails before the load. -#}
   {% do publication.publication_options() %}
   {%- set target = publication.publication_target() -%}
   {% do publication.publication_clear_earlier_runs(target) %}
   {%- set way = publication.publication_way(target) -%}
   {%- if not way %}{{ return(plain()) }}{% endif -%}
-  {%- if flags.EMPTY or invocation_args_dict.get('sample') -%}
-    {% do exceptions.raise_compiler_error(
-      '--empty and --sample would publish ' ~ this ~ ' without its rows. Use a target that builds plain tables.') %}
-  {%- endif -%}
   {%- if way == 'snapshot' -%}
     {% do publication.publication_wait_for_parents(model, run_query('select toUInt32(now())').rows[0][0]) %}
     {#- The adapter builds the whole new table, and swaps it in through this macro. -#}
