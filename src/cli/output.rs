@@ -9,6 +9,8 @@ use std::process::ExitCode;
 use tabwriter::TabWriter;
 use textwrap::{Options, WordSplitter};
 
+/// Lets a terminal show the next text in place of its last line.
+pub(super) const CLEAR_LINE: &str = "\r\x1b[K";
 /// Longest line of a screen.
 const LINE_BYTES_MAX: usize = 8_192;
 

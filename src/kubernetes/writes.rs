@@ -17,6 +17,18 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 pub(crate) const MANAGER: &str = "publication-operator";
 
+/// The request that creates an object. kube's own cannot ask for strict validation, without which an outdated CRD would silently
+/// drop a check or the demand for an approval. Each of the `parameters` begins with `&`.
+pub(crate) fn strict_post(
+    path: &str,
+    parameters: &str,
+    object: &Value,
+) -> http::Result<http::Request<Vec<u8>>> {
+    http::Request::post(format!("{path}?fieldValidation=Strict{parameters}"))
+        .header(http::header::CONTENT_TYPE, "application/json")
+        .body(object.to_string().into_bytes())
+}
+
 /// An object as a pass has read it, or written it last.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Version {

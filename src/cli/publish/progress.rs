@@ -1,5 +1,6 @@
 //! One line on a terminal that shows how far a load has come.
 
+use crate::cli::output::CLEAR_LINE;
 use crate::cli::status::changes::seconds;
 use crate::clickhouse::author::{Candidate, Progress};
 use std::convert::Infallible;
@@ -7,7 +8,6 @@ use std::io::{IsTerminal, Write};
 use std::time::{Duration, Instant};
 
 const TICK: Duration = Duration::from_millis(500);
-const CLEAR_LINE: &str = "\r\x1b[K";
 
 /// Removes the line, however the load ends.
 struct Line;

@@ -8,11 +8,10 @@ use super::view::View;
 use super::watch::{Followed, Shown, Viewer};
 use crate::api::{ChangeStatus, ClusterPublication, Outcome};
 use crate::cli::audit::{AuditView, change_rows};
-use crate::cli::output::{columns, for_people, put, screen};
+use crate::cli::output::{CLEAR_LINE, columns, for_people, put, screen};
 use kube::ResourceExt;
 use std::time::{Duration, Instant};
 
-const CLEAR_LINE: &str = "\r\x1b[K";
 /// Most waits are over sooner, and are not worth lines that stay on the screen.
 const EXPLAIN_AFTER: Duration = Duration::from_secs(3);
 

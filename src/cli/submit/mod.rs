@@ -11,6 +11,7 @@ use super::status::brief::Brief;
 use super::status::watch::{Followed, Viewer, Watch, follow};
 use super::{Failure, called, colour};
 use crate::api::{self, ChangeStatus, ClusterPublication, Outcome};
+use crate::kubernetes::writes::strict_post;
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use kube::{Api, Client, ResourceExt};
@@ -280,7 +281,6 @@ impl<'a, K: Followed> Submission<'a, K> {
         })
     }
 
-    /// Without strict validation, an outdated CRD would silently drop a check or the demand for an approval.
     fn post(
         &self,
         fields: Value,
@@ -292,9 +292,7 @@ impl<'a, K: Followed> Submission<'a, K> {
             object["metadata"]["annotations"][name] = json!(value);
         }
         let path = K::url_path(&(), Some(&self.namespace));
-        http::Request::post(format!("{path}?fieldValidation=Strict{parameters}"))
-            .header(http::header::CONTENT_TYPE, "application/json")
-            .body(object.to_string().into_bytes())
+        strict_post(&path, parameters, &object)
             .map_err(|_| Stop::Refused(format!("{:?} is not the name of a namespace", self.namespace)))
     }
 

@@ -7,7 +7,7 @@ use crate::api::{
 };
 use crate::clickhouse::requests::RequestRow;
 use crate::controller::shared::Shared;
-use crate::kubernetes::writes::MANAGER;
+use crate::kubernetes::writes::{MANAGER, strict_post};
 use kube::api::{ApiResource, DeleteParams, DynamicObject, Patch, PatchParams, Preconditions};
 use kube::runtime::reflector::ObjectRef;
 use kube::{Api, Client, ResourceExt};
@@ -111,13 +111,9 @@ impl Requested {
         if row.withdraw {
             object["metadata"]["labels"][WITHDRAWN_LABEL] = "true".into();
         }
-        // kube's own create cannot ask for strict validation, without which an unknown field is dropped silently.
-        let url = format!(
-            "/apis/{GROUP}/{VERSION}/namespaces/{namespace}/{}?fieldValidation=Strict&fieldManager={MANAGER}",
-            resource.plural
-        );
-        let request = http::Request::post(url).header(http::header::CONTENT_TYPE, "application/json");
-        let request = request.body(object.to_string().into_bytes()).map_err(kube::Error::HttpError)?;
+        let path = format!("/apis/{GROUP}/{VERSION}/namespaces/{namespace}/{}", resource.plural);
+        let request = strict_post(&path, &format!("&fieldManager={MANAGER}"), &object)
+            .map_err(kube::Error::HttpError)?;
         client.request::<Value>(request).await.map(drop)
     }
 
