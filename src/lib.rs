@@ -1,8 +1,9 @@
 //! The operator as a library: the binary, the tests and the demo share it.
+#![warn(unreachable_pub)]
 
 pub mod api;
 #[cfg(test)]
-#[allow(dead_code)]
+#[allow(dead_code, unreachable_pub)]
 #[path = "../protocol/tests/support/build.rs"]
 mod build;
 pub mod cli;

@@ -2,7 +2,7 @@
 //! randomness, no SQL client; effects are asked for as values and performed by a thin shell over small ports.
 //!
 //! Rule ids (`A-1` … `M`) are those of the protocol's contract; a test names the rule it proves.
-#![warn(missing_docs)]
+#![warn(missing_docs, unreachable_pub)]
 
 // Each folder imports only from those above it; tests/layers.rs of the operator checks that.
 mod types;
@@ -30,6 +30,8 @@ pub mod driver;
 #[cfg(test)]
 mod model;
 mod released;
+#[doc(hidden)]
+pub mod unstable;
 
 pub use driver::repair;
 pub use observation::database;

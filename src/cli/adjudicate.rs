@@ -1,5 +1,9 @@
 //! `publication-operator adjudicate`: shows the evidence, asks, and creates the PublicationVerdict that names it. The
 //! operator reads everything afresh before the verdict takes effect (J-1).
+#![allow(
+    clippy::disallowed_fields,
+    reason = "this command builds its specs itself, with released decisions only"
+)]
 
 use super::inspect::report::{self, Report};
 use super::inspect::{At, Cluster, Failure, Found, find, runtime, screen};

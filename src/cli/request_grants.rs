@@ -2,6 +2,7 @@
 
 use super::grants::{NO_PREFIXES, Reason, Statement};
 use crate::api::{AccessRule, ExtendedCluster};
+use crate::clickhouse::sql;
 use crate::cluster_access::scope;
 use publication_protocol::preflight::rights::{Grantee, Right, statements};
 use publication_protocol::quoting::identifier;
@@ -63,10 +64,6 @@ pub(super) fn role(table: &str) -> String {
     format!("{table}_author")
 }
 
-pub(super) fn quoted(table: &TableName) -> String {
-    format!("{}.{}", identifier(&table.database), identifier(&table.table))
-}
-
 /// In the order in which they must run.
 pub(super) fn of(entry: &AccessRule, table: &TableName, operator: &str, dbt: bool) -> Vec<Statement> {
     let reason = |right, why| Reason { right, rule: Rule::W1.id(), why };
@@ -78,7 +75,7 @@ pub(super) fn of(entry: &AccessRule, table: &TableName, operator: &str, dbt: boo
     let plain = |sql, note| Statement { sql, rights: Vec::new(), note: Some(note) };
     let role = role(&table.table);
     let mut all = vec![
-        grant(OPERATOR.map(|(right, _, why)| reason(right, why)).into(), &quoted(table), operator),
+        grant(OPERATOR.map(|(right, _, why)| reason(right, why)).into(), &sql::table(table), operator),
         plain(
             format!("CREATE ROLE IF NOT EXISTS {}", identifier(&role)),
             "Grant this role to each user who may publish through that request table.",
@@ -108,6 +105,6 @@ pub(super) fn of(entry: &AccessRule, table: &TableName, operator: &str, dbt: boo
         reason("INSERT(id, spec)", "authors request a publication"),
         reason("ALTER UPDATE(withdraw)", "authors withdraw a request"),
     ];
-    all.push(grant(requests, &quoted(table), &role));
+    all.push(grant(requests, &sql::table(table), &role));
     all
 }

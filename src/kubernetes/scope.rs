@@ -10,7 +10,7 @@ use std::fmt;
 use std::sync::Arc;
 
 /// Each namespace costs a watch for each kind, and each watch a connection.
-pub const NAMESPACES_MAX: usize = 64;
+pub(crate) const NAMESPACES_MAX: usize = 64;
 /// Longest name of a namespace.
 const NAME_BYTES_MAX: usize = 63;
 
@@ -76,7 +76,7 @@ impl fmt::Display for Scope {
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn namespace(text: &str) -> Result<String, String> {
+pub(crate) fn namespace(text: &str) -> Result<String, String> {
     let label = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
     let fits = (1..=NAME_BYTES_MAX).contains(&text.len()) && text.bytes().all(label);
     if fits && !text.starts_with('-') && !text.ends_with('-') {

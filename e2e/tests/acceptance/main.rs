@@ -43,6 +43,7 @@ mod page;
 mod partitions;
 mod placed;
 mod placement;
+mod planned;
 mod profiles;
 mod publish;
 mod reader;
@@ -128,6 +129,7 @@ fn main() {
         cluster_edits::CASES,
         commands::CASES,
         cli::CASES,
+        planned::CASES,
         distribution::CASES,
         publish::CASES,
         doctor::CASES,

@@ -122,6 +122,8 @@ const FULL_ONLY: &[&str] = &[
     "partitions_lost_answer_on_one_server",
     "partitions_on_shards",
     "partitions_with_lightweight_updates_on_one_server",
+    "plan_lists_what_is_sent_in_a_replicated_database",
+    "plan_lists_what_is_sent_on_shards",
     "publish_checks_the_cluster_first",
     "publish_in_a_replicated_database",
     "publish_on_one_server",

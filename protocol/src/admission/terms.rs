@@ -9,6 +9,7 @@ pub struct Terms {
     /// P-5: `distributeBy.table`.
     pub distribute_by: Option<String>,
     /// B-7: the schema digest that the target had when the candidate was copied from it.
+    #[doc(hidden)]
     pub copied_from: Option<String>,
     /// P-2: `rows.allowEmptyShards`.
     pub allow_empty_shards: bool,

@@ -68,11 +68,6 @@ pub struct SyncAsk {
 }
 
 impl PendingCas {
-    /// Makes this CAS permit the orders. The record that it writes must hold every name that they use.
-    pub(crate) fn permitting(self, local: Vec<LocalOrder>) -> Self {
-        Self { local, ..self }
-    }
-
     /// Like [`Self::after_read`], with a permit for each order if the CAS is verified.
     pub(crate) fn after_read_permitting(
         mut self,

@@ -69,6 +69,21 @@ pub struct MutationAnswer {
     pub transport_calls: u32,
 }
 
+/// The next version of a Keeper record. The record and its extension are always written together.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Write {
+    pub(crate) record: Record,
+    pub(crate) extension: Extension,
+    /// The statements for single servers that a verified write permits. The record must hold every name that they use.
+    pub(crate) orders: Vec<local::LocalOrder>,
+}
+
+impl From<(Record, Extension)> for Write {
+    fn from((record, extension): (Record, Extension)) -> Self {
+        Self { record, extension, orders: Vec::new() }
+    }
+}
+
 /// A CAS under way: what was asked, to be judged by its answer and the exact read.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct PendingCas {
@@ -98,45 +113,32 @@ pub enum CasResult {
 }
 
 impl PendingCas {
-    /// C-2.
-    pub(crate) fn create(
-        record: Record,
-        extension: Extension,
-        server: ServerUuid,
-        begun: Now,
-    ) -> (Self, Mutation) {
-        let record = record.sealed(&extension);
-        let written = record.encode_extended(&extension);
-        let mutation = Mutation::Insert(written.clone());
-        (
-            Self { record, extension, written, version: 0, server, dispatch: None, local: Vec::new(), begun },
-            mutation,
-        )
-    }
-
-    /// C-3. `statement` is what the permit will allow. Only a dispatching edge of the transition table has one.
-    pub(crate) fn swap(
-        from: &Slot,
-        record: Record,
-        extension: Extension,
+    /// The INSERT of a first record (C-2), or the versioned update `from` a record (C-3). `statement` is what the permit will
+    /// allow. Only a dispatching edge of the transition table has one.
+    pub(crate) fn new(
+        from: Option<&Slot>,
+        write: impl Into<Write>,
         statement: Option<Statement>,
         server: ServerUuid,
         begun: Now,
     ) -> (Self, Mutation) {
+        let Write { record, extension, orders: local } = write.into();
         let record = record.sealed(&extension);
         let written = record.encode_extended(&extension);
-        let expected = Predicate {
-            version: from.version,
-            operation_id: from.record.operation.to_string(),
-            fence_token: from.record.fence.to_string(),
-            phase: from.record.phase.as_str().to_owned(),
+        let update = |from: &Slot| {
+            let expected = Predicate {
+                version: from.version,
+                operation_id: from.record.operation.to_string(),
+                fence_token: from.record.fence.to_string(),
+                phase: from.record.phase.as_str().to_owned(),
+            };
+            (from.version + 1, Mutation::Update { row: written.clone(), expected })
         };
-        let mutation = Mutation::Update { row: written.clone(), expected };
+        let (version, mutation) = from.map_or_else(|| (0, Mutation::Insert(written.clone())), update);
         let dispatch = record.last_dispatch().zip(statement);
         let dispatch =
             dispatch.map(|(last, statement)| (last.action, last.token.clone(), Box::new(statement)));
-        let version = from.version + 1;
-        (Self { record, extension, written, version, server, dispatch, local: Vec::new(), begun }, mutation)
+        (Self { record, extension, written, version, server, dispatch, local, begun }, mutation)
     }
 
     /// The key, and the server that must be read: the one that was written to.
@@ -190,9 +192,9 @@ impl PendingCas {
         &self.extension
     }
 
-    /// The record that is being written.
-    pub(crate) fn record(&self) -> Record {
-        self.record.clone()
+    /// What is being written, without its statements.
+    pub(crate) fn write(&self) -> Write {
+        (self.record.clone(), self.extension.clone()).into()
     }
 }
 
@@ -221,6 +223,7 @@ pub struct DispatchPermit {
 impl DispatchPermit {
     /// G-3: whether `max_table_size_to_drop` must not stop this DROP. It drops a partition source, whose rows are in the target
     /// now, or a retained table whose limit has been applied already.
+    #[doc(hidden)]
     pub fn lifts_drop_limit(&self) -> bool {
         self.lifts_drop_limit
     }

@@ -2,9 +2,10 @@
 
 pub mod bootstrap;
 mod cas;
-mod chores;
 pub mod diagnose;
 pub mod drift;
+mod due;
+pub(crate) mod examination;
 pub mod intent;
 pub mod loss;
 mod moves;
@@ -18,4 +19,7 @@ pub mod set;
 pub mod upkeep;
 pub mod verdict;
 
+pub use examination::{
+    Review, Standing, admission_ask, review, review_references, review_with, where_placed, where_retained,
+};
 pub use publication::*;

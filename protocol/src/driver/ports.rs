@@ -99,6 +99,7 @@ pub trait Catalog {
         std::future::ready(PartitionAnswer::default())
     }
     /// G-3: the sizes and drop limits of what a target may retain. With the default no limit keeps a table from expiring.
+    #[doc(hidden)]
     fn retained_sizes(&self, _database: &str, _target: &str) -> impl Future<Output = RetainedSizes> + Send {
         std::future::ready(RetainedSizes::default())
     }

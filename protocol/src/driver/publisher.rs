@@ -153,10 +153,7 @@ where
                 let outcome = Box::pin(placement::pass(&request, driver.placing(), &ports, &stopping)).await;
                 Reply::Placed(Box::new(outcome))
             }
-            Next::Layouts(ask) => Reply::Layouts(ports.catalog.layouts(&ask).await),
-            Next::MisplacedRows(scans) => Reply::MisplacedRows(ports.catalog.misplaced_rows(&scans).await),
-            Next::Contents(ask) => Reply::Contents(ports.catalog.contents(&ask).await),
-            Next::Partitions(ask) => Reply::Partitions(ports.catalog.partitions(&ask).await),
+            Next::Read(read) => Reply::Read(read.perform(ports.control, ports.catalog).await),
             Next::Sync(asks) => Reply::Synced(ports.catalog.sync(&asks).await),
             Next::SendLocal(permits) => Reply::SentLocal(ports.ddl.send_local(permits).await),
             Next::Call(call) => Reply::Input(match call {
@@ -196,7 +193,6 @@ where
                 }
                 Call::Finish(report) => return *report,
             }),
-            Next::Database(ask) => Reply::Database(ports.catalog.database(&ask).await),
         };
     }
 }

@@ -1,7 +1,7 @@
 //! one pass over a target that no publication asks for. It expires what is due, finishes moves and repairs, and
 //! clears fenced names, from the record alone.
 
-pub use super::chores::Upkeep;
+pub use super::due::Upkeep;
 
 use crate::admission::preflight::Accepted;
 use crate::driver::intent::Intent;

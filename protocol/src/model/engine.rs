@@ -145,7 +145,7 @@ impl Engine {
         let origin = Origin { driver, input: Box::new(key.1.clone()), tick };
         let call = match call {
             Next::Call(call) => self.data(call, origin)?,
-            Next::Database(ask) => CallData::Database(ask),
+            Next::Read(crate::driver::examination::Read::Database(ask)) => CallData::Database(ask),
             Next::SendLocal(permits) => self.repair.call(&permits)?,
             other => return Err(format!("a call that the model does not have: {other:?}")),
         };

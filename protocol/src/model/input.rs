@@ -5,6 +5,7 @@ use super::real;
 use super::state::State;
 use crate::authority::{MutationAnswer, MutationOutcome};
 use crate::database::{DatabaseAnswer, REPLICATED};
+use crate::driver::examination::Answer;
 use crate::driver::{self, Input, Reply};
 use crate::facade::FacadeSeen;
 use crate::identity::CorrelationToken;
@@ -77,7 +78,7 @@ impl Tick {
 
 pub(crate) fn real(engine: &mut Engine, key: &InputKey) -> Result<Reply, String> {
     Ok(Reply::Input(match key {
-        InputKey::Database(answer) => return Ok(Reply::Database((**answer).clone())),
+        InputKey::Database(answer) => return Ok(Reply::Read(Answer::Database((**answer).clone()))),
         InputKey::SentLocal => return Ok(Reply::SentLocal(Vec::new())),
         InputKey::Begin => Input::Begin,
         InputKey::Slot(rows, bound) => Input::Slot(slot(engine, rows, *bound)?),

@@ -222,7 +222,7 @@ fn decide(steps: &mut Steps<'_>, op: usize, decision: &Decision, late: bool) {
     steps.engine.reached.insert(format!("verdict {} on {}", decision.as_str(), afresh.slot.record.phase));
     let Some(server) = real::server(0) else { return };
     let (_, mutation) =
-        PendingCas::swap(&afresh.slot, record, extension, None, server.clone(), real::now(false));
+        PendingCas::new(Some(&afresh.slot), (record, extension), None, server.clone(), real::now(false));
     let call = steps.engine.calls.id(CallData::Mutate(server, mutation));
     let step = |engine: &mut Engine, next: &mut State| {
         if late {

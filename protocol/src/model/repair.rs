@@ -282,7 +282,7 @@ fn order(steps: &mut Steps<'_>, direction: Direction) -> Option<()> {
     let (next, extension) = judge(&verdict, &afresh, &extension, real::now(false)).ok()?;
     let server = real::server(0)?;
     let (_, mutation) =
-        PendingCas::swap(&afresh.slot, next, extension, None, server.clone(), real::now(false));
+        PendingCas::new(Some(&afresh.slot), (next, extension), None, server.clone(), real::now(false));
     steps.engine.reached.insert(format!("verdict {} on {}", direction.as_str(), record.phase));
     let label = if direction == Direction::Finish { "a Finish verdict" } else { "a Revert verdict" };
     steps.person(Label(label, 0, 0), |engine, next| apply(engine, next, &mutation).map(|_| ()));

@@ -35,6 +35,7 @@ pub struct PartitionAsk {
     /// T-4: whether to look for parts that the target shares with the source.
     pub links: bool,
     /// T-2: whether to read [`PartedTable::zones`].
+    #[doc(hidden)]
     pub zones: bool,
 }
 
@@ -65,8 +66,10 @@ pub struct Parts {
     /// The highest block number or mutation version.
     pub highest: i64,
     /// A mutation has not reached all of them.
+    #[doc(hidden)]
     pub mutating: bool,
     /// A lightweight update of them exists only as a patch part.
+    #[doc(hidden)]
     pub patched: bool,
 }
 
@@ -77,6 +80,7 @@ pub struct PartedTable {
     /// Name of its engine.
     pub engine: String,
     /// Its engine clause, with keys and settings.
+    #[doc(hidden)]
     pub engine_full: String,
     /// Its storage policy.
     pub storage_policy: String,
@@ -85,6 +89,7 @@ pub struct PartedTable {
     /// Name and type of each column.
     pub columns: Vec<(String, String)>,
     /// Name and time zone of each column that a key may depend on, and whose type names no zone.
+    #[doc(hidden)]
     pub zones: Vec<(String, String)>,
     /// By id. A partition without rows is left out.
     pub partitions: BTreeMap<String, Parts>,
@@ -94,6 +99,7 @@ pub struct PartedTable {
 
 impl PartedTable {
     /// Notes what `create_table_query` and `sampling_key` say.
+    #[doc(hidden)]
     pub fn define(&mut self, create_query: &str, sampling_key: &str) {
         self.elements = table_elements(create_query).zip(tokenize(sampling_key)).map(|(elements, key)| {
             let [elements, key] = [elements, key].map(|tokens| fingerprint(&without_redundant(&tokens)));
@@ -160,6 +166,7 @@ pub struct MemberPartitions {
     /// The target's engine clause, with a Keeper path that depends on the new table's UUID. Empty if the target's own will do.
     pub twin_engine: String,
     /// `index_granularity_bytes` is 0 for a table that does not set it.
+    #[doc(hidden)]
     pub fixed_granules: bool,
     /// The target's replica is read-only, or has no Keeper session.
     pub readonly: bool,

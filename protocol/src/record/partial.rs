@@ -126,6 +126,7 @@ impl Partial {
     }
 
     /// How many partitions are known to be replaced in every replica group, until the record is COMMITTED.
+    #[doc(hidden)]
     pub fn replaced(&self) -> usize {
         let is_done =
             |at: &usize| self.groups.iter().all(|it| it.marks.get(*at).is_some_and(|mark| mark.replaced));

@@ -6,6 +6,7 @@ pub(crate) mod decision;
 pub(crate) mod dispatches;
 pub(crate) mod exchange;
 pub(crate) mod partitions;
+pub(crate) mod planned;
 pub(crate) mod repair;
 
 pub(crate) use exchange::{

@@ -21,11 +21,12 @@ use publication_protocol::identity::Names;
 use publication_protocol::intent::Intent;
 use publication_protocol::phase::Phase;
 use publication_protocol::ports::{Catalog, MembersAnswer, MembersAsk, Processes};
-use publication_protocol::preflight::{PreflightAnswer, PreflightAsk, RetainedSize, RetainedSizes};
+use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::publisher::{Ports, Request, reconcile};
 use publication_protocol::receipt::{Scene, of_extended, verify_extended};
 use publication_protocol::record::{Extension, Record, Retention, VersionedRow};
 use publication_protocol::sqltext::{Ddl, Statement};
+use publication_protocol::unstable::{RetainedSize, RetainedSizes};
 
 const DAY_MS: u64 = 86_400_000;
 const BACK: &str = "t__pub_back";

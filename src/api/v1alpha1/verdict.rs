@@ -1,5 +1,5 @@
 //! `PublicationVerdict`: a person's decision on a slot that cannot go on by itself (protocol J).
-
+#![allow(clippy::disallowed_fields, reason = "the derives read every field")]
 // Clippy compares the arguments of all printcolumn(...) lists with each other.
 #![allow(clippy::duplicated_attributes)]
 

@@ -68,9 +68,15 @@ impl ExtendedVerdict {
         Self::new(verdict, VerdictAdditions { decision: added.into() })
     }
 
+    /// The decision, which is an error if the released enum lacks it. `spec.decision` would hide that.
+    #[allow(clippy::disallowed_fields, reason = "the one place that knows of the stand-in")]
+    pub(crate) fn decision(&self) -> Result<Decision, AddedDecision> {
+        self.additions().decision.map_or(Ok(self.spec.decision), Err)
+    }
+
     /// The decision as the manifest has it.
     pub fn decision_name(&self) -> &'static str {
-        self.additions().decision.map_or_else(|| self.spec.decision.into(), Into::into)
+        self.decision().map_or_else(Into::into, Into::into)
     }
 }
 

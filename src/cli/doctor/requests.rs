@@ -3,7 +3,7 @@
 use super::judge::{Seen, named, plain};
 use crate::api::{AccessRule, ConditionType, ExtendedCluster};
 use crate::cli::note::{Level, Note};
-use crate::cli::request_grants::{OPERATOR, entries, quoted};
+use crate::cli::request_grants::{OPERATOR, entries};
 use crate::clickhouse::Connection;
 use crate::clickhouse::catalog::checkup::keeper_paths;
 use crate::clickhouse::sql::requests::PATH_PREFIX;
@@ -13,9 +13,10 @@ use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, Client, ResourceExt};
 use publication_protocol::admission::read_failure;
 use publication_protocol::code::ErrorCode;
-use publication_protocol::preflight::{Grant, holds};
+use publication_protocol::preflight::Grant;
 use publication_protocol::rule::Rule;
 use publication_protocol::sqltext::TableName;
+use publication_protocol::unstable::holds;
 use std::collections::{BTreeMap, BTreeSet};
 
 const CHECK: &str = "SQL requests";
@@ -94,7 +95,7 @@ fn on_replicas(table: &TableName, replicas: &[Replica<'_>]) -> Vec<Note> {
             let message = format!("on {name} the operator's user lacks {missing} on {shown}");
             let remedy = format!(
                 "Run this there. `grants` prints it together with the authors' role.\n\nGRANT {missing} ON {} TO <user>",
-                quoted(table)
+                crate::clickhouse::sql::table(table)
             );
             notes.push(blocked(ErrorCode::AccessDenied, message, remedy));
         }

@@ -6,7 +6,7 @@ use crate::api::ErrorStatus;
 use crate::cli::note::{Level, Named, Note, grouped};
 use crate::cli::pages::remedy;
 use crate::clickhouse::sql;
-use publication_protocol::admission::{read_failure, read_failures, unhealthy};
+use publication_protocol::admission::{Terms, read_failure, read_failures, unhealthy};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::database::is_replicated;
 use publication_protocol::driver::{Review, Standing};
@@ -14,12 +14,12 @@ use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::generation::{NotAGeneration, TableFact};
 use publication_protocol::identity::{Names, RowExpectation};
 use publication_protocol::inventory::ClusterRow;
-use publication_protocol::planned_statements;
 use publication_protocol::ports::{AuthorityRead, MemberAnswer, MembersAnswer, ReadFailure};
 use publication_protocol::preflight::{PreflightAnswer, Subject, backlog};
 use publication_protocol::record::{Ending, Slot};
 use publication_protocol::remedies;
 use publication_protocol::rule::Rule;
+use publication_protocol::unstable::{self, Planned, Situation};
 
 /// What was read.
 #[derive(Debug, Default)]
@@ -54,6 +54,13 @@ pub struct Seen {
     pub notes: Vec<Note>,
 }
 
+/// What the statements depend on beside [`Seen`], whose fields are released.
+#[derive(Debug, Default)]
+pub(super) struct Wanted {
+    pub(super) terms: Terms,
+    pub(super) in_set: bool,
+}
+
 /// What there is to say of a file that no object can be read from.
 pub fn unreadable(file: String, findings: &[Finding]) -> Seen {
     let correct = |finding: &Finding| Note {
@@ -66,15 +73,15 @@ pub fn unreadable(file: String, findings: &[Finding]) -> Seen {
 
 /// Puts everything together.
 pub fn assemble(seen: Seen) -> Report {
-    assemble_sharded(seen).report
+    assemble_sharded(seen, &Wanted::default()).report
 }
 
-pub(super) fn assemble_sharded(seen: Seen) -> ShardedReport {
+pub(super) fn assemble_sharded(seen: Seen, wanted: &Wanted) -> ShardedReport {
     let shards = seen.each.as_ref().or(seen.answer.as_ref()).map(Shards::of).unwrap_or_default();
-    ShardedReport { report: report(seen, &shards), shards }
+    ShardedReport { report: report(seen, wanted, &shards), shards }
 }
 
-fn report(seen: Seen, shards: &Shards) -> Report {
+fn report(seen: Seen, wanted: &Wanted, shards: &Shards) -> Report {
     let facts = seen.each.as_ref().or(seen.answer.as_ref());
     let unread = unread(&seen);
     let resolved = resolved(&seen);
@@ -109,11 +116,12 @@ fn report(seen: Seen, shards: &Shards) -> Report {
     findings.extend(older(seen.subject.as_ref(), seen.facts.as_ref()));
     let statements = match (standing, &seen.names, facts) {
         (Some(Standing::Over(_) | Standing::UnderWay), _, _) => Vec::new(),
-        (_, Some(names), Some(answer)) => statements(names, answer),
+        (_, Some(names), Some(answer)) => statements(names, seen.tables.as_ref(), wanted, answer),
         _ => Vec::new(),
     };
-    if let ([_], Some(names)) =
-        (statements.as_slice(), &seen.names.as_ref().filter(|names| !names.is_partial()))
+    if let (Some(names), Some(answer)) = (&seen.names, facts)
+        && !statements.is_empty()
+        && target_exists(names, answer) == Some(false)
     {
         findings.push(first_publication(names));
     }
@@ -208,7 +216,7 @@ fn older(subject: Option<&Subject>, facts: Option<&PreflightAnswer>) -> Vec<Note
     backlog(&subject.cluster(), &facts.backlog).iter().map(Note::older).collect()
 }
 
-/// One statement is a first publication; a target that was mistyped looks the same.
+/// A target that was mistyped looks like a first publication.
 fn first_publication(names: &Names) -> Note {
     let message = format!(
         "target: {}.{} does not exist on any replica. RENAME will create it, and no table is replaced",
@@ -310,19 +318,39 @@ fn rows(rows: RowExpectation) -> String {
     }
 }
 
-/// Statements, when every member says the same of the target; the random part of the retired name is drawn at its dispatch.
-fn statements(names: &Names, answer: &MembersAnswer) -> Vec<StatementView> {
-    let absent = |member: &MemberAnswer| member.tables.get(&names.target) == Some(&TableFact::Absent);
-    let target_exists = !answer.members.iter().any(absent);
-    let replicas_agree = target_exists || answer.members.iter().all(absent);
-    if !answer.failures.is_empty() || answer.members.is_empty() || !replicas_agree {
-        return Vec::new();
-    }
-    let steps = planned_statements(names, target_exists).into_iter();
-    steps
-        .filter_map(|(action, statement)| {
-            let statement = if is_replicated(answer) { statement.without_cluster() } else { statement };
-            Some(StatementView { step: action.as_str(), sql: sql::statement(&statement)?.text().to_owned() })
-        })
-        .collect()
+/// None unless every member says the same.
+fn target_exists(names: &Names, answer: &MembersAnswer) -> Option<bool> {
+    let exists = |member: &MemberAnswer| member.tables.get(&names.target) != Some(&TableFact::Absent);
+    let first = exists(answer.members.first().filter(|_| answer.failures.is_empty())?);
+    answer.members.iter().all(|member| exists(member) == first).then_some(first)
+}
+
+/// For a rollback, `present` has the table's present name and `tables` the candidate name of the manifest.
+fn statements(
+    present: &Names,
+    tables: Option<&[String; 3]>,
+    wanted: &Wanted,
+    answer: &MembersAnswer,
+) -> Vec<StatementView> {
+    let Some(target_exists) = target_exists(present, answer) else { return Vec::new() };
+    let candidate = tables.map_or(&present.candidate, |[.., candidate]| candidate);
+    let situation = Situation {
+        target_exists,
+        replicated_database: is_replicated(answer),
+        sharded: answer
+            .members
+            .iter()
+            .any(|its| its.view.windows(2).any(|pair| pair[0].shard != pair[1].shard)),
+        in_set: wanted.in_set,
+        retained_as: Some(present.candidate.as_str()).filter(|name| name != candidate),
+    };
+    let names = Names { candidate: candidate.clone(), ..present.clone() };
+    let view = |(step, planned): (&'static str, Planned)| {
+        let sql = match planned {
+            Planned::Queued(statement) => sql::statement(&statement)?.text().to_owned(),
+            Planned::Local(statement) => sql::local::statement(&statement)?.text().to_owned(),
+        };
+        Some(StatementView { step, sql })
+    };
+    unstable::statements(&names, &wanted.terms, situation).into_iter().filter_map(view).collect()
 }

@@ -1,86 +1,62 @@
-//! runs a manifest's checks for `plan`, with the operator's queries and limits.
+//! Runs a manifest's checks and scans for orphans, with the operator's queries and limits, and words their results for `plan`.
 
-use super::assemble::Seen;
-use crate::api::{ExtendedCluster, PlanMode};
+use crate::api::PlanMode;
 use crate::cli::audit::AuditView;
 use crate::cli::note::{Level, Note};
-use crate::clickhouse::MemberCatalog;
 use crate::cluster_access::checks::Runner;
-use crate::cluster_access::credentials::{Asker, connect_as_caller};
-use crate::kubernetes::audit::{change, checks};
+use crate::kubernetes::audit::{change, checks, references};
 use crate::kubernetes::room::Room;
-use kube::Client;
-use publication_protocol::admission::checks::{CheckTerms, ContentAsk, Measured, Subject, Unmeasured, audit};
-use publication_protocol::canonical::Digest;
+use publication_protocol::admission::checks::{Audit, CheckTerms, Measured, Unmeasured};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
-use publication_protocol::ports::Catalog;
 use publication_protocol::rule::Rule;
-use std::sync::Arc;
+use publication_protocol::unstable::Examined;
 
-/// Runs the checks of an admissible candidate, and adds their findings.
-pub(super) async fn add(
-    client: &Client,
-    cluster: &ExtendedCluster,
-    terms: &CheckTerms,
-    seen: &mut Seen,
-    (mode, view): (PlanMode, &mut AuditView),
-) {
-    let bound = seen.review.as_ref().and_then(|review| review.bound.as_ref());
-    let (Some(names), Some(bound), true) = (&seen.names, bound, terms.apply()) else { return };
-    if mode == PlanMode::SkipChecks {
-        let message = "plan did not look at checks and approval, because of --skip-checks";
-        return seen.notes.push(Note::plain(Level::Warn, Rule::R1.id(), message.to_owned()));
+/// Runs the queries that the audit asks for.
+pub(super) async fn measure(runner: &Runner, audit: &Audit) -> Measured {
+    let mut measured = Measured::new(audit.binding());
+    for job in &audit.jobs {
+        measured.by_check.insert(job.name.clone(), runner.measure(job).await);
     }
-    // `plan` shows no approval digest, so the operation's id does not matter.
-    let subject = Subject::admitted(Digest::of_bytes(&[]), names, bound);
-    match run(client, cluster, &subject, terms, mode).await {
-        Ok((results, notes)) => {
-            *view = AuditView { references: std::mem::take(&mut view.references), ..results };
-            seen.notes.extend(notes);
-        }
-        Err(finding) => seen.notes.push(Note::of(&finding, false)),
-    }
+    measured
 }
 
-async fn run(
-    client: &Client,
-    cluster: &ExtendedCluster,
-    subject: &Subject<'_>,
-    terms: &CheckTerms,
-    mode: PlanMode,
-) -> Result<(AuditView, Vec<Note>), Finding> {
-    let connection = &Arc::new(connect_as_caller(client, cluster).await?);
-    let catalog = MemberCatalog::new(Arc::clone(connection));
-    let ask = ContentAsk::new(subject.names(), terms);
-    let before = audit(subject, terms, &catalog.contents(&ask).await)?;
+/// The findings of the references and the checks. `terms` has the results of the queries.
+pub(super) fn notes(examined: &Examined, terms: &CheckTerms, mode: PlanMode) -> Vec<Note> {
+    let of_references = examined.references.as_ref().map_or(&[][..], |found| &found.findings);
+    let mut notes: Vec<Note> =
+        of_references.iter().map(|finding| reference_note(finding, terms, mode)).collect();
+    let Some(audit) = &examined.audit else { return notes };
     if mode == PlanMode::BeforeLoad {
+        // Of an empty candidate only a check that can never run says anything.
         let impossible = |(name, why): (&String, &String)| {
             Note::of(&Rule::R1.blocks(ErrorCode::CheckNotRun, format!("check {name}: {why}")), false)
         };
-        return Ok((AuditView::default(), before.not_run.iter().map(impossible).collect()));
+        notes.extend(audit.not_run.iter().map(impossible));
+    } else {
+        let own = audit.findings.iter().filter(|finding| !of_references.contains(finding));
+        notes.extend(own.map(|finding| check_note(finding, terms)));
     }
-    let runner = Runner {
-        client: client.clone(),
-        cluster: Arc::new(cluster.clone()),
-        connection: Arc::clone(connection),
-        sql_user: terms.sql_user.clone(),
-        asker: Asker::Caller,
-    };
-    let mut measured = Measured::new(before.binding());
-    let mut unreadable = Vec::new();
-    for job in &before.jobs {
-        let measurement = runner.measure(job).await;
-        // What the caller may not read, the operator may.
-        if matches!(&measurement, Err(Unmeasured::User(why)) if why.code == ErrorCode::ReferenceDenied) {
-            unreadable.push(format!("check {}:", job.name));
+    notes
+}
+
+fn reference_note(finding: &Finding, terms: &CheckTerms, mode: PlanMode) -> Note {
+    match (finding.code, mode) {
+        (ErrorCode::ChecksRunning, PlanMode::Full) if terms.measured.is_some() => Note::plain(
+            Level::Wait,
+            Rule::R2.id(),
+            "the tables changed during the scan for orphans".to_owned(),
+        ),
+        (ErrorCode::ChecksRunning, PlanMode::SkipChecks) => {
+            let message = "plan did not scan for orphans, because of --skip-checks";
+            Note::plain(Level::Warn, finding.rule, message.to_owned())
         }
-        measured.by_check.insert(job.name.clone(), measurement);
+        _ => Note::of(finding, false),
     }
-    let mut terms = terms.clone();
-    terms.measured = Some(measured);
-    let after = audit(subject, &terms, &catalog.contents(&ask).await)?;
-    let note = |finding: &Finding| match finding.code {
+}
+
+fn check_note(finding: &Finding, terms: &CheckTerms) -> Note {
+    match finding.code {
         ErrorCode::ApprovalRequired => Note::plain(
             Level::Warn,
             Rule::R4.id(),
@@ -89,12 +65,27 @@ async fn run(
         ErrorCode::ChecksRunning => {
             Note::plain(Level::Wait, Rule::R2.id(), "the tables changed while the checks ran".to_owned())
         }
-        _ => Note::of(finding, unreadable.iter().any(|check| finding.message.starts_with(check))),
-    };
-    let view = AuditView {
-        change: Some(change(&after.change, Room::FULL)),
-        checks: checks(&after.checked.results, &after.not_run, Room::FULL),
-        ..AuditView::default()
-    };
-    Ok((view, after.findings.iter().map(note).collect()))
+        // What the caller may not read, the operator may.
+        _ => {
+            let mut results = terms.measured.iter().flat_map(|measured| &measured.by_check);
+            let is_denied = results.any(|(check, result)| {
+                finding.message.starts_with(&format!("check {check}:"))
+                    && matches!(result, Err(Unmeasured::User(why)) if why.code == ErrorCode::ReferenceDenied)
+            });
+            Note::of(finding, is_denied)
+        }
+    }
+}
+
+/// The results, as `status` shows them.
+pub(super) fn view(examined: &Examined, terms: &CheckTerms) -> AuditView {
+    let mut view = AuditView::default();
+    if let Some(found) = &examined.references {
+        view.references = references(&found.results, Room::FULL);
+    }
+    if let Some(audit) = examined.audit.as_ref().filter(|_| terms.apply()) {
+        view.change = Some(change(&audit.change, Room::FULL));
+        view.checks = checks(&audit.checked.results, &audit.not_run, Room::FULL);
+    }
+    view
 }

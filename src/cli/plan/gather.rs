@@ -1,7 +1,7 @@
-//! Reads for `plan`, with the caller's rights or the operator's: Kubernetes objects, then the ports that an admission reads. No port
-//! that writes is ever built here.
+//! Reads the Kubernetes objects of a plan, with the caller's rights or the operator's, and connects to the servers.
 
-use super::assemble::Seen;
+use super::assemble::{Seen, Wanted};
+use super::examine::Examiner;
 use super::manifest;
 use crate::api::{
     ConditionType, ExtendedCluster, ExtendedPublication, Outcome, PlanMode, RowExpectation, is_true,
@@ -9,29 +9,21 @@ use crate::api::{
 use crate::cli::audit::AuditView;
 use crate::cli::note::{CHECK_KUBECONFIG, Level, Note};
 use crate::cli::output::causes;
-use crate::clickhouse::{Authority, Connection, MemberCatalog};
-use crate::cluster_access::credentials::{connect, connect_as_caller};
-use crate::cluster_access::{self, accepted, admitted, no_cluster, not_going, root, terms};
+use crate::cluster_access::checks::Runner;
+use crate::cluster_access::credentials::{Asker, connect, connect_as_caller};
+use crate::cluster_access::{self, admitted, names, no_cluster, not_going, root, terms};
 use crate::kubernetes::scope::Scope;
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::{Api, Client, ResourceExt};
-use publication_protocol::activity::{self, ActivityAnswer};
-use publication_protocol::admission::{Terms, admit_with, read_failure};
+use publication_protocol::admission::Terms;
+use publication_protocol::admission::references::introduce;
 use publication_protocol::canonical::Digest;
 use publication_protocol::code::ErrorCode;
-use publication_protocol::database::{DatabaseAsk, LogEntries, is_replicated};
-use publication_protocol::driver::{
-    Review, Standing, admission_ask, review_with, where_placed, where_retained,
-};
 use publication_protocol::finding::{Finding, Severity};
-use publication_protocol::identity::Names;
+use publication_protocol::identity::{Random, RootId};
 use publication_protocol::intent::Intent;
-use publication_protocol::phase::Phase;
-use publication_protocol::ports::{Catalog, ControlTable, MembersAnswer};
-use publication_protocol::preflight::{PreflightAsk, Subject};
-use publication_protocol::record::{Others, Owner};
 use publication_protocol::rule::Rule;
 use std::sync::Arc;
 
@@ -49,8 +41,7 @@ pub(super) async fn gather(
     look: Look<'_>,
     mut object: ExtendedPublication,
     set: &[ExtendedPublication],
-    audit: &mut AuditView,
-) -> (Seen, Terms) {
+) -> (Seen, Option<(Wanted, AuditView)>) {
     let before_load = look.mode == PlanMode::BeforeLoad;
     if before_load {
         // Admission goes on only from a candidate that has its rows, so it is asked for any number.
@@ -67,13 +58,13 @@ pub(super) async fn gather(
     let wrong = [manifest::check(&object), terms::check(&object)].concat();
     if !wrong.is_empty() {
         seen.notes.extend(wrong.iter().map(|finding| Note::of(finding, false)));
-        return (seen, Terms::default());
+        return (seen, None);
     }
     let client = match look.client {
         Ok(client) => client,
         Err(why) => {
             seen.notes.push(unread("the Kubernetes API", why));
-            return (seen, Terms::default());
+            return (seen, None);
         }
     };
     if !object.is_of_set() && !before_load {
@@ -81,17 +72,36 @@ pub(super) async fn gather(
     }
     let blocked = object.status.as_ref().filter(|status| status.outcome == Some(Outcome::Blocked));
     seen.stopped = blocked.and_then(|status| status.error.clone());
-    if let Some((cluster, mut terms)) = cluster(client, look.operator, &object, set, &mut seen).await {
-        if before_load {
-            terms.allow_empty_shards = true;
-            terms.partitions.may_be_empty.clone_from(&terms.partitions.list);
-        }
-        super::references::among(&mut terms, &object, set, &cluster);
-        members((client, look), &object, &cluster, &mut terms, &mut seen, audit).await;
-        super::checks::add(client, &cluster, &terms.checks, &mut seen, (look.mode, audit)).await;
-        return (seen, terms);
+    let Some((cluster, mut terms)) = cluster(client, look.operator, &object, set, &mut seen).await else {
+        return (seen, None);
+    };
+    if before_load {
+        terms.allow_empty_shards = true;
+        terms.partitions.may_be_empty.clone_from(&terms.partitions.list);
     }
-    (seen, Terms::default())
+    among(&mut terms, &object, set, &cluster);
+    let wanted = Wanted { terms, in_set: !set.is_empty() };
+    let Some(examiner) = examiner((client, look), &object, cluster, wanted, &mut seen).await else {
+        return (seen, None);
+    };
+    let examined = examiner.examine(&mut seen).await;
+    (seen, Some(examined))
+}
+
+/// U-2: tells a table of a set about the others. One whose spec is wrong is reported in its own plan.
+fn among(
+    own: &mut Terms,
+    object: &ExtendedPublication,
+    set: &[ExtendedPublication],
+    cluster: &ExtendedCluster,
+) {
+    let asked = |table: &ExtendedPublication| {
+        names(table, &cluster.spec.cluster_name).ok().zip(terms::terms(table, cluster, &[]).ok())
+    };
+    let Some((names, _)) = asked(object) else { return };
+    let mut others: Vec<_> = set.iter().filter_map(asked).collect();
+    let others = others.iter_mut().map(|(names, terms)| (&*names, terms));
+    introduce(&mut others.chain([(&names, own)]).collect::<Vec<_>>());
 }
 
 /// An object that exists already: its identity and age are the operation's.
@@ -174,162 +184,49 @@ async fn cluster(
     Some((found, terms))
 }
 
-async fn members(
+/// Connects to the servers, and reads the target's Keeper record if the cluster has a control table.
+async fn examiner(
     (client, look): (&Client, Look<'_>),
     object: &ExtendedPublication,
-    cluster: &ExtendedCluster,
-    terms: &mut Terms,
+    cluster: ExtendedCluster,
+    wanted: Wanted,
     seen: &mut Seen,
-    audit: &mut AuditView,
-) {
-    let names = match cluster_access::names(object, &cluster.spec.cluster_name) {
-        Ok(names) => names,
-        Err(finding) => return seen.notes.push(Note::of(&finding, false)),
-    };
+) -> Option<Examiner> {
+    let refuse = |finding: Finding| seen.notes.push(Note::of(&finding, false));
+    names(object, &cluster.spec.cluster_name).map_err(refuse).ok()?;
     let connection = match look.operator {
-        Some(_) => connect(client, cluster).await,
-        None => connect_as_caller(client, cluster).await,
+        Some(_) => connect(client, &cluster).await,
+        None => connect_as_caller(client, &cluster).await,
     };
-    let connection = match connection {
-        Ok(connection) => Arc::new(connection),
-        // What the caller may not read, the operator may.
-        Err(finding) => {
-            let own = finding.severity == Severity::Wait || finding.code == ErrorCode::ReferenceDenied;
-            return seen.notes.push(Note::of(&finding, own));
-        }
+    // What the caller may not read, the operator may.
+    let unread = |finding: Finding| {
+        let own = finding.severity == Severity::Wait || finding.code == ErrorCode::ReferenceDenied;
+        seen.notes.push(Note::of(&finding, own));
     };
-    seen.names = Some(names.clone());
-    let ask = admission_ask(&names);
-    let catalog = MemberCatalog::new(Arc::clone(&connection));
-    let intent = match intent(client, object, cluster, seen).await {
-        Ok(intent) => intent,
-        Err(finding) => {
-            seen.notes.push(Note::of(&finding, false));
-            let answer = catalog.members(&ask).await;
-            unslotted(cluster, terms, &names, (&catalog, look.mode), &answer, seen).await;
-            seen.answer = Some(answer);
-            return;
-        }
-    };
-    judge(client, &intent, terms, (&connection, look.mode), seen).await;
-    if let Some(bound) = seen.review.as_ref().and_then(|review| review.bound.as_ref()) {
-        seen.notes.extend(super::distribution::notes(&names, terms, bound, &catalog).await);
+    let connection = Arc::new(connection.map_err(unread).ok()?);
+    let root = root(&cluster).map_err(|finding| seen.notes.push(Note::of(&finding, false))).ok();
+    let intent = intent(client, object, (&cluster, root), seen).await;
+    let intent = intent.map_err(|finding| seen.notes.push(Note::of(&finding, false))).ok()?;
+    let (client, cluster, sql_user) =
+        (client.clone(), Arc::new(cluster), wanted.terms.checks.sql_user.clone());
+    let runner = Runner { client, cluster, connection, sql_user, asker: Asker::Caller };
+    let mut examiner = Examiner::new(intent, wanted, look.mode, runner);
+    if root.is_some() {
+        examiner.read_record().await;
     }
-    let at = (client, cluster, &connection);
-    // U-3, T-5: with the record of another table it runs as a set, whose partitions always get a twin.
-    if super::references::add(at, (&intent, terms), seen, (look.mode, audit)).await
-        && terms.partitions.apply()
-    {
-        terms.retention.seconds.get_or_insert(0);
-    }
-}
-
-/// Without a facade there is no slot, and the rest is judged all the same.
-async fn unslotted(
-    cluster: &ExtendedCluster,
-    terms: &Terms,
-    names: &Names,
-    (catalog, mode): (&MemberCatalog, PlanMode),
-    answer: &MembersAnswer,
-    seen: &mut Seen,
-) {
-    let declared = cluster.spec.declare.internal_replication;
-    let judged = seen.rows.map(|rows| admit_with(names, rows, declared, terms, answer));
-    let mut findings = judged.and_then(Result::err).unwrap_or_default();
-    if !answer.failures.is_empty() {
-        // Told by `unread`, for each endpoint.
-        findings.clear();
-    }
-    preflight(names, declared, (catalog, mode), (answer, Others::default()), seen).await;
-    if let (Some(subject), Some(facts)) = (&seen.subject, &seen.facts) {
-        let subject = seen.rows.map_or_else(|| subject.clone(), |rows| subject.clone().under(rows, terms));
-        findings.extend(subject.judge(names, &accepted(&cluster.spec.accept), facts));
-    }
-    seen.notes.extend(findings.iter().map(|finding| Note::of(finding, false)));
-}
-
-/// The slot first, then the members, then preflight: as a pass reads them, but for the queue's backlog, which only
-/// `plan` asks for; and a pass ends at the first thing that stands against it.
-async fn judge(
-    client: &Client,
-    intent: &Intent,
-    terms: &Terms,
-    (connection, mode): (&Arc<Connection>, PlanMode),
-    seen: &mut Seen,
-) {
-    let read = Authority::new(Arc::clone(connection)).read_all(&intent.key().to_string()).await;
-    let (intent, against) = &where_retained(intent, terms, &read);
-    seen.names = Some(intent.names.clone());
-    seen.notes.extend(against.iter().map(|finding| Note::of(finding, false)));
-    let catalog = MemberCatalog::new(Arc::clone(connection));
-    let answer = catalog.members(&admission_ask(&intent.names)).await;
-    let first = review_with(intent, terms, &read, None, &answer, None);
-    let gone = match orphan(intent, &first) {
-        Some(owner) => gone(client, &owner).await,
-        None => None,
-    };
-    let mut holders = answer.clone();
-    let others = where_placed(intent, terms, &read, &mut holders).others;
-    // There is nothing to admit any more.
-    if !matches!(first.standing, Standing::Over(_) | Standing::UnderWay) {
-        preflight(
-            &intent.names,
-            intent.declared_internal_replication,
-            (&catalog, mode),
-            (&holders, others),
-            seen,
-        )
-        .await;
-        let control = Authority::new(Arc::clone(connection));
-        seen.notes.extend(super::partitions::notes((intent, terms), &answer, &control, &catalog).await);
-    }
-    seen.review = Some(review_with(intent, terms, &read, gone, &answer, seen.facts.as_ref()));
-    seen.read = Some(read);
-    seen.answer = Some(holders);
-}
-
-async fn preflight(
-    names: &Names,
-    declared: bool,
-    (catalog, mode): (&MemberCatalog, PlanMode),
-    (answer, others): (&MembersAnswer, Others),
-    seen: &mut Seen,
-) {
-    seen.subject = Subject::seen(names, declared, answer).map(|subject| subject.beside(others));
-    if let Some(subject) = &seen.subject {
-        let replicated = is_replicated(answer);
-        // The queue is slow to read, and will be another after a load.
-        let backlog = mode != PlanMode::BeforeLoad;
-        let mut facts =
-            catalog.preflight(&PreflightAsk { backlog: backlog && !replicated, ..subject.ask(names) }).await;
-        if replicated {
-            let database = catalog.database(&DatabaseAsk::new(&names.database, LogEntries::Unfinished)).await;
-            if backlog {
-                facts.backlog = database.backlog(&subject.inventory).unwrap_or_default();
-            }
-            let against = database.admit(&format!("database: {}", names.database), &subject.inventory).err();
-            seen.notes.extend(against.iter().flatten().map(|finding| Note::of(finding, false)));
-        }
-        seen.facts = Some(facts);
-        let ActivityAnswer { members, failures } = catalog.activity().await;
-        // One note for each endpoint, as for every other read.
-        for (endpoint, failure) in failures {
-            let finding = read_failure(&endpoint, failure);
-            seen.notes.push(Note::of(&finding, finding.severity == Severity::Wait));
-        }
-        let findings =
-            activity::judge(names, &subject.cluster(), &ActivityAnswer { members, failures: Vec::new() });
-        seen.notes.extend(findings.iter().map(|finding| Note::of(finding, false)));
-    }
+    Some(examiner)
 }
 
 async fn intent(
     client: &Client,
     object: &ExtendedPublication,
-    cluster: &ExtendedCluster,
+    (cluster, root): (&ExtendedCluster, Option<RootId>),
     seen: &mut Seen,
 ) -> Result<Intent, Finding> {
-    let root = root(cluster)?;
+    let Some(root) = root else {
+        // No record is read, so neither the root nor the operation's id matters.
+        return cluster_access::intent("", object, cluster, RootId::draw(&Random([0; 32])), 0);
+    };
     let system = Api::<Namespace>::all(client.clone()).get_metadata("kube-system").await;
     let kube_uid = system.ok().and_then(|system| system.uid());
     if kube_uid.is_none() {
@@ -351,18 +248,6 @@ async fn intent(
         seen.operation = Some(intent.operation.to_string());
     }
     Ok(intent)
-}
-
-/// C-11: the owner to ask for, if the slot is only PREPARED.
-fn orphan(intent: &Intent, shown: &Review) -> Option<Owner> {
-    let record = &shown.slot.as_ref()?.record;
-    let owner = &record.payload.owner;
-    let ours = owner.kube_uid == intent.owner.kube_uid;
-    (shown.standing == Standing::Held && record.phase == Phase::Prepared && ours).then(|| owner.clone())
-}
-
-async fn gone(client: &Client, owner: &Owner) -> Option<bool> {
-    Some(cluster_access::owner::find(client, owner).await.ok()?.is_none())
 }
 
 fn suspended(cluster: &ExtendedCluster) -> Option<Note> {

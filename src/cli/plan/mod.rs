@@ -3,14 +3,11 @@
 pub mod assemble;
 mod before_load;
 mod checks;
-mod distribution;
+mod examine;
 mod gather;
 pub mod manifest;
-mod partitions;
-mod references;
 pub(super) mod remote;
 pub mod report;
-mod retention;
 pub mod screen;
 mod set;
 mod shards;
@@ -20,7 +17,7 @@ use super::access::{Access, stated};
 use super::audit::{AuditView, Audited};
 use super::output::{Format, could_not_tell, tell};
 use crate::api::{ExtendedPublication, PlanMode};
-use assemble::{assemble_sharded, unreadable};
+use assemble::{Wanted, assemble_sharded, unreadable};
 use clap::{Args as ClapArgs, ValueHint};
 use gather::Look;
 use kube::Client;
@@ -78,7 +75,7 @@ impl Answer {
     }
 
     fn unreadable(file: &str, findings: &[Finding]) -> Self {
-        let report = assemble_sharded(unreadable(file.to_owned(), findings));
+        let report = assemble_sharded(unreadable(file.to_owned(), findings), &Wanted::default());
         Self::of(&Audited { report, audit: AuditView::default() })
     }
 
@@ -172,11 +169,9 @@ async fn planned(
 ) -> Audited<ShardedReport> {
     let mut looks = before_load::Looks::default();
     loop {
-        let mut audit = AuditView::default();
-        let (seen, terms) = gather::gather(look, object.clone(), set, &mut audit).await;
-        let keeping = retention::Keeping::of(&seen, terms, !set.is_empty());
-        let mut report = assemble_sharded(seen);
-        keeping.restate(&mut report.report.statements);
+        let (seen, examined) = gather::gather(look, object.clone(), set).await;
+        let (wanted, audit) = examined.unwrap_or_default();
+        let mut report = assemble_sharded(seen, &wanted);
         if look.mode != PlanMode::BeforeLoad || looks.settle(&mut report.report) {
             return Audited { report, audit };
         }

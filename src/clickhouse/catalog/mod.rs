@@ -36,7 +36,8 @@ use publication_protocol::placement::{CopiesAnswer, CopiesAsk};
 use publication_protocol::ports::{
     AuthorityRead, Catalog, MemberAnswer, MembersAnswer, MembersAsk, ReadFailure, Scope,
 };
-use publication_protocol::preflight::{PreflightAnswer, PreflightAsk, RetainedSizes};
+use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
+use publication_protocol::unstable::RetainedSizes;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -64,7 +64,7 @@ impl fmt::Debug for Sql {
     }
 }
 
-fn table(name: &TableName) -> String {
+pub(crate) fn table(name: &TableName) -> String {
     format!("{}.{}", identifier(&name.database), identifier(&name.table))
 }
 

@@ -4,7 +4,7 @@ use super::{Inner, OWN_DATABASES, SERVER};
 use publication_protocol::quoting::literal;
 
 /// The rows of every cluster.
-pub fn clusters() -> Inner {
+pub(crate) fn clusters() -> Inner {
     Inner(format!(
         "SELECT {SERVER}, cluster, shard_num, replica_num, host_name, port, is_local, internal_replication, \
          toUInt8(database_replica_name != '') AS of_database FROM system.clusters"
@@ -12,19 +12,19 @@ pub fn clusters() -> Inner {
 }
 
 /// Macros by name.
-pub fn macros() -> Inner {
+pub(crate) fn macros() -> Inner {
     Inner(format!("SELECT {SERVER}, macro AS name, substitution AS value FROM system.macros"))
 }
 
 /// The databases that can be published in.
-pub fn databases() -> Inner {
+pub(crate) fn databases() -> Inner {
     Inner(format!(
         "SELECT {SERVER}, name FROM system.databases WHERE engine IN ('Atomic', 'Replicated') AND name != 'system'"
     ))
 }
 
 /// The kind of storage that CREATE USER writes to: the first one that is not a configuration file or LDAP.
-pub fn user_storage() -> Inner {
+pub(crate) fn user_storage() -> Inner {
     Inner(format!(
         "SELECT {SERVER}, type AS name FROM system.user_directories \
          WHERE type IN ('local_directory', 'replicated', 'memory') ORDER BY precedence LIMIT 1"
@@ -32,7 +32,7 @@ pub fn user_storage() -> Inner {
 }
 
 /// A row if the session's user may pass on any right.
-pub fn grant_option() -> Inner {
+pub(crate) fn grant_option() -> Inner {
     Inner(format!(
         "SELECT {SERVER}, toString(access_type) AS name FROM system.grants WHERE grant_option \
          AND (user_name = currentUser() OR role_name IN (SELECT role_name FROM system.enabled_roles)) LIMIT 1"
@@ -40,21 +40,21 @@ pub fn grant_option() -> Inner {
 }
 
 /// A row if the server has a Keeper: `system.zookeeper` exists only then.
-pub fn keeper() -> Inner {
+pub(crate) fn keeper() -> Inner {
     Inner(format!(
         "SELECT {SERVER}, name FROM system.tables WHERE database = 'system' AND name = 'zookeeper'"
     ))
 }
 
 /// A row if any KeeperMap table exists. No system table shows `keeper_map_path_prefix`, but the engine needs it.
-pub fn keeper_map() -> Inner {
+pub(crate) fn keeper_map() -> Inner {
     Inner(format!(
         "SELECT {SERVER}, name FROM system.tables WHERE {OWN_DATABASES} AND engine = 'KeeperMap' LIMIT 1"
     ))
 }
 
 /// The native port, and the port of this setting. The query fails if the server does not listen on that.
-pub fn port(setting: &str) -> Inner {
+pub(crate) fn port(setting: &str) -> Inner {
     Inner(format!(
         "SELECT {SERVER}, toString(tcpPort()) AS name, toString(getServerPort({})) AS value",
         literal(setting)

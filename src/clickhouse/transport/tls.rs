@@ -57,7 +57,7 @@ pub enum TlsError {
 ///
 /// # Errors
 /// [`TlsError`].
-pub fn client_config(material: &TlsMaterial) -> Result<ClientConfig, TlsError> {
+pub(crate) fn client_config(material: &TlsMaterial) -> Result<ClientConfig, TlsError> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()

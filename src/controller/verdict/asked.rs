@@ -47,21 +47,19 @@ pub(super) fn asked(object: &ExtendedVerdict) -> Result<Asked, Finding> {
             "NameCleared needs name, and Rebound needs inventoryDigest; no other decision takes these fields",
         )
     };
-    match object.additions().decision {
-        Some(_) if spec.name.is_some() || inventory.is_some() => Err(misplaced()),
-        Some(AddedDecision::Finish) => Ok(Asked::Repair(named()?, Direction::Finish)),
-        Some(AddedDecision::Revert) => Ok(Asked::Repair(named()?, Direction::Revert)),
-        Some(AddedDecision::PlacementFinalized) => Ok(Asked::Finalize(named()?)),
-        None => {
-            match decision(spec.decision.into(), spec.name.as_deref(), inventory).ok_or_else(misplaced)? {
-                Decision::Rebound(inventory)
-                    if [&spec.database, &spec.target, &spec.operation_id] == [&None; 3] =>
-                {
-                    Ok(Asked::Binding { inventory, evidence })
-                }
-                decision => Ok(Asked::Slot(named()?, decision)),
+    match object.decision() {
+        Err(_) if spec.name.is_some() || inventory.is_some() => Err(misplaced()),
+        Err(AddedDecision::Finish) => Ok(Asked::Repair(named()?, Direction::Finish)),
+        Err(AddedDecision::Revert) => Ok(Asked::Repair(named()?, Direction::Revert)),
+        Err(AddedDecision::PlacementFinalized) => Ok(Asked::Finalize(named()?)),
+        Ok(word) => match decision(word.into(), spec.name.as_deref(), inventory).ok_or_else(misplaced)? {
+            Decision::Rebound(inventory)
+                if [&spec.database, &spec.target, &spec.operation_id] == [&None; 3] =>
+            {
+                Ok(Asked::Binding { inventory, evidence })
             }
-        }
+            decision => Ok(Asked::Slot(named()?, decision)),
+        },
     }
 }
 

@@ -31,6 +31,7 @@ pub struct MemberActivity {
     /// Pairs of a table and a materialized view that an insert into it triggers.
     pub triggers: Vec<(TableName, TableName)>,
     /// Tables with such a view that got an insert in the last seconds. Short inserts are rarely seen running.
+    #[doc(hidden)]
     pub just_written: Vec<TableName>,
     /// Name and value of the [`super::DDL_SETTINGS`] in the operator's session.
     pub settings: Vec<(String, String)>,

@@ -22,7 +22,7 @@ pub struct LayoutAsk {
 }
 
 /// One member's answer to a [`LayoutAsk`].
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Layout {
     /// UUID and CREATE statement of those of the two tables that exist, by name.
@@ -36,7 +36,7 @@ pub struct Layout {
 }
 
 /// The answers of all members.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct LayoutAnswer {
     /// By server.
@@ -62,7 +62,7 @@ pub struct Scan {
 }
 
 /// The result of a [`Scan`].
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Scanned {
     /// The ClickHouse type of the key, without `LowCardinality`.

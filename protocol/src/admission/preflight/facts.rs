@@ -60,7 +60,7 @@ pub struct Accepted {
 }
 
 /// A view or dictionary, of any database.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Definition {
     /// Its name.
     pub name: TableName,
@@ -71,7 +71,7 @@ pub struct Definition {
 }
 
 /// A dictionary from a server's configuration files: it has no CREATE.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct ConfiguredDictionary {
     /// Its name.
     pub name: String,
@@ -87,7 +87,7 @@ impl ConfiguredDictionary {
 }
 
 /// What the catalog says of target or candidate.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct TableUse {
     /// Target or candidate.
     pub name: String,
@@ -98,7 +98,7 @@ pub struct TableUse {
 }
 
 /// A row policy on target, candidate or the whole database.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Policy {
     /// Its short name.
     pub name: String,
@@ -109,7 +109,7 @@ pub struct Policy {
 }
 
 /// One row of `system.grants`: the user's own, by itself or by an enabled role, or one on columns of the names.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Grant {
     /// User or role.
     pub grantee: String,
@@ -130,7 +130,7 @@ pub struct Grant {
 }
 
 /// The replicas that Keeper knows of a table (K08).
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct ReplicaSet {
     /// Target or candidate.
     pub table: String,
@@ -143,7 +143,7 @@ pub struct ReplicaSet {
 }
 
 /// Settings that make a server refuse later steps.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct Limits {
     /// `max_table_size_to_drop` as it holds for the user; 0 = no limit.
     pub drop_bytes_max: u64,
@@ -156,7 +156,7 @@ pub struct Limits {
 }
 
 /// What one member answered.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct MemberFacts {
     /// Who.
     pub server_uuid: ServerUuid,
@@ -184,7 +184,7 @@ pub struct MemberFacts {
 }
 
 /// A read that gave nothing.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct FailedRead {
     /// Host and port.
     pub endpoint: String,
@@ -195,7 +195,7 @@ pub struct FailedRead {
 }
 
 /// What all members answered.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct PreflightAnswer {
     /// Every answer.
     pub members: Vec<MemberFacts>,

@@ -1,13 +1,13 @@
 //! B-4, B-7, B-9, K04, K08, K17, K19, K21: what an admitted operation would run into later, judged before the slot is
 //! taken. A pure judgement over facts of every member.
 
-mod aftermath;
+pub(crate) mod aftermath;
 mod breakage;
 pub(super) mod columns;
 mod dependents;
-mod drop_limit;
+pub(crate) mod drop_limit;
 mod facts;
-mod grants;
+pub(crate) mod grants;
 mod groups;
 mod merge;
 pub mod rights;
@@ -16,11 +16,10 @@ mod usage;
 pub mod versions;
 
 pub use crate::observation::backlog::{Backlog, EntryState};
-pub use aftermath::readers_of;
-pub use drop_limit::{RetainedSize, RetainedSizes};
+pub(crate) use drop_limit::RetainedSizes;
 pub use subject::Subject;
 
-pub use grants::{cluster_rights, cluster_rights_with, holds};
+pub use grants::{cluster_rights, cluster_rights_with};
 
 pub use facts::{
     Accepted, ConfiguredDictionary, Definition, DependentKind, FailedRead, Grant, Limits, MemberFacts,

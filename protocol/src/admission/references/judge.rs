@@ -158,11 +158,6 @@ impl Survey {
 }
 
 impl Assessment {
-    /// U-3: whether the operation takes the record of a table that it does not publish, and so runs as a set.
-    pub fn has_guests(&self) -> bool {
-        !self.guests.is_empty()
-    }
-
     fn add(&mut self, link: Link<'_>, result: Option<CheckOutcome>, count: u64, message: String) {
         if result == Some(CheckOutcome::Running) {
             let finding = about(link, &format!("scanning {} for orphans", shown(link.child)));

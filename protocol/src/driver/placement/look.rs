@@ -3,8 +3,8 @@
 use super::{Goal, Request};
 use crate::admission::{inventory, read_failures};
 use crate::authority::control_table::{FACADE_TABLE, FacadeSeen, bound_to, is_of_root};
+use crate::driver::examination::held_by;
 use crate::driver::ports::{Catalog, ControlTable};
-use crate::driver::publication::held_by;
 use crate::driver::verdict::SlotName;
 use crate::observation::failure::ReadFailure;
 use crate::observation::inventory::Inventory;

@@ -4,7 +4,7 @@ use super::Request;
 use super::look::Held;
 use crate::authority::control_table::record_format;
 use crate::authority::local::{LocalOrder, LocalPermit};
-use crate::authority::{Now, PendingCas};
+use crate::authority::{Now, PendingCas, Write};
 use crate::driver::cas;
 use crate::driver::intent::check_size;
 use crate::driver::ports::ControlTable;
@@ -215,12 +215,9 @@ impl Held {
         control: &impl ControlTable,
         now: Now,
     ) -> Result<Vec<LocalPermit>, Unwritten> {
-        let server = self.server.clone();
-        let (pending, mutation) = match &self.slot {
-            Some(slot) => PendingCas::swap(slot, record, extension.clone(), None, server, now),
-            None => PendingCas::create(record, extension.clone(), server, now),
-        };
-        let (result, permits) = cas::write(control, pending.permitting(orders), &mutation).await;
+        let write = Write { record, extension: extension.clone(), orders };
+        let (pending, mutation) = PendingCas::new(self.slot.as_ref(), write, None, self.server.clone(), now);
+        let (result, permits) = cas::write(control, pending, &mutation).await;
         let slot = cas::written(result)
             .map_err(|why| why.map_or(Unwritten::OneShotViolation, Unwritten::Because))?;
         (self.slot, self.extension) = (Some(*slot), extension);

@@ -1,16 +1,13 @@
 //! What the driver asks its shell for, and what it is given: one call, one input.
 
 use super::Report;
-use crate::admission::checks::{ContentAnswer, ContentAsk};
-use crate::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
-use crate::admission::partitions::{PartitionAnswer, PartitionAsk};
 use crate::admission::preflight::{PreflightAnswer, PreflightAsk};
 use crate::authority::local::{LocalOutcome, LocalPermit, SyncAsk};
 use crate::authority::read::AuthorityRead;
 use crate::authority::{DispatchPermit, Mutation, MutationAnswer, Now};
+use crate::driver::examination::{Answer, Read};
 use crate::driver::ports::{Order, SendOutcome};
 use crate::observation::backlog::Backlog;
-use crate::observation::database::{DatabaseAnswer, DatabaseAsk};
 use crate::observation::failure::ReadFailure;
 use crate::observation::members::{MembersAnswer, MembersAsk};
 use crate::observation::queue::QueueRow;
@@ -74,19 +71,13 @@ pub enum Input {
 /// What the driver asks its own shell for. Programs match [`Call`] exhaustively, so a later call is a variant of this.
 #[derive(Debug)]
 pub(crate) enum Next {
-    Layouts(LayoutAsk),
-    MisplacedRows(Vec<Scan>),
+    Call(Call),
+    /// A read that [`Call`] does not have.
+    Read(Read),
     /// [`crate::driver::placement::pass`].
     Place(Box<crate::driver::placement::Request>),
-    Call(Call),
-    /// [`crate::driver::ports::Catalog::database`].
-    Database(DatabaseAsk),
-    /// [`crate::driver::ports::Catalog::contents`].
-    Contents(ContentAsk),
     /// [`crate::driver::ports::Ddl::send_local`].
     SendLocal(Vec<LocalPermit>),
-    /// [`crate::driver::ports::Catalog::partitions`].
-    Partitions(PartitionAsk),
     /// [`crate::driver::ports::Catalog::sync`].
     Sync(Vec<SyncAsk>),
 }
@@ -94,20 +85,26 @@ pub(crate) enum Next {
 /// The result of the last [`Next`].
 #[derive(Debug)]
 pub(crate) enum Reply {
-    Layouts(LayoutAnswer),
-    MisplacedRows(ScanAnswer),
-    Placed(Box<crate::driver::placement::Outcome>),
     Input(Input),
-    Database(DatabaseAnswer),
-    Contents(ContentAnswer),
+    Read(Answer),
+    Placed(Box<crate::driver::placement::Outcome>),
     SentLocal(Vec<LocalOutcome>),
-    Partitions(PartitionAnswer),
     Synced(Vec<LocalOutcome>),
 }
 
 impl From<Call> for Next {
     fn from(call: Call) -> Self {
         Self::Call(call)
+    }
+}
+
+impl From<Read> for Next {
+    fn from(read: Read) -> Self {
+        match read {
+            Read::Members(ask) => Call::Members(ask).into(),
+            Read::Preflight(ask) => Call::Preflight(ask).into(),
+            newer => Self::Read(newer),
+        }
     }
 }
 

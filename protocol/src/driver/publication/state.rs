@@ -1,8 +1,10 @@
 //! Where a pass is: the call that it waits for, with what it needs when the result comes.
 
-use super::{After, distribution, overdue, repair_check};
-use crate::admission::Admitted;
+use super::After;
+use super::observe::overdue;
+use super::repair::new_table;
 use crate::authority::PendingCas;
+use crate::driver::examination::Facts;
 use crate::driver::moves::PlannedMove;
 use crate::observation::members::MembersAnswer;
 use crate::observation::queue::QueueView;
@@ -11,23 +13,13 @@ use crate::types::finding::Finding;
 use std::collections::BTreeMap;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) enum State {
+pub(crate) enum State {
     Start,
     ReadingSlot,
-    /// Admission before the slot is taken.
-    Admitting(Option<Slot>),
-    /// P-5.
-    Distribution(Box<distribution::Step>),
-    /// T.
-    Partitions(Box<super::partitions::Step>),
-    /// P-6: the same, after the members have shown a `Replicated` database.
-    LocatingDatabase(Option<Slot>, MembersAnswer),
-    /// Admitted so far: what would stand in the way later (B-9).
-    Preflighting(Option<Slot>, Admitted),
-    /// U-1, U-2: the other side of each reference.
-    Surveying(Box<super::references::Surveying>),
-    /// the content version, for the checks and the approval.
-    Checking(Option<Slot>, Admitted),
+    /// A read of admission, with the free record and the answers so far.
+    Admitting(Option<Slot>, Box<Facts>),
+    /// A read of the partitions that are being replaced.
+    Partitions(Box<super::dispatch::partitions::PartitionRead>),
     /// Nothing is admitted in this pass, and the object does not remember both tables yet.
     LookingFirst(Vec<Finding>),
     /// The tables were judged without holding the record, which is read again before these findings block.
@@ -36,29 +28,29 @@ pub(super) enum State {
     Moving(Box<PlannedMove>),
     LocatingForMove(Box<PlannedMove>, MembersAnswer),
     /// S: until the set's coordinator opens the gate.
-    Stopped(super::Gate, Box<super::part::Pending>),
-    /// S-3, S-5.
-    Meeting(Box<super::meeting::Meeting>),
-    /// U-3.
+    Stopped(super::Gate, Box<super::in_set::gates::Pending>),
+    /// A read or write of a record that a set holds (S-3, S-5).
+    OtherSet(Box<super::in_set::other_set::OtherSet>),
+    /// The tables of a guest that has no record yet (U-3).
     AdmittingGuest,
     /// V-4: a transition brings the candidate to the holders.
     Placing,
-    /// C-11.
+    /// Whether the owner of a `Prepared` record still exists (C-11).
     AskingOwner(Slot),
-    Swapping(PendingCas, After),
-    SwapReading(PendingCas, After),
-    /// C-14.
+    Writing(PendingCas, After),
+    ReadingBack(PendingCas, After),
+    /// The write of the record's version into the status (C-14).
     Witnessing(Slot),
     /// N-7, with the next record if a cleanup statement waits for the check.
     CheckingQueue(Slot, Option<Box<Record>>),
     /// N-6, with the record that takes the dispatch back.
     ConfirmingRefusal(Slot, Box<Record>),
-    /// D-1: catalogs, then the authority again.
-    Revalidating(Slot),
-    Rechecking(Slot),
+    /// A read of the last check, with the answers so far.
+    LastCheck(Slot, Box<Facts>),
+    /// The last check holds, and the record is read once more.
     RevalidatingSlot(Slot),
-    ///
-    CheckingNewTable(Box<repair_check::Checking>),
+    /// A read of the new table before a repair publishes it.
+    CheckingNewTable(Box<new_table::Checking>),
     Sending(Slot),
     SendingLocal(Slot),
     /// H-2: a last look at what the finished operation published.

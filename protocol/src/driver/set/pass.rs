@@ -8,7 +8,7 @@ use crate::admission::Terms;
 use crate::authority::read::AuthorityRead;
 use crate::authority::{CasResult, Mutation, Now, PendingCas};
 use crate::driver::intent::{Intent, invariant};
-use crate::driver::{Driver, Report, Stage, Tick, Tracker, read_record, unwritten};
+use crate::driver::{Driver, Report, SetStage, Tick, Tracker, read_record, unwritten};
 use crate::record::{Extension, Membership, SetEnding, Slot};
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
@@ -132,7 +132,7 @@ impl Pass {
     }
 
     pub(super) fn admit(&mut self, at: usize) {
-        let stage = Stage::Joining { guest: self.role(at) == Role::Guest, shows: at == 0 };
+        let stage = SetStage::Joining { guest: self.role(at) == Role::Guest, shows: at == 0 };
         let table = &mut self.tables[at];
         table.start(table.intent.clone(), table.terms.clone(), stage);
     }
@@ -142,7 +142,7 @@ impl Pass {
         let Some((slot, extension)) = &table.known else { return self.refuse(invariant()) };
         let (intent, terms) =
             (intents::recorded(&table.intent, &slot.record), intents::recorded_terms(extension));
-        let stage = Stage::Committed(slot.record.fence_digest(), ending);
+        let stage = SetStage::Committed(slot.record.fence_digest(), ending);
         table.start(intent, terms, stage);
     }
 
@@ -214,8 +214,7 @@ impl Pass {
             self.refuse(invariant());
             return None;
         };
-        let (record, extension) = change.apply(slot, extension, now);
-        Some(PendingCas::swap(slot, record, extension, None, server, now))
+        Some(PendingCas::new(Some(slot), change.apply(slot, extension, now), None, server, now))
     }
 
     pub(super) fn written(&mut self, at: usize, change: &Change, extension: Extension, result: CasResult) {
@@ -240,7 +239,7 @@ impl Pass {
 }
 
 impl Table {
-    fn start(&mut self, intent: Intent, terms: Terms, stage: Stage) {
+    fn start(&mut self, intent: Intent, terms: Terms, stage: SetStage) {
         let retries = std::mem::take(&mut self.tracker.retries).for_a_set();
         let driver = Driver::new(intent, self.tracker.memory.clone()).with_retries(retries);
         self.driver = Some(driver.with_terms(terms).in_set(stage));

@@ -41,7 +41,7 @@ where
     let Some(server) = afresh.members.members.first().map(|m| m.server_uuid.clone()) else {
         return wait(Rule::B2.waits(ErrorCode::EndpointUnavailable, "no replica responded"), memory);
     };
-    let (pending, mutation) = PendingCas::swap(&afresh.slot, record, extension, None, server, now);
+    let (pending, mutation) = PendingCas::new(Some(&afresh.slot), (record, extension), None, server, now);
     match cas::written(cas::write(ports.control, pending, &mutation).await.0) {
         Ok(slot) => Outcome::Applied(slot),
         // The next read of the record tells whether the verdict is noted there, or its evidence is stale.

@@ -19,6 +19,7 @@ use std::collections::BTreeSet;
 /// The engine's name in `system.databases`.
 pub const REPLICATED: &str = "Replicated";
 /// B-3: follows the engine's name if the database has that setting, so that no rule takes it for a supported one.
+#[doc(hidden)]
 pub const LAZY_TABLES: &str = " with lazy_load_tables";
 
 /// Whether some replica answered, and all that did have the database as a `Replicated` one.

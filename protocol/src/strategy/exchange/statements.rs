@@ -4,7 +4,7 @@ use crate::record::effect::{Effect, RetiredName};
 use crate::sql::parse::{Ddl, Statement, TableName};
 use crate::types::identity::{Action, Names};
 
-pub(super) fn of(names: &Names, target_exists: bool, effect: &Effect<'_>) -> Statement {
+pub(crate) fn of(names: &Names, target_exists: bool, effect: &Effect<'_>) -> Statement {
     let table = |name: &str| TableName { database: names.database.clone(), table: name.to_owned() };
     let (target, candidate) = (table(&names.target), table(&names.candidate));
     let ddl = match effect {

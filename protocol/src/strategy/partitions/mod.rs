@@ -16,8 +16,8 @@ mod withdraw;
 
 pub(crate) use withdraw::withdrawn;
 
-use crate::authority::Now;
 use crate::authority::local::{Local, LocalOrder, LocalOutcome, SyncAsk};
+use crate::authority::{Now, Write};
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
@@ -30,7 +30,9 @@ use crate::strategy::exchange::replica::{MemberState, observe_extended};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
-use crate::types::identity::{Action, CorrelationToken, Random, ServerUuid, TOKEN_PREFIX};
+use crate::types::identity::{
+    Action, CorrelationToken, Names, RETIRED_INFIX, Random, ServerUuid, TOKEN_PREFIX,
+};
 use crate::types::limits::STALLED_REOBSERVE_MS;
 use crate::types::rule::Rule;
 use crate::types::server_error::error_names;
@@ -49,12 +51,27 @@ const BATCH: usize = 32;
 const BY_HAND: &str = "Compare these partitions of both tables, and end the publication with a verdict: see docs/guides/partitions.md.";
 const RETRIED: &str = "Remove the cause, which system.query_log on that replica names. The operator tries again by itself. For other ways out, see docs/guides/partitions.md.";
 
-/// The next record, and the statements that its CAS permits.
-#[derive(Debug)]
-pub(crate) struct Write {
-    pub(crate) record: Record,
-    pub(crate) extension: Extension,
-    pub(crate) orders: Vec<LocalOrder>,
+/// The statements that replace these partitions when nothing fails, each with the name of its step.
+pub(super) fn plan(names: &Names, ids: &[String], twin: bool, at_once: bool) -> Vec<(&'static str, Local)> {
+    let table = |name: &str| TableName { database: names.database.clone(), table: name.to_owned() };
+    let replace = |into: &str, from: &str, ids: &[String]| Local::ReplacePartitions {
+        table: table(into),
+        from: table(from),
+        partitions: ids.to_vec(),
+    };
+    let mut all = Vec::new();
+    if twin {
+        let [first, kept] = ["<twin>", "<kept>"].map(|name| format!("{}{RETIRED_INFIX}{name}", names.target));
+        let engine = "<the target's, with a Keeper path of its own>".to_owned();
+        let create = Local::CreateTwin { table: table(&first), of: table(&names.target), uuid: None, engine };
+        let rename = Local::Rename(vec![(table(&first), table(&kept))]);
+        all.extend(
+            [create, replace(&first, &names.target, ids), rename].map(|statement| ("retain", statement)),
+        );
+    }
+    let batches = ids.chunks(if at_once { usize::MAX } else { BATCH });
+    all.extend(batches.map(|ids| (Action::Publish.as_str(), replace(&names.target, &names.candidate, ids))));
+    all
 }
 
 /// Why nothing is written now.

@@ -1,0 +1,83 @@
+//! what the operator has to do for a target although no publication asks for it, and when.
+
+use crate::admission::preflight::RetainedSizes;
+use crate::record::{Destination, Extension, Record, Retained};
+use crate::types::limits::{RETAINED_MAX, SET_STANDSTILL_MS, STAGED_GRACE_MS};
+
+/// What the operator knows of a target beside its record.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Upkeep {
+    /// The candidate names of the target's unfinished rollbacks.
+    pub wanted: Vec<String>,
+    /// `recovery: Automatic`.
+    pub automatic_repair: bool,
+    /// How long a generation may keep a candidate name that nobody is known to want. Another operator may be using it.
+    pub(crate) grace_ms: u64,
+    /// G-3: read at the start of a pass.
+    pub(crate) sizes: RetainedSizes,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) enum Task {
+    /// Finish the move that holds the slot.
+    Resume,
+    Move(Retained, Destination),
+}
+
+impl Upkeep {
+    /// `wanted` are the candidate names of the target's unfinished rollbacks.
+    pub fn new(wanted: Vec<String>) -> Self {
+        Self { wanted, automatic_repair: false, grace_ms: STAGED_GRACE_MS, sizes: RetainedSizes::default() }
+    }
+
+    /// When the next thing is due, by the wall clock. None if there is nothing to do.
+    pub fn due_ms(&self, record: &Record, extension: &Extension) -> Option<u64> {
+        if record.is_held_by_set(extension) {
+            return Some(record.payload.updated_ms.saturating_add(SET_STANDSTILL_MS));
+        }
+        if self.carries_on(record, extension) || has_fences(record) {
+            return Some(0);
+        }
+        self.next_task(record, extension, &[]).map(|(due_ms, _)| due_ms)
+    }
+
+    /// whether this is a publication that goes on without its object.
+    pub(crate) fn carries_on(&self, record: &Record, extension: &Extension) -> bool {
+        let is_open = record.phase.keeps_evidence() && record.epoch > 0 && !record.is_move();
+        is_open && (self.automatic_repair || extension.repair.is_some())
+    }
+
+    pub(crate) fn next_task(
+        &self,
+        record: &Record,
+        extension: &Extension,
+        except: &[Task],
+    ) -> Option<(u64, Task)> {
+        if record.is_move() && !record.phase.is_final() && extension.transition.is_none() {
+            return Some((0, Task::Resume));
+        }
+        let generations = record.generations(extension);
+        let expiry = |due_ms, kept: &Retained| (due_ms, Task::Move(kept.clone(), Destination::Dropped));
+        let is_open = |(_, task): &(u64, Task)| !except.contains(task);
+        if generations.len() > RETAINED_MAX {
+            // A set's twin that nobody asked to keep must not push out a table that somebody did.
+            // A table that is too large to drop must not stop publications while an older one can go in its place.
+            let droppable = || generations.iter().filter(|kept| self.sizes.against(kept).is_none());
+            let due = droppable().find(|kept| kept.until_ms <= record.payload.updated_ms);
+            let oldest = droppable().find(|kept| Some(*kept) != generations.last());
+            return due.or(oldest).or(generations.first()).map(|kept| expiry(0, kept)).filter(is_open);
+        }
+        let given_up_ms = record.payload.updated_ms.saturating_add(self.grace_ms);
+        let given_up = (generations.iter())
+            .filter(|kept| kept.is_staged(&record.payload.names.target) && !self.wanted.contains(&kept.name))
+            .map(|kept| (given_up_ms, Task::Move(kept.clone(), Destination::Retired)));
+        let expiries = generations.iter().map(|kept| expiry(kept.until_ms, kept));
+        expiries.chain(given_up).filter(is_open).min_by_key(|(due_ms, _)| *due_ms)
+    }
+}
+
+/// whether the record has fenced names that can be cleared in time.
+pub(crate) fn has_fences(record: &Record) -> bool {
+    record.phase.is_final() && !record.fences().is_empty()
+}

@@ -1,0 +1,139 @@
+//! The last check (D-1): the record is held, and what admission found must still be true before the statement is sent.
+
+use super::stages::{complete, writers};
+use super::{Examination, Read, Stop, admission_ask};
+use crate::admission::checks::{ContentAsk, recheck};
+use crate::admission::distribution::outdated;
+use crate::admission::placed::appeared;
+use crate::admission::references::{Standing, Survey};
+use crate::admission::revalidation::{Revalidation, revalidate_with};
+use crate::admission::{inventory, partitions};
+use crate::driver::intent::invariant;
+use crate::observation::database::is_replicated;
+use crate::record::Record;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+
+/// The order of the last check. It scans no rows, because it holds the record. `warnings` gets the target's writers.
+pub(crate) fn last_check(
+    it: &Examination<'_>,
+    record: &Record,
+    set_has_committed: bool,
+    warnings: &mut Vec<Finding>,
+) -> Result<(), Objection> {
+    same_tables(it, record, warnings)?;
+    same_partitions(it, record, set_has_committed)?;
+    same_distribution(it, record)?;
+    same_contents(it, record)?;
+    // Once a set has committed, its other tables change as they should.
+    if set_has_committed { Ok(()) } else { same_references(it, record) }
+}
+
+/// Why the statement is not sent now.
+pub(crate) enum Objection {
+    Needs(Read),
+    /// A replica did not answer. The publication keeps the record and waits.
+    Unreadable(Finding),
+    /// The publication releases the record and is admitted again.
+    Changed(Finding),
+    /// The same, and the results of its checks are void.
+    ResultsOutdated(Finding),
+}
+
+impl From<Stop> for Objection {
+    fn from(stop: Stop) -> Self {
+        match stop {
+            Stop::Needs(read) => Self::Needs(read),
+            Stop::Against(findings) => match findings.into_iter().next().unwrap_or_else(invariant) {
+                worst if worst.is_about(Rule::B2) => Self::Unreadable(worst),
+                worst => Self::Changed(worst),
+            },
+        }
+    }
+}
+
+fn same_tables(it: &Examination<'_>, record: &Record, warnings: &mut Vec<Finding>) -> Result<(), Objection> {
+    let (names, others) = (&record.payload.names, &it.extension.others);
+    let declared = it.intent.declared_internal_replication;
+    let ask = || Objection::Needs(Read::Members(admission_ask(&it.intent.names)));
+    let members = it.facts.members.as_ref().ok_or_else(ask)?;
+    if let Some(finding) = appeared(names, others, &record.payload.inventory, members) {
+        return Err(Objection::Changed(finding));
+    }
+    let mut against = Vec::new();
+    if let Ok(now) = inventory(&names.cluster, declared, members) {
+        (*warnings, against) = writers(names, &others.whole(&now), it.facts.activity.as_ref());
+    }
+    // Without `ON CLUSTER`, an `Atomic` database would run the statement on one replica only.
+    if is_replicated(members) != it.extension.database.is_some() {
+        let message = "database: its engine changed after the publication was admitted";
+        against.push(Rule::D1.waits(ErrorCode::IdentityDrift, message));
+    }
+    let tables = revalidate_with(record, it.extension, declared, it.terms, members);
+    holds(tables.and(against.into_iter().next()), Objection::Changed)
+}
+
+fn same_partitions(it: &Examination<'_>, record: &Record, set_has_committed: bool) -> Result<(), Objection> {
+    let Some(admitted) = &it.extension.partial else { return Ok(()) };
+    let subject = partitions::Subject {
+        names: &it.intent.names,
+        rows: it.intent.rows,
+        terms: it.terms,
+        inventory: &record.payload.inventory,
+        by_member: &it.extension.tables(&record.payload),
+        replicated_database: it.extension.database.is_some(),
+        in_set: it.in_set,
+    };
+    if subject.judge(it.parts(subject.names)?).map_err(Stop::Against)?.groups == admitted.groups {
+        return Ok(());
+    }
+    // A committed set admits nothing again, so waiting would not help.
+    let code = if set_has_committed { ErrorCode::CandidateInvalid } else { ErrorCode::CandidateNotConverged };
+    Err(Objection::Changed(
+        Rule::T3.waits(code, "candidate: its parts changed after the publication was admitted"),
+    ))
+}
+
+/// A restarted operator has forgotten the scan, so it admits the publication again too.
+fn same_distribution(it: &Examination<'_>, record: &Record) -> Result<(), Objection> {
+    match it.unproved_distribution(&it.intent.names, &record.payload.inventory)? {
+        Some(_) => Err(Objection::Changed(outdated())),
+        None => Ok(()),
+    }
+}
+
+fn same_contents(it: &Examination<'_>, record: &Record) -> Result<(), Objection> {
+    let terms = &it.terms.checks;
+    if !terms.apply() {
+        return Ok(());
+    }
+    let contents = it.facts.contents(ContentAsk::new(&it.intent.names, terms)).map_err(Objection::Needs)?;
+    holds(recheck(record, it.extension.checked.as_deref(), terms, contents), Objection::ResultsOutdated)
+}
+
+fn same_references(it: &Examination<'_>, record: &Record) -> Result<(), Objection> {
+    let Some(scanned) = &it.extension.references.scanned else { return Ok(()) };
+    // Objects that share an operation may differ in their spec, so the record says what is declared.
+    let mut terms = it.terms.clone();
+    terms.references.declared.clone_from(&it.extension.references.declared);
+    let standing = Standing::of(record, it.extension);
+    let survey = Survey::new(&it.intent.names, &terms, &record.payload.inventory, standing);
+    if survey.next().is_none() {
+        return Ok(());
+    }
+    match complete(survey, it.intent, it.facts).map_err(Objection::from) {
+        Ok(survey) => holds(survey.confirm(scanned), Objection::ResultsOutdated),
+        // Another table's record is in use or unreadable, which says nothing about this candidate.
+        Err(Objection::Changed(finding)) => Err(Objection::Unreadable(finding)),
+        Err(other) => Err(other),
+    }
+}
+
+fn holds(judged: Revalidation, changed: fn(Finding) -> Objection) -> Result<(), Objection> {
+    match judged {
+        Revalidation::Holds => Ok(()),
+        Revalidation::Changed(finding) => Err(changed(finding)),
+        Revalidation::Unreadable(finding) => Err(Objection::Unreadable(finding)),
+    }
+}

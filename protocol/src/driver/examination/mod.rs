@@ -1,0 +1,195 @@
+//! Whether a candidate may be published, from reads alone. The operator and `plan` both run this code.
+//!
+//! [`admission`] lists the stages before the Keeper record is taken, and [`last_check`] those before the statement is sent.
+//! Both are pure. A stage that lacks a fact names the [`Read`]; the caller performs it, adds the answer to the [`Facts`] and
+//! calls again.
+#![allow(
+    clippy::result_large_err,
+    reason = "the error is the next read, which costs far more than moving it"
+)]
+
+mod last_check;
+mod reads;
+mod review;
+mod stages;
+
+pub(crate) use last_check::{Objection, last_check};
+pub use reads::{Answer, Facts, Read};
+pub use review::{
+    Preview, Review, Standing, admission_ask, preview, review, review_references, review_with, where_placed,
+    where_retained,
+};
+pub(crate) use review::{drifted, expired, held_by};
+pub(crate) use stages::writers;
+
+use crate::admission::checks::Audit;
+use crate::admission::placed::Located;
+use crate::admission::references::Assessment;
+use crate::admission::{Admitted, Terms, preflight};
+use crate::authority::control_table::FacadeSeen;
+use crate::driver::intent::Intent;
+use crate::observation::database::ReplicatedDatabase;
+use crate::observation::members::MembersAnswer;
+use crate::record::{Extension, Slot};
+use crate::types::canonical::Digest;
+use crate::types::finding::Finding;
+use crate::types::identity::{Names, ServerUuid};
+
+/// The order of admission. The operator stops at the first stage that objects. `plan` goes on, to report everything at once.
+pub(crate) fn admission(publication: &Examination<'_>) -> Examined {
+    let order: [(Stage, Judge); 12] = [
+        (Stage::History, stages::history),
+        (Stage::Replicas, stages::replicas),
+        // A recovering replica seems to lack tables that it has, so its database is judged before them.
+        (Stage::Database, stages::database),
+        (Stage::Placement, stages::placement),
+        (Stage::Tables, stages::tables),
+        (Stage::ControlTable, stages::control_table),
+        // The stages below may scan rows, which is wasted on a publication that has to wait anyway.
+        (Stage::Turn, stages::turn),
+        (Stage::Partitions, stages::partitions),
+        (Stage::Distribution, stages::distribution),
+        (Stage::Preflight, stages::preflight),
+        (Stage::References, stages::references),
+        // Last, so that nobody is asked to approve a candidate that another stage refuses.
+        (Stage::Checks, stages::checks),
+    ];
+    let mut found = Examined::of(publication.intent.names.clone());
+    for (stage, judge) in order {
+        match judge(publication, &mut found) {
+            Ok(()) => continue,
+            Err(Stop::Needs(read)) => found.needs.push(read),
+            Err(Stop::Against(findings)) => found.against.push((stage, findings)),
+        }
+        if publication.purpose != Purpose::Plan {
+            break;
+        }
+    }
+    found
+}
+
+/// A stage of admission.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Stage {
+    /// What the Keeper record remembers: used names, newer publications and retained tables (B-7, R-6, T-1).
+    History,
+    /// The read of both tables on every replica (B-1, B-2).
+    Replicas,
+    /// Every replica follows the log of a `Replicated` database (P-6).
+    Database,
+    /// The tables are on the replicas that a TablePlacement names (V-4).
+    Placement,
+    /// Identities, replication, writers and row counts (B-7, B-8, N-2).
+    Tables,
+    /// The control table is bound to these replicas (B-5).
+    ControlTable,
+    /// The publication is not suspended, no older one is waiting, and no surplus copy has to go first.
+    Turn,
+    /// What REPLACE PARTITION needs (T-1, T-2).
+    Partitions,
+    /// Each row is on the shard that the sharding key selects (P-5).
+    Distribution,
+    /// Grants, dependents, limits and versions (B-4, B-9).
+    Preflight,
+    /// No row loses its parent (U-1, U-2).
+    References,
+    /// The author's checks, and the approval.
+    Checks,
+}
+
+/// A publication, its Keeper record, and what has been read for it so far.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Examination<'a> {
+    pub(crate) intent: &'a Intent,
+    pub(crate) terms: &'a Terms,
+    /// None if the target has no record yet.
+    pub(crate) slot: Option<&'a Slot>,
+    pub(crate) extension: &'a Extension,
+    /// The control table on each replica. None if `plan` could not read it.
+    pub(crate) control_tables: Option<&'a [(ServerUuid, FacadeSeen)]>,
+    pub(crate) in_set: bool,
+    /// The version of the candidate whose rows an earlier scan found on the right shards.
+    pub(crate) distribution_proved: Option<Digest>,
+    pub(crate) purpose: Purpose,
+    pub(crate) facts: &'a Facts,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// The operator takes the record if nothing objects.
+    Publish,
+    /// The operator must not begin now, but reports what is wrong with the tables.
+    Wait,
+    Plan,
+}
+
+/// What the stages have found. It is final when it `needs` nothing.
+#[derive(Debug, Clone)]
+pub struct Examined {
+    /// The reads that stages are waiting for.
+    pub needs: Vec<Read>,
+    /// The stages that object. One without findings is waiting for a step of the operator.
+    pub against: Vec<(Stage, Vec<Finding>)>,
+    /// A rollback's candidate has the name that its table has now.
+    pub names: Names,
+    /// The replicas' tables, without the replicas that do not hold a placed target.
+    pub holders: MembersAnswer,
+    /// None if the replicas do not agree on who they are.
+    pub subject: Option<preflight::Subject>,
+    /// What the record would bind, if the tables are admissible.
+    pub admitted: Option<Admitted>,
+    /// The results of the references.
+    pub references: Option<Assessment>,
+    /// The results of the checks, with those of the references.
+    pub audit: Option<Audit>,
+    /// What holds nothing back. A status cuts a long list, so the most important come first.
+    pub(crate) warnings: Vec<Finding>,
+    pub(crate) located: Located,
+    pub(crate) distribution_proved: Option<Digest>,
+    database: Option<ReplicatedDatabase>,
+}
+
+impl Examined {
+    fn of(names: Names) -> Self {
+        Self {
+            needs: Vec::new(),
+            against: Vec::new(),
+            names,
+            holders: MembersAnswer::default(),
+            subject: None,
+            admitted: None,
+            references: None,
+            audit: None,
+            warnings: Vec::new(),
+            located: Located::default(),
+            distribution_proved: None,
+            database: None,
+        }
+    }
+}
+
+type Judge = fn(&Examination<'_>, &mut Examined) -> Result<(), Stop>;
+
+/// Why a stage has not passed.
+enum Stop {
+    Needs(Read),
+    Against(Vec<Finding>),
+}
+
+impl From<Read> for Stop {
+    fn from(read: Read) -> Self {
+        Self::Needs(read)
+    }
+}
+
+impl From<Vec<Finding>> for Stop {
+    fn from(findings: Vec<Finding>) -> Self {
+        Self::Against(findings)
+    }
+}
+
+impl From<Finding> for Stop {
+    fn from(finding: Finding) -> Self {
+        Self::Against(vec![finding])
+    }
+}

@@ -1,0 +1,110 @@
+//! The reads that an examination asks for, and their answers.
+
+use crate::admission::activity::ActivityAnswer;
+use crate::admission::checks::{ContentAnswer, ContentAsk};
+use crate::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
+use crate::admission::partitions::{PartitionAnswer, PartitionAsk};
+use crate::admission::preflight::{PreflightAnswer, PreflightAsk};
+use crate::authority::read::AuthorityRead;
+use crate::driver::ports::{Catalog, ControlTable};
+use crate::observation::database::{DatabaseAnswer, DatabaseAsk};
+use crate::observation::members::{MembersAnswer, MembersAsk};
+use std::collections::BTreeMap;
+
+/// One call of the port method with the same name. It changes nothing.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[allow(missing_docs)]
+pub enum Read {
+    Members(MembersAsk),
+    Database(DatabaseAsk),
+    /// [`ControlTable::read_all`] of another table's key.
+    Record(String),
+    Partitions(PartitionAsk),
+    Layouts(LayoutAsk),
+    MisplacedRows(Vec<Scan>),
+    Preflight(PreflightAsk),
+    Contents(ContentAsk),
+}
+
+/// The result of a [`Read`].
+#[derive(Debug)]
+#[allow(missing_docs)]
+pub enum Answer {
+    Members(MembersAnswer),
+    Database(DatabaseAnswer),
+    Record(String, AuthorityRead),
+    Partitions(PartitionAnswer),
+    Layouts(LayoutAnswer),
+    MisplacedRows(ScanAnswer),
+    Preflight(PreflightAnswer),
+    Contents(ContentAsk, ContentAnswer),
+}
+
+impl Read {
+    /// Asks the servers.
+    pub async fn perform(self, control: &impl ControlTable, catalog: &impl Catalog) -> Answer {
+        match self {
+            Self::Members(ask) => Answer::Members(catalog.members(&ask).await),
+            Self::Database(ask) => Answer::Database(catalog.database(&ask).await),
+            Self::Record(key) => {
+                let read = control.read_all(&key).await;
+                Answer::Record(key, read)
+            }
+            Self::Partitions(ask) => Answer::Partitions(catalog.partitions(&ask).await),
+            Self::Layouts(ask) => Answer::Layouts(catalog.layouts(&ask).await),
+            Self::MisplacedRows(scans) => Answer::MisplacedRows(catalog.misplaced_rows(&scans).await),
+            Self::Preflight(ask) => Answer::Preflight(catalog.preflight(&ask).await),
+            Self::Contents(ask) => {
+                let contents = catalog.contents(&ask).await;
+                Answer::Contents(ask, contents)
+            }
+        }
+    }
+}
+
+/// The answers that one examination has got so far. The last check begins with none.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+#[allow(missing_docs)]
+pub struct Facts {
+    /// The writes in flight. No stage asks for them: the caller reads them beside the members.
+    pub activity: Option<ActivityAnswer>,
+    pub members: Option<MembersAnswer>,
+    pub database: Option<DatabaseAnswer>,
+    pub preflight: Option<PreflightAnswer>,
+    pub(super) partitions: Option<PartitionAnswer>,
+    pub(super) layouts: Option<LayoutAnswer>,
+    pub(super) misplaced_rows: Option<ScanAnswer>,
+    records: BTreeMap<String, AuthorityRead>,
+    contents: Vec<(ContentAsk, ContentAnswer)>,
+}
+
+impl Facts {
+    /// Keeps an answer.
+    pub fn add(&mut self, answer: Answer) {
+        match answer {
+            Answer::Members(members) => self.members = Some(members),
+            Answer::Database(database) => self.database = Some(database),
+            Answer::Record(key, read) => drop(self.records.insert(key, read)),
+            Answer::Partitions(partitions) => self.partitions = Some(partitions),
+            Answer::Layouts(layouts) => self.layouts = Some(layouts),
+            Answer::MisplacedRows(scanned) => self.misplaced_rows = Some(scanned),
+            Answer::Preflight(preflight) => self.preflight = Some(preflight),
+            Answer::Contents(ask, contents) => self.contents.push((ask, contents)),
+        }
+    }
+
+    /// Has the content versions read again, because a query's result counts only if its tables did not change while it ran.
+    pub fn forget_contents(&mut self) {
+        self.records.clear();
+        self.contents.clear();
+    }
+
+    pub(super) fn record(&self, key: String) -> Result<&AuthorityRead, Read> {
+        self.records.get(&key).ok_or(Read::Record(key))
+    }
+
+    pub(super) fn contents(&self, ask: ContentAsk) -> Result<&ContentAnswer, Read> {
+        let known = self.contents.iter().find(|(asked, _)| *asked == ask);
+        known.map(|(_, contents)| contents).ok_or(Read::Contents(ask))
+    }
+}

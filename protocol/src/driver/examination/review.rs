@@ -1,0 +1,362 @@
+//! What the operator would say of a publication before its first write, all of it at once. `plan` shows it.
+
+use super::stages::{complete, standing as references_standing};
+use super::{Examination, Examined, Facts, Purpose, Read, Stage, Stop, admission};
+use crate::admission::placed::Located;
+use crate::admission::preflight::PreflightAnswer;
+use crate::admission::references::{Assessment, Survey};
+use crate::admission::{Admitted, Bound, Terms, read_failures};
+use crate::authority::Now;
+use crate::authority::read::AuthorityRead;
+use crate::driver::intent::{Intent, invariant};
+use crate::driver::ports::{Catalog, ControlTable};
+use crate::driver::{abandoned, read_record};
+use crate::observation::inventory::Inventory;
+use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
+use crate::record::{Ending, Extension, SCHEMA_VERSION, Slot};
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::{Names, Random};
+use crate::types::phase::Phase;
+use crate::types::remedies;
+use crate::types::rule::Rule;
+
+/// Whether the slot is there to be taken.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Standing {
+    /// It may be taken.
+    Free,
+    /// Another operation holds it.
+    Held,
+    /// This very operation holds it: there is nothing to admit any more.
+    UnderWay,
+    /// The operation is over: asked again, nothing is performed (H-2, H-3).
+    Over(Ending),
+    /// It could not be read.
+    Unread,
+}
+
+/// An intent seen against the evidence.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Review {
+    /// The slot as every member reads it; none = no record yet, or [`Standing::Unread`].
+    pub slot: Option<Slot>,
+    /// Whose it is.
+    pub standing: Standing,
+    /// What PREPARED would bind.
+    pub bound: Option<Bound>,
+    /// Everything that was found, worst first; [`crate::types::finding::Severity::Warn`] stands against nothing.
+    pub findings: Vec<Finding>,
+}
+
+/// What an admission reads of every member (B-7, B-8).
+pub fn admission_ask(names: &Names) -> MembersAsk {
+    MembersAsk {
+        scope: Scope::Each,
+        cluster: names.cluster.clone(),
+        database: names.database.clone(),
+        names: vec![names.target.clone(), names.candidate.clone()],
+        health_of: Some(names.candidate.clone()),
+        count_of: Some(names.candidate.clone()),
+    }
+}
+
+/// [`review_with`] the default terms.
+pub fn review(
+    intent: &Intent,
+    read: &AuthorityRead,
+    owner_gone: Option<bool>,
+    answer: &MembersAnswer,
+    preflight: Option<&PreflightAnswer>,
+) -> Review {
+    review_with(intent, &Terms::default(), read, owner_gone, answer, preflight)
+}
+
+/// The whole examination, for `plan`.
+#[derive(Debug, Clone)]
+pub struct Preview {
+    /// The Keeper record, with the findings of the stages from [`Stage::Database`] to [`Stage::ControlTable`] and of preflight.
+    pub review: Review,
+    /// Everything else.
+    pub examined: Examined,
+    /// The publication runs as a set, or is likely to because it has references (U-3).
+    pub in_set: bool,
+}
+
+/// Runs every stage of admission that the facts allow. `read` is none while the cluster has no control table. `owner_gone` says
+/// whether the owner of a `Prepared` record has been deleted (C-11).
+pub fn preview(
+    (intent, terms): (&Intent, &Terms),
+    in_set: bool,
+    (read, owner_gone): (Option<&AuthorityRead>, Option<bool>),
+    facts: &Facts,
+) -> Preview {
+    let mut findings = Vec::new();
+    let (slot, extension, standing) = match read.map(|read| read_record(intent, read, 0)) {
+        Some(Ok(found)) => {
+            findings.extend(found.missing);
+            let standing = standing(intent, found.slot.as_ref(), owner_gone, &mut findings);
+            (found.slot, found.extension, standing)
+        }
+        unread => {
+            findings.extend(unread.and_then(Result::err));
+            (None, Extension::default(), Standing::Unread)
+        }
+    };
+    let examination = Examination {
+        intent,
+        terms,
+        slot: slot.as_ref(),
+        extension: &extension,
+        control_tables: read.filter(|_| standing != Standing::Unread).map(|read| read.facades.as_slice()),
+        in_set,
+        distribution_proved: None,
+        purpose: Purpose::Plan,
+        facts,
+    };
+    let mut examined = admission(&examination);
+    let declares = terms.references.declared.as_ref().map(|list| !list.is_empty());
+    let likely = declares.unwrap_or(!extension.references.is_default());
+    let has_guests = examined.references.as_ref().map_or(likely, |found| !found.guests.is_empty());
+    if has_guests && !in_set {
+        examined = admission(&Examination { in_set: true, ..examination });
+    }
+    let in_set = in_set || has_guests;
+    if read.is_none() {
+        examined
+            .needs
+            .retain(|read| matches!(read, Read::Members(_) | Read::Database(_) | Read::Preflight(_)));
+    }
+    if let Standing::Over(_) | Standing::UnderWay = standing {
+        let own = slot.as_ref().filter(|slot| slot.record.operation == intent.operation);
+        if standing == Standing::Over(Ending::Completed) {
+            findings.extend(own.and_then(|slot| drifted(slot, &extension, &examined.holders)));
+        }
+        // There is nothing to admit any more.
+        let Examined { mut needs, holders, located, .. } = examined;
+        needs.retain(|read| matches!(read, Read::Members(_)));
+        let examined = Examined { needs, holders, located, ..Examined::of(intent.names.clone()) };
+        return Preview { review: Review { slot, standing, bound: None, findings }, examined, in_set };
+    }
+    match standing {
+        Standing::Held => ignore_the_holder(intent, slot.as_ref(), &mut examined),
+        Standing::Unread => examined.against.retain(|(stage, _)| *stage != Stage::History),
+        _ => {}
+    }
+    findings.extend(expired(intent));
+    findings.extend(take_reviewed(&mut examined));
+    let admitted = examined.admitted.clone();
+    if standing == Standing::Free {
+        let renamed = Intent { names: examined.names.clone(), ..intent.clone() };
+        findings.extend(refused(&renamed, slot.as_ref(), &extension, admitted.clone()));
+    }
+    let mut seen = Vec::new();
+    findings.retain(|finding| {
+        let new = !seen.contains(finding);
+        seen.push(finding.clone());
+        new
+    });
+    findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
+    let review = Review { slot, standing, bound: admitted.map(|admitted| admitted.bound), findings };
+    Preview { review, examined, in_set }
+}
+
+/// Drops the findings that may be gone when the operation that holds the record has ended.
+fn ignore_the_holder(intent: &Intent, slot: Option<&Slot>, examined: &mut Examined) {
+    let history = intent.check_slot(slot).err();
+    // While its statement is on the way, the target may differ between replicas.
+    let is_swapping = slot.is_some_and(|slot| slot.record.phase != Phase::Prepared);
+    for (stage, findings) in &mut examined.against {
+        findings.retain(|finding| match stage {
+            Stage::History => history.as_ref() != Some(finding),
+            Stage::Tables => !is_swapping || finding.code != ErrorCode::TargetInvalid,
+            _ => true,
+        });
+    }
+}
+
+/// Moves out the findings that a [`Review`] has, and adds what the operator would do about a placement first.
+fn take_reviewed(examined: &mut Examined) -> Vec<Finding> {
+    let is_reviewed =
+        |stage: Stage| (Stage::Database..=Stage::Turn).contains(&stage) || stage == Stage::Preflight;
+    let against = examined.against.extract_if(.., |(stage, _)| is_reviewed(*stage));
+    let mut findings: Vec<Finding> = against.flat_map(|(_, findings)| findings).collect();
+    findings.extend(examined.subject.iter().flat_map(|it| examined.located.transition(&it.cluster())));
+    let is_of_checks = |finding: &Finding| examined.audit.iter().any(|it| it.findings.contains(finding));
+    findings.extend(examined.warnings.iter().filter(|warning| !is_of_checks(warning)).cloned());
+    findings.retain(|finding| !examined.located.resolves(finding));
+    findings
+}
+
+/// Judges the record, the tables and preflight; a pass stops at the first thing that stands against it. `owner_gone`: C-11, of
+/// the slot's owner. `preflight`: what was read of [`crate::admission::preflight::Subject::seen`], admissible or not.
+pub fn review_with(
+    intent: &Intent,
+    terms: &Terms,
+    read: &AuthorityRead,
+    owner_gone: Option<bool>,
+    answer: &MembersAnswer,
+    preflight: Option<&PreflightAnswer>,
+) -> Review {
+    let mut facts = Facts::default();
+    (facts.members, facts.preflight) = (Some(answer.clone()), preflight.cloned());
+    preview((intent, terms), false, (Some(read), owner_gone), &facts).review
+}
+
+/// the intent to review, in which a rollback's candidate is the table under its present name. Also what the record's
+/// history says against the operation.
+pub fn where_retained(intent: &Intent, terms: &Terms, read: &AuthorityRead) -> (Intent, Option<Finding>) {
+    let Preview { review, examined, .. } =
+        preview((intent, terms), false, (Some(read), None), &Facts::default());
+    let history = examined.against.into_iter().filter(|(stage, _)| *stage == Stage::History);
+    let against = history.flat_map(|(_, findings)| findings).find(|it| !review.findings.contains(it));
+    (Intent { names: examined.names, ..intent.clone() }, against)
+}
+
+/// V-4: leaves in the answer of an admission what the holders show, if the target is placed. [`review_with`] does that itself.
+pub fn where_placed(
+    intent: &Intent,
+    terms: &Terms,
+    read: &AuthorityRead,
+    answer: &mut MembersAnswer,
+) -> Located {
+    let mut facts = Facts::default();
+    facts.members = Some(answer.clone());
+    let examined = preview((intent, terms), false, (Some(read), None), &facts).examined;
+    *answer = examined.holders;
+    examined.located
+}
+
+/// What a pass would find of an admissible publication's references, with the scans in `terms`. It writes nothing.
+///
+/// # Errors
+/// Why a record cannot be used now.
+pub async fn review_references(
+    (intent, terms): (&Intent, &Terms),
+    inventory: &Inventory,
+    control: &impl ControlTable,
+    catalog: &impl Catalog,
+) -> Result<Assessment, Finding> {
+    let own = references_standing(intent, &control.read_all(&intent.key().to_string()).await)?;
+    let (survey, mut facts) = (Survey::new(&intent.names, terms, inventory, own), Facts::default());
+    loop {
+        match complete(survey.clone(), intent, &facts) {
+            Ok(survey) => return Ok(survey.assess(terms.checks.measured.as_ref())),
+            Err(Stop::Needs(read)) => facts.add(read.perform(control, catalog).await),
+            Err(Stop::Against(findings)) => {
+                return Err(findings.into_iter().next().unwrap_or_else(invariant));
+            }
+        }
+    }
+}
+
+/// As [`crate::driver::Driver`] takes it: own, foreign or free.
+fn standing(
+    intent: &Intent,
+    slot: Option<&Slot>,
+    owner_gone: Option<bool>,
+    findings: &mut Vec<Finding>,
+) -> Standing {
+    let Some(slot) = slot else { return Standing::Free };
+    let record = &slot.record;
+    let own = record.operation == intent.operation;
+    let listed = record.payload.recent.iter().rev().find(|r| r.operation == intent.operation);
+    let ending = match (own, record.phase) {
+        (true, Phase::Completed) => Some(Ending::Completed),
+        (true, Phase::Abandoned) => Some(Ending::Abandoned),
+        (true, _) => None,
+        (false, _) => listed.map(|recent| recent.ending).filter(|ending| *ending != Ending::Released),
+    };
+    match ending {
+        Some(ending) => {
+            if ending == Ending::Abandoned {
+                findings.push(abandoned());
+            }
+            return Standing::Over(ending);
+        }
+        None if record.phase.is_final() => return Standing::Free,
+        None => {}
+    }
+    let orphaned = record.phase == Phase::Prepared
+        && record.payload.owner.kube_uid == intent.owner.kube_uid
+        && owner_gone == Some(true);
+    if !own && orphaned {
+        return Standing::Free;
+    }
+    if own {
+        findings.push(under_way(slot));
+        return Standing::UnderWay;
+    }
+    findings.push(held_by(slot));
+    Standing::Held
+}
+
+/// H-2: the target no longer is what a completed operation published, or not every member could say.
+pub(crate) fn drifted(slot: &Slot, extension: &Extension, answer: &MembersAnswer) -> Option<Finding> {
+    let payload = &slot.record.payload;
+    let target = &payload.names.target;
+    let is = |member: &MemberAnswer| {
+        let own = extension.tables_of(payload, &member.server_uuid);
+        member.tables.get(target).and_then(|fact| fact.identity()) == Some(&own.desired)
+    };
+    if answer.members.iter().all(is) {
+        return read_failures(&answer.failures).map(|unread| {
+            let message = format!(
+                "{}; so the operator cannot confirm that every replica still serves the published table",
+                unread.message
+            );
+            Finding::new(unread.severity, unread.code, Rule::H2.id(), message).remedied(unread.remedy)
+        });
+    }
+    let message = format!("target: {target} is no longer the table that this operation published");
+    Some(Rule::H2.blocks(ErrorCode::IdentityDrift, message))
+}
+
+fn under_way(slot: &Slot) -> Finding {
+    let message =
+        format!("this publication already holds the Keeper record ({}); see its status", slot.record.phase);
+    Rule::C8.waits(ErrorCode::AuthorityConflict, message).remedied(remedies::UNDER_WAY)
+}
+
+/// api: nothing was dispatched in time.
+pub(crate) fn expired(intent: &Intent) -> Option<Finding> {
+    let message = "admissionDeadlineSeconds passed before dispatch; create a new object";
+    intent.deadline_passed.then(|| Rule::Api.blocks(ErrorCode::AdmissionDeadline, message))
+}
+
+/// C-8: who holds the slot, for people.
+pub(crate) fn held_by(slot: &Slot) -> Finding {
+    let payload = &slot.record.payload;
+    let holder = match slot.record.is_move() {
+        true if slot.record.is_transition() => {
+            format!("a change of placement for {}/{}", payload.owner.namespace, payload.owner.name)
+        }
+        true => format!("the expiry or rollback of {}", payload.names.candidate),
+        false => format!("{}/{}", payload.owner.namespace, payload.owner.name),
+    };
+    let message = format!(
+        "the target's Keeper record is held by {holder} (operation {}, {})",
+        slot.record.operation.short(),
+        slot.record.phase
+    );
+    Rule::C8.waits(ErrorCode::AuthorityConflict, message)
+}
+
+/// B-7 (m), C-9, api: what the slot's history and the record's size refuse.
+fn refused(
+    intent: &Intent,
+    slot: Option<&Slot>,
+    extension: &Extension,
+    bound: Option<Admitted>,
+) -> Option<Finding> {
+    // A record's size depends on no clock and no token's value.
+    let (now, random) = (Now { boot_ms: 0, wall_ms: 0 }, Random([0; 32]));
+    match bound {
+        None => intent.check_slot(slot).err(),
+        // A slot that is taken over by C-11 is PREPARED; the next record is as long over a final one.
+        Some(bound) => intent.check_slot(slot).err().or_else(|| {
+            let over = slot.filter(|slot| slot.record.phase.is_final());
+            intent.prepare(over, extension, bound, SCHEMA_VERSION, now, &random).err()
+        }),
+    }
+}

@@ -1,0 +1,273 @@
+//! The stages of [`super::admission`]. Each fetches its facts and hands them to a rule in `admission/`.
+//!
+//! Only `plan` reaches a stage after another has objected. The stage then judges as much as it can.
+
+use super::{Examination, Examined, Facts, Purpose, Read, Stop, admission_ask};
+use crate::admission::activity::{self, ActivityAnswer};
+use crate::admission::checks::{self, ContentAsk, audit};
+use crate::admission::distribution::{self, Distribution};
+use crate::admission::partitions::{self, PartitionAnswer, PartitionAsk, is_a_target};
+use crate::admission::placed::{in_force, locate};
+use crate::admission::references::{self, Survey};
+use crate::admission::{Admitted, admit_with, inventory, preflight, retention};
+use crate::authority::control_table::bound_to;
+use crate::authority::read::AuthorityRead;
+use crate::driver::intent::Intent;
+use crate::driver::read_record;
+use crate::observation::database::{DatabaseAsk, LogEntries, is_replicated};
+use crate::observation::inventory::Inventory;
+use crate::record::{Recent, Retained, Slot};
+use crate::types::code::ErrorCode;
+use crate::types::finding::{Finding, Severity};
+use crate::types::identity::{Names, target_key};
+use crate::types::rule::Rule;
+use std::cmp::Reverse;
+
+pub(super) fn history(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
+    let Examination { intent, terms, slot, .. } = *it;
+    let generations = it.generations();
+    let restored = retention::restored(&intent.names, &terms.retention, &generations);
+    let kept = restored.as_ref().ok().copied().flatten();
+    if let Some(kept) = kept {
+        found.names.candidate.clone_from(&kept.name);
+    }
+    // A superseded rollback has spent its name by moving the table back. That must not keep it from ending.
+    let superseded = terms.retention.restores.and(slot).and_then(|slot| intent.check_newer(slot).err());
+    let first = superseded.or(restored.err()).or_else(|| partitions_in_history(it, kept));
+    pass_unless(first.into_iter().chain(intent.check_slot(slot).err()).collect())
+}
+
+/// What the spec and the record say against the list of partitions. `kept` is the table that a rollback restores.
+fn partitions_in_history(it: &Examination<'_>, kept: Option<&Retained>) -> Option<Finding> {
+    let asked = &it.terms.partitions;
+    if let Some(fault) = asked.faults(&it.intent.names).into_iter().next() {
+        return Some(fault);
+    }
+    let Slot { record, version } = it.slot?;
+    if asked.apply() && it.extension.placement.is_some() {
+        let message = "partitions: the target has a TablePlacement, so it can be published only as a whole";
+        return Some(Rule::T2.blocks(ErrorCode::UnsupportedTopology, message));
+    }
+    if let Some(other) = kept.and_then(|kept| asked.cannot_restore(kept)) {
+        return Some(other);
+    }
+    // Publications of different partitions do not supersede each other.
+    let spans = record.spans(it.extension);
+    let overlaps = |recent: &Recent| {
+        let span = spans.iter().find(|span| span.operation == recent.operation);
+        asked.list.iter().any(|id| span.is_none_or(|span| span.first <= *id && *id <= span.last))
+    };
+    let recent = record.recent_with_self(*version);
+    let newer = recent.iter().find(|r| it.intent.is_older_than(r) && overlaps(r))?;
+    let message = format!(
+        "a newer object has published these partitions, or a range around them (operation {}); to publish this candidate anyway, create a new object",
+        newer.operation.short()
+    );
+    Some(Rule::Api.blocks(ErrorCode::Superseded, message))
+}
+
+pub(super) fn replicas(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
+    let (declared, restores) = (it.intent.declared_internal_replication, it.terms.retention.restores);
+    found.holders = it.facts.members.clone().ok_or_else(|| Read::Members(admission_ask(&found.names)))?;
+    if let Some(placement) = in_force(it.slot, it.extension, restores) {
+        found.located = locate(&found.names, (declared, restores.is_some()), &placement, &mut found.holders);
+    }
+    found.subject = preflight::Subject::seen(&found.names, declared, &found.holders)
+        .map(|subject| subject.under(it.intent.rows, it.terms).beside(found.located.others.clone()));
+    Ok(())
+}
+
+pub(super) fn database(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
+    if !is_replicated(&found.holders) {
+        return Ok(());
+    }
+    let name = &found.names.database;
+    let database = it.facts.database.as_ref();
+    let database = database.ok_or_else(|| Read::Database(DatabaseAsk::new(name, LogEntries::NONE)))?;
+    if let Some(subject) = &found.subject {
+        found.database = Some(database.admit(&format!("database: {name}"), &subject.inventory)?);
+    }
+    Ok(())
+}
+
+pub(super) fn placement(_: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
+    found.warnings.extend(found.located.warnings.iter().cloned());
+    // Holders lack a rollback's table if the placement has changed since it was retained. The operator copies it first.
+    match found.located.against.is_empty() && found.located.lacking.is_empty() {
+        true => Ok(()),
+        false => Err(found.located.against.clone().into()),
+    }
+}
+
+pub(super) fn tables(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
+    let Examination { intent, terms, .. } = *it;
+    let (names, holders, located) = (&found.names, &found.holders, &found.located);
+    let mut against = Vec::new();
+    // `admit_with` reports replicas that do not agree on who they are.
+    if let Ok(now) = inventory(&names.cluster, intent.declared_internal_replication, holders) {
+        if let Some(slot) = it.slot {
+            let inventories = (&slot.record.payload.inventory, &now);
+            against = retention::judge_candidate(names, &it.generations(), inventories, holders);
+        }
+        let (warnings, writers) = writers(names, &located.others.whole(&now), it.facts.activity.as_ref());
+        found.warnings.splice(..0, warnings);
+        against.extend(writers);
+    }
+    match admit_with(names, intent.rows, intent.declared_internal_replication, terms, holders) {
+        Ok(admitted) => {
+            let (database, others) = (found.database.clone(), located.others.clone());
+            found.admitted = Some(Admitted { database, others, ..admitted });
+        }
+        // The tables can be judged only when they are on the holders.
+        Err(_) if !located.lacking.is_empty() || !located.against.is_empty() => {}
+        Err(findings) => {
+            // A writer explains a queue or a short count, so it is named before them.
+            against.extend(findings);
+            against.sort_by_key(|finding| Reverse(finding.severity));
+            return Err(against.into());
+        }
+    }
+    pass_unless(against)
+}
+
+/// The PublicationCluster was Ready some time ago. This is the probe before each admission.
+pub(super) fn control_table(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
+    let Some((subject, control_tables)) = found.subject.as_ref().zip(it.control_tables) else {
+        return Ok(());
+    };
+    Ok(bound_to(&subject.cluster(), control_tables)?)
+}
+
+pub(super) fn turn(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
+    match it.purpose == Purpose::Wait || !found.located.surplus.is_empty() {
+        true => Err(Stop::Against(Vec::new())),
+        false => Ok(()),
+    }
+}
+
+pub(super) fn partitions(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
+    let Some(admitted) = found.admitted.as_mut().filter(|_| it.terms.partitions.apply()) else {
+        return Ok(());
+    };
+    let parts = it.parts(&found.names)?;
+    let replicated = is_replicated(&found.holders);
+    let subject = partitions::Subject::new((&found.names, it.intent.rows), it.terms, admitted, replicated);
+    let partial = partitions::Subject { in_set: it.in_set, ..subject }.judge(parts)?;
+    // The twin is retained. The candidate is dropped.
+    admitted.retention.seconds = None;
+    admitted.partial = Some(Box::new(partial));
+    Ok(())
+}
+
+pub(super) fn distribution(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
+    let Some(admitted) = &found.admitted else { return Ok(()) };
+    let Some(layout) = it.unproved_distribution(&found.names, &admitted.inventory)? else { return Ok(()) };
+    let scanned = it.facts.misplaced_rows.as_ref().ok_or_else(|| Read::MisplacedRows(layout.scans()))?;
+    pass_unless(layout.judge(scanned))?;
+    found.distribution_proved = Some(layout.version());
+    Ok(())
+}
+
+/// The last check does not repeat this stage: nothing in it can make a statement hit the wrong table.
+pub(super) fn preflight(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
+    let Some(subject) = &found.subject else { return Ok(()) };
+    let facts = it.facts.preflight.as_ref().ok_or_else(|| Read::Preflight(subject.ask(&found.names)))?;
+    let findings = subject.judge(&found.names, &it.intent.accepted, facts);
+    if findings.iter().any(|finding| finding.severity > Severity::Warn) {
+        return Err(findings.into());
+    }
+    found.warnings.extend(findings);
+    Ok(())
+}
+
+/// Reads nothing if the table has no references and nobody refers to it. [`checks`] reports the findings.
+pub(super) fn references(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
+    let Some(admitted) = &mut found.admitted else { return Ok(()) };
+    let standing = it.slot.map(|slot| references::Standing::of(&slot.record, it.extension));
+    let survey = Survey::new(&found.names, it.terms, &admitted.inventory, standing.unwrap_or_default());
+    let assessed = complete(survey, it.intent, it.facts)?.assess(it.terms.checks.measured.as_ref());
+    admitted.assessed = Some(Box::new(assessed.clone()));
+    found.references = Some(assessed);
+    Ok(())
+}
+
+/// Judges the results that the terms have. The audit lists the queries that the caller still has to run.
+pub(super) fn checks(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
+    let (terms, references) = (&it.terms.checks, found.references.as_ref());
+    let applies = terms.apply() || references.is_some_and(|assessed| !assessed.results.is_empty());
+    let Some(admitted) = found.admitted.as_mut().filter(|_| applies) else { return Ok(()) };
+    let contents = it.facts.contents(ContentAsk::new(&found.names, terms))?;
+    let subject = checks::Subject::admitted(it.intent.operation, &found.names, admitted);
+    let mut audit = audit(&subject, terms, contents)?;
+    references.iter().for_each(|assessed| assessed.add_to(&mut audit));
+    let (warnings, against) = by_severity(audit.findings.clone());
+    found.warnings.splice(..0, warnings);
+    admitted.checked = against.is_empty().then(|| Box::new(audit.checked.clone()));
+    found.audit = Some(audit);
+    pass_unless(against)
+}
+
+/// The reads that admission and the last check share.
+impl<'a> Examination<'a> {
+    fn generations(&self) -> Vec<Retained> {
+        self.slot.map(|slot| slot.record.generations(self.extension)).unwrap_or_default()
+    }
+
+    /// The partitions of both tables, unless the candidate is a target itself.
+    pub(super) fn parts(&self, names: &Names) -> Result<&'a PartitionAnswer, Stop> {
+        let key = target_key(self.intent.root, &names.cluster, &names.database, &names.candidate);
+        is_a_target(names, self.facts.record(key.to_string())?).map_or(Ok(()), Err)?;
+        let ask = || Read::Partitions(PartitionAsk::new(names, &self.terms.partitions.list));
+        Ok(self.facts.partitions.as_ref().ok_or_else(ask)?)
+    }
+
+    /// Where the rows belong. None if nobody asks for the proof, or if an earlier scan has given it.
+    pub(super) fn unproved_distribution(
+        &self,
+        names: &Names,
+        inventory: &Inventory,
+    ) -> Result<Option<Distribution>, Stop> {
+        let Some(ask) = distribution::ask(names, self.terms) else { return Ok(None) };
+        let layouts = self.facts.layouts.as_ref().ok_or_else(|| Read::Layouts(ask.clone()))?;
+        let layout = Distribution::of(names, &ask, inventory, layouts)?;
+        Ok((self.distribution_proved != Some(layout.version())).then_some(layout))
+    }
+}
+
+/// Gives a survey the records and tables on the other side of each reference.
+pub(super) fn complete(mut survey: Survey, intent: &Intent, facts: &Facts) -> Result<Survey, Stop> {
+    while let Some(read) = survey.next() {
+        match read {
+            references::Read::Record(table) => {
+                let key = target_key(intent.root, &intent.names.cluster, &table.database, &table.table);
+                survey.record_read(standing(intent, facts.record(key.to_string())?)?)?;
+            }
+            references::Read::Contents(ask) => survey.contents_read(facts.contents(ask)?.clone()),
+        }
+    }
+    Ok(survey)
+}
+
+/// What any table's record says of references. Every replica must have read the same record.
+pub(super) fn standing(intent: &Intent, read: &AuthorityRead) -> Result<references::Standing, Finding> {
+    let found = read_record(&Intent { witnessed: None, ..intent.clone() }, read, 0)?;
+    found.missing.map_or(Ok(()), Err)?;
+    Ok(found.slot.map(|slot| references::Standing::of(&slot.record, &found.extension)).unwrap_or_default())
+}
+
+/// The warnings about writes in flight, and the findings that hold the publication back (N-2, N-3).
+pub(crate) fn writers(
+    names: &Names,
+    cluster: &Inventory,
+    activity: Option<&ActivityAnswer>,
+) -> (Vec<Finding>, Vec<Finding>) {
+    by_severity(activity.map(|activity| activity::judge(names, cluster, activity)).unwrap_or_default())
+}
+
+fn by_severity(findings: Vec<Finding>) -> (Vec<Finding>, Vec<Finding>) {
+    findings.into_iter().partition(|finding| finding.severity == Severity::Warn)
+}
+
+fn pass_unless(findings: Vec<Finding>) -> Result<(), Stop> {
+    if findings.is_empty() { Ok(()) } else { Err(findings.into()) }
+}

@@ -1,0 +1,151 @@
+//! The last decision of a pass: what becomes of the object, also when the record could not be read.
+
+use crate::admission::checks::Audit;
+use crate::driver::publication::{
+    Driver, End, Met, ObjectState, Progress, Report, Requeue, RetryStatus, WaitedFor,
+};
+use crate::record::Extension;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+
+const DEADLINE_PASSED: &str = "admissionDeadlineSeconds passed before dispatch";
+
+/// The result of a pass for the object. The controller shows it and changes nothing in it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Conclusion {
+    /// How the pass ended, and its evidence.
+    pub report: Report,
+    /// Of the last record that the pass read or wrote. That is [`Report::slot`], if the report has one.
+    pub extension: Extension,
+    /// verified writes that renamed a retained table. [`Report::passed`] does not have them.
+    pub move_writes: usize,
+    /// Q: whether a repair began or ended in this pass.
+    pub repair: Progress,
+    /// the checks and the approval, if the pass got as far as judging them.
+    pub audit: Option<Box<Audit>>,
+    /// C-10: the deadline ended the object before the record could be read. A PREPARED slot may still have to be released.
+    pub release_pending: bool,
+    /// What the object was waiting for, if the deadline ended it in this pass.
+    pub waited_for: Option<WaitedFor>,
+    /// G-4: what the status must say about retries from now on.
+    pub retry: RetryStatus,
+    /// S-3: the sets that the pass waits for, or has aborted.
+    pub met: Met,
+}
+
+impl Conclusion {
+    /// Applies to the report of a pass what only the object can tell.
+    pub fn of(object: &ObjectState, report: Report) -> Self {
+        let mut conclusion = Self {
+            report,
+            extension: Extension::default(),
+            move_writes: 0,
+            repair: Progress::default(),
+            audit: None,
+            release_pending: false,
+            waited_for: None,
+            retry: object.retry.clone(),
+            met: Met::default(),
+        };
+        conclusion.let_undispatched_go(object);
+        conclusion.keep_blocked(object);
+        conclusion.apply_deadline(object);
+        conclusion
+    }
+
+    /// Whether the object needs no further pass, so that its finalizer can go.
+    pub fn is_final(&self) -> bool {
+        !self.release_pending && matches!(self.report.end, End::Gone | End::Succeeded | End::Failed)
+    }
+
+    /// Whether the operation is blocked, or waits without progress. The platform may give up such an object.
+    pub fn is_standing_still(&self) -> bool {
+        let Report { end, requeue, passed, .. } = &self.report;
+        *end == End::Stalled || (*end == End::Waiting && *requeue != Requeue::Now && passed.is_empty())
+    }
+
+    /// U-3: whether the pass waits for an operation on the other side of a reference.
+    pub fn waits_for_reference(&self) -> bool {
+        // A pass that has judged references found its own record free.
+        let is_other_side = self.audit.as_ref().is_some_and(|audit| !audit.references.is_empty())
+            || self.extension.set.as_ref().is_some_and(|set| set.guest);
+        let waits = |finding: &Finding| {
+            finding.code == ErrorCode::AuthorityConflict && (is_other_side || finding.is_about(Rule::U3))
+        };
+        self.met.guest_is_held || self.report.findings.iter().any(waits)
+    }
+
+    /// The pass did not end the operation, and did not see a record of it.
+    fn saw_no_record(&self) -> bool {
+        self.report.slot.is_none() && matches!(self.report.end, End::Waiting | End::Stalled)
+    }
+
+    /// C-14: nothing was dispatched for an object that does not hold the slot. If it is deleted, it goes even though the
+    /// record cannot be read. C-11 frees a slot that it may have prepared.
+    fn let_undispatched_go(&mut self, object: &ObjectState) {
+        if object.deleted && !object.holds_slot && self.saw_no_record() && !self.report.findings.is_empty() {
+            (self.report.end, self.report.requeue) = (End::Gone, Requeue::Never);
+        }
+    }
+
+    /// F-3: a new process does not know how long a problem has lasted, so an object stays Blocked while its reason lasts.
+    fn keep_blocked(&mut self, object: &ObjectState) {
+        let same_reason =
+            object.blocked_by.zip(self.report.findings.first()).is_some_and(|((code, rule), now)| {
+                code == now.code && rule.is_none_or(|rule| now.is_about(rule))
+            });
+        if same_reason && self.report.end == End::Waiting {
+            self.report.end = End::Stalled;
+        }
+    }
+
+    /// The deadline ends the wait even though the record cannot be read, and its finding says what the wait was for.
+    ///
+    /// C-14: nothing was dispatched for an object that does not hold the slot, and nothing will be: a witness would be written
+    /// over the same version of the object as this outcome. Only the record can tell of an operation that objects share.
+    fn apply_deadline(&mut self, object: &ObjectState) {
+        let undispatched = !object.holds_slot && !object.shares_operation;
+        if object.deadline_passed && undispatched && self.saw_no_record() {
+            self.waited_for = summary(&self.report.findings);
+            (self.report.end, self.release_pending) = (End::Failed, true);
+        } else if self.report.findings.first().is_some_and(|f| f.code == ErrorCode::AdmissionDeadline) {
+            // This pass made no admission, so the status has the last reason.
+            self.waited_for.clone_from(&object.waits_for);
+        } else {
+            return;
+        }
+        self.waited_for.take_if(|_| object.deadline_message.is_some());
+        let message = object.deadline_message.clone().unwrap_or_else(|| match &self.waited_for {
+            Some(WaitedFor { code: Some(code), message }) => {
+                format!("{DEADLINE_PASSED}; it waited for: {code}: {message}")
+            }
+            Some(WaitedFor { code: None, message }) => format!("{DEADLINE_PASSED}; it waited for: {message}"),
+            None => format!("{DEADLINE_PASSED}; create a new object"),
+        });
+        self.report.findings = vec![Rule::Api.blocks(ErrorCode::AdmissionDeadline, message)];
+    }
+}
+
+impl Driver {
+    /// Adds what the pass has found beside its report and its record.
+    pub(crate) fn tell(&self, conclusion: &mut Conclusion) {
+        conclusion.move_writes = self.move_writes();
+        conclusion.audit = self.audit().cloned().map(Box::new);
+        conclusion.repair = self.repair_progress();
+        conclusion.met.clone_from(&self.met);
+    }
+}
+
+/// The first finding's code, with every distinct message under that code.
+fn summary(findings: &[Finding]) -> Option<WaitedFor> {
+    let code = findings.first()?.code;
+    let mut messages: Vec<&str> = Vec::new();
+    for finding in findings.iter().filter(|finding| finding.code == code) {
+        if !messages.contains(&finding.message.as_str()) {
+            messages.push(&finding.message);
+        }
+    }
+    Some(WaitedFor { code: Some(code), message: messages.join("; ") })
+}

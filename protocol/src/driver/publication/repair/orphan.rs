@@ -1,0 +1,49 @@
+//! a pass that serves no object takes up a publication whose object is gone, if that is being repaired or may be.
+
+use crate::driver::due::Upkeep;
+use crate::driver::publication::{Call, Driver, End, Next, Requeue, State, Tick};
+use crate::record::{Orderer, Slot};
+
+/// How often the upkeep asks whether the object is still there.
+const OWNER_AGAIN_MS: u64 = 15_000;
+
+impl Driver {
+    /// a repair that a person has ordered goes on although its object may still exist; two passes may work on it. An
+    /// automatic one does not, because only the object knows whether its approval and its access still hold.
+    pub(crate) fn needs_no_object(&self) -> bool {
+        self.extension.repair.as_ref().is_some_and(|repair| repair.ordered_by != Orderer::Operator)
+    }
+
+    /// None if the upkeep has something else to do or to report. `owner_gone` is none until the owner has been asked for.
+    pub(crate) fn carry_on(
+        &mut self,
+        upkeep: &Upkeep,
+        slot: &Slot,
+        owner_gone: Option<bool>,
+        tick: &Tick,
+    ) -> Option<Next> {
+        let record = &slot.record;
+        // Another Kubernetes cluster's object looks gone from here, and that cluster may not repair automatically.
+        let is_ours = record.payload.owner.kube_uid == self.intent.owner.kube_uid;
+        if !upkeep.carries_on(record, &self.extension) || !(is_ours || self.needs_no_object()) {
+            return None;
+        }
+        match owner_gone {
+            None => {
+                self.state = State::AskingOwner(slot.clone());
+                Some(Call::OwnerGone(record.payload.owner.clone()).into())
+            }
+            Some(true) => {
+                self.intent.operation = record.operation;
+                self.intent.names.clone_from(&record.payload.names);
+                self.terms.automatic_repair = upkeep.automatic_repair;
+                Some(self.observe(slot.clone(), tick))
+            }
+            Some(false) => {
+                let task = upkeep.next_task(record, &self.extension, &[]);
+                let is_idle = task.is_none_or(|(due_ms, _)| due_ms > tick.now.wall_ms);
+                is_idle.then(|| self.finish(End::Succeeded, vec![], Requeue::AfterMs(OWNER_AGAIN_MS)))
+            }
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! Runs the operator's admission for `plan`. No port that writes is ever called here.
+
+use super::assemble::{Seen, Wanted};
+use super::checks;
+use crate::api::PlanMode;
+use crate::cli::audit::AuditView;
+use crate::cli::note::{Level, Note};
+use crate::clickhouse::{Authority, MemberCatalog};
+use crate::cluster_access::checks::Runner;
+use crate::cluster_access::owner;
+use publication_protocol::admission::checks::CheckTerms;
+use publication_protocol::admission::read_failure;
+use publication_protocol::database::LogEntries;
+use publication_protocol::driver::{Review, Standing};
+use publication_protocol::finding::{Finding, Severity};
+use publication_protocol::intent::Intent;
+use publication_protocol::phase::Phase;
+use publication_protocol::ports::{AuthorityRead, Catalog, ControlTable};
+use publication_protocol::rule::Rule;
+use publication_protocol::unstable::{Facts, Preview, Read, Stage, preview};
+use std::sync::Arc;
+
+/// One publication, and what has been read for it.
+pub(super) struct Examiner {
+    intent: Intent,
+    wanted: Wanted,
+    mode: PlanMode,
+    runner: Runner,
+    /// None if the cluster has no control table yet. The tables are judged all the same.
+    record: Option<AuthorityRead>,
+    owner_gone: Option<bool>,
+    facts: Facts,
+    notes: Vec<Note>,
+}
+
+impl Examiner {
+    pub(super) fn new(intent: Intent, wanted: Wanted, mode: PlanMode, runner: Runner) -> Self {
+        let (facts, notes) = (Facts::default(), Vec::new());
+        Self { intent, wanted, mode, runner, record: None, owner_gone: None, facts, notes }
+    }
+
+    /// Reads the target's Keeper record, and asks whether the owner of a `Prepared` one still exists (C-11).
+    pub(super) async fn read_record(&mut self) {
+        let control = Authority::new(Arc::clone(&self.runner.connection));
+        self.record = Some(control.read_all(&self.intent.key().to_string()).await);
+        if let Review { standing: Standing::Held, slot: Some(slot), .. } = self.preview().review
+            && slot.record.phase == Phase::Prepared
+            && slot.record.payload.owner.kube_uid == self.intent.owner.kube_uid
+        {
+            let found = owner::find(&self.runner.client, &slot.record.payload.owner).await;
+            self.owner_gone = found.ok().map(|object| object.is_none());
+        }
+    }
+
+    /// Adds every finding to `seen`. Also returns the results of the checks.
+    pub(super) async fn examine(mut self, seen: &mut Seen) -> (Wanted, AuditView) {
+        let skips = self.mode == PlanMode::SkipChecks && self.wanted.terms.checks.apply();
+        if skips {
+            self.wanted.terms.checks = CheckTerms::default();
+        }
+        let mut found = self.read_all().await;
+        if let (Some(audit), PlanMode::Full) = (&found.examined.audit, self.mode) {
+            self.wanted.terms.checks.measured = Some(checks::measure(&self.runner, audit).await);
+            self.facts.forget_contents();
+            found = self.read_all().await;
+        }
+        let Preview { review, examined, in_set } = found;
+        let terms = &self.wanted.terms.checks;
+        seen.notes.append(&mut self.notes);
+        for (stage, findings) in &examined.against {
+            // Those of a finished audit follow below.
+            if *stage != Stage::Checks || examined.audit.is_none() {
+                seen.notes.extend(findings.iter().map(|it| Note::of(it, is_unread(*stage, it))));
+            }
+        }
+        seen.notes.extend(checks::notes(&examined, terms, self.mode));
+        if skips && review.bound.is_some() {
+            let message = "plan did not look at checks and approval, because of --skip-checks";
+            seen.notes.push(Note::plain(Level::Warn, Rule::R1.id(), message.to_owned()));
+        }
+        let view =
+            if self.mode == PlanMode::Full { checks::view(&examined, terms) } else { AuditView::default() };
+        if let (Some(facts), Some(database), Some(subject)) =
+            (&mut self.facts.preflight, &self.facts.database, &examined.subject)
+            && self.mode != PlanMode::BeforeLoad
+        {
+            facts.backlog = database.backlog(&subject.inventory).unwrap_or_default();
+        }
+        if self.record.is_some() {
+            seen.review = Some(review);
+        } else if examined.holders.failures.is_empty() {
+            seen.notes.extend(review.findings.iter().map(|finding| Note::of(finding, false)));
+        }
+        (seen.names, seen.answer) = (Some(examined.names), Some(examined.holders));
+        (seen.subject, seen.facts, seen.read) = (examined.subject, self.facts.preflight, self.record);
+        (Wanted { in_set, ..self.wanted }, view)
+    }
+
+    fn preview(&self) -> Preview {
+        let record = (self.record.as_ref(), self.owner_gone);
+        preview((&self.intent, &self.wanted.terms), self.wanted.in_set, record, &self.facts)
+    }
+
+    /// Performs reads until no stage needs one.
+    async fn read_all(&mut self) -> Preview {
+        loop {
+            let mut found = self.preview();
+            if found.examined.needs.is_empty() {
+                return found;
+            }
+            self.read(found.examined.needs.remove(0)).await;
+        }
+    }
+
+    /// Unlike the operator, `plan` also reads what a statement would wait behind. That is slow, and will differ after a load.
+    async fn read(&mut self, mut read: Read) {
+        let connection = || Arc::clone(&self.runner.connection);
+        let (control, catalog) = (Authority::new(connection()), MemberCatalog::new(connection()));
+        match &mut read {
+            Read::Database(ask) => ask.entries = LogEntries::Unfinished,
+            Read::Preflight(ask) => {
+                ask.backlog = self.mode != PlanMode::BeforeLoad && self.facts.database.is_none();
+                let activity = self.facts.activity.insert(catalog.activity().await);
+                // One note for each endpoint, as for every other read.
+                for (endpoint, failure) in activity.failures.drain(..) {
+                    let finding = read_failure(&endpoint, failure);
+                    self.notes.push(Note::of(&finding, finding.severity == Severity::Wait));
+                }
+            }
+            _ => {}
+        }
+        self.facts.add(read.perform(&control, &catalog).await);
+    }
+}
+
+/// Whether a finding says only that a read gave no result.
+fn is_unread(stage: Stage, finding: &Finding) -> bool {
+    match stage {
+        Stage::Partitions => finding.is_about(Rule::B2),
+        Stage::Distribution => finding.severity == Severity::Wait,
+        _ => false,
+    }
+}
