@@ -67,11 +67,11 @@ impl Examiner {
         let Preview { review, examined, in_set } = found;
         let terms = &self.wanted.terms.checks;
         seen.notes.append(&mut self.notes);
+        // `checks::notes` words those of the audit.
+        let is_new =
+            |finding: &&Finding| examined.audit.iter().all(|audit| !audit.findings.contains(finding));
         for (stage, findings) in &examined.against {
-            // Those of a finished audit follow below.
-            if *stage != Stage::Checks || examined.audit.is_none() {
-                seen.notes.extend(findings.iter().map(|it| Note::of(it, is_unread(*stage, it))));
-            }
+            seen.notes.extend(findings.iter().filter(is_new).map(|it| Note::of(it, is_unread(*stage, it))));
         }
         seen.notes.extend(checks::notes(&examined, terms, self.mode));
         if skips && review.bound.is_some() {
@@ -136,7 +136,7 @@ impl Examiner {
 /// Whether a finding says only that a read gave no result.
 fn is_unread(stage: Stage, finding: &Finding) -> bool {
     match stage {
-        Stage::Partitions => finding.is_about(Rule::B2),
+        Stage::CandidateName | Stage::Partitions => finding.is_about(Rule::B2),
         Stage::Distribution => finding.severity == Severity::Wait,
         _ => false,
     }

@@ -76,6 +76,7 @@ fn same_tables(it: &Examination<'_>, record: &Record, warnings: &mut Vec<Finding
 
 fn same_partitions(it: &Examination<'_>, record: &Record, set_has_committed: bool) -> Result<(), Objection> {
     let Some(admitted) = &it.extension.partial else { return Ok(()) };
+    it.is_no_target(&it.intent.names)?;
     let subject = partitions::Subject {
         names: &it.intent.names,
         rows: it.intent.rows,

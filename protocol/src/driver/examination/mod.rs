@@ -37,7 +37,7 @@ use crate::types::identity::{Names, ServerUuid};
 
 /// The order of admission. The operator stops at the first stage that objects. `plan` goes on, to report everything at once.
 pub(crate) fn admission(publication: &Examination<'_>) -> Examined {
-    let order: [(Stage, Judge); 12] = [
+    let order: [(Stage, Judge); 13] = [
         (Stage::History, stages::history),
         (Stage::Replicas, stages::replicas),
         // A recovering replica seems to lack tables that it has, so its database is judged before them.
@@ -47,6 +47,7 @@ pub(crate) fn admission(publication: &Examination<'_>) -> Examined {
         (Stage::ControlTable, stages::control_table),
         // The stages below may scan rows, which is wasted on a publication that has to wait anyway.
         (Stage::Turn, stages::turn),
+        (Stage::CandidateName, stages::candidate_name),
         (Stage::Partitions, stages::partitions),
         (Stage::Distribution, stages::distribution),
         (Stage::Preflight, stages::preflight),
@@ -69,7 +70,7 @@ pub(crate) fn admission(publication: &Examination<'_>) -> Examined {
 }
 
 /// A stage of admission.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
     /// What the Keeper record remembers: used names, newer publications and retained tables (B-7, R-6, T-1).
     History,
@@ -85,7 +86,9 @@ pub enum Stage {
     ControlTable,
     /// The publication is not suspended, no older one is waiting, and no surplus copy has to go first.
     Turn,
-    /// What REPLACE PARTITION needs (T-1, T-2).
+    /// A candidate of partitions is not a target itself, because it will be dropped (T-1).
+    CandidateName,
+    /// What REPLACE PARTITION needs (T-2).
     Partitions,
     /// Each row is on the shard that the sharding key selects (P-5).
     Distribution,

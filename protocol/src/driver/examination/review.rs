@@ -139,7 +139,7 @@ pub fn preview(
         return Preview { review: Review { slot, standing, bound: None, findings }, examined, in_set };
     }
     match standing {
-        Standing::Held => ignore_the_holder(intent, slot.as_ref(), &mut examined),
+        Standing::Held => ignore_the_holder((intent, terms), slot.as_ref(), &mut examined),
         Standing::Unread => examined.against.retain(|(stage, _)| *stage != Stage::History),
         _ => {}
     }
@@ -162,8 +162,9 @@ pub fn preview(
 }
 
 /// Drops the findings that may be gone when the operation that holds the record has ended.
-fn ignore_the_holder(intent: &Intent, slot: Option<&Slot>, examined: &mut Examined) {
-    let history = intent.check_slot(slot).err();
+fn ignore_the_holder((intent, terms): (&Intent, &Terms), slot: Option<&Slot>, examined: &mut Examined) {
+    let lasts = |it: &Finding| terms.retention.restores.is_some() && it.code == ErrorCode::CandidateNameSpent;
+    let history = intent.check_slot(slot).err().filter(|finding| !lasts(finding));
     // While its statement is on the way, the target may differ between replicas.
     let is_swapping = slot.is_some_and(|slot| slot.record.phase != Phase::Prepared);
     for (stage, findings) in &mut examined.against {
@@ -177,8 +178,9 @@ fn ignore_the_holder(intent: &Intent, slot: Option<&Slot>, examined: &mut Examin
 
 /// Moves out the findings that a [`Review`] has, and adds what the operator would do about a placement first.
 fn take_reviewed(examined: &mut Examined) -> Vec<Finding> {
+    use Stage::{ControlTable, Database, Placement, Preflight, Tables};
     let is_reviewed =
-        |stage: Stage| (Stage::Database..=Stage::Turn).contains(&stage) || stage == Stage::Preflight;
+        |stage: Stage| matches!(stage, Database | Placement | Tables | ControlTable | Preflight);
     let against = examined.against.extract_if(.., |(stage, _)| is_reviewed(*stage));
     let mut findings: Vec<Finding> = against.flat_map(|(_, findings)| findings).collect();
     findings.extend(examined.subject.iter().flat_map(|it| examined.located.transition(&it.cluster())));

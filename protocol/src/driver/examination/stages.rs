@@ -33,8 +33,10 @@ pub(super) fn history(it: &Examination<'_>, found: &mut Examined) -> Result<(), 
     }
     // A superseded rollback has spent its name by moving the table back. That must not keep it from ending.
     let superseded = terms.retention.restores.and(slot).and_then(|slot| intent.check_newer(slot).err());
-    let first = superseded.or(restored.err()).or_else(|| partitions_in_history(it, kept));
-    pass_unless(first.into_iter().chain(intent.check_slot(slot).err()).collect())
+    let used = intent.check_slot(slot).err().filter(|finding| Some(finding) != superseded.as_ref());
+    pass_unless(
+        [superseded, restored.err(), partitions_in_history(it, kept), used].into_iter().flatten().collect(),
+    )
 }
 
 /// What the spec and the record say against the list of partitions. `kept` is the table that a rollback restores.
@@ -145,6 +147,13 @@ pub(super) fn turn(it: &Examination<'_>, found: &mut Examined) -> Result<(), Sto
     }
 }
 
+pub(super) fn candidate_name(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
+    match found.admitted.is_some() && it.terms.partitions.apply() {
+        true => it.is_no_target(&found.names),
+        false => Ok(()),
+    }
+}
+
 pub(super) fn partitions(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
     let Some(admitted) = found.admitted.as_mut().filter(|_| it.terms.partitions.apply()) else {
         return Ok(());
@@ -213,10 +222,12 @@ impl<'a> Examination<'a> {
         self.slot.map(|slot| slot.record.generations(self.extension)).unwrap_or_default()
     }
 
-    /// The partitions of both tables, unless the candidate is a target itself.
-    pub(super) fn parts(&self, names: &Names) -> Result<&'a PartitionAnswer, Stop> {
+    pub(super) fn is_no_target(&self, names: &Names) -> Result<(), Stop> {
         let key = target_key(self.intent.root, &names.cluster, &names.database, &names.candidate);
-        is_a_target(names, self.facts.record(key.to_string())?).map_or(Ok(()), Err)?;
+        pass_unless(is_a_target(names, self.facts.record(key.to_string())?).into_iter().collect())
+    }
+
+    pub(super) fn parts(&self, names: &Names) -> Result<&'a PartitionAnswer, Stop> {
         let ask = || Read::Partitions(PartitionAsk::new(names, &self.terms.partitions.list));
         Ok(self.facts.partitions.as_ref().ok_or_else(ask)?)
     }

@@ -121,13 +121,9 @@ impl Driver {
         self.warnings = std::mem::take(&mut found.warnings);
         self.retries.distribution_proved = found.distribution_proved.or(self.retries.distribution_proved);
         let kept = &mut self.admission;
-        kept.converged = match objection {
-            Some((stage, _)) if *stage <= Stage::Tables => kept.converged,
-            // A candidate that has to be loaded again must not hold up a newer one.
-            Some((Stage::Partitions | Stage::Distribution, _)) => false,
-            Some((Stage::Preflight, findings)) => !findings.iter().any(|finding| finding.is_about(Rule::P2)),
-            _ => true,
-        };
+        if let Some(holds_up_others) = objection.map_or(Some(true), holds_up_others) {
+            kept.converged = holds_up_others;
+        }
         if let Some(audit) = &found.audit {
             kept.audit = Some(Box::new(audit.clone()));
         }
@@ -162,5 +158,16 @@ impl Driver {
         }
         let pause = self.memory.backoff(doublings, &tick.random).max(POLL_MS_MIN);
         self.finish(end, findings, Requeue::AfterMs(pause))
+    }
+}
+
+/// Whether newer publications of the target wait behind one that a stage has refused. None if the tables were not admitted.
+fn holds_up_others((stage, findings): &(Stage, Vec<Finding>)) -> Option<bool> {
+    match stage {
+        Stage::History | Stage::Replicas | Stage::Database | Stage::Placement | Stage::Tables => None,
+        // A candidate that has to be loaded again must not hold up a newer one.
+        Stage::CandidateName | Stage::Partitions | Stage::Distribution => Some(false),
+        Stage::Preflight => Some(!findings.iter().any(|finding| finding.is_about(Rule::P2))),
+        Stage::ControlTable | Stage::Turn | Stage::References | Stage::Checks => Some(true),
     }
 }
