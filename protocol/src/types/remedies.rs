@@ -99,7 +99,7 @@ pub const DROP_LIMIT: &str = "Raise `max_table_size_to_drop` on that replica, in
 pub const VERSIONS: &str = "Finish the ClickHouse upgrade. Different versions can print the same table definition differently (J-5).";
 
 /// B-4.
-pub(crate) const SERVER_LACKS: &str = "Run a tested ClickHouse version (24.8 to 26.11) on every replica.";
+pub const SERVER_LACKS: &str = "Run a tested ClickHouse version (24.8 to 26.11) on every replica.";
 
 /// B-2.
 pub const BETWEEN_MEMBERS: &str = "Grant REMOTE ON *.* to the operator's user. If it already has that grant, set the same `<secret>` for the cluster in remote_servers on every replica, so that replicas query each other as this user, or give the `<user>` in remote_servers read access.";

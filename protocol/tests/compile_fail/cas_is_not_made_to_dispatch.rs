@@ -5,8 +5,7 @@ use publication_protocol::record::{Extension, Record, Slot};
 use publication_protocol::sqltext::Statement;
 
 fn begin(from: &Slot, record: Record, server: ServerUuid, now: Now) {
-    let _ = PendingCas::swap(from, record.clone(), Extension::default(), None, server.clone(), now);
-    let _ = PendingCas::create(record, Extension::default(), server, now);
+    let _ = PendingCas::new(Some(from), (record, Extension::default()), None, server, now);
 }
 
 fn turn(mut cas: PendingCas, token: CorrelationToken, statement: Box<Statement>) {

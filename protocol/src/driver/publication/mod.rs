@@ -51,6 +51,8 @@ use crate::driver::intent::{Intent, invariant};
 use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
 use crate::receipt::Look;
 use crate::record::{Extension, Slot};
+#[cfg(test)]
+use crate::strategy::exchange::classify::Classification;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
@@ -248,7 +250,7 @@ impl Driver {
 
     /// For the model checker: states that differ only in what a later report would say are one state.
     #[cfg(test)]
-    pub(crate) fn forget_what_only_reports_show(&mut self) -> Option<crate::classify::Classification> {
+    pub(crate) fn forget_what_only_reports_show(&mut self) -> Option<Classification> {
         self.observed.queue_evidence = None;
         self.observed.evidence = None;
         self.observed.stuck = None;
