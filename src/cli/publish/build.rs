@@ -29,13 +29,13 @@ impl From<Error> for Stop {
 pub(super) async fn build_and_create(
     args: &Args,
     submission: &Submission<'_>,
+    session: &Session,
     query: &str,
 ) -> Result<ClusterPublication, Stop> {
-    let session = args.connection.session()?;
     let name = fresh_name(args)?;
     let (target, route, query, mut sources) =
-        submission.unless_interrupted(check(args, submission, &session, &name, query)).await?;
-    let candidate = Candidate::new(&session, &target, &route, &name);
+        submission.unless_interrupted(check(args, submission, session, &name, query)).await?;
+    let candidate = Candidate::new(session, &target, &route, &name);
     let built = async {
         // Not interrupted: the CREATE could otherwise reach the servers after the DROP.
         candidate.create().await?;
@@ -43,7 +43,7 @@ pub(super) async fn build_and_create(
         submission
             .unless_interrupted(load(
                 (args, submission),
-                (&session, &target),
+                (session, &target),
                 &candidate,
                 &query,
                 &mut sources,

@@ -8,6 +8,7 @@ mod terms;
 
 use super::submit::{self, Options, Stop, Submission};
 use crate::api::{ClusterPublication, Outcome};
+use crate::clickhouse::author::parameters;
 use clap::{ArgGroup, ValueHint};
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -32,6 +33,9 @@ pub(super) struct Args {
     /// A file with that SELECT; `-` reads standard input.
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = SOURCE)]
     query_file: Option<PathBuf>,
+    /// The value of {NAME:Type} in the query, such as day=2026-11-30. Repeatable.
+    #[arg(long = "param", value_name = "NAME=VALUE", value_parser = parameter, conflicts_with = "candidate", help_heading = SOURCE)]
+    params: Vec<(String, String)>,
     /// Fail if the query reads more uncompressed bytes than this, such as 500M or 20Gi.
     #[arg(long, value_name = "BYTES", value_parser = bytes, conflicts_with = "candidate", help_heading = SOURCE)]
     max_source_bytes: Option<u64>,
@@ -57,8 +61,10 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
     if let Some(candidate) = &args.candidate {
         fields["candidate"] = json!(candidate);
     }
-    let submission =
-        Submission::new(&args.options, &args.target, fields, query.as_deref().as_slice()).await?;
+    let parameters = parameters(query.as_deref().unwrap_or_default(), &args.params)?;
+    let values = parameters.iter().flat_map(|(name, value)| [name, value]);
+    let request: Vec<&str> = query.iter().chain(values).map(String::as_str).collect();
+    let submission = Submission::new(&args.options, &args.target, fields, &request).await?;
     let object = match (submission.earlier().await?, &query) {
         // The same query may have new rows. Only an invocation id says that this is the same run.
         (Some(object), Some(_)) if object.spec.invocation_id.is_none() && has_succeeded(&object) => {
@@ -67,7 +73,10 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
             ));
         }
         (Some(object), _) => object,
-        (None, Some(query)) => build::build_and_create(args, &submission, query).await?,
+        (None, Some(query)) => {
+            let session = args.connection.session()?.with_parameters(&parameters);
+            build::build_and_create(args, &submission, &session, query).await?
+        }
         (None, None) => submission.create(json!({})).await?,
     };
     submission.follow(&object).await
@@ -81,6 +90,18 @@ fn has_succeeded(object: &ClusterPublication) -> bool {
 fn read(option: &str, file: &Path) -> Result<String, Stop> {
     super::text::read(file)
         .map_err(|error| Stop::Refused(format!("{option}: cannot read {}: {error}", file.display())))
+}
+
+fn parameter(text: &str) -> Result<(String, String), &'static str> {
+    let is_name = |name: &str| {
+        name.starts_with(|c: char| !c.is_ascii_digit())
+            && name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_')
+    };
+    let (name, value) = text
+        .split_once('=')
+        .filter(|(name, _)| is_name(name))
+        .ok_or("write NAME=VALUE, with letters, digits and underscores in NAME")?;
+    Ok((name.to_owned(), value.to_owned()))
 }
 
 /// ClickHouse takes 0 for no limit, so it is refused.

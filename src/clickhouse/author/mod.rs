@@ -4,6 +4,7 @@ mod candidate;
 mod content;
 mod conversion;
 mod definition;
+mod parameters;
 mod query;
 mod route;
 mod session;
@@ -13,6 +14,7 @@ mod target;
 
 pub(crate) use candidate::{Candidate, Held, Loaded, Progress};
 pub(crate) use content::Content;
+pub(crate) use parameters::parameters;
 pub(crate) use query::Query;
 pub(crate) use route::Route;
 pub(crate) use session::{Login, Session};

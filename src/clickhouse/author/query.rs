@@ -41,7 +41,12 @@ impl Query {
         ];
         let describe = format!("DESCRIBE {}{}", statement.subquery, statement.settings);
         let described = session.rows::<Described>(&describe, &settings).await;
-        let described = described.map_err(|error| error.within("ClickHouse does not accept the query"))?;
+        let described = described.map_err(|error| match error {
+            Error::Refused(why) if why.contains("(UNKNOWN_QUERY_PARAMETER)") => {
+                Error::Refused(format!("the query needs a --param NAME=VALUE: {why}"))
+            }
+            error => error.within("ClickHouse does not accept the query"),
+        })?;
         let mut query = Self { statement, columns: Vec::new(), values: Vec::new(), warnings: Vec::new() };
         for column in described {
             query.add(column, target).map_err(Error::Refused)?;

@@ -13,6 +13,7 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use publication_protocol::quoting::identifier;
 use serde::de::DeserializeOwned;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -130,6 +131,12 @@ impl Session {
         let basic =
             base64::engine::general_purpose::STANDARD.encode(format!("{}:{}", login.user, login.password));
         Ok(Self { http, url, label, authorization: format!("Basic {basic}") })
+    }
+
+    /// Sends these HTTP parameters with every statement.
+    pub(crate) fn with_parameters(mut self, parameters: &BTreeMap<String, String>) -> Self {
+        self.url.query_pairs_mut().extend_pairs(parameters);
+        self
     }
 
     /// Host and port.

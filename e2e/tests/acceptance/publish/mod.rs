@@ -32,6 +32,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("publish_keeps_the_targets_time_zone", 2, |s| Box::pin(meaning::time_zone(s))),
     ("publish_waits_for_a_lagging_source", 2, |s| Box::pin(meaning::lagging_source(s))),
     ("publish_reads_a_query_as_plain_sql_does", 2, |s| Box::pin(meaning::query_text(s))),
+    ("publish_passes_parameters", 2, |s| Box::pin(parameters(s))),
     ("publish_refuses_to_change_a_value", 2, |s| Box::pin(meaning::conversions(s))),
     ("publish_keeps_materialized_columns", 2, |s| Box::pin(meaning::materialized(s))),
     ("publish_notices_changes_during_the_load", 2, |s| Box::pin(meaning::changes_meanwhile(s))),
@@ -125,6 +126,29 @@ async fn bad_input(s: &mut Stage) -> Result<()> {
     expect("objects", &desk.objects(s).await?.len(), &0)?;
     expect("the live table", &s.env.cluster.uuid_map(&s.database, &["orders"]).await?, &live)?;
     expect("its rows", &s.env.cluster.counts(&s.database, "orders").await?, &vec![3, 3])
+}
+
+async fn parameters(s: &mut Stage) -> Result<()> {
+    s.env.cluster.table_with_rows(&s.database, "orders", 3, 0).await?;
+    let desk = Desk::new(s).await?;
+    let query = "SELECT id, concat({text:String}, { tags : Array(String) }[1]) AS value FROM {from:Identifier} WHERE id < {n:UInt8}";
+    let text = "C:\\temp\t'a=b' & %20\n\\N";
+    let param = format!("text={text}");
+    let with = |more: &[&'static str]| {
+        let given = ["--param", &param, "--param", r"tags=['it\'s']", "--param", "from=orders"];
+        [&["--query", query, "--invocation-id", "1"], &given[..], more].concat()
+    };
+    desk.run(s, &with(&[]), 1, "needs a --param").await?;
+    desk.run(s, &with(&["--param", "n"]), 64, "NAME=VALUE").await?;
+    desk.run(s, &with(&["--param", "n=two"]), 1, "BAD_QUERY_PARAMETER").await?;
+    desk.run(s, &with(&["--param", "n=2", "--param", "n=3"]), 1, "n is given twice").await?;
+    let said = desk.run(s, &with(&["--param", "n=2"]), 0, "Loaded 2 rows").await?;
+    expect(&format!("a warning in\n{said}"), &said.contains("cannot tell"), &false)?;
+    desk.run(s, &with(&["--param", "n=2"]), 0, "Resuming").await?;
+    desk.run(s, &with(&["--param", "n=1"]), 1, "other options").await?;
+    let stored = format!("SELECT DISTINCT lower(hex(value)) FROM {}.orders", s.database);
+    let hex: String = format!("{text}it's").bytes().map(|byte| format!("{byte:02x}")).collect();
+    expect("the text", &s.env.cluster.sql(1, &stored).await?.trim(), &hex.as_str())
 }
 
 async fn cut_load(s: &mut Stage) -> Result<()> {
