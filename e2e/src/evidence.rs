@@ -45,6 +45,15 @@ pub fn queue_scans(records: &[Record]) -> Vec<&Record> {
     records.iter().filter(scans).collect()
 }
 
+/// The SELECT clauses that the busiest member was sent.
+pub fn most_clauses(records: &[Record]) -> usize {
+    let mut by_member = BTreeMap::<usize, usize>::new();
+    for record in records {
+        *by_member.entry(record.member).or_default() += record.statement.text.matches("SELECT ").count();
+    }
+    by_member.into_values().max().unwrap_or_default()
+}
+
 /// Every statement with an effect has a query_id of its own, was sent once, and had a connection to itself.
 pub fn check_one_shot(records: &[Record]) -> Result<()> {
     let mut ids = BTreeSet::new();

@@ -29,35 +29,40 @@ impl Authority {
         Self { connection }
     }
 
-    async fn slot(&self, endpoint: &Endpoint, key: &str) -> Result<(ServerUuid, Seen), ReadFailure> {
+    /// `short` is a part of [`sql::slot`]. If it gives no row, nothing says who answered, and the whole is read.
+    async fn slot(
+        &self,
+        endpoint: &Endpoint,
+        key: &str,
+        short: fn(&str, &str) -> sql::Sql,
+    ) -> Result<(ServerUuid, Seen), ReadFailure> {
         let database = self.connection.control_database();
-        let (server, rows) = self.connection.read::<SlotRow>(endpoint, &sql::slot(database, key)).await?;
+        let (server, rows) = match self.connection.read::<SlotRow>(endpoint, &short(database, key)).await {
+            Err(ReadFailure::Malformed) => self.connection.read(endpoint, &sql::slot(database, key)).await?,
+            found => found?,
+        };
         Ok((server, decode(rows, key, database)?))
     }
 }
 
 /// What one member shows of a slot and of the facade that it is in.
-#[derive(Debug)]
-pub(super) struct Seen {
+struct Seen {
     row: Option<VersionedRow>,
     facade: FacadeSeen,
-}
-
-impl Seen {
-    pub(super) fn add_to(self, read: &mut AuthorityRead, server: ServerUuid) {
-        read.rows.push((server.clone(), self.row));
-        read.facades.push((server, self.facade));
-    }
 }
 
 impl ControlTable for Authority {
     async fn read_all(&self, key: &str) -> AuthorityRead {
         let endpoints = self.connection.endpoints();
-        let answers = join_all(endpoints.iter().map(|endpoint| self.slot(endpoint, key))).await;
+        let answers =
+            join_all(endpoints.iter().map(|endpoint| self.slot(endpoint, key, sql::slot_and_facade))).await;
         let mut read = AuthorityRead::default();
         for (endpoint, answer) in endpoints.iter().zip(answers) {
             match answer {
-                Ok((server, seen)) => seen.add_to(&mut read, server),
+                Ok((server, seen)) => {
+                    read.rows.push((server.clone(), seen.row));
+                    read.facades.push((server, seen.facade));
+                }
                 Err(failure) => read.failures.push((endpoint.label().to_owned(), failure)),
             }
         }
@@ -66,7 +71,7 @@ impl ControlTable for Authority {
 
     async fn read_exact(&self, server: &ServerUuid, key: &str) -> Option<(ServerUuid, Option<VersionedRow>)> {
         let endpoint = self.connection.endpoint_of(server).await?;
-        self.slot(endpoint, key).await.ok().map(|(server, seen)| (server, seen.row))
+        self.slot(endpoint, key, sql::slot_and_binding).await.ok().map(|(server, seen)| (server, seen.row))
     }
 
     async fn mutate(&self, server: &ServerUuid, mutation: &Mutation) -> MutationAnswer {
@@ -107,8 +112,8 @@ fn query_id() -> Option<String> {
     Some(format!("chpub1-cas-{:032x}", u128::from_be_bytes(bytes)))
 }
 
-/// One row that says who answers, the facade's definition if the catalog shows it, and at most one row of each key.
-pub(super) fn decode(rows: Vec<SlotRow>, key: &str, database: &str) -> Result<Seen, ReadFailure> {
+/// At most one row of each key and of each other kind.
+fn decode(rows: Vec<SlotRow>, key: &str, database: &str) -> Result<Seen, ReadFailure> {
     let (mut witnesses, mut table, mut by_key) = (0, None, BTreeMap::new());
     for row in rows {
         let repeated = match row.found {
@@ -127,9 +132,6 @@ pub(super) fn decode(rows: Vec<SlotRow>, key: &str, database: &str) -> Result<Se
         if repeated {
             return Err(ReadFailure::Malformed);
         }
-    }
-    if witnesses == 0 {
-        return Err(ReadFailure::Malformed);
     }
     let binding = by_key.get(BINDING_KEY).cloned();
     Ok(Seen { row: by_key.remove(key), facade: FacadeSeen { table, binding } })

@@ -16,6 +16,7 @@ pub(crate) mod requests;
 pub mod rows;
 pub mod scratch;
 pub mod sql;
+mod stack;
 pub(crate) mod transport;
 
 pub use crate::released::clickhouse::*;

@@ -28,8 +28,3 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for Columns<T> {
         T::deserialize(SeqAccessDeserializer::new(columns)).map(Nested)
     }
 }
-
-/// The rows themselves.
-pub(super) fn rows<T>(nested: Vec<Nested<T>>) -> Vec<T> {
-    nested.into_iter().map(|Nested(row)| row).collect()
-}

@@ -245,28 +245,6 @@ impl Attributed for LookRow {
     }
 }
 
-/// [`super::sql::catalogs`]
-#[derive(Row, Deserialize)]
-pub(super) struct CatalogsRow {
-    server: String,
-    #[serde(rename = "version")]
-    _version: String,
-    pub(super) uses: Part<UseRow>,
-    pub(super) paths: Part<PathRow>,
-    pub(super) replica_sets: Part<ReplicaSetRow>,
-    pub(super) limits: Part<LimitRow>,
-}
-
-impl Read for CatalogsRow {
-    const OF: &'static str = "system.tables or system.replicas";
-}
-
-impl Attributed for CatalogsRow {
-    fn server(&self) -> &str {
-        &self.server
-    }
-}
-
 /// [`super::sql::exists`]
 #[derive(Debug, Clone, PartialEq, Eq, Row, Deserialize)]
 pub struct ExistsRow {

@@ -6,13 +6,13 @@
 #[path = "../clickhouse_support/mod.rs"]
 mod clickhouse_support;
 
+mod absence;
 mod authority;
 mod catalog;
 mod contract;
 mod failures;
 mod health;
 mod keeper_queue;
-mod merged;
 mod newest_engine;
 mod newest_partitions;
 mod newest_publications;
@@ -126,8 +126,7 @@ async fn contract(name: &str, lane: Lane) {
         contract::tokens(&live).await;
         contract::errors(&live).await;
         catalog::members(&live).await;
-        merged::the_record_is_read_after_the_tables(&live).await;
-        merged::absence_is_proved_in_the_same_query(&live).await;
+        absence::a_hidden_table_is_not_absent(&live).await;
         health::each_column(&live).await;
         health::real_faults(&live).await;
         failures::wrong_password(&live).await;

@@ -81,10 +81,9 @@ async fn tables(live: &Live) {
         assert_eq!((member.count, health.total_replicas, health.queue_size), (Some(10), 1, 0));
     }
     let names = vec!["orders".into(), "orders__retired_0".into()];
-    let (answer, read) = catalog
-        .members_then_slot(&MembersAsk { names, database: "shop".into(), ..super::ask(Scope::Each) }, "key")
-        .await;
-    assert_eq!(read.map(|read| read.rows.len()), Some(1), "one query gives all of it: {answer:?}");
+    let answer =
+        catalog.states(&MembersAsk { names, database: "shop".into(), ..super::ask(Scope::Each) }).await;
+    assert_eq!(answer.members.len(), 1, "{answer:?}");
     let present = catalog.borne("shop", &["orders", "absent"], &["orders"]).await.unwrap();
     assert_eq!(present[0].1, ["orders"]);
     assert_eq!(MemberProcesses::new(live.connection()).running(&["nobody".into()]).await, Some(false));

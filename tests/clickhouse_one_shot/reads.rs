@@ -95,11 +95,7 @@ async fn a_text_that_is_not_utf_8_is_told_from_garbage() {
 
     let server = Server::start(Script::KeepAlive(whole)).await;
     let read = Authority::new(connection(server.port)).read_all("k").await;
-    assert_eq!(
-        read.failures,
-        [(at(&server), ReadFailure::Malformed)],
-        "it decodes, and nobody answers for it"
-    );
+    assert_eq!((read.failures, read.rows.len()), (vec![], 1), "the same row decodes if it is text");
 
     let server = Server::start(Script::KeepAlive(of_slot)).await;
     let read = Authority::new(connection(server.port)).read_all("k").await;
@@ -123,20 +119,13 @@ async fn a_text_that_is_not_utf_8_is_told_from_garbage() {
 
 /// A look at a member that has this version and nothing else.
 fn look_with(version: &[u8]) -> Vec<u8> {
-    let texts = |count| vec!["String"; count].join(", ");
-    let held = |columns: &str| format!("Array(Tuple({columns}))");
-    let kinds = [
-        ("views", held("String, UInt32, UInt32, String, UInt16, UInt8, UInt8")),
-        ("databases", held(&texts(2))),
-        ("tables", held(&texts(10))),
-        ("replication", held(&texts(5))),
-        ("health", held(&format!("String, UInt8, UInt8, {}, UInt8", ["UInt64"; 7].join(", ")))),
-        ("mutations", held(&texts(2))),
-    ];
     let server = server_uuid();
-    let mut columns = vec![("server", "String", server.as_str().as_bytes()), ("version", "String", version)];
-    columns.extend(kinds.iter().map(|(name, kind)| (*name, kind.as_str(), [0].as_slice())));
-    one_row(&columns)
+    one_row(&[
+        ("server", "String", server.as_str().as_bytes()),
+        ("version", "String", version),
+        ("of_read", "UInt8", &[0]),
+        ("as_json", "String", b"[]"),
+    ])
 }
 
 // proves: D-3, B-2

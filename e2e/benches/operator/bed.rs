@@ -92,3 +92,19 @@ pub async fn succeed(env: &Environment, kind: Kind, name: &str, manifest: Value)
     };
     tokio::time::timeout(ENDS_WITHIN, ended).await.context(name.to_owned())?
 }
+
+/// The processor time of a process, so far.
+pub fn cpu_ms(pid: i32) -> Result<f64> {
+    const TICKS_PER_SECOND: f64 = 100.0;
+    let what = format!("/proc/{pid}/stat");
+    let text = std::fs::read_to_string(&what).map_err(|error| Error::other(&what, error))?;
+    // Behind the name in brackets: state is field 3, user time 14, system time 15 (proc(5)).
+    let fields = text.rsplit(')').next().unwrap_or_default().split_whitespace().skip(11).take(2);
+    let ticks: f64 = fields.filter_map(|field| field.parse::<f64>().ok()).sum();
+    Ok(ticks * 1e3 / TICKS_PER_SECOND)
+}
+
+/// The same of all ClickHouse servers together.
+pub fn servers_cpu_ms(env: &Environment) -> Result<f64> {
+    env.cluster.members.iter().map(|member| cpu_ms(member.pid()?)).sum()
+}

@@ -9,7 +9,7 @@ use publication_e2e::kubernetes::Kind;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{Environment, Result};
 
-use crate::bed::{self, DATABASE, ROWS, SPACE};
+use crate::bed::{self, DATABASE, ROWS, SPACE, cpu_ms, servers_cpu_ms};
 use crate::figures::Figure;
 
 const GENERATIONS: usize = 4;
@@ -34,6 +34,7 @@ pub async fn measure() -> Result<Vec<Figure>> {
     let candidates = stream::iter(&all).map(|(target, generation)| bed::candidate(&env, target, *generation));
     candidates.buffer_unordered(AT_ONCE).try_collect::<Vec<_>>().await?;
     let pid = env.operator(0)?.process().pid();
+    let servers = servers_cpu_ms(&env)?;
     let (cpu, keeper, begun) = (cpu_ms(pid)?, env.keeper_requests().await?, Instant::now());
     let made = stream::iter(&all).map(|(target, generation)| {
         env.control_plane.create(Kind::Publication, SPACE, bed::publication(target, *generation).manifest())
@@ -53,13 +54,14 @@ pub async fn measure() -> Result<Vec<Figure>> {
         Ok(Seen::when(done == all.len(), format!("{done} of {}", all.len())))
     })
     .await?;
-    let (took, cpu) = (begun.elapsed(), cpu_ms(pid)? - cpu);
+    let (took, cpu, servers) = (begun.elapsed(), cpu_ms(pid)? - cpu, servers_cpu_ms(&env)? - servers);
     let (count, keeper) = (all.len() as f64, env.keeper_requests().await? - keeper);
     Ok(vec![
         Figure::new("200 publications on 50 targets: lost slots", "count", lost(&env).await? as f64)
             .goal(0.0),
-        Figure::new("200 publications on 50 targets: all done", "s", took.as_secs_f64()),
+        Figure::new("200 publications on 50 targets: all done", "s", took.as_secs_f64()).goal(50.0),
         Figure::new("the operator's processor time for each", "ms", cpu / count),
+        Figure::new("the servers' processor time for each", "ms", servers / count),
         Figure::new("Keeper requests for each", "count", keeper as f64 / count),
     ])
 }
@@ -79,15 +81,4 @@ async fn lost(env: &Environment) -> Result<usize> {
     }))
     .await?;
     Ok(served.iter().filter(|served| !**served).count())
-}
-
-/// Of all its threads so far.
-fn cpu_ms(pid: i32) -> Result<f64> {
-    const TICKS_PER_SECOND: f64 = 100.0;
-    let what = format!("/proc/{pid}/stat");
-    let text = std::fs::read_to_string(&what).map_err(|error| Error::other(&what, error))?;
-    // Behind the name in brackets: state is field 3, user time 14, system time 15 (proc(5)).
-    let fields = text.rsplit(')').next().unwrap_or_default().split_whitespace().skip(11).take(2);
-    let ticks: f64 = fields.filter_map(|field| field.parse::<f64>().ok()).sum();
-    Ok(ticks * 1e3 / TICKS_PER_SECOND)
 }

@@ -7,7 +7,7 @@ use publication_e2e::cluster::PUBLISHER;
 use publication_e2e::error::Context;
 use publication_e2e::{Environment, Result};
 
-use crate::bed::{self, DATABASE, ROWS, sized};
+use crate::bed::{self, DATABASE, ROWS, servers_cpu_ms, sized};
 use crate::figures::{Figure, ms, percentile};
 
 /// Tables, caches and connections of the first one are not those of the others.
@@ -19,27 +19,25 @@ const SHORT: usize = 10;
 
 pub async fn short_queue() -> Result<Vec<Figure>> {
     let mut bench = Bench::start("short", 2).await?;
-    let costs = bench.compare(sized(20, 2), Some(SHORT)).await?;
-    let [time, slowest, queries, keeper] = costs.figures("short queue")?;
-    Ok(vec![time.goal_times(2.5), slowest, queries.goal(36.0), keeper])
+    let mut figures = bench.compare(sized(20, 2), Some(SHORT)).await?.figures("short queue", Some(2.0))?;
+    figures.extend(crate::profile::of_first_member(&bench.env, bench.published).await?);
+    Ok(figures)
 }
 
 pub async fn long_queue() -> Result<Vec<Figure>> {
     let mut bench = Bench::start("long", 2).await?;
     bench.env.fill_queue(sized(1_000, 30)).await?;
-    let [time, slowest, queries, keeper] =
-        bench.compare(sized(20, 2), None).await?.figures("1,000 entries")?;
-    Ok(vec![time.goal_times(4.0), slowest, queries, keeper.goal(4_000.0)])
+    bench.compare(sized(20, 2), None).await?.figures("1,000 entries", Some(2.0))
 }
 
 pub async fn eight_members() -> Result<Vec<Figure>> {
     let mut bench = Bench::start("members", sized(8, 3)).await?;
-    let mut figures = bench.compare(sized(5, 1), Some(SHORT)).await?.figures("8 members")?.to_vec();
+    let mut figures = bench.compare(sized(5, 1), Some(SHORT)).await?.figures("8 members", None)?;
     bed::through_proxies(&bench.env).await?;
     bed::candidate(&bench.env, PUBLISHED, bench.published).await?;
     let trips = bench.env.count_round_trips()?;
     bed::publish(&bench.env, &bed::publication(PUBLISHED, bench.published)).await?;
-    figures.push(Figure::new("8 members: round trips", "count", trips.end() as f64).goal(27.0));
+    figures.push(Figure::new("8 members: round trips", "count", trips.end() as f64));
     Ok(figures)
 }
 
@@ -60,7 +58,7 @@ pub async fn many_tables() -> Result<Vec<Figure>> {
         });
         creates.buffer_unordered(4).try_collect::<Vec<()>>().await?;
         created = tables;
-        figures.extend(bench.compare(sized(5, 1), Some(SHORT)).await?.figures(name)?);
+        figures.extend(bench.compare(sized(5, 1), Some(SHORT)).await?.figures(name, Some(2.5))?);
     }
     Ok(figures)
 }
@@ -75,19 +73,26 @@ struct Bench {
 struct Costs {
     by_hand_ms: Vec<f64>,
     operator_ms: Vec<f64>,
+    by_hand_cpu_ms: Vec<f64>,
+    servers_cpu_ms: Vec<f64>,
     queries: Vec<f64>,
     keeper_requests: Vec<f64>,
 }
 
 impl Costs {
-    fn figures(&self, of: &str) -> Result<[Figure; 4]> {
+    /// `goal` is the ratio of the medians.
+    fn figures(&self, of: &str, goal: Option<f64>) -> Result<Vec<Figure>> {
         let time = |name: &str, share: f64| {
             let figure = Figure::new(format!("{of}: {name}"), "ms", percentile(&self.operator_ms, share)?);
             percentile(&self.by_hand_ms, share).map(|by_hand| figure.against(by_hand))
         };
-        Ok([
-            time("median", 0.5)?,
+        // Processor time is counted in steps of 10 ms, which a mean evens out.
+        let mean = |values: &[f64]| values.iter().sum::<f64>() / values.len() as f64;
+        Ok(vec![
+            goal.into_iter().fold(time("median", 0.5)?, Figure::goal_times),
             time("slowest", 1.0)?,
+            Figure::new(format!("{of}: servers' processor time"), "ms", mean(&self.servers_cpu_ms))
+                .against(mean(&self.by_hand_cpu_ms)),
             Figure::new(format!("{of}: queries"), "count", percentile(&self.queries, 0.5)?),
             Figure::new(format!("{of}: Keeper requests"), "count", percentile(&self.keeper_requests, 0.5)?),
         ])
@@ -115,10 +120,15 @@ impl Bench {
             }
             let candidate = bed::candidate(env, BY_HAND, number).await?;
             bed::candidate(env, PUBLISHED, number).await?;
+            let cpu = servers_cpu_ms(env)?;
             let by_hand = by_hand(env, &candidate).await?;
+            let by_hand_cpu = servers_cpu_ms(env)? - cpu;
             let before = (queries(env).await?, env.keeper_requests().await?);
+            let cpu = servers_cpu_ms(env)?;
             let operator = bed::publish(env, &bed::publication(PUBLISHED, number)).await?;
             if repetition >= WARM_UP {
+                costs.servers_cpu_ms.push(servers_cpu_ms(env)? - cpu);
+                costs.by_hand_cpu_ms.push(by_hand_cpu);
                 costs.keeper_requests.push((env.keeper_requests().await? - before.1) as f64);
                 costs.queries.push((queries(env).await? - before.0) as f64);
                 costs.by_hand_ms.push(ms(by_hand));

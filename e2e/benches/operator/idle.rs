@@ -40,7 +40,7 @@ pub async fn measure() -> Result<Vec<Figure>> {
     let pid = env.operator(0)?.process().pid();
     Ok(vec![
         Figure::new("10,000 objects: restart to ready", "ms", ms(ready)),
-        Figure::new("10,000 objects: memory, steady", "MiB", memory(pid, "VmRSS:")?).goal(64.0),
+        Figure::new("10,000 objects: memory, steady", "MiB", memory(pid, "VmRSS:")?).goal(48.0),
         Figure::new("10,000 objects: memory, peak of a restart", "MiB", memory(pid, "VmHWM:")?).goal(110.0),
         Figure::new("10,000 objects: requests to ClickHouse", "count", asked(&env) as f64).goal(0.0),
         Figure::new("10,000 objects: writes of objects", "count", (writes(&env)? - calls_before) as f64)

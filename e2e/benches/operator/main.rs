@@ -13,6 +13,7 @@ mod hand;
 mod idle;
 mod partitions;
 mod placement;
+mod profile;
 mod sets;
 
 use figures::Figure;

@@ -91,6 +91,10 @@ impl Member {
         self.own()?.process.cont()
     }
 
+    pub fn pid(&self) -> Result<i32> {
+        self.own.as_ref().map(|own| own.process.pid()).ok_or_else(|| self.client.not_ours())
+    }
+
     pub fn is_running(&mut self) -> bool {
         self.own.as_mut().is_none_or(|own| own.process.is_running())
     }

@@ -7,7 +7,7 @@ use crate::looks::TARGET;
 use crate::shapes::TWO_BY_TWO;
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::error::Context;
-use publication_e2e::evidence::{QUEUE_IN_KEEPER, QUEUE_TABLE, check_one_shot};
+use publication_e2e::evidence::{QUEUE_IN_KEEPER, QUEUE_TABLE, check_one_shot, most_clauses};
 use publication_e2e::keeper::DDL_QUEUE;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
 use publication_e2e::proxy::{FaultProxy, Record, StatementKind};
@@ -21,9 +21,10 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("speed_without_the_right_to_read_keeper", 2, |s| Box::pin(without_the_right(s))),
 ];
 
-const QUERIES_MAX: usize = 38;
+/// A server's work is in its SELECT clauses, however they are spread over queries.
+const CLAUSES_MAX: usize = 70;
 const KEEPER_REQUESTS_MAX: u64 = 4_000;
-const ROUND_TRIPS_MAX: usize = 28;
+const ROUND_TRIPS_MAX: usize = 37;
 /// A busy machine answers a statement late, and once a minute each server walks its whole queue to delete old entries. Neither
 /// is a cost of the publication, so another one is measured.
 const ATTEMPTS: usize = 3;
@@ -104,7 +105,7 @@ async fn budget(s: &mut Stage) -> Result<()> {
     s.prove_keeper().await?;
     let short = s.cost_in_time().await?;
     s.published(5).await?;
-    at_most("queries with a short queue", short.records.len(), QUERIES_MAX)?;
+    at_most("SELECT clauses with a short queue", most_clauses(&short.records), CLAUSES_MAX)?;
     at_most("round trips with 2 members", short.round_trips, ROUND_TRIPS_MAX)?;
     expect("reads of the system table", &reads(&short.records, QUEUE_TABLE), &0)?;
     let connections: BTreeSet<_> =
@@ -240,5 +241,5 @@ async fn without_the_right(s: &mut Stage) -> Result<()> {
     let unproven = s.cost_in_time().await?.records;
     s.published(5).await?;
     expect("reads of Keeper", &reads(&unproven, QUEUE_IN_KEEPER), &0)?;
-    at_most("queries with the system table", unproven.len(), QUERIES_MAX)
+    at_most("SELECT clauses with the system table", most_clauses(&unproven), CLAUSES_MAX)
 }

@@ -58,8 +58,19 @@ pub trait ControlTable {
 pub trait Catalog {
     /// Reads; several queries, no snapshot.
     fn members(&self, ask: &MembersAsk) -> impl Future<Output = MembersAnswer> + Send;
-    /// Like [`Self::members`], when [`ControlTable::read_all`] of `key` comes next. A catalog may give that answer too, if every
-    /// member read the same row after its tables. The default never does.
+    /// F, N-4: [`Self::members`] without the database's engine and the mutations, on which no replica's state depends.
+    fn states(&self, ask: &MembersAsk) -> impl Future<Output = MembersAnswer> + Send {
+        let members = self.members(ask);
+        async {
+            let mut answer = members.await;
+            for member in &mut answer.members {
+                member.database_engine = None;
+                member.health.iter_mut().for_each(|health| health.unfinished_mutations = 0);
+            }
+            answer
+        }
+    }
+    /// [`Self::members`]. The driver does not call it, and reads the record by itself afterwards.
     fn members_then_slot(
         &self,
         ask: &MembersAsk,

@@ -137,10 +137,7 @@ where
     E: Environment,
 {
     let mut reply = Reply::Input(Input::Begin);
-    let mut read_ahead = None;
     loop {
-        // It answers only the call that comes directly after the members.
-        let slot = read_ahead.take();
         let env = ports.environment;
         let tick = Tick { now: env.now(), random: env.random(), stopping: stopping() };
         let known = driver.passed().len();
@@ -157,22 +154,15 @@ where
             Next::Sync(asks) => Reply::Synced(ports.catalog.sync(&asks).await),
             Next::SendLocal(permits) => Reply::SentLocal(ports.ddl.send_local(permits).await),
             Next::Call(call) => Reply::Input(match call {
-                Call::ReadSlot(key) => Input::Slot(match slot {
-                    Some((of, read)) if of == key => read,
-                    _ => ports.control.read_all(&key).await,
-                }),
+                Call::ReadSlot(key) => Input::Slot(ports.control.read_all(&key).await),
+                Call::Members(ask) if driver.needs_only_states() => {
+                    Input::Members(ports.catalog.states(&ask).await)
+                }
                 Call::Members(ask) => {
                     if driver.needs_activity() {
                         driver.activity_read(ports.catalog.activity().await);
                     }
-                    Input::Members(match driver.slot_after_members() {
-                        Some(key) => {
-                            let (members, read) = ports.catalog.members_then_slot(&ask, &key).await;
-                            read_ahead = read.map(|read| (key, read));
-                            members
-                        }
-                        None => ports.catalog.members(&ask).await,
-                    })
+                    Input::Members(ports.catalog.members(&ask).await)
                 }
                 Call::Preflight(ask) => Input::Preflight(ports.catalog.preflight(&ask).await),
                 Call::Scan(cluster, tokens) => Input::Scan(match driver.scan_server() {

@@ -1,78 +1,63 @@
-//! N-2, N-3: reads the writes in flight, with one query for each member. Rows only: the protocol judges.
+//! N-2, N-3: reads the writes in flight on each member, without a Keeper request. Rows only: the protocol judges.
 
-use crate::clickhouse::rows::{Attributed, Read};
-use crate::clickhouse::sql;
+use crate::clickhouse::sql::activity as sql;
+use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
-use clickhouse::Row;
-use futures::future::join_all;
-use publication_protocol::activity::{ActivityAnswer, Forwarder, MemberActivity, QueuedInsert, RunningQuery};
+use publication_protocol::activity::{
+    ActivityAnswer, DDL_SETTINGS, Forwarder, MemberActivity, QueuedInsert, RunningQuery,
+};
 use publication_protocol::ports::ReadFailure;
 use publication_protocol::sqltext::TableName;
-use serde::Deserialize;
 
 /// Database and table.
 type Name = (String, String);
 
-/// [`sql::activity`]
-#[derive(Row, Deserialize)]
-struct ActivityRow {
-    server: String,
-    #[serde(rename = "version")]
-    _version: String,
-    queries: Vec<(String, String, String, String, String)>,
-    queued: Vec<(String, String, String)>,
-    holding: Vec<Name>,
-    forwarders: Vec<(String, String, String)>,
-    triggers: Vec<(String, String, Vec<Name>)>,
-    written: Vec<Name>,
-    permissions: Vec<(String, String, String)>,
-}
-
-impl Read for ActivityRow {
-    const OF: &'static str = "the list of running writes";
-}
-
-impl Attributed for ActivityRow {
-    fn server(&self) -> &str {
-        &self.server
-    }
-}
-
 /// Each member at its own endpoint: through another member, rights and settings may be those of another user.
 pub(in crate::clickhouse) async fn read(connection: &Connection) -> ActivityAnswer {
-    let endpoints = connection.endpoints();
-    let found = join_all(endpoints.iter().map(|endpoint| one(connection, endpoint))).await;
     let mut answer = ActivityAnswer::default();
-    for (endpoint, found) in endpoints.iter().zip(found) {
-        match found {
-            Ok(member) => answer.members.push(member),
-            Err(failure) => answer.failures.push((endpoint.label().to_owned(), failure)),
-        }
-    }
+    (answer.members, answer.failures) = connection.at_each(|endpoint| one(connection, endpoint)).await;
     answer
 }
 
 async fn one(connection: &Connection, endpoint: &Endpoint) -> Result<MemberActivity, ReadFailure> {
-    let (server, rows) = connection.read::<ActivityRow>(endpoint, &sql::activity().here()).await?;
-    let [row] = <[_; 1]>::try_from(rows).map_err(|_| ReadFailure::Malformed)?;
-    let mut its = MemberActivity::idle(server);
-    for (id, user, database, head, function) in row.queries {
+    let reads = [sql::permissions(), sql::queries(), sql::queued(), sql::forwarders()];
+    let mut stack = Stack::read(connection, endpoint, &reads).await?;
+    let mut its = MemberActivity::idle(stack.server.clone());
+    let values = stack.rows::<Vec<String>>()?.pop().ok_or(ReadFailure::Malformed)?;
+    its.settings = DDL_SETTINGS.iter().map(|(name, _)| (*name).to_owned()).zip(values).collect();
+    for (id, user, database, head, function) in stack.rows()? {
         its.queries.push(RunningQuery { id, user, database, head, function });
     }
-    for (database, table, id) in row.queued {
+    for (database, table, id) in stack.rows()? {
         its.queued.push(QueuedInsert { table: TableName { database, table }, id });
     }
-    for (database, table, clause) in row.forwarders {
-        its.forwarders.push(Forwarder { name: TableName { database, table }, clause });
+    let (mut may_hold, mut has_views) = (false, false);
+    for (database, table, engine, clause) in stack.rows::<(_, _, String, _)>()? {
+        may_hold |= matches!(engine.as_str(), "Buffer" | "Distributed");
+        has_views |= engine.ends_with("View");
+        if !matches!(engine.as_str(), "LiveView" | "WindowView") {
+            its.forwarders.push(Forwarder { name: TableName { database, table }, clause });
+        }
     }
-    for (database, table, views) in row.triggers {
-        let source = TableName { database, table };
-        its.triggers.extend(views.into_iter().map(|view| (source.clone(), named(view))));
+    // Each of these goes through all tables, and finds nothing on a server without those engines.
+    if may_hold || has_views {
+        let mut reads = vec![sql::holding()];
+        if has_views {
+            reads.extend([sql::triggers(), sql::just_written()]);
+        }
+        // It always has a row, which says who answers.
+        reads.push(sql::permissions());
+        let mut stack = Stack::read(connection, endpoint, &reads).await?;
+        its.holding = stack.rows()?.into_iter().map(named).collect();
+        if has_views {
+            for (database, table, views) in stack.rows::<(_, _, Vec<Name>)>()? {
+                let source = TableName { database, table };
+                its.triggers.extend(views.into_iter().map(|view| (source.clone(), named(view))));
+            }
+            its.just_written = stack.rows()?.into_iter().map(named).collect();
+        }
     }
-    its.holding = row.holding.into_iter().map(named).collect();
-    its.just_written = row.written.into_iter().map(named).collect();
-    its.settings = row.permissions.into_iter().map(|(_, name, value)| (name, value)).collect();
     Ok(its)
 }
 

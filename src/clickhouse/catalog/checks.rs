@@ -6,7 +6,7 @@ use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use crate::clickhouse::transport::long::QueryLimits;
 use clickhouse::Row;
-use futures::future::{join_all, try_join_all};
+use futures::future::try_join_all;
 use publication_protocol::admission::checks::{
     Column, ContentAnswer, ContentAsk, Job, Measurement, MemberContent, Query, Reading, Scan, TableContent,
     Unmeasured,
@@ -84,15 +84,9 @@ impl Read for ScanRow {
 
 /// One query for each member, at its own endpoint.
 pub(super) async fn contents(connection: &Connection, ask: &ContentAsk) -> ContentAnswer {
-    let endpoints = connection.endpoints();
-    let found = join_all(endpoints.iter().map(|endpoint| content(connection, endpoint, ask))).await;
     let mut answer = ContentAnswer::default();
-    for (endpoint, found) in endpoints.iter().zip(found) {
-        match found {
-            Ok(member) => answer.members.push(member),
-            Err(failure) => answer.failures.push((endpoint.label().to_owned(), failure)),
-        }
-    }
+    (answer.members, answer.failures) =
+        connection.at_each(|endpoint| content(connection, endpoint, ask)).await;
     answer
 }
 

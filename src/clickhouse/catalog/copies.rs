@@ -6,7 +6,6 @@ use crate::clickhouse::sql;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use clickhouse::Row;
-use futures::future::join_all;
 use publication_protocol::generation::{Replication, TableRow, identify};
 use publication_protocol::placement::{CopiesAnswer, CopiesAsk, Found, MemberCopies, Part};
 use publication_protocol::ports::ReadFailure;
@@ -45,15 +44,8 @@ impl Attributed for CopiesRow {
 }
 
 pub(super) async fn read(connection: &Connection, ask: &CopiesAsk) -> CopiesAnswer {
-    let endpoints = connection.endpoints();
-    let found = join_all(endpoints.iter().map(|endpoint| one(connection, endpoint, ask))).await;
     let mut answer = CopiesAnswer::default();
-    for (endpoint, found) in endpoints.iter().zip(found) {
-        match found {
-            Ok(member) => answer.members.push(member),
-            Err(failure) => answer.failures.push((endpoint.label().to_owned(), failure)),
-        }
-    }
+    (answer.members, answer.failures) = connection.at_each(|endpoint| one(connection, endpoint, ask)).await;
     answer
 }
 

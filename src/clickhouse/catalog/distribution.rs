@@ -55,15 +55,10 @@ impl Attributed for ScanRow {
 }
 
 pub(super) async fn layouts(connection: &Connection, ask: &LayoutAsk) -> LayoutAnswer {
-    let endpoints = connection.endpoints();
-    let found = join_all(endpoints.iter().map(|endpoint| layout(connection, endpoint, ask))).await;
     let mut answer = LayoutAnswer::default();
-    for (endpoint, found) in endpoints.iter().zip(found) {
-        match found {
-            Ok(member) => answer.members.extend([member]),
-            Err(failure) => answer.failures.push((endpoint.label().to_owned(), failure)),
-        }
-    }
+    let members;
+    (members, answer.failures) = connection.at_each(|endpoint| layout(connection, endpoint, ask)).await;
+    answer.members.extend(members);
     answer
 }
 

@@ -4,12 +4,71 @@ use crate::clickhouse::rows::{
     Attributed, CatalogRow, ClusterViewRow, CountRow, DatabaseRow, HealthRow, Held, LookRow, MutationRow,
     ReplicationRow,
 };
+use crate::clickhouse::sql;
+use crate::clickhouse::stack::Stack;
+use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::generation::{Replication, TableFact, TableRow, identify};
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::inventory::ClusterRow;
 use publication_protocol::ports::{Health, MemberAnswer, MembersAsk, ReadFailure};
 use std::collections::BTreeMap;
+
+/// How much of a member is read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Depth {
+    Whole,
+    /// [`publication_protocol::ports::Catalog::states`]
+    States,
+}
+
+/// An IN list must not be empty, and no table has an empty name.
+pub(super) fn names(ask: &MembersAsk) -> Vec<&str> {
+    ask.names.iter().map(String::as_str).chain([""]).collect()
+}
+
+/// What [`sql::look`] gives, at the member's own endpoint and for less.
+pub(super) async fn look(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    ask: &MembersAsk,
+    depth: Depth,
+) -> Result<(ServerUuid, LookRow), ReadFailure> {
+    let (database, names, health_of) = (ask.database.as_str(), names(ask), ask.health_of.as_deref());
+    // Only the health costs Keeper requests.
+    let replicas = if health_of.is_some() { sql::replication_and_health } else { sql::replication };
+    let mut reads =
+        vec![sql::cluster_rows(&ask.cluster), sql::tables(database, &names), replicas(database, &names)];
+    if depth == Depth::Whole {
+        reads.push(sql::database_engine(database));
+        reads.extend(health_of.map(|name| sql::unfinished_mutations(database, name)));
+    }
+    let mut stack = Stack::read(connection, endpoint, &reads).await?;
+    let (views, tables) = (stack.rows()?, stack.rows()?);
+    let (replication, health) = match health_of {
+        None => (stack.rows()?, Vec::new()),
+        Some(name) => {
+            let rows: Vec<(<ReplicationRow as Held>::Columns, <HealthRow as Held>::Columns)> =
+                stack.rows()?;
+            let health =
+                rows.iter().filter(|((_, table, ..), _)| table == name).map(|row| row.1.clone()).collect();
+            (rows.into_iter().map(|row| row.0).collect(), health)
+        }
+    };
+    let (databases, mutations) = (stack.rows()?, stack.rows()?);
+    let Stack { server, version, .. } = stack;
+    let look = LookRow {
+        server: server.to_string(),
+        version,
+        views,
+        databases,
+        tables,
+        replication,
+        health,
+        mutations,
+    };
+    Ok((server, look))
+}
 
 /// One answer for each look, duplicates kept; counts are attributed by identity, never by order.
 pub(in crate::clickhouse) fn answers(

@@ -7,7 +7,6 @@ pub mod checkup;
 mod copies;
 mod distribution;
 mod members;
-mod merged;
 mod partitions;
 mod prefixes;
 mod preflight;
@@ -23,7 +22,7 @@ use super::transport::connection::Connection;
 use crate::clickhouse::transport::ask::From;
 use futures::future::{join_all, try_join_all};
 use futures::try_join;
-use members::answers;
+use members::{Depth, answers};
 use publication_protocol::activity::ActivityAnswer;
 use publication_protocol::admission::checks::{ContentAnswer, ContentAsk};
 use publication_protocol::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
@@ -107,7 +106,7 @@ impl MemberCatalog {
         if !matches!(failure, AccessDenied | Credentials | Forbidden | Lacks(_)) {
             return vec![(label, failure)];
         }
-        let mut each = self.each(ask).await.failures;
+        let mut each = self.each(ask, Depth::Whole).await.failures;
         let all_answer = each.is_empty();
         each.retain(|(_, its)| *its == failure);
         match failure {
@@ -117,8 +116,9 @@ impl MemberCatalog {
         }
     }
 
-    async fn each(&self, ask: &MembersAsk) -> MembersAnswer {
-        self.each_then_slot(ask, None).await.0
+    async fn each(&self, ask: &MembersAsk, depth: Depth) -> MembersAnswer {
+        let (members, failures) = self.connection.at_each(|endpoint| self.one(endpoint, ask, depth)).await;
+        MembersAnswer { members, failures }
     }
 
     async fn everywhere(
@@ -126,16 +126,24 @@ impl MemberCatalog {
         endpoint: &Endpoint,
         ask: &MembersAsk,
     ) -> Result<Vec<MemberAnswer>, ReadFailure> {
-        let (from, look) = (From::Cluster(endpoint, &ask.cluster), look(ask));
+        let from = From::Cluster(endpoint, &ask.cluster);
+        let health_of = ask.health_of.as_deref().unwrap_or_default();
+        let look = sql::look(&ask.cluster, &ask.database, &members::names(ask), health_of);
         let looks = from.rows::<LookRow>(&self.connection, &look);
         let (looks, counts) = try_join!(looks, self.count(from, ask))?;
         answers(&self.connection, ask, looks, &counts)
     }
 
-    async fn one(&self, endpoint: &Endpoint, ask: &MembersAsk) -> Result<MemberAnswer, ReadFailure> {
-        let (server, looks) = self.connection.read::<LookRow>(endpoint, &look(ask).here()).await?;
+    /// B-8: the rows are counted after the health was read, so a replica that had all its data counts all of it.
+    async fn one(
+        &self,
+        endpoint: &Endpoint,
+        ask: &MembersAsk,
+        depth: Depth,
+    ) -> Result<MemberAnswer, ReadFailure> {
+        let (server, look) = members::look(&self.connection, endpoint, ask, depth).await?;
         let counts = self.count(From::Server(endpoint, &server), ask).await?;
-        let [member] = <[_; 1]>::try_from(answers(&self.connection, ask, looks, &counts)?)
+        let [member] = <[_; 1]>::try_from(answers(&self.connection, ask, vec![look], &counts)?)
             .map_err(|_| ReadFailure::Malformed)?;
         self.surely_absent(endpoint, &ask.database, &member).await?;
         Ok(member)
@@ -227,7 +235,7 @@ impl Catalog for MemberCatalog {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
         match ask.scope {
             Scope::Cluster => self.through_one(ask).await,
-            Scope::Each => self.each(ask).await,
+            Scope::Each => self.each(ask, Depth::Whole).await,
         }
     }
 
@@ -235,11 +243,15 @@ impl Catalog for MemberCatalog {
         aftermath::retained_sizes(self.connection(), database, target).await
     }
 
-    async fn members_then_slot(&self, ask: &MembersAsk, key: &str) -> (MembersAnswer, Option<AuthorityRead>) {
+    async fn states(&self, ask: &MembersAsk) -> MembersAnswer {
         match ask.scope {
-            Scope::Cluster => (self.members(ask).await, None),
-            Scope::Each => self.each_then_slot(ask, Some(key)).await,
+            Scope::Cluster => self.through_one(ask).await,
+            Scope::Each => self.each(ask, Depth::States).await,
         }
+    }
+
+    async fn members_then_slot(&self, ask: &MembersAsk, _: &str) -> (MembersAnswer, Option<AuthorityRead>) {
+        (self.members(ask).await, None)
     }
 
     async fn preflight(&self, ask: &PreflightAsk) -> PreflightAnswer {
@@ -277,12 +289,6 @@ impl Catalog for MemberCatalog {
     async fn sync(&self, asks: &[SyncAsk]) -> Vec<LocalOutcome> {
         join_all(asks.iter().map(|ask| super::ddl::local::sync(&self.connection, ask))).await
     }
-}
-
-fn look(ask: &MembersAsk) -> sql::Inner {
-    // No table has an empty name.
-    let names = ask.names.iter().map(String::as_str).chain([""]).collect::<Vec<_>>();
-    sql::look(&ask.cluster, &ask.database, &names, ask.health_of.as_deref().unwrap_or_default())
 }
 
 fn absent(member: &MemberAnswer) -> impl Iterator<Item = &str> {

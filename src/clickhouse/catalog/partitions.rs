@@ -7,7 +7,6 @@ use crate::clickhouse::sql::partitions as sql;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use clickhouse::Row;
-use futures::future::join_all;
 use publication_protocol::admission::partitions::{
     MemberPartitions, PartedTable, PartitionAnswer, PartitionAsk, Parts, TableLog,
 };
@@ -100,15 +99,9 @@ impl PartsRow {
 }
 
 pub(super) async fn read(connection: &Connection, ask: &PartitionAsk) -> PartitionAnswer {
-    let endpoints = connection.endpoints();
-    let found = join_all(endpoints.iter().map(|endpoint| member(connection, endpoint, ask))).await;
     let mut answer = PartitionAnswer::default();
-    for (endpoint, found) in endpoints.iter().zip(found) {
-        match found {
-            Ok(member) => answer.members.push(member),
-            Err(failure) => answer.failures.push((endpoint.label().to_owned(), failure)),
-        }
-    }
+    (answer.members, answer.failures) =
+        connection.at_each(|endpoint| member(connection, endpoint, ask)).await;
     answer
 }
 

@@ -2,38 +2,34 @@
 //! settings are those of the user there. Rows only: the protocol judges.
 
 use super::MemberCatalog;
-use super::merged::is_worth_splitting;
 use super::prefixes;
 use crate::clickhouse::ddl::evidence::EvidenceReader;
-use crate::clickhouse::nested::{Nested, rows};
 use crate::clickhouse::rows::{
-    Attributed, CatalogsRow, ColumnRow, ConfiguredRow, DefinitionRow, GrantRow, LimitRow, PathRow, PolicyRow,
-    Read, ReplicaSetRow, UseRow,
+    ConfiguredRow, DefinitionRow, GrantRow, LimitRow, PolicyRow, ReplicaSetRow, UseRow,
 };
-use crate::clickhouse::sql::{self, Inner};
+use crate::clickhouse::sql;
+use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
-use crate::clickhouse::transport::ask::From;
 use crate::clickhouse::transport::connection::Connection;
-use clickhouse::{Row, RowOwned, RowRead};
 use futures::future::join_all;
 use futures::join;
 use publication_protocol::facade::FACADE_TABLE;
-use publication_protocol::identity::ServerUuid;
-use publication_protocol::ports::ReadFailure;
+use publication_protocol::ports::{ReadFailure, Silence};
 use publication_protocol::preflight::rights::Right;
 use publication_protocol::preflight::{
     ConfiguredDictionary, Definition, FailedRead, Grant, Limits, MemberFacts, Policy, PreflightAnswer,
     PreflightAsk, ReplicaSet, TableUse,
 };
 use publication_protocol::sqltext::TableName;
-use serde::Deserialize;
 
 /// What reads take: the catalogs; beside that, some have a right of their own.
 pub(in crate::clickhouse) const SELECT_SYSTEM: &[Right] = &[Right::ReadSystem];
 pub(in crate::clickhouse) const SHOW_GRANTS: &[Right] = &[Right::ShowUsers, Right::ShowRoles];
 const SHOW_POLICIES: &[Right] = &[Right::ShowRowPolicies];
-const DEFINITIONS: &[Right] = &[Right::ReadSystem, Right::ShowRowPolicies];
 const SHOW_DICTIONARIES: &[Right] = &[Right::ShowDictionaries];
+
+const TIMEOUT_EXCEEDED: u32 = 159;
+const TOO_MANY_SIMULTANEOUS_QUERIES: u32 = 202;
 
 /// ClickHouse's own default, for a server that does not show the setting.
 const DROP_BYTES_MAX_DEFAULT: u64 = 50_000_000_000;
@@ -71,31 +67,6 @@ impl MemberCatalog {
     }
 }
 
-/// One server's reads. All are made even if one is refused: every missing right is named at once (K19).
-struct Look<'a> {
-    connection: &'a Connection,
-    endpoint: &'a Endpoint,
-    server: ServerUuid,
-}
-
-impl Look<'_> {
-    async fn rows<T>(&self, needs: &'static [Right], inner: Inner) -> Result<Vec<T>, FailedRead>
-    where
-        T: RowOwned + RowRead + Read + Attributed,
-    {
-        let rows = From::Server(self.endpoint, &self.server).rows(self.connection, &inner).await;
-        rows.map_err(|failure| failed(self.endpoint, failure, needs))
-    }
-
-    /// Newer servers know grants on prefixes; the column that tells is not there on older ones.
-    async fn grants(&self, ask: &PreflightAsk) -> Result<Vec<GrantRow>, FailedRead> {
-        let column = sql::system_column("grants", "is_wildcard");
-        let wildcards = !self.rows::<ColumnRow>(SELECT_SYSTEM, column).await?.is_empty();
-        let names = [ask.target.as_str(), ask.candidate.as_str()];
-        self.rows(SHOW_GRANTS, sql::grants(&ask.database, &names, wildcards)).await
-    }
-}
-
 pub(in crate::clickhouse) fn failed(
     endpoint: &Endpoint,
     failure: ReadFailure,
@@ -104,127 +75,115 @@ pub(in crate::clickhouse) fn failed(
     FailedRead { endpoint: endpoint.label().to_owned(), failure, needs }
 }
 
-/// [`sql::whole_preflight`]
-#[derive(Row, Deserialize)]
-struct PreflightRow {
-    server: String,
-    version: String,
-    definitions: Vec<Nested<DefinitionRow>>,
-    configured: Vec<Nested<ConfiguredRow>>,
-    policies: Vec<Nested<PolicyRow>>,
-    granted: Vec<Nested<GrantRow>>,
-    catalogs: Vec<Nested<CatalogsRow>>,
-}
-
-impl Read for PreflightRow {
-    const OF: &'static str = "the system tables";
-}
-
-impl Attributed for PreflightRow {
-    fn server(&self) -> &str {
-        &self.server
-    }
-}
-
-/// What one server answered.
-struct Rows {
-    server: ServerUuid,
-    server_version: String,
-    definitions: Vec<DefinitionRow>,
-    configured: Vec<ConfiguredRow>,
-    policies: Vec<PolicyRow>,
-    grants: Vec<GrantRow>,
-    catalogs: Vec<CatalogsRow>,
-}
-
-async fn at_once(
-    connection: &Connection,
-    endpoint: &Endpoint,
-    ask: &PreflightAsk,
-) -> Result<Rows, ReadFailure> {
-    let (server, found) =
-        connection.read::<PreflightRow>(endpoint, &sql::whole_preflight(ask).here()).await?;
-    let [row] = <[_; 1]>::try_from(found).map_err(|_| ReadFailure::Malformed)?;
-    Ok(Rows {
-        server,
-        server_version: row.version,
-        definitions: rows(row.definitions),
-        configured: rows(row.configured),
-        policies: rows(row.policies),
-        grants: rows(row.granted),
-        catalogs: rows(row.catalogs),
-    })
-}
-
-async fn one_by_one(
-    connection: &Connection,
-    endpoint: &Endpoint,
-    ask: &PreflightAsk,
-) -> Result<Rows, Vec<FailedRead>> {
-    let (server, server_version) =
-        connection.identify(endpoint).await.map_err(|f| vec![failed(endpoint, f, SELECT_SYSTEM)])?;
-    let look = Look { connection, endpoint, server };
-    let (database, names) = (ask.database.as_str(), [ask.target.as_str(), ask.candidate.as_str()]);
-    let (definitions, configured, policies, grants, catalogs) = join!(
-        look.rows::<DefinitionRow>(DEFINITIONS, sql::definitions_with_tables(ask)),
-        look.rows::<ConfiguredRow>(SHOW_DICTIONARIES, sql::configured_dictionaries()),
-        look.rows::<PolicyRow>(SHOW_POLICIES, sql::row_policies(database, &names)),
-        look.grants(ask),
-        look.rows::<CatalogsRow>(SELECT_SYSTEM, sql::catalogs(ask)),
-    );
-    let mut failures = Vec::new();
-    let (definitions, configured, policies, grants, catalogs) = (
-        kept(definitions, &mut failures),
-        kept(configured, &mut failures),
-        kept(policies, &mut failures),
-        kept(grants, &mut failures),
-        kept(catalogs, &mut failures),
-    );
-    if !failures.is_empty() {
-        return Err(failures);
-    }
-    Ok(Rows { server: look.server, server_version, definitions, configured, policies, grants, catalogs })
-}
-
 async fn one(
     connection: &Connection,
     endpoint: &Endpoint,
     ask: &PreflightAsk,
 ) -> Result<MemberFacts, Vec<FailedRead>> {
-    let Rows { server, server_version, definitions, configured, policies, grants, catalogs } =
-        match at_once(connection, endpoint, ask).await {
-            Ok(rows) => rows,
-            Err(failure) if is_worth_splitting(failure) => one_by_one(connection, endpoint, ask).await?,
-            Err(failure) => return Err(vec![failed(endpoint, failure, SELECT_SYSTEM)]),
-        };
-    let [catalogs] = <[_; 1]>::try_from(catalogs)
-        .map_err(|_| vec![failed(endpoint, ReadFailure::Malformed, SELECT_SYSTEM)])?;
-    let paths: Vec<PathRow> = catalogs.paths.into_iter().map(PathRow::from).collect();
-    let limits: Vec<LimitRow> = catalogs.limits.into_iter().map(LimitRow::from).collect();
-    let mut grants: Vec<Grant> = grants.into_iter().map(grant).collect();
+    let stack = read(connection, endpoint, ask).await?;
+    let mut facts = facts(stack, ask).map_err(|failure| vec![failed(endpoint, failure, SELECT_SYSTEM)])?;
     let matters = |grant: &Grant| prefixes::matters(grant, ask, connection.control_database());
-    let marked = prefixes::mark(connection, endpoint, &mut grants, matters).await;
+    let marked = prefixes::mark(connection, endpoint, &mut facts.grants, matters).await;
     marked.map_err(|failure| vec![failed(endpoint, failure, SHOW_GRANTS)])?;
+    Ok(facts)
+}
+
+/// If the server refuses the reads together, each is made alone: every missing right is named at once (K19).
+async fn read(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    ask: &PreflightAsk,
+) -> Result<Stack, Vec<FailedRead>> {
+    let (database, names) = (ask.database.as_str(), [ask.target.as_str(), ask.candidate.as_str()]);
+    let (needs, reads): (Vec<_>, Vec<_>) = [
+        (SELECT_SYSTEM, sql::definitions(&ask.target)),
+        (SELECT_SYSTEM, sql::uses_and_definitions(database, &names)),
+        (SELECT_SYSTEM, sql::all_paths()),
+        (SELECT_SYSTEM, sql::replica_sets(database, &names)),
+        (SELECT_SYSTEM, sql::session_limits()),
+        (SELECT_SYSTEM, sql::server_limits()),
+        (SHOW_DICTIONARIES, sql::configured_dictionaries()),
+        (SHOW_POLICIES, sql::policies_and_filters(database, &names)),
+        (SHOW_GRANTS, sql::grants_on_any_version(database, &names)),
+    ]
+    .into_iter()
+    .unzip();
+    let whole = match Stack::read(connection, endpoint, &reads).await {
+        Ok(stack) => return Ok(stack),
+        Err(failure) => failure,
+    };
+    let (mut stacks, mut failures) = (Vec::new(), Vec::new());
+    if is_worth_splitting(whole) {
+        let each = join_all(reads.chunks(1).map(|read| Stack::read(connection, endpoint, read))).await;
+        for (found, needs) in each.into_iter().zip(needs) {
+            match found {
+                Ok(stack) => stacks.push(stack),
+                Err(failure) => failures.push(failed(endpoint, failure, needs)),
+            }
+        }
+        failures.dedup();
+    }
+    if !failures.is_empty() {
+        return Err(failures);
+    }
+    stacks.into_iter().reduce(Stack::then).ok_or_else(|| vec![failed(endpoint, whole, SELECT_SYSTEM)])
+}
+
+/// Whether the reads may do better on their own, or show which of them failed.
+fn is_worth_splitting(failure: ReadFailure) -> bool {
+    match failure {
+        ReadFailure::NoAnswer(Silence::Server(code)) => {
+            !matches!(code, TIMEOUT_EXCEEDED | TOO_MANY_SIMULTANEOUS_QUERIES)
+        }
+        failure => !failure.is_silence(),
+    }
+}
+
+/// Takes the rows in the order of [`read`].
+fn facts(mut stack: Stack, ask: &PreflightAsk) -> Result<MemberFacts, ReadFailure> {
+    let mut definitions: Vec<DefinitionRow> = stack.rows()?;
+    let (uses, own): (Vec<UseRow>, Vec<DefinitionRow>) = stack.rows()?.into_iter().unzip();
+    let paths: Vec<(String, String, String)> = stack.rows()?;
+    let replica_sets: Vec<ReplicaSetRow> = stack.rows()?;
+    let limits: Vec<LimitRow> = [stack.rows()?, stack.rows()?].concat();
+    let configured: Vec<ConfiguredRow> = stack.rows()?;
+    let policies: Vec<(PolicyRow, DefinitionRow)> = stack.rows()?;
+    let grants: Vec<GrantRow> = stack.rows()?;
+
+    definitions.extend(own.into_iter().filter(|row| row.engine.ends_with("MergeTree")));
+    definitions.extend(
+        policies.iter().filter(|(row, _)| row.table != ask.candidate).map(|(_, filter)| filter.clone()),
+    );
+    // P-1: the ask has the paths of one shard, and the server may be of another.
+    let path_of = |name: &str| {
+        let found = paths.iter().find(|(database, table, _)| *database == ask.database && table == name);
+        found.map(|(.., path)| path.as_str())
+    };
+    let new = [Some(ask.zookeeper_path.as_str()), path_of(&ask.candidate)];
+    let old = [ask.replaced_path.as_deref(), path_of(&ask.target)].into_iter().flatten();
+    let old: Vec<String> = old.map(|path| format!("{}/", path.trim_end_matches('/'))).collect();
+    let at = |wanted: &dyn Fn(&str) -> bool| {
+        let found = paths.iter().filter(|(.., path)| wanted(path)).cloned();
+        found.map(|(database, table, _)| TableName { database, table }).collect()
+    };
     Ok(MemberFacts {
-        server_uuid: server,
-        server_version,
+        server_uuid: stack.server,
+        server_version: stack.version,
         definitions: definitions.into_iter().map(definition).collect(),
         configured: configured
             .into_iter()
             .map(|row| ConfiguredDictionary { name: row.name, source: row.source })
             .collect(),
-        tables: catalogs.uses.into_iter().map(UseRow::from).map(table_use).collect(),
+        tables: uses.into_iter().map(table_use).collect(),
         policies: policies
             .into_iter()
-            .map(|row| Policy { name: row.short_name, table: row.table, effect: row.effect })
+            .map(|(row, _)| Policy { name: row.short_name, table: row.table, effect: row.effect })
             .collect(),
-        grants,
-        same_path: paths.iter().filter(|row| row.same == 1).map(path_owner).collect(),
-        below_target: paths.iter().filter(|row| row.below == 1).map(path_owner).collect(),
-        replicas: catalogs
-            .replica_sets
+        grants: grants.into_iter().map(grant).collect(),
+        same_path: at(&|path| new.contains(&Some(path))),
+        below_target: at(&|path| old.iter().any(|old| path.starts_with(old))),
+        replicas: replica_sets
             .into_iter()
-            .map(ReplicaSetRow::from)
             .map(|row| ReplicaSet {
                 table: row.table,
                 own: row.replica_name,
@@ -234,17 +193,6 @@ async fn one(
             .collect(),
         limits: judged_limits(&limits),
     })
-}
-
-fn kept<T>(rows: Result<Vec<T>, FailedRead>, failures: &mut Vec<FailedRead>) -> Vec<T> {
-    rows.unwrap_or_else(|failure| {
-        failures.push(failure);
-        Vec::new()
-    })
-}
-
-fn path_owner(row: &PathRow) -> TableName {
-    TableName { database: row.database.clone(), table: row.table.clone() }
 }
 
 pub(super) fn definition(row: DefinitionRow) -> Definition {

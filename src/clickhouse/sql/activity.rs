@@ -2,7 +2,7 @@
 //!
 //! These reads cover every user's work, so each text is made valid UTF-8: a stranger's query id must not fail an admission.
 
-use super::{Inner, OWN_DATABASES, joined, literal, settings};
+use super::{Inner, OWN_DATABASES, literal};
 use publication_protocol::activity::DDL_SETTINGS;
 
 /// A call of `remote`, `cluster` or one of their variants, up to its closing bracket.
@@ -13,22 +13,15 @@ const BEFORE_COLUMNS: &str = r#"^(?:`(?:[^`\\]|\\.)*`|"(?:[^"\\]|\\.)*"|[^`"(])*
 /// How long a finished insert counts as a writer of a table that has materialized views.
 const QUIET_SECONDS: u32 = 10;
 
-/// One statement, without a Keeper request.
-pub(in crate::clickhouse) fn activity() -> Inner {
-    joined([
-        ("queries", queries()),
-        ("queued", queued()),
-        ("holding", holding()),
-        ("forwarders", forwarders()),
-        ("triggers", triggers()),
-        ("written", just_written()),
-        ("permissions", settings(&DDL_SETTINGS.map(|(name, _)| name))),
-    ])
+/// The values of [`DDL_SETTINGS`]. `system.settings` would list all the others first.
+pub(in crate::clickhouse) fn permissions() -> Inner {
+    let values = DDL_SETTINGS.map(|(name, _)| format!("toString(toUInt64(getSetting({})))", literal(name)));
+    Inner(format!("SELECT {}", values.join(", ")))
 }
 
 /// The server's own lexer removes comments and literals, so row values stay on the server. A leading WITH may be of any
 /// length, and is skipped.
-fn queries() -> Inner {
+pub(in crate::clickhouse) fn queries() -> Inner {
     Inner(format!(
         "SELECT toValidUTF8(query_id), toValidUTF8(user), toValidUTF8(current_database), \
          toValidUTF8(substring(replaceRegexpOne(toValidUTF8(normalizeQueryKeepNames(query)), {}, 'INSERT INTO'), 1, 2048)) AS head, \
@@ -39,7 +32,7 @@ fn queries() -> Inner {
     ))
 }
 
-fn queued() -> Inner {
+pub(in crate::clickhouse) fn queued() -> Inner {
     Inner(
         "SELECT toValidUTF8(database), toValidUTF8(table), toValidUTF8(entries.query_id[1]) AS id \
          FROM system.asynchronous_inserts"
@@ -48,26 +41,27 @@ fn queued() -> Inner {
 }
 
 /// For both engines `total_bytes` is what waits to be passed on. A Buffer's `total_rows` includes its destination's.
-fn holding() -> Inner {
+pub(in crate::clickhouse) fn holding() -> Inner {
     Inner(format!(
         "SELECT toValidUTF8(database), toValidUTF8(name) FROM system.tables \
          WHERE {OWN_DATABASES} AND engine IN ('Buffer', 'Distributed') AND total_bytes > 0"
     ))
 }
 
-fn forwarders() -> Inner {
+/// And the other engines that an insert can trigger.
+pub(in crate::clickhouse) fn forwarders() -> Inner {
     Inner(format!(
-        "SELECT toValidUTF8(database), toValidUTF8(name), \
+        "SELECT toValidUTF8(database), toValidUTF8(name), engine, \
          multiIf(engine = 'MaterializedView', extract(toValidUTF8(create_table_query), {}), \
          engine_full = '', extract(toValidUTF8(create_table_query), {}), toValidUTF8(engine_full)) AS clause \
          FROM system.tables WHERE {OWN_DATABASES} \
-         AND engine IN ('Alias', 'Buffer', 'Distributed', 'MaterializedView', 'Proxy', 'StorageProxy')",
+         AND engine IN ('Alias', 'Buffer', 'Distributed', 'MaterializedView', 'Proxy', 'StorageProxy', 'LiveView', 'WindowView')",
         literal(BEFORE_COLUMNS),
         literal(&format!(r"\) AS {REMOTE_CALL}")),
     ))
 }
 
-fn triggers() -> Inner {
+pub(in crate::clickhouse) fn triggers() -> Inner {
     Inner(format!(
         "SELECT toValidUTF8(database), toValidUTF8(name), \
          arrayMap((d, t) -> (toValidUTF8(d), toValidUTF8(t)), dependencies_database, dependencies_table) AS views \
@@ -76,11 +70,12 @@ fn triggers() -> Inner {
 }
 
 /// An insert leaves a part of level 0, which stays listed for a while after it is merged. A mutation's has a data version.
-fn just_written() -> Inner {
+pub(in crate::clickhouse) fn just_written() -> Inner {
     let viewed = format!("FROM system.tables WHERE {OWN_DATABASES} AND notEmpty(dependencies_table)");
     Inner(format!(
-        "SELECT DISTINCT toValidUTF8(database), toValidUTF8(table) FROM system.parts \
+        "SELECT toValidUTF8(database), toValidUTF8(table) FROM system.parts \
          WHERE (database, table) IN (SELECT database, name {viewed}) \
-         AND level = 0 AND data_version = min_block_number AND modification_time > now() - {QUIET_SECONDS}"
+         AND level = 0 AND data_version = min_block_number AND modification_time > now() - {QUIET_SECONDS} \
+         GROUP BY database, table"
     ))
 }

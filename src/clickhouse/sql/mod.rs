@@ -13,7 +13,7 @@ use publication_protocol::sqltext::{Ddl, Statement, TableName};
 use std::collections::BTreeSet;
 use std::fmt;
 
-mod activity;
+pub(super) mod activity;
 pub(super) mod aftermath;
 pub(super) mod checks;
 mod copies;
@@ -22,7 +22,6 @@ mod distribution;
 mod entries;
 mod keeper_queue;
 pub(crate) mod local;
-mod merged;
 mod orphans;
 pub(super) mod partitions;
 mod preflight;
@@ -31,12 +30,13 @@ pub(crate) mod requests;
 mod scratch;
 pub(super) mod survey;
 
-pub(super) use activity::activity;
 pub(super) use copies::copies;
 pub(super) use distribution::{layout, misplaced_rows};
 pub(super) use keeper_queue::{queue_listing, queue_paths, queue_window};
-pub(super) use merged::{Besides, member, whole_preflight};
-pub(super) use preflight::{catalogs, definitions_in, definitions_with_tables, show_grants};
+pub(super) use preflight::{
+    all_paths, definitions_in, grants_on_any_version, policies_and_filters, server_limits, session_limits,
+    show_grants, uses_and_definitions,
+};
 pub(super) use records::{record_keys, records, target_replication, target_tables};
 
 pub use entries::{all_ours, bootstraps, queue};
@@ -188,6 +188,29 @@ impl Inner {
     pub fn everywhere(&self, cluster: &str) -> Sql {
         Sql(format!("SELECT * FROM clusterAllReplicas({}, view({}))", literal(cluster), self.0))
     }
+
+    /// The columns, and the rest. Only for a single SELECT whose columns have no subquery and no name of the user's.
+    fn split(&self) -> (&str, &str) {
+        let select = self.0.trim_start_matches("SELECT ");
+        select.split_at(select.find(" FROM ").unwrap_or(select.len()))
+    }
+
+    /// Each row as a pair: this read's columns, and more of the same table.
+    fn beside(&self, more: &str) -> Self {
+        let (columns, rest) = self.split();
+        Self(format!("SELECT tuple({columns}), tuple({more}){rest}"))
+    }
+}
+
+/// Several reads as one UNION ALL, which the server runs in any order. Their rows differ in type, so each is a JSON array.
+pub(super) fn stacked(reads: &[Inner]) -> Sql {
+    let branches = reads.iter().map(Inner::split).enumerate().map(|(at, (columns, rest))| {
+        format!(
+            "(SELECT {SERVER}, version() AS version, toUInt8({at}) AS of_read, \
+             toJSONString(tuple({columns})) AS as_json{rest})"
+        )
+    });
+    Sql(branches.collect::<Vec<_>>().join(" UNION ALL "))
 }
 
 /// Who answers.
@@ -263,7 +286,7 @@ pub fn replication(database: &str, names: &[&str]) -> Inner {
     ))
 }
 
-/// All that is read of a server's tables, in one statement.
+/// All that is read of a server's tables, as one row: for a read of every member through one.
 pub fn look(cluster: &str, database: &str, names: &[&str], health_of: &str) -> Inner {
     joined([
         ("views", cluster_rows(cluster)),
@@ -310,6 +333,11 @@ pub fn health(database: &str, name: &str) -> Inner {
     ))
 }
 
+/// [`replication`] and [`health`] of each name, in one read.
+pub(super) fn replication_and_health(database: &str, names: &[&str]) -> Inner {
+    replication(database, names).beside(health("", "").split().0)
+}
+
 /// B-8: one row for each mutation that is not done.
 pub fn unfinished_mutations(database: &str, name: &str) -> Inner {
     Inner(format!(
@@ -331,21 +359,30 @@ pub fn count(database: &str, name: &str) -> Inner {
 /// The slot, behind a row that is always there and says who answers: an absent key must be told from no answer. Beside
 /// it, in the same answer, what shows whose facade it is: its binding row and its definition (B-5).
 pub fn slot(control_database: &str, key: &str) -> Sql {
-    let keys: BTreeSet<&str> = BTreeSet::from([key, BINDING_KEY]);
+    Sql(format!("{} UNION ALL {}", no_record(0, "''"), slot_and_facade(control_database, key).0))
+}
+
+/// [`slot`] without its first row.
+pub(super) fn slot_and_facade(control_database: &str, key: &str) -> Sql {
     Sql(format!(
-        "SELECT {SERVER}, toUInt8(0) AS found, '' AS target_key, '' AS operation_id, '' AS fence_token, '' AS phase, \
-         toUInt64(0) AS dispatch_epoch, '' AS payload, '' AS payload_sha256, toInt64(0) AS version \
-         UNION ALL SELECT {SERVER}, toUInt8(1) AS found, target_key, operation_id, fence_token, phase, \
-         dispatch_epoch, payload, toString(payload_sha256) AS payload_sha256, toInt64(_version) AS version \
-         FROM {} WHERE target_key IN ({}) \
-         UNION ALL SELECT {SERVER}, toUInt8(2) AS found, '' AS target_key, '' AS operation_id, '' AS fence_token, \
-         '' AS phase, toUInt64(0) AS dispatch_epoch, create_table_query AS payload, '' AS payload_sha256, \
-         toInt64(0) AS version FROM system.tables WHERE database = {} AND name = {}",
-        facade(control_database),
-        literals(keys),
+        "{} UNION ALL {} FROM system.tables WHERE database = {} AND name = {}",
+        slot_and_binding(control_database, key).0,
+        no_record(2, "create_table_query"),
         literal(control_database),
         literal(FACADE_TABLE),
     ))
+}
+
+/// The rows of [`slot`] that are in Keeper.
+pub(super) fn slot_and_binding(control_database: &str, key: &str) -> Sql {
+    records(control_database, &Vec::from_iter(BTreeSet::from([key, BINDING_KEY]))).here()
+}
+
+fn no_record(found: u8, payload: &str) -> String {
+    format!(
+        "SELECT {SERVER}, toUInt8({found}) AS found, '' AS target_key, '' AS operation_id, '' AS fence_token, '' AS phase, \
+         toUInt64(0) AS dispatch_epoch, {payload} AS payload, '' AS payload_sha256, toInt64(0) AS version"
+    )
 }
 
 // --------------------------------------------------------------------------------------------------------- probe

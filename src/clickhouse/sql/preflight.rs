@@ -1,34 +1,18 @@
 //! SQL of preflight (see [`crate::clickhouse::catalog::preflight`]): catalogs of one server, asked at its own endpoint.
 
-use super::{Inner, OWN_DATABASES, SERVER, Sql, joined, literal, literals};
+use super::{Inner, OWN_DATABASES, SERVER, Sql, literal, literals};
 use publication_protocol::facade::FACADE_TABLE;
-use publication_protocol::preflight::PreflightAsk;
 use std::collections::BTreeSet;
 
-/// The small reads that need no right beyond SELECT on `system`, in one statement.
-pub(in crate::clickhouse) fn catalogs(ask: &PreflightAsk) -> Inner {
-    let names = [ask.target.as_str(), ask.candidate.as_str()];
-    joined([
-        ("uses", table_uses(&ask.database, &names)),
-        ("paths", own_paths(ask)),
-        ("replica_sets", replica_sets(&ask.database, &names)),
-        ("limits", limits()),
-    ])
+/// [`table_uses`], and the definitions, whose columns N-5 compares.
+pub(in crate::clickhouse) fn uses_and_definitions(database: &str, names: &[&str]) -> Inner {
+    table_uses(database, names).beside(&format!("{SERVER}, database, name, engine, create_table_query"))
 }
 
-/// [`definitions`], and those of target and candidate, whose columns N-5 compares. And the filters of the target's row
-/// policies, from which the server takes the literals.
-pub(in crate::clickhouse) fn definitions_with_tables(ask: &PreflightAsk) -> Inner {
-    Inner(format!(
-        "{} UNION ALL SELECT {SERVER}, database, name, engine, create_table_query FROM system.tables \
-         WHERE database = {database} AND name IN ({}) AND engine LIKE '%MergeTree' \
-         UNION ALL SELECT {SERVER}, database, short_name, 'RowPolicy', normalizeQueryKeepNames(ifNull(select_filter, '')) \
-         FROM system.row_policies WHERE database = {database} AND table IN ({}, '')",
-        definitions(&ask.target).0,
-        literals([ask.target.as_str(), ask.candidate.as_str()]),
-        literal(&ask.target),
-        database = literal(&ask.database),
-    ))
+/// [`row_policies`], and each filter as a definition, from which the server takes the literals.
+pub(in crate::clickhouse) fn policies_and_filters(database: &str, names: &[&str]) -> Inner {
+    let filter = "normalizeQueryKeepNames(ifNull(select_filter, ''))";
+    row_policies(database, names).beside(&format!("{SERVER}, database, short_name, 'RowPolicy', {filter}"))
 }
 
 /// Views, dictionaries and forwarding tables, of any database, whose text may name or match the target, or is not shown. The
@@ -117,7 +101,7 @@ pub fn grants(database: &str, names: &[&str], wildcards: bool) -> Inner {
 }
 
 /// [`grants`], whether or not the server has the column `is_wildcard`.
-pub(super) fn grants_on_any_version(database: &str, names: &[&str]) -> Inner {
+pub(in crate::clickhouse) fn grants_on_any_version(database: &str, names: &[&str]) -> Inner {
     grants_where("toUInt8(greatest(0, 0, COLUMNS('^is_wildcard$')))", &on_columns(database, names))
 }
 
@@ -143,7 +127,8 @@ fn wildcard(known: bool) -> &'static str {
 }
 
 /// Whether a row of `system.grants` is the user's or one of its roles'.
-pub(super) const IS_OWN_GRANT: &str = "ifNull(user_name = currentUser(), 0) OR ifNull(role_name IN (SELECT role_name FROM system.enabled_roles), 0)";
+const IS_OWN_GRANT: &str =
+    "ifNull(user_name = currentUser(), 0) OR has(enabledRoles(), ifNull(role_name, ''))";
 
 /// `REVOKE GRANT OPTION FOR` shows as a partial revoke too, but leaves the right itself.
 fn grants_where(wildcard: &str, others: &str) -> Inner {
@@ -157,41 +142,22 @@ fn grants_where(wildcard: &str, others: &str) -> Inner {
 
 /// K04, G-3: every table of the server under the candidate's replication path, and below the target's.
 pub fn paths(candidate: &str, target: Option<&str>) -> Inner {
-    paths_where(&path_is(candidate), &path_below(target))
-}
-
-/// P-1: [`paths`], and the same for the paths that the two tables have in the server's own shard.
-fn own_paths(ask: &PreflightAsk) -> Inner {
-    let of = |table: &str| {
-        let (database, table) = (literal(&ask.database), literal(table));
-        format!(
-            "(SELECT groupArray(zookeeper_path) FROM system.replicas WHERE database = {database} AND table = {table})"
-        )
-    };
-    let (same, below) = (path_is(&ask.zookeeper_path), path_below(ask.replaced_path.as_deref()));
-    paths_where(
-        &format!("({same} OR has({}, zookeeper_path))", of(&ask.candidate)),
-        &format!(
-            "({below} OR arrayExists(old -> startsWith(zookeeper_path, concat(old, '/')), {}))",
-            of(&ask.target)
-        ),
-    )
-}
-
-fn path_is(path: &str) -> String {
-    format!("zookeeper_path = {}", literal(path))
-}
-
-fn path_below(path: Option<&str>) -> String {
-    let prefix = path.map(|path| literal(&format!("{}/", path.trim_end_matches('/'))));
-    prefix.map_or_else(|| "0".to_owned(), |prefix| format!("startsWith(zookeeper_path, {prefix})"))
-}
-
-fn paths_where(same: &str, below: &str) -> Inner {
+    let same = format!("zookeeper_path = {}", literal(candidate));
+    let prefix = target.map(|path| literal(&format!("{}/", path.trim_end_matches('/'))));
+    let below =
+        prefix.map_or_else(|| "0".to_owned(), |prefix| format!("startsWith(zookeeper_path, {prefix})"));
     Inner(format!(
         "SELECT {SERVER}, database, table, toUInt8({same}) AS same, toUInt8({below}) AS below \
          FROM system.replicas WHERE {same} OR {below}"
     ))
+}
+
+/// P-1: where every table of the server replicates. A stranger's name that is not text must not fail an admission.
+pub(in crate::clickhouse) fn all_paths() -> Inner {
+    Inner(
+        "SELECT toValidUTF8(database), toValidUTF8(table), toValidUTF8(zookeeper_path) FROM system.replicas"
+            .to_owned(),
+    )
 }
 
 /// K08: the replicas that Keeper knows.
@@ -206,11 +172,20 @@ pub fn replica_sets(database: &str, names: &[&str]) -> Inner {
 
 /// K21, B-9: what makes a server refuse a RENAME or a DROP, of this session and of the server.
 pub fn limits() -> Inner {
+    Inner(format!("{} UNION ALL {}", session_limits().0, server_limits().0))
+}
+
+pub(in crate::clickhouse) fn session_limits() -> Inner {
     Inner(format!(
         "SELECT {SERVER}, toUInt8(0) AS of_server, name, value, toUInt8(changed) AS changed FROM system.settings \
          WHERE name IN ('max_table_size_to_drop', 'check_table_dependencies', 'check_referential_table_dependencies', \
-         'distributed_ddl_entry_format_version') \
-         UNION ALL SELECT {SERVER}, toUInt8(1) AS of_server, name, value, toUInt8(changed) AS changed \
+         'distributed_ddl_entry_format_version')"
+    ))
+}
+
+pub(in crate::clickhouse) fn server_limits() -> Inner {
+    Inner(format!(
+        "SELECT {SERVER}, toUInt8(1) AS of_server, name, value, toUInt8(changed) AS changed \
          FROM system.server_settings WHERE name = 'max_table_size_to_drop'"
     ))
 }

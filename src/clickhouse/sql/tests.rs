@@ -162,31 +162,17 @@ fn preflight_reads() {
 // proves: N-2, N-5, K01
 #[test]
 fn merged_reads() {
-    let look = Inner("SELECT look".to_owned());
-    let slot = Some(Sql("SELECT slot".to_owned()));
+    let names = ["it's FROM", "a`b"];
     let reads = [
-        member(&look, Besides { count: Some(count("my-db", "it's")), ..Besides::default() }),
-        member(&look, Besides { count: None, sight: true, slot }),
+        stacked(&[identity(), replication_and_health("my-db", &names)]),
+        stacked(&[uses_and_definitions("my-db", &names), policies_and_filters("my-db", &names), all_paths()]),
+        stacked(&[activity::permissions(), activity::queries(), activity::queued(), activity::forwarders()]),
+        stacked(&[activity::holding(), activity::triggers(), activity::just_written()]),
         queue_paths(),
         queue_listing("/ddl"),
-        queue_window("/it's/100%_ddl", &[12], &["chpub1:a"]),
+        queue_window("/it's/100%_ddl", &[12, 13], &["chpub1:a"]),
     ];
     insta::assert_snapshot!(reads.map(|read| read.0).join("\n"));
-}
-
-#[test]
-fn joined_reads() {
-    let ask = publication_protocol::preflight::PreflightAsk {
-        cluster: "main".into(),
-        database: "my-db".into(),
-        target: "it's".into(),
-        candidate: "it's__pub_1".into(),
-        zookeeper_path: "/p/new".into(),
-        replaced_path: Some("/p/old".into()),
-        backlog: false,
-    };
-    let reads = [activity(), catalogs(&ask), definitions_with_tables(&ask)];
-    insta::assert_snapshot!(reads.map(|read| read.here().text().to_owned()).join("\n"));
 }
 
 /// A self-test has statements for its own tables only, and the queue shows them as they were meant.

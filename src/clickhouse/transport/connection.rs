@@ -159,6 +159,24 @@ impl Connection {
         self.servers.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    /// Reads every endpoint at once. Returns the answers, and the label and failure of each endpoint that gave none.
+    pub(in crate::clickhouse) async fn at_each<'a, T, F>(
+        &'a self,
+        read: impl Fn(&'a Endpoint) -> F,
+    ) -> (Vec<T>, Vec<(String, ReadFailure)>)
+    where
+        F: Future<Output = Result<T, ReadFailure>>,
+    {
+        let (mut answers, mut failures) = (Vec::new(), Vec::new());
+        for (endpoint, found) in self.endpoints.iter().zip(join_all(self.endpoints.iter().map(read)).await) {
+            match found {
+                Ok(answer) => answers.push(answer),
+                Err(failure) => failures.push((endpoint.label().to_owned(), failure)),
+            }
+        }
+        (answers, failures)
+    }
+
     /// A read of a statement that always gives at least one row, and every row by the endpoint's own server.
     pub(in crate::clickhouse) async fn read<T>(
         &self,

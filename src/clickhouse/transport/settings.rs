@@ -80,6 +80,7 @@ pub(in crate::clickhouse) fn read(limit: Duration, ddl_wait: Duration) -> Settin
         ("empty_result_for_aggregation_by_empty_set", "0".into()),
         // 24.8 gives tuples the names of their columns, later lines do not.
         ("enable_named_columns_in_function_tuple", "0".into()),
+        ("output_format_json_quote_64bit_integers", "0".into()),
         // One printed form of a table.
         ("show_table_uuid_in_table_create_query_if_not_nil", "0".into()),
         ("format_display_secrets_in_show_and_select", "0".into()),

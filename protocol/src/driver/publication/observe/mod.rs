@@ -111,10 +111,9 @@ impl Driver {
         Call::Members(ask).into()
     }
 
-    /// The key of the record that is read after the pending [`Call::Members`], if all goes well (F, D-1).
-    pub(crate) fn slot_after_members(&self) -> Option<String> {
-        let follows = matches!(self.state, State::ObservingMembers(..) | State::LastCheck(..));
-        follows.then(|| self.intent.key().to_string())
+    /// Whether the pending [`Call::Members`] needs only [`crate::driver::ports::Catalog::states`].
+    pub(crate) fn needs_only_states(&self) -> bool {
+        matches!(self.state, State::ObservingMembers(..))
     }
 
     /// The record was read again: a changed version discards the observation (F).

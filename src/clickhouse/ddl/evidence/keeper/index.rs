@@ -7,8 +7,10 @@
 use super::nodes::{Entry, Nodes};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A read covers at least so many numbers after the newest entry of the index.
-const AHEAD: u64 = 10;
+/// A read covers at least so many numbers after the newest entry of the index. This many are mostly in the same decade.
+pub(super) const NEAR: u64 = 3;
+/// The same, always up to the next decade.
+pub(super) const FAR: u64 = 10;
 /// Only a new listing forgets the entries that servers have deleted.
 const TOKENS_MAX: usize = 4096;
 
@@ -49,15 +51,15 @@ impl Index {
     }
 
     /// What to read for these tokens: their known entries, the newest entry and those that follow it.
-    pub(super) fn decades(&self, tokens: &[&str]) -> Vec<u64> {
+    pub(super) fn decades(&self, tokens: &[&str], ahead: u64) -> Vec<u64> {
         let known = self.tokens.iter().filter(|(_, token)| tokens.contains(&token.as_str()));
         let numbers =
-            known.map(|(number, _)| *number).chain([self.newest.number, self.newest.number + AHEAD]);
+            known.map(|(number, _)| *number).chain([self.newest.number, self.newest.number + ahead]);
         numbers.map(|number| number / 10).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     /// The index after a read of [`Self::decades`]. `None` unless that read proves that it missed no entry.
-    pub(super) fn after(&self, window: &Nodes) -> Option<Self> {
+    pub(super) fn after(&self, window: &Nodes, ahead: u64) -> Option<Self> {
         let found = |number: u64| window.entries().find(|entry| entry.number() == Some(number));
         if Mark::of(found(self.newest.number)?)? != self.newest || window.changed < self.changed {
             return None;
@@ -74,7 +76,7 @@ impl Index {
         let whole = (self.newest.created..=next.newest.created).contains(&window.changed)
             || (window.changed == self.changed && window.changed >= self.newest.created);
         // One transaction can create several entries, so the read must also show that the next number has none.
-        let ends = (next.newest.number + 1) / 10 <= (self.newest.number + AHEAD) / 10;
+        let ends = (next.newest.number + 1) / 10 <= (self.newest.number + ahead) / 10;
         (whole && ends && next.added <= TOKENS_MAX).then_some(next)
     }
 }

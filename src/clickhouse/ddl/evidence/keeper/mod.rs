@@ -13,7 +13,7 @@ use crate::clickhouse::rows::NameRow;
 use crate::clickhouse::sql::{self, Sql};
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
-use index::Index;
+use index::{FAR, Index, NEAR};
 use nodes::Nodes;
 use publication_protocol::identity::CorrelationToken;
 use publication_protocol::ports::{ReadFailure, Silence};
@@ -134,10 +134,14 @@ impl KeeperQueue {
             None => Found::Nothing,
         };
         let outdated = self.known().index.clone();
-        if let Some(index) = &outdated
-            && let Some(window) = self.window(at, path, index, &wanted).await?
-        {
-            return Ok(judged(window));
+        // After a statement, the index is as new as the read before it. N-7 has had no such read.
+        let distances: &[u64] = if sent.is_empty() { &[FAR] } else { &[NEAR, FAR] };
+        for ahead in distances {
+            if let Some(index) = &outdated
+                && let Some(window) = self.window(at, path, index, &wanted, *ahead).await?
+            {
+                return Ok(judged(window));
+            }
         }
         let listing = tokio::time::timeout(at.reader.connection.timeouts().read, self.listing.lock()).await;
         let listing = listing.map_err(|_| ReadFailure::NoAnswer(Silence::TimedOut))?;
@@ -160,7 +164,7 @@ impl KeeperQueue {
             }
         };
         drop(listing);
-        Ok(self.window(at, path, &index, &wanted).await?.map_or(Found::Nothing, judged))
+        Ok(self.window(at, path, &index, &wanted, FAR).await?.map_or(Found::Nothing, judged))
     }
 
     /// Reads every entry that can have one of the tokens, or returns `None` if the index is too old to tell.
@@ -170,10 +174,11 @@ impl KeeperQueue {
         path: &str,
         index: &Index,
         tokens: &[&str],
+        ahead: u64,
     ) -> Result<Option<Nodes>, ReadFailure> {
-        let window = at.nodes(&sql::queue_window(path, &index.decades(tokens), tokens)).await?;
+        let window = at.nodes(&sql::queue_window(path, &index.decades(tokens, ahead), tokens)).await?;
         // Concurrent reads may store theirs in any order: each index is checked again by the read that uses it.
-        Ok(index.after(&window).map(|next| {
+        Ok(index.after(&window, ahead).map(|next| {
             self.known().index = Some(Arc::new(next));
             window
         }))
@@ -192,7 +197,7 @@ impl KeeperQueue {
         for row in paths.map_err(Unproven::Unread)?.1 {
             let path = row.name.trim_end_matches('/');
             let Some(index) = at.index(path).await.map_err(Unproven::Unread)? else { continue };
-            let window = self.window(at, path, &index, &[token]).await.map_err(Unproven::Unread)?;
+            let window = self.window(at, path, &index, &[token], FAR).await.map_err(Unproven::Unread)?;
             let read = window.and_then(|window| window.rows(at.cluster, &[token]));
             if read.is_some_and(|read| read.iter().collect::<BTreeSet<_>>() == shown) {
                 self.known().path = Some(path.to_owned());
@@ -222,7 +227,6 @@ impl At<'_> {
     async fn nodes(&self, query: &Sql) -> Result<Nodes, ReadFailure> {
         self.reader.count_scan();
         let (_, rows) = self.reader.connection.read::<Nodes>(self.endpoint, query).await?;
-        let [nodes] = <[_; 1]>::try_from(rows).map_err(|_| ReadFailure::Malformed)?;
-        Ok(nodes)
+        rows.into_iter().reduce(Nodes::with).ok_or(ReadFailure::Malformed)
     }
 }

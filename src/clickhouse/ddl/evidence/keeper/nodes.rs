@@ -58,6 +58,14 @@ impl Entry {
 }
 
 impl Nodes {
+    /// Two rows of one answer.
+    pub(super) fn with(mut self, other: Self) -> Self {
+        self.changed = self.changed.max(other.changed);
+        self.entries.extend(other.entries);
+        self.results.extend(other.results);
+        self
+    }
+
     pub(super) fn entries(&self) -> impl Iterator<Item = &Entry> {
         self.entries.iter().map(|Nested(entry)| entry)
     }
