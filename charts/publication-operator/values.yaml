@@ -90,6 +90,9 @@ metrics:
     docsUrl: ""
     # Seconds after its creation after which a publication that still waits is too late.
     waitingSecondsMax: 3600
+    # For PublicationTableStale: the tables whose DATABASE.TABLE matches a regular expression, and how long each may go without
+    # new data. Empty: no such alert.
+    staleTables: [{match: ".+", secondsMax: 93600}]
   # A ConfigMap with a dashboard for Grafana, where a sidecar takes such ConfigMaps up.
   dashboard:
     enabled: false

@@ -289,3 +289,27 @@ tests:
       - eval_time: 45m
         alertname: PublicationExpiryBlocked
         exp_alerts: []
+  - name: a table without new data, across a change of leader and until its next publication
+    interval: 5m
+    input_series:
+      - series: 'publication_table_last_success_timestamp_seconds{job="publication-operator-metrics", namespace="publication-system", pod="p", publication_cluster="platform/analytics", table="shop.orders"}'
+        values: 0x323 stale
+      - series: 'publication_table_last_success_timestamp_seconds{job="publication-operator-metrics", namespace="publication-system", pod="q", publication_cluster="platform/analytics", table="shop.orders"}'
+        values: _x325 0x10 100800x10
+      - series: 'publication_table_last_success_timestamp_seconds{job="publication-operator-metrics", namespace="publication-system", pod="p", publication_cluster="platform/analytics", table="shop.items"}'
+        values: 0+300x323
+    alert_rule_test:
+      - eval_time: 25h
+        alertname: PublicationTableStale
+        exp_alerts: []
+      - eval_time: 27h
+        alertname: PublicationTableStale
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: publication-system, publication_cluster: platform/analytics, table: shop.orders}
+            exp_annotations:
+              summary: shop.orders has had no new data for 1d 3h 0m 0s.
+              description: Run kubectl publication tables -A to see its last publication, then check the job that publishes it.
+              runbook: docs/alerts.md#publicationtablestale
+      - eval_time: 28h
+        alertname: PublicationTableStale
+        exp_alerts: []

@@ -448,6 +448,22 @@ data:
             {"refId": "B", "expr": "max(publication_requests_open{namespace=~\"$namespace\", job=~\"$job\"})", "legendFormat": "open"},
             {"refId": "C", "expr": "max(publication_request_tables_unusable{namespace=~\"$namespace\", job=~\"$job\"})", "legendFormat": "unusable tables"}
           ]
+        },
+        {
+          "id": 44,
+          "type": "timeseries",
+          "title": "Time since new data",
+          "description": "The 20 tables whose last successful publication is the oldest. A rollback does not count.",
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "gridPos": {"h": 8, "w": 16, "x": 8, "y": 60},
+          "fieldConfig": {
+            "defaults": {"unit": "s"},
+            "overrides": [{"matcher": {"id": "byFrameRefID", "options": "B"}, "properties": [{"id": "unit", "value": "short"}]}]
+          },
+          "targets": [
+            {"refId": "A", "expr": "topk(20, time() - max by (publication_cluster, table) (publication_table_last_success_timestamp_seconds{namespace=~\"$namespace\", job=~\"$job\"}))", "legendFormat": "{{table}} on {{publication_cluster}}"},
+            {"refId": "B", "expr": "max(publication_tables_omitted{namespace=~\"$namespace\", job=~\"$job\"}) > 0", "legendFormat": "tables beyond the limit"}
+          ]
         }
       ]
     }

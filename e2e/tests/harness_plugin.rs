@@ -170,7 +170,7 @@ async fn runs(bed: &Bed) {
         (
             &["status", "nobody", "-n", SPACE],
             3,
-            "there is no ClusterPublication shop/nobody, and no such PublicationSet. Use -n to choose the namespace",
+            "there is no ClusterPublication shop/nobody, and no such PublicationSet or published table. Use -n to choose the namespace",
         ),
         (&["status", NAME, "--context", "other"], 3, "other"),
         (&["plan", "-f", &manifest], 1, "REFERENCE_NOT_FOUND"),

@@ -30,6 +30,8 @@ pub mod rules;
 pub mod run;
 pub mod status;
 mod submit;
+mod tables;
+mod target;
 mod text;
 pub mod words;
 
@@ -73,6 +75,9 @@ enum Command {
     /// Publish a table, or the result of a query, and wait for the outcome.
     #[command(after_help = submit::EXIT_CODES)]
     Publish(Box<publish::Args>),
+    /// List each target with its rows, age and last outcome. Does not connect to ClickHouse.
+    #[command(after_help = "Exit code: 0 shown, 3 could not tell.")]
+    Tables(tables::Args),
     /// List the tables that a target retains for a rollback.
     #[command(after_help = "Exit code: 0 shown, 1 no such history, 3 could not tell.")]
     History(history::Args),
@@ -169,6 +174,7 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Run(args) => return run::main(args),
         Command::Crds { out } => print_crds(out),
         Command::Publish(args) => return publish::main(&args),
+        Command::Tables(args) => return tables::main(&args),
         Command::History(args) => return history::main(&args),
         Command::Rollback(args) => return history::rollback::main(&args),
         Command::Plan(args) => return plan::main(&args),

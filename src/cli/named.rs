@@ -1,5 +1,6 @@
 //! The ClusterPublication or PublicationSet that a command line names.
 
+use super::{Failure, target};
 use crate::api::{ClusterPublication, ExtendedPublication, ExtendedSet};
 use clap::ArgMatches;
 use kube::api::ListParams;
@@ -49,14 +50,40 @@ pub(super) async fn find(client: &Client, namespace: &str, name: &str) -> kube::
     Ok(set.map(|set| Named::Set(Box::new(set))))
 }
 
-/// The namespace's ClusterPublications, and the tables of its sets as publications.
-pub(super) async fn all(client: &Client, namespace: &str) -> kube::Result<Vec<ClusterPublication>> {
+/// The ClusterPublications of one namespace or of all, and the tables of the sets there as publications.
+pub(super) async fn all(client: &Client, namespace: Option<&str>) -> kube::Result<Vec<ExtendedPublication>> {
+    let (publications, sets): (Api<ExtendedPublication>, Api<ExtendedSet>) = match namespace {
+        Some(one) => (Api::namespaced(client.clone(), one), Api::namespaced(client.clone(), one)),
+        None => (Api::all(client.clone()), Api::all(client.clone())),
+    };
     let everything = ListParams::default();
-    let mut all = Api::namespaced(client.clone(), namespace).list(&everything).await?.items;
-    let sets = Api::<ExtendedSet>::namespaced(client.clone(), namespace).list(&everything).await;
-    let sets = unless_unavailable(sets.map(|list| list.items))?;
-    all.extend(sets.iter().flat_map(ExtendedSet::tables).map(ExtendedPublication::into_released));
+    let mut all = publications.list(&everything).await?.items;
+    let sets = unless_unavailable(sets.list(&everything).await.map(|list| list.items))?;
+    all.extend(sets.iter().flat_map(ExtendedSet::tables));
     Ok(all)
+}
+
+/// The newest publication of the table with this name, or the set that it is part of.
+pub(super) async fn newest_of_table(
+    client: &Client,
+    namespace: &str,
+    name: &str,
+) -> Result<Option<Named>, Failure> {
+    let mut tables = target::by_table(all(client, Some(namespace)).await?);
+    tables.retain(|table, _| table.is_called(name));
+    let newest: Vec<_> =
+        tables.iter().filter_map(|(table, own)| Some((table, shown(target::newest(own)?)))).collect();
+    match newest.as_slice() {
+        [] => Ok(None),
+        [(_, only)] => Ok(find(client, namespace, only).await?),
+        several => {
+            let each = several
+                .iter()
+                .map(|(table, last)| format!("{last} for {} on {}", table.name(), table.cluster));
+            Err(format!("{name} means several tables. Pass {}", each.collect::<Vec<_>>().join(", or "))
+                .into())
+        }
+    }
 }
 
 /// An older installation has no such kind, and an older role has no right to it.

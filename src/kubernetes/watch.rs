@@ -70,6 +70,7 @@ fn ending(status: ClusterPublicationStatus) -> ClusterPublicationStatus {
         operation_id: status.operation_id,
         facade_root: status.facade_root,
         authority_version: status.authority_version,
+        dispatch_time: status.dispatch_time,
         completion_time: status.completion_time,
         approval_digest: status.approval_digest,
         // the object is not removed while it lists a retained table.

@@ -1,6 +1,7 @@
 //! What the objects themselves show, counted anew at each scrape: there is nothing to keep in step, a process that has
 //! just started says the same, and nothing is left of an object that is gone.
 
+use super::freshness::Freshness;
 use super::health::Readiness;
 use crate::api::{ConditionType, ExtendedPublication, ExtendedSet, Outcome, Phase, Reason, Word};
 use kube::runtime::reflector::Store;
@@ -143,11 +144,26 @@ fn known(words: &BTreeSet<&'static str>, text: Option<&str>) -> &'static str {
 impl Collector for Census {
     fn encode(&self, mut encoder: DescriptorEncoder) -> Result<(), fmt::Error> {
         // An empty cache would say that there are none.
-        let mut objects = Vec::new();
+        let (mut objects, mut freshness) = (Vec::new(), Freshness::default());
         if self.ready.is_ready() {
             objects = self.publications.state();
-            objects.extend(self.sets.state().iter().map(|set| Arc::new(set.as_whole())));
+            objects.iter().for_each(|object| freshness.add(object));
+            for set in self.sets.state() {
+                set.tables().iter().for_each(|table| freshness.add(table));
+                objects.push(Arc::new(set.as_whole()));
+            }
         }
+        let (tables, omitted) = freshness.series();
+        let help = "When the table last got new data from a publication that still exists, in Unix time.";
+        gauges(
+            &mut encoder,
+            ("publication_table_last_success_timestamp", help, Some(&Unit::Seconds)),
+            tables.into_iter(),
+        )?;
+        let help = "Tables that have no last-success series, because the limit is reached.";
+        let mut metric =
+            encoder.encode_descriptor("publication_tables_omitted", help, None, MetricType::Gauge)?;
+        metric.encode_gauge(&i64::try_from(omitted).unwrap_or(i64::MAX))?;
         let counts = Counts::of(objects.iter().map(AsRef::as_ref));
         let states = counts.states.iter().map(|(labels, count)| (labels.clone(), *count));
         let help = "ClusterPublications and PublicationSets, by the state in their status.";

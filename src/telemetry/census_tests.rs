@@ -149,3 +149,51 @@ fn labels_stay_bounded_whatever_a_status_says() {
     ];
     assert_eq!(told(census(&objects)), wanted);
 }
+
+const LAST_SUCCESS: &str = "publication_table_last_success_timestamp_seconds";
+
+fn ended(outcome: &str, at: i64) -> Value {
+    let at = k8s_openapi::jiff::Timestamp::from_second(at).unwrap().to_string();
+    json!({"outcome": outcome, "dispatchTime": at})
+}
+
+fn last_success(table: &str, at: i64) -> String {
+    format!("{LAST_SUCCESS}{{publication_cluster=\"shop/analytics\",table=\"shop.{table}\"}} {at}")
+}
+
+#[test]
+fn only_new_data_makes_a_table_fresh() {
+    let mut rollback = json!(object("back", 1, &ended("Succeeded", 900)));
+    rollback["spec"]["restore"] = json!({"operationId": "a"});
+    let mut odd = object("odd", 1, &ended("Succeeded", 5));
+    odd.spec.target = r#"a"b\"#.to_owned();
+    let objects = [
+        object("new", 1, &ended("Succeeded", 200)),
+        object("old", 2, &ended("Succeeded", 100)),
+        object("failed", 3, &ended("Failed", 800)),
+        serde_json::from_value(rollback).unwrap(),
+        odd,
+    ];
+    let row =
+        |target: &str| json!({"database": "shop", "target": target, "dispatchTime": "1970-01-01T00:02:30Z"});
+    let status = json!({"outcome": "Succeeded", "tables": [row("orders"), row("items")]});
+    let (sets, mut writer) = reflector::store();
+    writer.apply_watcher_event(&Event::Apply(crate::api::set_tables::tests::set(&json!({}), &status)));
+    let text = Metrics::new(census(&objects).with_sets(sets)).render();
+    let wanted = [last_success(r#"a\"b\\"#, 5), last_success("items", 150), last_success("orders", 200)];
+    assert_eq!(sample(&text, &[LAST_SUCCESS]), wanted);
+}
+
+#[test]
+fn beyond_the_limit_the_freshest_tables_are_left_out_and_counted() {
+    let table = |n: i64| {
+        let mut object = object(&format!("o{n}"), 1, &ended("Succeeded", n));
+        object.spec.target = format!("t{n}");
+        object
+    };
+    let text = Metrics::new(census(&(1..=1003).map(table).collect::<Vec<_>>())).render();
+    let series = sample(&text, &[LAST_SUCCESS]);
+    assert_eq!(series.len(), 1000);
+    assert!(series.contains(&last_success("t1000", 1000)) && !series.contains(&last_success("t1001", 1001)));
+    assert!(text.contains("\npublication_tables_omitted 3\n"));
+}

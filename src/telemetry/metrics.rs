@@ -1,4 +1,5 @@
-//! Metrics of one process, with bounded labels: never a name, never an error text. docs/reference/metrics.md lists them all.
+//! Metrics of one process, with bounded labels: never an error text, and names only in `freshness`.
+//! docs/reference/metrics.md lists them all.
 //!
 //! Every value of a label is there from the beginning: a counter's first value is no increase.
 

@@ -32,6 +32,7 @@ fn every_object() -> Vec<ExtendedPublication> {
     let at = "1970-01-01T00:10:00Z";
     let condition = |kind: &str, reason: &str| json!({"type": kind, "status": "True", "reason": reason, "message": "", "lastTransitionTime": at});
     let mut statuses: Vec<Value> = vec![json!({"phase": "Unheard", "classification": "Unheard"})];
+    statuses.push(json!({"outcome": "Succeeded", "dispatchTime": at}));
     statuses.extend(api::Phase::ALL.iter().map(|phase| json!({"phase": phase.as_str()})));
     statuses.extend(Classification::EACH.iter().map(|class| json!({"classification": class.as_str()})));
     statuses.extend(
@@ -160,7 +161,7 @@ fn missing(query: &str, exported: &BTreeMap<String, Exported>) -> Vec<String> {
                 if operator.contains('~') { value.split('|').collect() } else { vec![value] };
             match metric.labels.get(label) {
                 Some(known) => {
-                    let unknown = values.iter().filter(|value| !known.contains(**value));
+                    let unknown = values.iter().filter(|value| **value != ".+" && !known.contains(**value));
                     missing.extend(unknown.map(|value| format!("{name}: {label}={value}")));
                 }
                 None if OF_THE_TARGET.contains(&label.as_str()) => {}
@@ -215,7 +216,7 @@ fn every_metric_explains_itself() {
     }
 }
 
-/// A series for each object, table or text would be one too many.
+/// A series for each object or text would be one too many.
 #[test]
 fn there_are_few_series_and_all_counters_are_there_before_anything_happens() {
     let first = Metrics::new(census(&[])).render();

@@ -2,6 +2,7 @@
 
 pub(crate) mod census;
 mod checks;
+mod freshness;
 pub(crate) mod health;
 pub mod logging;
 pub(crate) mod metered;

@@ -90,6 +90,21 @@ spec:
             summary: "A publication has been waiting too long: {{ `{{ $labels.cause }}` }}."
             description: "Run kubectl get cpub -A to find it. The Reason column shows what it is waiting for."
             {{- include "publication-operator.runbook" (list $docs "alerts.md#publicationwaitingtoolong") | nindent 12 }}
+        {{- with .Values.metrics.prometheusRule.staleTables }}
+        - alert: PublicationTableStale
+          {{- /* Only the leader has the series. The range keeps the alert firing while another pod takes over. */}}
+          expr: |-
+            {{- range $at, $tables := . }}
+            {{ if $at }}or {{ end }}time() - max by (publication_cluster, table) (max_over_time(publication_table_last_success_timestamp_seconds{ {{- $selector }}, table=~{{ printf "%q" $tables.match }}}[10m])) > {{ int $tables.secondsMax }}
+            {{- end }}
+          labels:
+            namespace: {{ include "publication-operator.namespace" $ | quote }}
+            severity: warning
+          annotations:
+            summary: "{{ `{{ $labels.table }}` }} has had no new data for {{ `{{ $value | humanizeDuration }}` }}."
+            description: Run kubectl publication tables -A to see its last publication, then check the job that publishes it.
+            {{- include "publication-operator.runbook" (list $docs "alerts.md#publicationtablestale") | nindent 12 }}
+        {{- end }}
         - alert: PublicationDrift
           expr: max(publication_drifted_targets{ {{- $selector -}} }) > 0
           for: 5m

@@ -349,6 +349,16 @@ spec:
             summary: "A publication has been waiting too long: {{ $labels.cause }}."
             description: "Run kubectl get cpub -A to find it. The Reason column shows what it is waiting for."
             runbook: docs/alerts.md#publicationwaitingtoolong
+        - alert: PublicationTableStale
+          expr: |-
+            time() - max by (publication_cluster, table) (max_over_time(publication_table_last_success_timestamp_seconds{job="publication-operator-metrics", namespace="publication-system", table=~".+"}[10m])) > 93600
+          labels:
+            namespace: "publication-system"
+            severity: warning
+          annotations:
+            summary: "{{ $labels.table }} has had no new data for {{ $value | humanizeDuration }}."
+            description: Run kubectl publication tables -A to see its last publication, then check the job that publishes it.
+            runbook: docs/alerts.md#publicationtablestale
         - alert: PublicationDrift
           expr: max(publication_drifted_targets{job="publication-operator-metrics", namespace="publication-system"}) > 0
           for: 5m

@@ -552,6 +552,22 @@ data:
             {"refId": "B", "expr": "max(publication_requests_open{namespace=~\"$namespace\", job=~\"$job\"})", "legendFormat": "open"},
             {"refId": "C", "expr": "max(publication_request_tables_unusable{namespace=~\"$namespace\", job=~\"$job\"})", "legendFormat": "unusable tables"}
           ]
+        },
+        {
+          "id": 44,
+          "type": "timeseries",
+          "title": "Time since new data",
+          "description": "The 20 tables whose last successful publication is the oldest. A rollback does not count.",
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "gridPos": {"h": 8, "w": 16, "x": 8, "y": 60},
+          "fieldConfig": {
+            "defaults": {"unit": "s"},
+            "overrides": [{"matcher": {"id": "byFrameRefID", "options": "B"}, "properties": [{"id": "unit", "value": "short"}]}]
+          },
+          "targets": [
+            {"refId": "A", "expr": "topk(20, time() - max by (publication_cluster, table) (publication_table_last_success_timestamp_seconds{namespace=~\"$namespace\", job=~\"$job\"}))", "legendFormat": "{{table}} on {{publication_cluster}}"},
+            {"refId": "B", "expr": "max(publication_tables_omitted{namespace=~\"$namespace\", job=~\"$job\"}) > 0", "legendFormat": "tables beyond the limit"}
+          ]
         }
       ]
     }
@@ -1039,6 +1055,17 @@ spec:
             summary: "A publication has been waiting too long: {{ $labels.cause }}."
             description: "Run kubectl get cpub -A to find it. The Reason column shows what it is waiting for."
             runbook_url: https://docs.example/publication-operator/docs/alerts.md#publicationwaitingtoolong
+        - alert: PublicationTableStale
+          expr: |-
+            time() - max by (publication_cluster, table) (max_over_time(publication_table_last_success_timestamp_seconds{job="publication-operator-metrics", namespace="publication-system", table=~"shop\\.(orders|items)"}[10m])) > 7200
+            or time() - max by (publication_cluster, table) (max_over_time(publication_table_last_success_timestamp_seconds{job="publication-operator-metrics", namespace="publication-system", table=~"mart\\..+"}[10m])) > 2678400
+          labels:
+            namespace: "publication-system"
+            severity: warning
+          annotations:
+            summary: "{{ $labels.table }} has had no new data for {{ $value | humanizeDuration }}."
+            description: Run kubectl publication tables -A to see its last publication, then check the job that publishes it.
+            runbook_url: https://docs.example/publication-operator/docs/alerts.md#publicationtablestale
         - alert: PublicationDrift
           expr: max(publication_drifted_targets{job="publication-operator-metrics", namespace="publication-system"}) > 0
           for: 5m

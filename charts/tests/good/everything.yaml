@@ -24,6 +24,9 @@ metrics:
       release: prometheus
     docsUrl: https://docs.example/publication-operator/docs/
     waitingSecondsMax: 7200
+    staleTables:
+      - {match: 'shop\.(orders|items)', secondsMax: 7200}
+      - {match: 'mart\..+', secondsMax: 2678400}
   dashboard:
     enabled: true
     labels:

@@ -6,6 +6,7 @@ use crate::looks::{TARGET, text, truth};
 use crate::receipts::{receipt, verified};
 use crate::shapes::TWO_BY_TWO;
 use crate::stage::{SOON, SPACE, Stage, expect};
+use k8s_openapi::jiff::Timestamp;
 use publication_e2e::Result;
 use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
@@ -156,6 +157,18 @@ async fn back_and_forth(s: &mut Stage) -> Result<()> {
 
     command(s, "rollback", &[], 0).await?;
     expect_rows(s, 5, &[3]).await?;
+    let history = command(s, "history", &[], 0).await?;
+    let live = history.lines().find(|line| line.starts_with("Live")).unwrap_or_default();
+    expect(&history, &(live.contains("(rollback)") && live.ends_with(" 5")), &true)?;
+    let row = crate::setkind::listed(s, s.env.control_plane.kubeconfig(), TARGET).await?;
+    let shown =
+        json!([row["rows"], row["rollback"], row["leftoverCandidates"], row["lastPublication"]["outcome"]]);
+    expect("its row in `tables`", &shown, &json!([5, true, [], "Succeeded"]))?;
+    // The rollbacks have not made the data any newer.
+    let published: Timestamp = text(&first["status"]["dispatchTime"]).parse().context("dispatchTime")?;
+    let labels = format!("publication_cluster=\"platform/analytics\",table=\"{}.{TARGET}\"", s.database);
+    let series = format!("publication_table_last_success_timestamp_seconds{{{labels}}}");
+    until_metric(s, &format!("{series} {}", published.as_second())).await?;
     s.expect_entries(3, 5, 0).await
 }
 

@@ -73,6 +73,16 @@ async fn command(who: &Path, args: &[&str], stdin: &str, code: i32) -> Result<St
         .map(|()| text(&output))
 }
 
+/// What `tables` says about a target of this case.
+pub async fn listed(s: &Stage, who: &Path, target: &str) -> Result<Value> {
+    let all: Value =
+        serde_json::from_str(&command(who, &["tables", "-o", "json"], "", 0).await?).context("tables")?;
+    let mut rows = all["tables"].as_array().into_iter().flatten();
+    rows.find(|row| row["database"] == s.database && row["target"] == target)
+        .cloned()
+        .context(format!("{target} in {all}"))
+}
+
 // proves: S-1, S-4
 async fn two_tables(s: &mut Stage) -> Result<()> {
     let (mut set, name) = (built(s).await?, s.database.clone());
@@ -164,6 +174,11 @@ async fn reviewed(s: &mut Stage) -> Result<()> {
     command(admin, &["verify-receipt", "-"], &partial.to_string(), 1).await?;
 
     let whole = format!("set/{name}");
+    let items = listed(s, &author, "items").await?;
+    let shown =
+        json!([items["rows"], items["retained"].as_array().map(Vec::len), items["lastPublication"]["name"]]);
+    expect("the row of a set's table", &shown, &json!([5, 1, whole]))?;
+    expect_in(&command(&author, &["status", &format!("{name}.items")], "", 0).await?, "a set of 2 tables")?;
     expect_in(
         &command(&author, &["rollback", &format!("{name}.orders")], "", 1).await?,
         &format!("rollback {whole}"),

@@ -1,15 +1,16 @@
 //! Finds the target among the namespace's publications, and reads its history from their status or from Keeper.
 
 use super::Which;
-use super::report::{History, Source, Table};
-use crate::api::{ClusterPublication, ClusterRef};
+use super::report::{History, Source};
+use crate::api::{ClusterRef, ExtendedPublication};
 use crate::cli::Failure;
 use crate::cli::access::stated;
 use crate::cli::inspect::{At, Cluster, Found, find};
 use crate::cli::submit::Stop;
+use crate::cli::target::{Table, qualified};
 use crate::cluster_access::retention::retained;
 use crate::environment::kube_now;
-use kube::{Client, ResourceExt};
+use kube::Client;
 use publication_protocol::record::Ending;
 use std::collections::BTreeSet;
 
@@ -17,8 +18,8 @@ pub(super) async fn history(which: &Which) -> Result<History, Stop> {
     let config = which.access.config().await?;
     let namespace = stated(which.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
     let client = Client::try_from(config).map_err(Failure::from)?;
-    let mut objects = crate::cli::named::all(&client, &namespace).await?;
-    objects.retain(|object| which.matches(&table_of(object), &namespace));
+    let mut objects = crate::cli::named::all(&client, Some(&namespace)).await?;
+    objects.retain(|object| which.matches(&Table::of(object), &namespace));
     let table = which.table(&objects, &namespace)?;
     if which.live {
         return of_record(which, table, &objects).await;
@@ -26,26 +27,15 @@ pub(super) async fn history(which: &Which) -> Result<History, Stop> {
     History::of_status(table, &objects, &kube_now()).map_err(Stop::Refused)
 }
 
-pub(super) fn table_of(object: &ClusterPublication) -> Table {
-    let (spec, own) = (&object.spec, object.namespace().unwrap_or_default());
-    let cluster = qualified(&spec.cluster_ref, &own);
-    Table { cluster, database: spec.database.clone(), target: spec.target.clone() }
-}
-
-fn qualified(cluster: &ClusterRef, namespace: &str) -> String {
-    format!("{}/{}", cluster.namespace_or(namespace), cluster.name)
-}
-
 impl Which {
-    /// Names may contain dots, so TARGET is compared in both forms and not split.
     fn matches(&self, table: &Table, namespace: &str) -> bool {
-        (self.target == table.target || self.target == table.name())
+        table.is_called(&self.target)
             && self.database.as_ref().is_none_or(|database| *database == table.database)
             && self.cluster.as_ref().is_none_or(|cluster| qualified(cluster, namespace) == table.cluster)
     }
 
-    fn table(&self, objects: &[ClusterPublication], namespace: &str) -> Result<Table, Stop> {
-        let mut tables: BTreeSet<Table> = objects.iter().map(table_of).collect();
+    fn table(&self, objects: &[ExtendedPublication], namespace: &str) -> Result<Table, Stop> {
+        let mut tables: BTreeSet<Table> = objects.iter().map(|object| Table::of(object)).collect();
         if tables.len() > 1 {
             let each: Vec<String> = tables.iter().map(|t| format!("{} on {}", t.name(), t.cluster)).collect();
             let why = format!(
@@ -77,7 +67,7 @@ impl Which {
     }
 }
 
-async fn of_record(which: &Which, table: Table, objects: &[ClusterPublication]) -> Result<History, Stop> {
+async fn of_record(which: &Which, table: Table, objects: &[ExtendedPublication]) -> Result<History, Stop> {
     let ClusterRef { name, namespace } = table.cluster_ref();
     let cluster = Cluster::open(&At { cluster: name, namespace, access: which.access.clone() }).await?;
     let (Found::Slot(seen), extension) = find(&cluster, &table.database, &table.target).await? else {

@@ -1,8 +1,9 @@
 //! What `history` prints, and which table `rollback` restores. Pure.
 
-use crate::api::{ClusterPublication, ClusterPublicationStatus, ClusterRef, Outcome, Phase, RetainedStatus};
+use crate::api::{ClusterPublicationStatus, ExtendedPublication, Phase, RetainedStatus};
 use crate::cli::named;
 use crate::cli::output::columns;
+use crate::cli::target::{Table, published, rows, uuid};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use publication_protocol::admission::partitions;
@@ -11,14 +12,6 @@ use serde::Serialize;
 /// Hex digits of an operation id on a screen, and in a whole one.
 const SHORT_ID: usize = 12;
 const WHOLE_ID: usize = 64;
-
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub(super) struct Table {
-    /// Namespace and name of the PublicationCluster.
-    pub(super) cluster: String,
-    pub(super) database: String,
-    pub(super) target: String,
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub(super) enum Source {
@@ -43,6 +36,10 @@ pub(super) struct Generation {
     /// The ClusterPublication that published it, if that still exists.
     published_by: Option<String>,
     published_at: Option<Time>,
+    /// Whether that publication was a rollback.
+    rollback: bool,
+    /// As of that publication.
+    rows: Option<i64>,
     /// What a rollback names in `restore.operationId`.
     replaced_by: Option<String>,
     until: Option<Time>,
@@ -77,45 +74,19 @@ pub(super) struct History {
     generations: Vec<Generation>,
 }
 
-impl Table {
-    pub(super) fn name(&self) -> String {
-        format!("{}.{}", self.database, self.target)
-    }
-
-    pub(super) fn cluster_ref(&self) -> ClusterRef {
-        let (namespace, name) = self.cluster.split_once('/').unwrap_or_default();
-        ClusterRef { name: name.to_owned(), namespace: Some(namespace.to_owned()) }
-    }
-}
-
-/// The objects that have published, oldest first. Versions of the record give the order within one control table.
-fn published(objects: &[ClusterPublication]) -> Vec<(&ClusterPublication, &ClusterPublicationStatus)> {
-    let mut all: Vec<_> =
-        objects.iter().filter_map(|object| Some((object, object.status.as_ref()?))).collect();
-    all.retain(|(_, status)| {
-        status.outcome == Some(Outcome::Succeeded) && status.authority_version.is_some()
-    });
-    let newest = all.iter().max_by_key(|(_, status)| status.completion_time.clone());
-    let root = newest.and_then(|(_, status)| status.facade_root.clone());
-    all.retain(|(_, status)| status.facade_root == root);
-    all.sort_by_key(|(_, status)| status.authority_version);
-    all
-}
-
 /// The object that has published another table than `status` shows, if that is the live one.
 pub(super) fn replaced_since(
     status: &ClusterPublicationStatus,
-    objects: &[ClusterPublication],
+    objects: &[ExtendedPublication],
 ) -> Option<String> {
     let (object, last) = published(objects).pop()?;
-    let uuid = |status: &ClusterPublicationStatus| status.desired.as_ref().map(|table| table.uuid.clone());
     (uuid(last) != uuid(status)).then(|| named::shown(object))
 }
 
 /// An object that has replaced partitions of the table after `status`. That leaves the table's UUID as it was.
 pub(super) fn partitions_replaced_since(
     status: &ClusterPublicationStatus,
-    objects: &[ClusterPublication],
+    objects: &[ExtendedPublication],
 ) -> Option<String> {
     let later = published(objects).into_iter().skip_while(|(_, its)| its.operation_id != status.operation_id);
     let mut partial =
@@ -126,7 +97,7 @@ pub(super) fn partitions_replaced_since(
 impl History {
     pub(super) fn of_status(
         table: Table,
-        objects: &[ClusterPublication],
+        objects: &[ExtendedPublication],
         now: &Time,
     ) -> Result<Self, String> {
         match published(objects).last() {
@@ -155,17 +126,20 @@ impl History {
         source: Source,
         last: Option<String>,
         retained: &[RetainedStatus],
-        objects: &[ClusterPublication],
+        objects: &[ExtendedPublication],
         now: &Time,
     ) -> Self {
         let published = published(objects);
         let generation = |state, table: &str, is: &dyn Fn(&ClusterPublicationStatus) -> bool| {
-            let found = published.iter().rev().find(|(_, status)| is(status));
+            let until_then = published.iter().rposition(|(_, status)| is(status)).map(|at| &published[..=at]);
+            let found = until_then.and_then(<[_]>::last);
             Generation {
                 state,
                 table: table.to_owned(),
                 published_by: found.map(|(object, _)| named::shown(object)),
                 published_at: found.and_then(|(_, status)| status.dispatch_time.clone()),
+                rollback: found.is_some_and(|(object, _)| object.additions().restore.is_some()),
+                rows: until_then.and_then(rows),
                 replaced_by: None,
                 until: None,
                 partition_count: None,
@@ -188,7 +162,7 @@ impl History {
             ..generation(
                 if kept.until > *now { State::Retained } else { State::Expired },
                 &kept.table,
-                &|status| status.desired.as_ref().is_some_and(|desired| desired.uuid == kept.uuid),
+                &|status| uuid(status) == Some(&kept.uuid),
             )
         });
         let generations = std::iter::once(live).chain(old).collect();
@@ -262,16 +236,18 @@ fn shown(time: Option<&Time>) -> String {
 }
 
 pub(super) fn table(history: &History) -> String {
-    let heading =
-        ["STATE", "TABLE", "PUBLISHED BY", "PUBLISHED AT", "REPLACED BY", "KEPT UNTIL"].map(str::to_owned);
+    let heading = ["STATE", "TABLE", "PUBLISHED BY", "PUBLISHED AT", "REPLACED BY", "KEPT UNTIL", "ROWS"]
+        .map(str::to_owned);
     let row = |generation: &Generation| {
         [
             format!("{:?}", generation.state),
             generation.label(),
-            generation.published_by.clone().unwrap_or_else(|| "-".to_owned()),
+            generation.published_by.clone().unwrap_or_else(|| "-".to_owned())
+                + if generation.rollback { " (rollback)" } else { "" },
             shown(generation.published_at.as_ref()),
             generation.replaced_by.as_deref().map_or("-", short).to_owned(),
             shown(generation.until.as_ref()),
+            generation.rows.map_or_else(|| "-".to_owned(), |rows| rows.to_string()),
         ]
     };
     let rows: Vec<_> = std::iter::once(heading).chain(history.generations.iter().map(row)).collect();
@@ -285,29 +261,16 @@ pub(super) fn table(history: &History) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::target::tests::{self as fixture, at, id, rollback};
     use serde_json::{Value, json};
 
-    fn at(hour: u32) -> String {
-        format!("2026-11-30T{hour:02}:00:00Z")
-    }
-
-    /// Publication `n` has the operation id `nn…`, publishes the table `uuid-n`, and lists these with their last hour.
-    fn object(n: u32, retained: &[(u32, u32)]) -> ClusterPublication {
-        let id = |n: u32| n.to_string().repeat(WHOLE_ID);
+    /// Publication `n` lists the tables that these publications replaced, with their last hour.
+    fn object(n: u32, retained: &[(u32, u32)]) -> ExtendedPublication {
         let kept = |(by, hour): &(u32, u32)| json!({"operationId": id(*by), "table": format!("t__retired_{by}"), "uuid": format!("uuid-{}", by - 1), "until": at(*hour)});
-        let object = json!({
-            "apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "ClusterPublication", "metadata": {"name": format!("t-{n}")},
-            "spec": {"clusterRef": {"name": "c"}, "database": "db", "target": "t", "candidate": "t__pub_1", "rows": {"min": 1}},
-            "status": {
-                "outcome": "Succeeded", "phase": "Completed", "operationId": id(n), "authorityVersion": n,
-                "dispatchTime": at(n), "desired": {"uuid": format!("uuid-{n}"), "digest": ""},
-                "retained": retained.iter().map(kept).collect::<Value>(),
-            },
-        });
-        serde_json::from_value(object).unwrap()
+        fixture::object(n, &Value::Null, &json!({"retained": retained.iter().map(kept).collect::<Value>()}))
     }
 
-    fn history(objects: &[ClusterPublication]) -> History {
+    fn history(objects: &[ExtendedPublication]) -> History {
         let table = Table { cluster: "p/c".into(), database: "db".into(), target: "t".into() };
         History::of_status(table, objects, &Time(at(12).parse().unwrap())).unwrap()
     }
@@ -316,14 +279,20 @@ mod tests {
     fn the_newest_publication_says_what_is_retained() {
         let history = history(&[object(3, &[(2, 11), (3, 20)]), object(2, &[(2, 11)])]);
         let wanted = "db.t on p/c, as of the last publication in this namespace\n\n\
-            STATE     TABLE         PUBLISHED BY  PUBLISHED AT          REPLACED BY   KEPT UNTIL\n\
-            Live      t             t-3           2026-11-30T03:00:00Z  -             -\n\
-            Retained  t__retired_3  t-2           2026-11-30T02:00:00Z  333333333333  2026-11-30T20:00:00Z\n\
-            Expired   t__retired_2  -             -                     222222222222  2026-11-30T11:00:00Z\n";
+            STATE     TABLE         PUBLISHED BY  PUBLISHED AT          REPLACED BY   KEPT UNTIL            ROWS\n\
+            Live      t             t-3           2026-11-30T03:00:00Z  -             -                     300\n\
+            Retained  t__retired_3  t-2           2026-11-30T02:00:00Z  333333333333  2026-11-30T20:00:00Z  200\n\
+            Expired   t__retired_2  -             -                     222222222222  2026-11-30T11:00:00Z  -\n";
         assert_eq!(table(&history), wanted);
         assert_eq!(history.restorable(None).unwrap().0, "3".repeat(WHOLE_ID));
         assert!(history.restorable(Some("22")).unwrap_err().contains("expired at 2026-11-30T11:00:00Z"));
         assert!(history.restorable(Some("7")).unwrap_err().contains("retains no table"));
+    }
+
+    #[test]
+    fn a_rollback_is_marked_and_has_the_rows_of_the_table_that_it_restored() {
+        let shown = table(&history(&[object(1, &[]), object(2, &[]), rollback(3, 2, 1)]));
+        assert!(shown.contains("t-3 (rollback)") && shown.ends_with(" 100\n"), "{shown}");
     }
 
     // proves: R-6

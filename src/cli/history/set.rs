@@ -1,11 +1,11 @@
 //! `rollback set/NAME`: creates the PublicationSet that restores every table which a set replaced, and follows it.
 
-use super::gather;
 use super::report::History;
 use super::rollback::{Args, restore};
-use crate::api::{ClusterPublication, ExtendedSet, Outcome};
+use crate::api::{ExtendedPublication, ExtendedSet, Outcome};
 use crate::cli::access::stated;
 use crate::cli::submit::{Stop, Submission, note};
+use crate::cli::target::Table;
 use crate::cli::{Failure, named};
 use crate::environment::kube_now;
 use kube::{Api, Client, ResourceExt};
@@ -38,20 +38,20 @@ pub(super) async fn rollback(args: &Args, name: &str) -> Result<u8, Stop> {
     if let Some(earlier) = submission.earlier().await? {
         return submission.follow(&earlier).await;
     }
-    let tables = restoring(&set, &named::all(&client, &namespace).await?).map_err(Stop::Refused)?;
+    let tables = restoring(&set, &named::all(&client, Some(&namespace)).await?).map_err(Stop::Refused)?;
     note(&format!("Rolling back the {} tables of set/{name}.", tables.len()));
     submission.follow(&submission.create(json!({ "tables": tables })).await?).await
 }
 
 /// The `tables` of the rollback. `objects` are the publications of the namespace.
-fn restoring(set: &ExtendedSet, objects: &[ClusterPublication]) -> Result<Vec<Value>, String> {
+fn restoring(set: &ExtendedSet, objects: &[ExtendedPublication]) -> Result<Vec<Value>, String> {
     if set.status.as_ref().and_then(|status| status.outcome) != Some(Outcome::Succeeded) {
         return Err(format!("set/{} has not succeeded, so there is nothing to roll back", set.name_any()));
     }
-    let one = |object: &ClusterPublication| {
-        let (table, status) = (gather::table_of(object), object.status.clone().unwrap_or_default());
+    let one = |object: &ExtendedPublication| {
+        let (table, status) = (Table::of(object), object.status.clone().unwrap_or_default());
         let name = table.name();
-        let own: Vec<_> = objects.iter().filter(|other| gather::table_of(other) == table).cloned().collect();
+        let own: Vec<_> = objects.iter().filter(|other| Table::of(other) == table).cloned().collect();
         if let Some(later) = super::report::replaced_since(&status, &own) {
             return Err(format!("{later} has published {name} since. Roll that back first"));
         }
@@ -74,13 +74,12 @@ fn restoring(set: &ExtendedSet, objects: &[ClusterPublication]) -> Result<Vec<Va
         fields["rows"] = json!({"min": 0, "allowEmptyShards": true});
         Ok(fields)
     };
-    set.tables().iter().map(|table| one(table)).collect()
+    set.tables().iter().map(one).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::ExtendedPublication;
     use crate::api::set_tables::tests::set;
 
     fn row(target: &str, operation: &str, version: u32, retains: bool) -> Value {
@@ -96,8 +95,8 @@ mod tests {
         set(&json!({}), &json!({"outcome": "Succeeded", "tables": rows}))
     }
 
-    fn views(sets: &[&ExtendedSet]) -> Vec<ClusterPublication> {
-        sets.iter().flat_map(|set| set.tables()).map(ExtendedPublication::into_released).collect()
+    fn views(sets: &[&ExtendedSet]) -> Vec<ExtendedPublication> {
+        sets.iter().flat_map(|set| set.tables()).collect()
     }
 
     // proves: R-6

@@ -23,6 +23,7 @@ use watch::{Followed, Shown};
 #[derive(Debug, ClapArgs)]
 pub struct Args {
     /// Name of the ClusterPublication, PublicationSet or TablePlacement. Write set/NAME or tpl/NAME if several have it.
+    /// Any other name is taken as TABLE or DATABASE.TABLE, and shows the newest publication of that table.
     name: String,
     /// Namespace of the object. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long)]
@@ -58,7 +59,7 @@ async fn show(args: &Args) -> Result<Option<Outcome>, Failure> {
     let client = Client::try_from(config)?;
     let missing = || {
         Failure::from(format!(
-            "there is no ClusterPublication {namespace}/{}, and no such PublicationSet. Use -n to choose the namespace",
+            "there is no ClusterPublication {namespace}/{}, and no such PublicationSet or published table. Use -n to choose the namespace",
             args.name
         ))
     };
@@ -67,10 +68,15 @@ async fn show(args: &Args) -> Result<Option<Outcome>, Failure> {
         Some(_) => None,
         None => named::find(&client, &namespace, &args.name).await?,
     };
-    let Some(found) = found else {
-        let api = Api::namespaced(client.clone(), &namespace);
-        let shown = placement::status::show(&api, &args.name, args.output, args.watch).await?;
-        return if shown { Ok(Some(Outcome::Succeeded)) } else { Err(missing()) };
+    let found = match found {
+        Some(found) => found,
+        None => {
+            let api = Api::namespaced(client.clone(), &namespace);
+            if placement::status::show(&api, &args.name, args.output, args.watch).await? {
+                return Ok(Some(Outcome::Succeeded));
+            }
+            named::newest_of_table(&client, &namespace, &args.name).await?.ok_or_else(missing)?
+        }
     };
     match found {
         Named::Publication(object) if args.watch => watched(args, at, object.as_ref(), missing).await,

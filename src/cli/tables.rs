@@ -1,0 +1,223 @@
+//! `tables`: one row for each target, from the publications and sets in Kubernetes. ClickHouse is not asked.
+
+use super::access::{Access, stated};
+use super::output::{Format, columns, could_not_tell, tell};
+use super::target::{self, Table};
+use super::{Failure, named};
+use crate::api::{ExtendedPublication, Outcome};
+use crate::environment::kube_now;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::{Client, ResourceExt};
+use serde::Serialize;
+use std::collections::BTreeSet;
+use std::process::ExitCode;
+
+#[derive(Debug, clap::Args)]
+pub(super) struct Args {
+    /// Namespace of the publications. Defaults to the namespace of the kubeconfig context.
+    #[arg(short, long)]
+    namespace: Option<String>,
+    /// Read the publications of every namespace.
+    #[arg(short = 'A', long)]
+    all_namespaces: bool,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t)]
+    output: Format,
+    #[command(flatten)]
+    access: Access,
+}
+
+#[derive(Debug, Serialize)]
+struct Tables {
+    /// None stands for all.
+    namespace: Option<String>,
+    tables: Vec<Row>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Row {
+    #[serde(flatten)]
+    table: Table,
+    /// These three describe the last publication that succeeded.
+    rows: Option<i64>,
+    published_at: Option<Time>,
+    rollback: bool,
+    retained: Vec<String>,
+    leftover_candidates: BTreeSet<String>,
+    last_publication: Last,
+}
+
+/// The newest publication, however it ends.
+#[derive(Debug, Serialize)]
+struct Last {
+    namespace: String,
+    name: String,
+    outcome: Option<Outcome>,
+    /// The error code.
+    code: Option<String>,
+}
+
+pub(super) fn main(args: &Args) -> ExitCode {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let told = runtime.map_err(Failure::from).and_then(|runtime| runtime.block_on(show(args)));
+    told.map_or_else(|error| could_not_tell(&error), |()| ExitCode::SUCCESS)
+}
+
+async fn show(args: &Args) -> Result<(), Failure> {
+    let config = args.access.config().await?;
+    let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
+    let namespace = (!args.all_namespaces).then_some(namespace);
+    let objects = named::all(&Client::try_from(config)?, namespace.as_deref()).await?;
+    let now = kube_now();
+    tell(&Tables::new(namespace, objects, &now), args.output, |tables| tables.screen(&now))
+}
+
+impl Tables {
+    fn new(namespace: Option<String>, objects: Vec<ExtendedPublication>, now: &Time) -> Self {
+        let tables = target::by_table(objects).into_iter();
+        Self { namespace, tables: tables.filter_map(|(table, own)| Row::new(table, &own, now)).collect() }
+    }
+
+    fn screen(&self, now: &Time) -> String {
+        let heading = [
+            "NAMESPACE",
+            "TABLE",
+            "CLUSTER",
+            "ROWS",
+            "AGE",
+            "RETAINED",
+            "LEFTOVER",
+            "LAST OUTCOME",
+            "LAST PUBLICATION",
+        ];
+        let rows =
+            std::iter::once(heading.map(str::to_owned)).chain(self.tables.iter().map(|row| row.cells(now)));
+        match (&self.namespace, self.tables.is_empty()) {
+            (None, true) => "No namespace has a publication.".to_owned(),
+            (Some(namespace), true) => {
+                format!("Namespace {namespace} has no publication. Choose another with -n, or all with -A.")
+            }
+            (None, false) => columns("", &rows.collect::<Vec<_>>()),
+            (Some(_), false) => columns("", &rows.map(|[_, rest @ ..]| rest).collect::<Vec<_>>()),
+        }
+    }
+}
+
+impl Row {
+    fn new(table: Table, objects: &[ExtendedPublication], now: &Time) -> Option<Self> {
+        let (newest, published) = (target::newest(objects)?, target::published(objects));
+        let (status, live) = (newest.status.as_ref(), published.last());
+        let retained = live.iter().flat_map(|(_, status)| &status.retained).filter(|kept| kept.until > *now);
+        Some(Self {
+            table,
+            rows: target::rows(&published),
+            published_at: live.and_then(|(_, status)| status.dispatch_time.clone()),
+            rollback: live.is_some_and(|(object, _)| object.additions().restore.is_some()),
+            retained: retained.map(|kept| kept.table.clone()).collect(),
+            leftover_candidates: leftover(objects),
+            last_publication: Last {
+                namespace: newest.namespace().unwrap_or_default(),
+                name: named::shown(newest),
+                outcome: status.and_then(|status| status.outcome),
+                code: status.and_then(|status| status.error.as_ref()).map(|error| error.code.clone()),
+            },
+        })
+    }
+
+    fn cells(&self, now: &Time) -> [String; 9] {
+        let last = &self.last_publication;
+        let or_dash = |cell: Option<String>| cell.unwrap_or_else(|| "-".to_owned());
+        let age = self.published_at.as_ref().map(|at| age(now.0.as_second() - at.0.as_second()));
+        let code = last.code.as_ref().map(|code| format!(" ({code})")).unwrap_or_default();
+        [
+            last.namespace.clone(),
+            self.table.name(),
+            self.table.cluster.clone(),
+            or_dash(self.rows.map(|rows| rows.to_string())),
+            or_dash(age) + if self.rollback { " (rollback)" } else { "" },
+            self.retained.len().to_string(),
+            self.leftover_candidates.len().to_string(),
+            format!("{}{code}", last.outcome.map_or("Running", Into::into)),
+            last.name.clone(),
+        ]
+    }
+}
+
+/// The candidates that only failed publications name. People drop these, so a name is left out if it may hold a table that
+/// is still needed: that of a rollback, or that of a publication whose statement was sent.
+fn leftover(objects: &[ExtendedPublication]) -> BTreeSet<String> {
+    let (unused, others): (Vec<_>, Vec<_>) = objects.iter().partition(|object| {
+        let status = object.status.as_ref().filter(|_| object.is_finished());
+        status.is_some_and(|status| status.outcome == Some(Outcome::Failed) && status.dispatch_time.is_none())
+            && object.additions().restore.is_none()
+    });
+    let names = |objects: Vec<&ExtendedPublication>| -> BTreeSet<String> {
+        objects.iter().map(|object| object.spec.candidate.clone()).collect()
+    };
+    &names(unused) - &names(others)
+}
+
+/// In the largest unit of which it has at least two.
+fn age(seconds: i64) -> String {
+    let units = [(86_400, 'd'), (3_600, 'h'), (60, 'm')];
+    let (length, unit) = units.into_iter().find(|(length, _)| seconds >= 2 * length).unwrap_or((1, 's'));
+    format!("{}{unit}", seconds.max(0) / length)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::target::tests::{at, id, object, rollback};
+    use serde_json::{Value, json};
+
+    fn failed(n: u32, spec: &Value) -> ExtendedPublication {
+        let error = json!({"code": "SUPERSEDED", "message": ""});
+        object(n, spec, &json!({"outcome": "Failed", "dispatchTime": null, "error": error}))
+    }
+
+    #[test]
+    fn a_row_shows_what_is_live_beside_the_newest_outcome() {
+        let kept = |hour| json!({"operationId": id(2), "table": "old", "uuid": "", "until": at(hour)});
+        let (other, new) = (json!({"target": "u"}), json!({"target": "v"}));
+        let mut undone = rollback(3, 2, 1);
+        undone.spec.target = "u".to_owned();
+        let objects = vec![
+            failed(3, &Value::Null),
+            object(2, &Value::Null, &json!({"retained": [kept(11), kept(13)]})),
+            object(1, &other, &Value::Null),
+            object(2, &other, &Value::Null),
+            undone,
+            object(4, &new, &json!({"outcome": null})),
+        ];
+        let now = Time(at(12).parse().unwrap());
+        let wanted = "\
+            TABLE  CLUSTER  ROWS  AGE            RETAINED  LEFTOVER  LAST OUTCOME         LAST PUBLICATION\n\
+            db.t   p/c      200   10h            1         1         Failed (SUPERSEDED)  t-3\n\
+            db.u   p/c      100   9h (rollback)  0         0         Succeeded            t-3\n\
+            db.v   p/c      -     -              0         0         Running              t-4\n";
+        assert_eq!(Tables::new(Some("p".into()), objects.clone(), &now).screen(&now), wanted);
+        assert!(Tables::new(None, objects, &now).screen(&now).contains("\np          db.t "));
+    }
+
+    #[test]
+    fn a_candidate_that_may_still_be_needed_is_no_leftover() {
+        let objects = [
+            failed(1, &Value::Null),
+            failed(2, &json!({"restore": {"operationId": id(1)}})),
+            object(3, &Value::Null, &json!({"outcome": "Failed"})),
+            failed(4, &Value::Null),
+            object(
+                5,
+                &json!({"candidate": "t__pub_4"}),
+                &json!({"outcome": "Blocked", "dispatchTime": null}),
+            ),
+        ];
+        assert_eq!(Vec::from_iter(leftover(&objects)), ["t__pub_1"]);
+    }
+
+    #[test]
+    fn an_age_is_short_and_never_negative() {
+        assert_eq!([-3, 119, 120, 47 * 3_600, 48 * 3_600].map(age), ["0s", "119s", "2m", "47h", "2d"]);
+    }
+}

@@ -1,0 +1,157 @@
+//! A target, and what its publications say about it. Pure.
+
+use super::named::is_partial;
+use crate::api::{ClusterPublication, ClusterPublicationStatus, ClusterRef, ExtendedPublication, Outcome};
+use kube::ResourceExt;
+use serde::Serialize;
+use std::collections::BTreeMap;
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub(super) struct Table {
+    /// Namespace and name of the PublicationCluster.
+    pub(super) cluster: String,
+    pub(super) database: String,
+    pub(super) target: String,
+}
+
+impl Table {
+    pub(super) fn of(object: &ClusterPublication) -> Self {
+        let (spec, own) = (&object.spec, object.namespace().unwrap_or_default());
+        let cluster = qualified(&spec.cluster_ref, &own);
+        Self { cluster, database: spec.database.clone(), target: spec.target.clone() }
+    }
+
+    pub(super) fn name(&self) -> String {
+        format!("{}.{}", self.database, self.target)
+    }
+
+    /// Whether `text` is TABLE or DATABASE.TABLE. Names may contain dots, so it is compared in both forms and not split.
+    pub(super) fn is_called(&self, text: &str) -> bool {
+        text == self.target || text == self.name()
+    }
+
+    pub(super) fn cluster_ref(&self) -> ClusterRef {
+        let (namespace, name) = self.cluster.split_once('/').unwrap_or_default();
+        ClusterRef { name: name.to_owned(), namespace: Some(namespace.to_owned()) }
+    }
+}
+
+pub(super) fn qualified(cluster: &ClusterRef, namespace: &str) -> String {
+    format!("{}/{}", cluster.namespace_or(namespace), cluster.name)
+}
+
+/// The publications of each target.
+pub(super) fn by_table(objects: Vec<ExtendedPublication>) -> BTreeMap<Table, Vec<ExtendedPublication>> {
+    let mut tables = BTreeMap::<_, Vec<_>>::new();
+    for object in objects {
+        tables.entry(Table::of(&object)).or_default().push(object);
+    }
+    tables
+}
+
+/// The publication that was created last. Creation times have whole seconds, so the record's version breaks a tie.
+pub(super) fn newest(objects: &[ExtendedPublication]) -> Option<&ExtendedPublication> {
+    objects.iter().max_by_key(|object| {
+        let version = object.status.as_ref().and_then(|status| status.authority_version);
+        (object.creation_timestamp(), !object.is_finished(), version)
+    })
+}
+
+pub(super) type Published<'a> = (&'a ExtendedPublication, &'a ClusterPublicationStatus);
+
+/// The objects that have published, oldest first. Versions of the record give the order within one control table.
+pub(super) fn published(objects: &[ExtendedPublication]) -> Vec<Published<'_>> {
+    let mut all: Vec<_> =
+        objects.iter().filter_map(|object| Some((object, object.status.as_ref()?))).collect();
+    all.retain(|(_, status)| {
+        status.outcome == Some(Outcome::Succeeded) && status.authority_version.is_some()
+    });
+    let newest = all.iter().max_by_key(|(_, status)| status.completion_time.clone());
+    let root = newest.and_then(|(_, status)| status.facade_root.clone());
+    all.retain(|(_, status)| status.facade_root == root);
+    all.sort_by_key(|(_, status)| status.authority_version);
+    all
+}
+
+/// The rows of the whole table after the last of these publications, if they were counted.
+pub(super) fn rows(published: &[Published<'_>]) -> Option<i64> {
+    let ((object, status), earlier) = published.split_last()?;
+    if let Some(change) = &status.change {
+        return Some(change.rows);
+    }
+    // `spec.rows` then counts only the new partitions.
+    if is_partial(&object.spec.candidate, &object.spec.target) {
+        return None;
+    }
+    object.spec.rows.exact.or_else(|| {
+        // A rollback restores the table that the operation which it names has replaced.
+        let undone = &object.additions().restore.as_ref()?.operation_id;
+        let at = earlier.iter().position(|(_, its)| its.operation_id.as_ref() == Some(undone))?;
+        let (_, before) = earlier[..at].last()?;
+        (uuid(before) == uuid(status)).then(|| rows(&earlier[..at]))?
+    })
+}
+
+/// Of the table that the publication has left under the target's name.
+pub(super) fn uuid(status: &ClusterPublicationStatus) -> Option<&str> {
+    status.desired.as_ref().map(|table| table.uuid.as_str())
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+    use serde_json::{Value, json};
+
+    pub(in crate::cli) fn at(hour: u32) -> String {
+        format!("2026-11-30T{hour:02}:00:00Z")
+    }
+
+    pub(in crate::cli) fn id(n: u32) -> String {
+        n.to_string().repeat(64)
+    }
+
+    /// Publication `n` of `db.t` is from hour `n`, has the operation id `nn…`, and publishes `n` hundred rows as the table
+    /// `uuid-n`. The fields of `spec` and `status` replace its own.
+    pub(in crate::cli) fn object(n: u32, spec: &Value, status: &Value) -> ExtendedPublication {
+        let mut object = json!({
+            "apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "ClusterPublication",
+            "metadata": {"name": format!("t-{n}"), "namespace": "p", "creationTimestamp": at(n)},
+            "spec": {
+                "clusterRef": {"name": "c"}, "database": "db", "target": "t", "candidate": format!("t__pub_{n}"),
+                "rows": {"exact": n * 100},
+            },
+            "status": {
+                "outcome": "Succeeded", "phase": "Completed", "operationId": id(n), "authorityVersion": n,
+                "dispatchTime": at(n), "desired": {"uuid": format!("uuid-{n}"), "digest": ""},
+            },
+        });
+        for (part, fields) in [("spec", spec), ("status", status)] {
+            object[part].as_object_mut().unwrap().extend(fields.as_object().cloned().unwrap_or_default());
+        }
+        serde_json::from_value(object).unwrap()
+    }
+
+    /// Publication `n` undoes publication `undone`, and so restores the table `uuid-<table>`.
+    pub(in crate::cli) fn rollback(n: u32, undone: u32, table: u32) -> ExtendedPublication {
+        let spec = json!({"restore": {"operationId": id(undone)}, "rows": {"min": 0}});
+        object(n, &spec, &json!({"desired": {"uuid": format!("uuid-{table}"), "digest": ""}}))
+    }
+
+    #[test]
+    fn rows_are_those_of_the_whole_table_or_unknown() {
+        let plain = |n| object(n, &Value::Null, &Value::Null);
+        let rows_after = |objects: &[ExtendedPublication]| rows(&published(objects));
+        assert_eq!(rows_after(&[plain(2), plain(1)]), Some(200));
+        assert_eq!(rows_after(&[object(1, &json!({"rows": {"min": 1, "max": 9}}), &Value::Null)]), None);
+
+        assert_eq!(rows_after(&[plain(1), plain(2), rollback(3, 2, 1)]), Some(100));
+        assert_eq!(rows_after(&[plain(1), plain(2), rollback(3, 2, 1), rollback(4, 3, 2)]), Some(200));
+        assert_eq!(rows_after(&[plain(1), plain(3), rollback(4, 3, 2)]), None, "its publication is deleted");
+
+        let (day, same) = (json!({"candidate": "t__part_2"}), json!({"uuid": "uuid-1", "digest": ""}));
+        let uncounted = object(2, &day, &json!({"desired": same}));
+        assert_eq!(rows_after(&[plain(1), uncounted.clone()]), None);
+        assert_eq!(rows_after(&[plain(1), uncounted, plain(3), rollback(4, 3, 1)]), None);
+        assert_eq!(rows_after(&[plain(1), object(2, &day, &json!({"change": {"rows": 130}}))]), Some(130));
+    }
+}
