@@ -1,4 +1,4 @@
-//! A real control plane: etcd, kube-apiserver and of the controller-manager what namespaces, garbage and aggregated
+//! A real control plane: etcd, kube-apiserver and of the controller-manager what namespaces, garbage, CronJobs and aggregated
 //! roles need.
 
 mod access;
@@ -32,7 +32,7 @@ const READY_WITHIN: Duration = Duration::from_secs(60);
 const GOGC: &str = "300";
 const ADMIN: &str = "e2e-admin";
 const CONTROLLERS: &str =
-    "namespace-controller,garbage-collector-controller,clusterrole-aggregation-controller";
+    "namespace-controller,garbage-collector-controller,clusterrole-aggregation-controller,cronjob-controller";
 
 #[derive(Debug)]
 pub struct ControlPlane {

@@ -6,7 +6,7 @@ use clap::{Args, ValueHint};
 use std::path::{Path, PathBuf};
 
 const HEADING: &str = "ClickHouse (only with a query)";
-const PASSWORD_VARIABLE: &str = "CLICKHOUSE_PASSWORD";
+pub(super) const PASSWORD_VARIABLE: &str = "CLICKHOUSE_PASSWORD";
 
 #[derive(Debug, Args)]
 #[group(skip)]

@@ -4,6 +4,7 @@ mod build;
 mod connection;
 mod platform;
 mod progress;
+mod schedule;
 mod terms;
 
 use super::submit::{self, Options, Stop, Submission};
@@ -19,6 +20,8 @@ const SOURCE: &str = "Source (exactly one of the first three)";
 #[derive(Debug, clap::Args)]
 #[command(group = ArgGroup::new("source").required(true).args(["candidate", "query", "query_file"]))]
 pub(super) struct Args {
+    #[command(flatten)]
+    line: schedule::CommandLine,
     /// The table that readers query. On shards, it is the local table.
     #[arg(long, value_name = "NAME")]
     target: String,
@@ -46,6 +49,8 @@ pub(super) struct Args {
     terms: terms::Terms,
     #[command(flatten)]
     connection: connection::Connection,
+    #[command(flatten)]
+    schedule: schedule::Schedule,
 }
 
 pub(super) fn main(args: &Args) -> ExitCode {
@@ -61,7 +66,12 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
     if let Some(candidate) = &args.candidate {
         fields["candidate"] = json!(candidate);
     }
-    let parameters = parameters(query.as_deref().unwrap_or_default(), &args.params)?;
+    let text = query.as_deref().unwrap_or_default();
+    let scheduled = args.schedule.parameters(text, args.options.invocation_id.as_deref())?;
+    let parameters = parameters(text, &[args.params.clone(), scheduled].concat())?;
+    if args.schedule.cron.is_some() {
+        return schedule::print(args, text).await;
+    }
     let values = parameters.iter().flat_map(|(name, value)| [name, value]);
     let request: Vec<&str> = query.iter().chain(values).map(String::as_str).collect();
     let submission = Submission::new(&args.options, &args.target, fields, &request).await?;

@@ -26,9 +26,9 @@ use tokio::signal::unix::{SignalKind, signal};
 
 /// For `after_help`.
 pub(super) const EXIT_CODES: &str = "Exit code: 0 Succeeded, 1 Failed or refused, 2 not finished yet, 3 could not tell or interrupted, 4 Blocked.";
-const REFUSED: u8 = 1;
+pub(super) const REFUSED: u8 = 1;
 const NOT_FINISHED: u8 = 2;
-const BLOCKED: u8 = 4;
+pub(super) const BLOCKED: u8 = 4;
 
 /// Digest of what the command asked for. A repeat resumes only an object with the same one.
 const REQUEST_ANNOTATION: &str = "clickhouse.dpone.dev/request-digest";
@@ -328,11 +328,16 @@ fn name_of(spec: &Value) -> String {
     };
     let table = json!([spec["clusterRef"], spec["database"], spec["target"]]).to_string();
     let digest = Canonical::new("name").text(&table).text(&identity).digest().to_string();
-    let target = spec["target"].as_str().unwrap_or_default().to_ascii_lowercase();
+    labelled(spec["target"].as_str().unwrap_or_default(), &digest[..16])
+}
+
+/// A Kubernetes name: as much of the target's name as fits, and a hash.
+pub(super) fn labelled(target: &str, hash: &str) -> String {
+    let target = target.to_ascii_lowercase();
     let words: Vec<&str> =
         target.split(|c: char| !c.is_ascii_alphanumeric()).filter(|w| !w.is_empty()).collect();
     let prefix: String = words.join("-").chars().take(NAME_PREFIX_MAX).collect();
-    format!("{}-{}", prefix.trim_end_matches('-'), &digest[..16]).trim_start_matches('-').to_owned()
+    format!("{}-{hash}", prefix.trim_end_matches('-')).trim_start_matches('-').to_owned()
 }
 
 #[cfg(test)]

@@ -30,7 +30,7 @@ pub(in crate::cli) struct Options {
     /// Id of this run. A repeat with the same id resumes its publication.
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new(), help_heading = HEADING)]
     pub invocation_id: Option<String>,
-    /// Name of the ClusterPublication. Defaults to the target's name and a hash.
+    /// Name of the ClusterPublication, or of the CronJob with --schedule. Defaults to the target's name and a hash.
     #[arg(long, value_parser = object_name, help_heading = HEADING)]
     pub name: Option<String>,
     /// Fail the publication if the operator has sent nothing this long after it was created, such as 6h.

@@ -12,7 +12,7 @@ use std::process::Stdio;
 use tokio::process::{Child, Command};
 
 const USER: &str = "author";
-const PASSWORD: &str = "the author's pässword";
+pub const PASSWORD: &str = "the author's pässword";
 /// Writes one row at a time for hours.
 pub const ENDLESS: &str = "SELECT number AS id, toString(sleepEachRow(0.2)) AS value FROM numbers(100000) \
                            SETTINGS max_block_size = 1, min_insert_block_size_rows = 1";

@@ -4,6 +4,7 @@ pub mod desk;
 mod differential;
 mod generated;
 mod meaning;
+mod schedule;
 
 use crate::Case;
 use crate::shapes::{ONE_SERVER, TWO_BY_TWO};
@@ -27,6 +28,8 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("publish_checks_the_cluster_first", 2, |s| Box::pin(cluster_first(s))),
     ("publish_routes_rows_to_shards", TWO_BY_TWO, |s| Box::pin(shards(s))),
     ("publish_in_a_replicated_database", TWO_BY_TWO, |s| Box::pin(replicated_database(s))),
+    ("publish_on_a_schedule_loads_the_scheduled_day", 2, |s| Box::pin(schedule::late_run(s))),
+    ("publish_on_a_schedule_refuses_bad_input", 2, |s| Box::pin(schedule::bad_input(s))),
     ("publish_on_one_server", ONE_SERVER, |s| Box::pin(one_server(s))),
     ("publish_matches_plain_sql", 2, |s| Box::pin(differential::seeds(s))),
     ("publish_keeps_the_targets_time_zone", 2, |s| Box::pin(meaning::time_zone(s))),
