@@ -22,9 +22,9 @@ pub(super) enum Depth {
     States,
 }
 
-/// An IN list must not be empty, and no table has an empty name.
+/// With the table whose health is wanted. An IN list must not be empty, and no table has an empty name.
 pub(super) fn names(ask: &MembersAsk) -> Vec<&str> {
-    ask.names.iter().map(String::as_str).chain([""]).collect()
+    ask.names.iter().map(String::as_str).chain([ask.health_of.as_deref().unwrap_or_default()]).collect()
 }
 
 /// What [`sql::look`] gives, at the member's own endpoint and for less.
