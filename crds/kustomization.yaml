@@ -6,6 +6,7 @@ resources:
   - publicationapprovals.yaml
   - publicationclusters.yaml
   - publicationplans.yaml
+  - publicationprunes.yaml
   - publicationsets.yaml
   - publicationverdicts.yaml
   - tableplacements.yaml

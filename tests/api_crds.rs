@@ -76,6 +76,7 @@ fn names_scope_and_subresources() {
         ("PublicationSet", "pubs"),
         ("TablePlacement", "tpl"),
         ("PublicationPlan", "pubp"),
+        ("PublicationPrune", "pubprune"),
     ];
     assert_eq!(names, expected.map(|(kind, short)| (kind.to_owned(), short.to_owned())));
 }
@@ -214,6 +215,7 @@ fn printer_columns() {
             "Outcome, Tables, Reason, Age, Error (wide)",
             "Database, Table, Ready, Status, Transition, To fetch, Age, Holders (wide), Surplus (wide)",
             "Verdict, Age",
+            "Database, Completed, Age",
         ]
     );
 }

@@ -33,7 +33,7 @@ fn every_rule_of_the_protocol_has_one_line() {
         ("O", 2),
         ("P", 7),
         ("Q", 5),
-        ("R", 7),
+        ("R", 8),
         ("S", 6),
         ("T", 5),
         ("U", 3),

@@ -170,6 +170,7 @@ fn controllers_import_only_earlier_ones() {
         "upkeep",
         "placement",
         "plan",
+        "prune",
         "verdict",
     ];
     assert_order("src/controller", "crate::controller::", &order);

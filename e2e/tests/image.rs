@@ -78,6 +78,7 @@ async fn it_holds_this_version_and_runs_as_nobody() {
         "publicationapprovals",
         "publicationclusters",
         "publicationplans",
+        "publicationprunes",
         "publicationsets",
         "publicationverdicts",
         "tableplacements",

@@ -161,6 +161,7 @@ pub(crate) trait Decode: DeserializeOwned {
 impl Decode for super::PublicationApproval {}
 impl Decode for super::TablePlacement {}
 impl Decode for super::PublicationPlan {}
+impl Decode for super::PublicationPrune {}
 
 impl<K: Extensible> Decode for Extended<K> {
     fn decode(json: &Value) -> Result<Self, DecodeError> {

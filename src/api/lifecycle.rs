@@ -82,6 +82,16 @@ impl ClusterPublication {
     }
 }
 
+impl super::ExtendedPublication {
+    /// Whether it has failed and left its candidate unused. After a statement, and in a rollback, the candidate's name may hold
+    /// a table that was live.
+    pub(crate) fn has_left_its_candidate(&self) -> bool {
+        let status = self.status.as_ref().filter(|_| self.is_finished());
+        status.is_some_and(|status| status.outcome == Some(Outcome::Failed) && status.dispatch_time.is_none())
+            && self.additions().restore.is_none()
+    }
+}
+
 impl PublicationCluster {
     /// Whether the platform gave up this operation by listing its id in the orphan annotation.
     pub(crate) fn has_given_up(&self, operation: &str) -> bool {

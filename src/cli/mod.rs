@@ -22,6 +22,7 @@ pub mod pages;
 mod placement;
 pub mod plan;
 mod proxy;
+mod prune;
 mod publish;
 pub mod receipt;
 mod repair;
@@ -138,6 +139,9 @@ enum Command {
         after_help = "Exit code: 0 none is left, 1 not confirmed or blocked, 2 not finished yet, 3 could not tell. See docs/guides/placement.md."
     )]
     Reclaim(placement::reclaim::Args),
+    /// List the candidates that no publication can still use, ask for confirmation, and have the operator drop them.
+    #[command(after_help = prune::EXIT_CODES)]
+    Prune(prune::Args),
 }
 
 /// The whole program: reads the command line by the name that it was called by, and runs it.
@@ -190,6 +194,7 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Receipt(args) => return receipt::main(&args),
         Command::VerifyReceipt(args) => return receipt::verify_main(&args),
         Command::Reclaim(args) => return placement::reclaim::main(&args),
+        Command::Prune(args) => return prune::main(&args),
         Command::Completion(args) => return completion::main(&args),
     };
     ended(result, ExitCode::FAILURE)

@@ -144,14 +144,10 @@ impl Row {
     }
 }
 
-/// The candidates that only failed publications name. People drop these, so a name is left out if it may hold a table that
-/// is still needed: that of a rollback, or that of a publication whose statement was sent.
+/// The candidates that only failed publications name.
 fn leftover(objects: &[ExtendedPublication]) -> BTreeSet<String> {
-    let (unused, others): (Vec<_>, Vec<_>) = objects.iter().partition(|object| {
-        let status = object.status.as_ref().filter(|_| object.is_finished());
-        status.is_some_and(|status| status.outcome == Some(Outcome::Failed) && status.dispatch_time.is_none())
-            && object.additions().restore.is_none()
-    });
+    let (unused, others): (Vec<_>, Vec<_>) =
+        objects.iter().partition(|object| object.has_left_its_candidate());
     let names = |objects: Vec<&ExtendedPublication>| -> BTreeSet<String> {
         objects.iter().map(|object| object.spec.candidate.clone()).collect()
     };
@@ -159,7 +155,7 @@ fn leftover(objects: &[ExtendedPublication]) -> BTreeSet<String> {
 }
 
 /// In the largest unit of which it has at least two.
-fn age(seconds: i64) -> String {
+pub(super) fn age(seconds: i64) -> String {
     let units = [(86_400, 'd'), (3_600, 'h'), (60, 'm')];
     let (length, unit) = units.into_iter().find(|(length, _)| seconds >= 2 * length).unwrap_or((1, 's'));
     format!("{}{unit}", seconds.max(0) / length)

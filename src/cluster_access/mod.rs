@@ -50,11 +50,7 @@ pub(crate) async fn admitted<'a>(
     let namespace = cluster.namespace().unwrap_or_default();
     let database = &object.spec.database;
     let rules = &cluster.spec.access;
-    let labels = if rules.iter().any(|rule| rule.namespaces.needs_labels()) {
-        labels(client, &own).await?
-    } else {
-        BTreeMap::new()
-    };
+    let labels = selected_labels(client, cluster, &own).await?;
     let admits = |at: &usize| rules[*at].admits(&namespace, &own, &labels, database);
     let admitting: Vec<usize> = (0..rules.len()).filter(admits).collect();
     // What was sent is carried through, also when the request table is no longer configured.
@@ -67,11 +63,41 @@ pub(crate) async fn admitted<'a>(
         })?;
         return Ok(admitting.into_iter().filter_map(|at| cluster.additions().access.get(at)).collect());
     }
+    Err(not_admitted(cluster, &own, database))
+}
+
+/// The platform lets this namespace publish to the database, under any access entry.
+pub(crate) async fn ensure_access(
+    client: &Client,
+    cluster: &PublicationCluster,
+    own: &str,
+    database: &str,
+) -> Result<(), Finding> {
+    let (namespace, labels) =
+        (cluster.namespace().unwrap_or_default(), selected_labels(client, cluster, own).await?);
+    let admits = cluster.spec.access.iter().any(|rule| rule.admits(&namespace, own, &labels, database));
+    if admits { Ok(()) } else { Err(not_admitted(cluster, own, database)) }
+}
+
+/// The labels of the namespace, if an access entry selects by them.
+async fn selected_labels(
+    client: &Client,
+    cluster: &PublicationCluster,
+    namespace: &str,
+) -> Result<BTreeMap<String, String>, Finding> {
+    match cluster.spec.access.iter().any(|rule| rule.namespaces.needs_labels()) {
+        true => labels(client, namespace).await,
+        false => Ok(BTreeMap::new()),
+    }
+}
+
+fn not_admitted(cluster: &PublicationCluster, own: &str, database: &str) -> Finding {
     let message = format!(
-        "clusterRef: {namespace}/{} does not let namespace {own} publish database {database}; the platform grants it in spec.access",
+        "clusterRef: {}/{} does not let namespace {own} publish database {database}; the platform grants it in spec.access",
+        cluster.namespace().unwrap_or_default(),
         cluster.name_any()
     );
-    Err(Rule::Api.blocks(ErrorCode::ReferenceDenied, message))
+    Rule::Api.blocks(ErrorCode::ReferenceDenied, message)
 }
 
 /// W-2: a request from SQL has the rights and defaults of its table's access entry only. Other objects have those of any entry.

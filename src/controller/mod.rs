@@ -11,6 +11,7 @@ mod log;
 mod per_object;
 mod placement;
 mod plan;
+mod prune;
 mod publication;
 mod queues;
 mod repairs;
@@ -280,6 +281,7 @@ async fn work(parts: Parts, planner: Option<plan::Planner>, stop: future::Shared
     let for_sets = sets::run(Arc::clone(&of_publications), sets.1, wakes, stop_clusters.clone());
     let for_placements = placement::run(Arc::clone(&shared), woken.placements, stop_clusters.clone());
     let for_plans = plan::run(Arc::clone(&shared), planner, stop_clusters.clone());
+    let for_prunes = prune::run(Arc::clone(&shared), stop_clusters.clone());
     let for_requests = requests::run(Arc::clone(&shared), stop_clusters.clone());
     let config = Config::default().concurrency(CONCURRENCY);
     let for_clusters = Controller::for_stream(cluster_stream, clusters)
@@ -348,6 +350,7 @@ async fn work(parts: Parts, planner: Option<plan::Planner>, stop: future::Shared
         for_sets,
         for_placements,
         for_plans,
+        for_prunes,
         for_requests,
         for_approvals,
         for_verdicts

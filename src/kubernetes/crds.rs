@@ -72,8 +72,8 @@ fn missing_from(document: &Value) -> Vec<String> {
     let crds = api::crds().and_then(serde_json::to_value).unwrap_or_default();
     for crd in crds.as_array().into_iter().flatten() {
         let kind = crd["spec"]["names"]["kind"].as_str().unwrap_or_default();
-        // No publication depends on it.
-        if kind == "PublicationPlan" {
+        // No publication depends on them.
+        if matches!(kind, "PublicationPlan" | "PublicationPrune") {
             continue;
         }
         let is_kind = |schema: &&Value| {

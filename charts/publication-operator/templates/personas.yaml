@@ -30,7 +30,7 @@ metadata:
     {{- end }}
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationsets, publicationplans]
+    resources: [clusterpublications, publicationsets, publicationplans, publicationprunes]
     verbs: [create, delete, get, list, watch]
 ---
 # Bind it in the namespaces of PublicationClusters.

@@ -92,7 +92,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationsets, publicationplans]
+    resources: [clusterpublications, publicationsets, publicationplans, publicationprunes]
     verbs: [create, delete, get, list, watch]
 
 ---

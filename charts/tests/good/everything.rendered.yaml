@@ -610,7 +610,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationsets, publicationplans]
+    resources: [clusterpublications, publicationsets, publicationplans, publicationprunes]
     verbs: [create, delete, get, list, watch]
 
 ---
@@ -718,6 +718,12 @@ rules:
     verbs: [list, watch, delete]
   - apiGroups: [clickhouse.dpone.dev]
     resources: [publicationplans/status]
+    verbs: [patch]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [publicationprunes]
+    verbs: [list, watch]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [publicationprunes/status]
     verbs: [patch]
   - apiGroups: [events.k8s.io]
     resources: [events]

@@ -30,6 +30,7 @@ pub enum Kind {
     Verdict,
     Approval,
     Plan,
+    Prune,
     Set,
 }
 
@@ -42,6 +43,7 @@ impl Kind {
             Self::Verdict => ("PublicationVerdict", "publicationverdicts"),
             Self::Approval => ("PublicationApproval", "publicationapprovals"),
             Self::Plan => ("PublicationPlan", "publicationplans"),
+            Self::Prune => ("PublicationPrune", "publicationprunes"),
             Self::Set => ("PublicationSet", "publicationsets"),
         };
         ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(GROUP, VERSION, kind), plural)

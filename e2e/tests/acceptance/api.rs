@@ -54,6 +54,7 @@ fn api(s: &Stage, object: &DynamicObject) -> Result<Api<DynamicObject>> {
         Some("PublicationVerdict") => Kind::Verdict,
         Some("PublicationApproval") => Kind::Approval,
         Some("PublicationPlan") => Kind::Plan,
+        Some("PublicationPrune") => Kind::Prune,
         Some("PublicationSet") => Kind::Set,
         Some("TablePlacement") => Kind::Placement,
         other => return Err(Error::other("fixture", format!("{other:?}"))),

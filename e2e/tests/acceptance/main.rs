@@ -45,6 +45,7 @@ mod placed;
 mod placement;
 mod planned;
 mod profiles;
+mod prune;
 mod publish;
 mod reader;
 mod receipts;
@@ -124,6 +125,7 @@ fn main() {
         upgrade::CASES,
         retention::CASES,
         rollback::CASES,
+        prune::CASES,
         placed::CASES,
         partitions::CASES,
         cluster_edits::CASES,

@@ -23,6 +23,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("sql_requests_withdrawn_after_the_statement", 2, |s| Box::pin(then_close(s, withdrawn_too_late))),
     ("sql_requests_when_the_platform_changes", 2, |s| Box::pin(then_close(s, platform_changes))),
     ("sql_requests_keep_a_racing_withdrawal", 2, |s| Box::pin(then_close(s, racing_withdrawal))),
+    ("sql_requests_keep_their_candidates_from_prune", 2, |s| Box::pin(then_close(s, not_pruned))),
     ("sql_requests_with_two_operators", 2, |s| Box::pin(then_close(s, two_operators))),
 ];
 
@@ -459,4 +460,17 @@ async fn two_operators(s: &mut Stage) -> Result<()> {
     requests.insert(s, "again", &spec(s, "again", 5)).await?;
     requests.says(s, "again", REBUILT).await?;
     s.one_operator().await
+}
+
+// proves: R-8
+async fn not_pruned(s: &mut Stage) -> Result<()> {
+    s.tables(true, 5).await?;
+    s.env.cluster.table_with_rows(&s.database, "items__pub_1", 5, 0).await?;
+    let requests = Requests::open(s, &json!({})).await?;
+    let wrong = |target: &str| json!({"database": s.database, "target": target, "candidate": format!("{target}__pub_1"), "rows": {"exact": 9}});
+    requests.insert(s, "one", &wrong("orders")).await?;
+    requests.insert(s, "set", &json!({"tables": [wrong("items"), wrong("others")]})).await?;
+    let named = format!("Kept: a request in {} names it", requests.name);
+    let listed = crate::prune::prune(s, &["--dry-run"], 0).await?;
+    crate::prune::expect_states(&listed, &[("items__pub_1", &named), ("orders__pub_1", &named)])
 }

@@ -29,24 +29,24 @@ pub const CASES: &[(&str, usize, Case)] = &[
 
 const DAY: u64 = 86_400;
 
-fn named(s: &Stage, suffix: &str, rows: u64) -> Publication {
+pub fn named(s: &Stage, suffix: &str, rows: u64) -> Publication {
     Publication::new(SPACE, &format!("{}-{suffix}", s.name()), &s.database, TARGET, rows)
         .candidate(&format!("{TARGET}__pub_{suffix}"))
 }
 
 /// Publishes a new table with so many rows, and gives the object.
-async fn publish(s: &Stage, rows: u64, more: Value) -> Result<Value> {
+pub async fn publish(s: &Stage, rows: u64, more: Value) -> Result<Value> {
     let publication = named(s, &rows.to_string(), rows).with(more);
     s.env.cluster.table_with_rows(&s.database, &publication.candidate, rows, 100).await?;
     s.env.publish(&publication).await?;
     s.env.wait_outcome(SPACE, &publication.name, "Succeeded", SOON).await
 }
 
-fn keep(seconds: u64) -> Value {
+pub fn keep(seconds: u64) -> Value {
     json!({"retain": {"seconds": seconds}})
 }
 
-fn undoing(s: &Stage, object: &Value, suffix: &str, rows: u64) -> Publication {
+pub fn undoing(s: &Stage, object: &Value, suffix: &str, rows: u64) -> Publication {
     named(s, suffix, rows).with(json!({"restore": {"operationId": object["status"]["operationId"]}}))
 }
 
@@ -67,7 +67,7 @@ async fn rows_on(s: &Stage, member: usize) -> Result<(u64, Vec<u64>)> {
     Ok((live, retired))
 }
 
-async fn expect_rows(s: &Stage, live: u64, retired: &[u64]) -> Result<()> {
+pub async fn expect_rows(s: &Stage, live: u64, retired: &[u64]) -> Result<()> {
     for member in 0..s.env.cluster.members.len() {
         expect(
             "rows of the live and the retired tables",

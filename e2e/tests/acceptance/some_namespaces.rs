@@ -20,11 +20,12 @@ pub const CASES: &[(&str, usize, Case)] = &[
 ];
 
 const GRACE: Duration = Duration::from_secs(15);
-const KINDS: [&str; 7] = [
+const KINDS: [&str; 8] = [
     "clusterpublications",
     "publicationapprovals",
     "publicationclusters",
     "publicationplans",
+    "publicationprunes",
     "publicationsets",
     "publicationverdicts",
     "tableplacements",

@@ -5,6 +5,7 @@ pub mod checks;
 mod convergence;
 pub mod distribution;
 mod layout;
+pub(crate) mod leftover;
 pub(crate) mod new_table;
 pub mod partitions;
 pub mod placed;

@@ -11,6 +11,7 @@ pub mod loss;
 mod moves;
 pub mod placement;
 pub(crate) mod ports;
+pub(crate) mod prune;
 mod publication;
 pub mod publisher;
 pub(crate) mod receipt;

@@ -1,4 +1,4 @@
-//! the record with which a move takes the slot, and what must hold before it does.
+//! the record with which a move takes the slot, and what must hold before it does.
 
 use crate::admission::retention::{Holding, holding, is_below};
 use crate::authority::Now;
@@ -26,6 +26,8 @@ pub(crate) struct PlannedMove {
     pub(crate) over: Slot,
     pub(crate) generation: Retained,
     pub(crate) to: Destination,
+    /// the record does not list the table. Its identities were just read, in the order of the present inventory.
+    pub(crate) leftover: bool,
 }
 
 impl PlannedMove {
@@ -61,7 +63,7 @@ impl PlannedMove {
         let found = self.found(&inventory, answer)?;
         let exists = found.is_some();
         // P-6: a statement for the one engine must not reach a database with the other.
-        if exists && database.is_some() != inherited.database.is_some() {
+        if exists && !self.leftover && database.is_some() != inherited.database.is_some() {
             let message = format!(
                 "{} is kept, because its database has another engine now; drop it yourself",
                 self.generation.name
@@ -135,7 +137,8 @@ impl PlannedMove {
         inventory: &Inventory,
         answer: &MembersAnswer,
     ) -> Result<Option<Vec<GenerationIdentity>>, Finding> {
-        let (kept, recorded) = (&self.generation, &self.over.record.payload.inventory);
+        let kept = &self.generation;
+        let recorded = if self.leftover { inventory } else { &self.over.record.payload.inventory };
         let (mut found, mut foreign) = (Vec::new(), None);
         for member in &inventory.members {
             let name = inventory.name_of(member);

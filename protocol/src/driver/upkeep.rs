@@ -61,7 +61,7 @@ pub struct Outcome {
 }
 
 /// An intent that names the slot, and an operation that no record has.
-fn intent(slot: &SlotName, owner: Owner, deadlines: Deadlines) -> Intent {
+pub(super) fn intent(slot: &SlotName, owner: Owner, deadlines: Deadlines) -> Intent {
     let nothing = Canonical::new("upkeep/v1").digest();
     let SlotName { root, cluster, database, target, declared_internal_replication } = slot.clone();
     Intent {

@@ -139,6 +139,8 @@ pub enum Rule {
     R5,
     #[strum(serialize = "R-6")]
     R6,
+    #[strum(serialize = "R-8")]
+    R8,
     #[strum(serialize = "S-1")]
     S1,
     #[strum(serialize = "S-2")]

@@ -1,5 +1,6 @@
 //! retained generations, their expiry and drift, over the real driver.
 
+mod prune;
 mod rollback;
 
 use crate::support::build::{self, ALIEN, CANDIDATE, NEW, OLD, TARGET};

@@ -10,6 +10,7 @@ mod distribution;
 mod partitions;
 mod placement;
 mod plan;
+mod prune;
 mod publication;
 mod publication_status;
 mod references;
@@ -42,6 +43,10 @@ pub use placement::{
 };
 pub(crate) use plan::{
     PLAN_BYTES_MAX, PlanMode, PublicationPlan, PublicationPlanSpec, PublicationPlanStatus,
+};
+pub(crate) use prune::{
+    PRUNE_REASON_BYTES_MAX, PRUNE_TABLES_MAX, PinnedTable, PruneState, PrunedTable, PublicationPrune,
+    PublicationPruneSpec, PublicationPruneStatus,
 };
 pub use publication::{ClusterPublication, ClusterPublicationSpec, ClusterRef, RowExpectation};
 pub use publication_status::{

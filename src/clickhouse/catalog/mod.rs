@@ -6,6 +6,7 @@ pub(crate) mod checks;
 pub mod checkup;
 mod copies;
 mod distribution;
+pub(crate) mod leftovers;
 mod members;
 mod partitions;
 mod prefixes;

@@ -21,6 +21,7 @@ pub(super) mod database;
 mod distribution;
 mod entries;
 mod keeper_queue;
+pub(super) mod leftovers;
 pub(crate) mod local;
 mod orphans;
 pub(super) mod partitions;

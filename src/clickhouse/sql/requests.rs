@@ -11,7 +11,7 @@ pub(crate) const PATH_PREFIX: &str = "/publication_requests/";
 pub(crate) const SPEC_BYTES_MAX: usize = 32 * 1024;
 pub(crate) const ROWS_MAX: usize = 1_000;
 
-const OPEN: &str = "outcome NOT IN ('Succeeded', 'Failed')";
+pub(super) const OPEN: &str = "outcome NOT IN ('Succeeded', 'Failed')";
 const SPEC_DIGEST: &str = "lower(hex(SHA224(spec)))";
 
 /// One request, without its long texts.

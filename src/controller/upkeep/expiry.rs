@@ -2,7 +2,7 @@
 //!
 //! A process lists the records once. After that it reads a record only when that is due, or when a publication has changed it.
 
-use super::manages;
+use super::{manages, owner};
 use crate::api::{ExtendedCluster, REQUESTED_AT_ANNOTATION};
 use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog, records};
 use crate::cluster_access::credentials::{connect, deadlines};
@@ -262,13 +262,7 @@ fn request(
             target,
             declared_internal_replication: cluster.spec.declare.internal_replication,
         },
-        owner: Owner {
-            kube_uid: shared.kube_uid.clone(),
-            namespace: cluster.namespace().unwrap_or_default(),
-            name: cluster.name_any(),
-            uid: cluster.uid().unwrap_or_default(),
-            created_ms: 0,
-        },
+        owner: owner(shared, cluster),
         deadlines: deadlines(cluster),
         retry,
         upkeep,

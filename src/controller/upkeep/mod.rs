@@ -19,6 +19,7 @@ use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use kube::runtime::reflector::ObjectRef;
 use kube::{Resource, ResourceExt};
 use publication_protocol::identity::RootId;
+use publication_protocol::record::Owner;
 use std::collections::HashMap;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -180,6 +181,17 @@ async fn tell(shared: &Shared, recorder: &Recorder, cluster: &ExtendedCluster, t
         if let Err(error) = recorder.publish(&event, &cluster.object_ref(&())).await {
             tracing::debug!(error = %error, "the operator could not create an event");
         }
+    }
+}
+
+/// Whom a record names while a move holds it.
+pub(super) fn owner(shared: &Shared, cluster: &ExtendedCluster) -> Owner {
+    Owner {
+        kube_uid: shared.kube_uid.clone(),
+        namespace: cluster.namespace().unwrap_or_default(),
+        name: cluster.name_any(),
+        uid: cluster.uid().unwrap_or_default(),
+        created_ms: 0,
     }
 }
 

@@ -130,6 +130,11 @@ fn kind_of(engine: &str) -> Option<(Option<DependentKind>, &'static str)> {
     })
 }
 
+/// Whether a definition with this engine can read or write another table.
+pub(super) fn can_use_tables(engine: &str) -> bool {
+    engine != POLICY && kind_of(engine).is_some()
+}
+
 fn uses(names: &Names, facts: &MemberFacts) -> BTreeSet<Use> {
     let swap = Swap::of(names, facts);
     let mut uses = BTreeSet::new();

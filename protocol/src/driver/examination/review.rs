@@ -333,7 +333,7 @@ pub(crate) fn held_by(slot: &Slot) -> Finding {
         true if slot.record.is_transition() => {
             format!("a change of placement for {}/{}", payload.owner.namespace, payload.owner.name)
         }
-        true => format!("the expiry or rollback of {}", payload.names.candidate),
+        true => format!("the expiry, rollback or pruning of {}", payload.names.candidate),
         false => format!("{}/{}", payload.owner.namespace, payload.owner.name),
     };
     let message = format!(

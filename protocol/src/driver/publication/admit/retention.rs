@@ -190,7 +190,7 @@ impl Driver {
     }
 
     fn plan_move(&mut self, over: Slot, generation: Retained, to: Destination) -> Next {
-        let planned = PlannedMove { over, generation, to };
+        let planned = PlannedMove { over, generation, to, leftover: false };
         let mut ask = self.ask(Scope::Each, planned.names());
         ask.health_of = Some(self.intent.names.target.clone());
         self.state = State::Moving(Box::new(planned));

@@ -1,0 +1,227 @@
+//! judges a leftover candidate, and takes the target's record for the move that drops it.
+//!
+//! The record that is written is that of an expiry, so the upkeep sends the statements, also after a restart.
+
+use super::cas;
+use super::examination::held_by;
+use super::intent::Intent;
+use super::moves::PlannedMove;
+use super::ports::{Catalog, ControlTable, Environment};
+use super::publication::read_record;
+use super::upkeep::intent;
+use super::verdict::SlotName;
+use crate::admission::inventory;
+use crate::admission::leftover::{Leftover, Mention, kept};
+use crate::admission::preflight::{Subject, leftover as preflight};
+use crate::authority::control_table::{bound_to, record_format};
+use crate::authority::{PendingCas, Write};
+use crate::observation::database::{DatabaseAsk, LogEntries, is_replicated};
+use crate::observation::generation::GenerationIdentity;
+use crate::observation::inventory::Inventory;
+use crate::observation::members::{MembersAsk, Scope};
+use crate::record::{Destination, Owner, Payload, Record, Retained, Slot, v2};
+use crate::types::canonical::{Canonical, Digest};
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::{FenceToken, Names, Random, RootId, ServerUuid};
+use crate::types::limits::{Deadlines, RETAINED_MAX};
+use crate::types::phase::Phase;
+use crate::types::rule::Rule;
+
+/// The pruning of one cluster's candidates.
+#[derive(Debug)]
+pub struct Pruner<'a, C, K, E> {
+    /// KeeperMap.
+    pub control: &'a C,
+    /// Facts about members.
+    pub catalog: &'a K,
+    /// Time and randomness.
+    pub environment: &'a E,
+    /// Root of the control table.
+    pub root: RootId,
+    /// B-1: counts only where the catalog lacks the column.
+    pub declared_internal_replication: bool,
+    /// Whom the record names while the move holds it: the PublicationCluster.
+    pub owner: Owner,
+    /// M.
+    pub deadlines: Deadlines,
+    /// A table that has changed more recently is kept.
+    pub min_age_seconds: u64,
+}
+
+/// A table that may be dropped, for as long as the record has the version that was judged.
+#[derive(Debug)]
+pub struct Prunable {
+    over: Option<Slot>,
+    write: Write,
+    server: ServerUuid,
+}
+
+impl Prunable {
+    /// The id of the move.
+    pub fn operation(&self) -> Digest {
+        self.write.record.operation
+    }
+}
+
+impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
+    /// Only reads. `mentions` are those of the table's database.
+    ///
+    /// # Errors
+    /// Why the table is kept. A finding that waits may pass by itself.
+    pub async fn examine(&self, table: &Leftover, mentions: &[Mention]) -> Result<Prunable, Finding> {
+        let names = &table.names;
+        table.check_unwanted(mentions, self.min_age_seconds)?;
+        self.check_no_target(names).await?;
+
+        // The record is read before the tables, so the CAS fails if any operation has touched them since.
+        let intent = self.intent(names, &names.target);
+        let read = read_record(&intent, &self.control.read_all(&intent.key().to_string()).await, 0)?;
+        read.missing.map_or(Ok(()), Err)?;
+        let (over, inherited) = (read.slot, read.extension);
+        if let Some(held) = over.as_ref().filter(|slot| !slot.record.phase.is_final()) {
+            return Err(held_by(held));
+        }
+        if over.as_ref().is_some_and(|slot| slot.record.generations(&inherited).len() > RETAINED_MAX) {
+            return Err(Rule::R5.waits(ErrorCode::AuthorityConflict, "a retained table must expire first"));
+        }
+        if record_format(&read.facades) != v2::SCHEMA {
+            let message = "the operator has not yet upgraded the control table's binding row";
+            return Err(Rule::O2.waits(ErrorCode::AuthorityUnavailable, message));
+        }
+
+        let mut answer = self.catalog.members(&ask(names)).await;
+        let cluster = inventory(&names.cluster, self.declared_internal_replication, &answer)?;
+        bound_to(&cluster, &read.facades)?;
+        let database = if is_replicated(&answer) {
+            let read = self.catalog.database(&DatabaseAsk::new(&names.database, LogEntries::NONE)).await;
+            let admitted = read.admit(&format!("database: {}", names.database), &cluster);
+            Some(admitted.map_err(|all| all.into_iter().next().unwrap_or_else(super::intent::invariant))?)
+        } else {
+            None
+        };
+        let identities = table.identities(&cluster, &answer)?;
+        if let Some(slot) = &over {
+            table.check_unrecorded(&identities, (slot, &inherited), &self.owner.kube_uid)?;
+        }
+        let (Some(any), Some(subject)) = (
+            identities.iter().flatten().next().cloned(),
+            Subject::seen(names, self.declared_internal_replication, &answer),
+        ) else {
+            return Err(super::intent::invariant());
+        };
+        let facts = self.catalog.preflight(&preflight::ask(names, &any.zookeeper_path)).await;
+        preflight::check(names, &subject, &facts)?;
+        table.check_idle(&cluster, &self.catalog.activity().await)?;
+
+        if let Some(placement) = &inherited.placement {
+            placement.others_in(&cluster).lend_target(&names.target, &mut answer);
+        }
+        let (now, random) = (self.environment.now(), self.environment.random());
+        let mut last = over.clone().unwrap_or_else(|| without_history(&intent, &cluster, &any, &random));
+        last.record.payload.schema = v2::SCHEMA;
+        let generation = Retained {
+            operation: Canonical::new("leftover/v1").bytes(any.digest().bytes()).digest(),
+            name: names.candidate.clone(),
+            until_ms: now.wall_ms,
+            identities,
+            partitions: Vec::new(),
+            placed: false,
+        };
+        let planned = PlannedMove { over: last, generation, to: Destination::Dropped, leftover: true };
+        let write = planned.record((&intent, &inherited), (cluster, database), &answer, (now, &random))?;
+        Ok(Prunable { over, write: write.into(), server: read.server })
+    }
+
+    /// Takes the record. From then on the upkeep drops the table, so the caller must wake it whatever the result is.
+    ///
+    /// # Errors
+    /// Why the write is not verified. None: it was sent more than once, and the operator must halt (C-4).
+    pub async fn take(&self, Prunable { over, write, server }: &Prunable) -> Result<(), Option<Finding>> {
+        let (cas, mutation) =
+            PendingCas::new(over.as_ref(), write.clone(), None, server.clone(), self.environment.now());
+        cas::written(cas::write(self.control, cas, &mutation).await.0).map(drop)
+    }
+
+    /// True once the move has ended, and false if another operation took the record in its place. None says to ask again.
+    pub async fn has_dropped(&self, prunable: &Prunable) -> Option<bool> {
+        let (names, operation) = (&prunable.write.record.payload.names, prunable.operation());
+        let intent = self.intent(names, &names.target);
+        let read = read_record(&intent, &self.control.read_all(&intent.key().to_string()).await, 0);
+        let Slot { record, version } = read.ok()?.slot?;
+        if record.operation == operation {
+            return record.phase.is_final().then_some(true);
+        }
+        let is_newer = Some(version) > prunable.over.as_ref().map(|slot| slot.version);
+        is_newer.then(|| record.payload.recent.iter().any(|recent| recent.operation == operation))
+    }
+
+    /// A target's name may contain `__part_`, so such a table can be live under a record of its own.
+    async fn check_no_target(&self, names: &Names) -> Result<(), Finding> {
+        if !names.is_partial() {
+            return Ok(());
+        }
+        let intent = self.intent(names, &names.candidate);
+        let read = read_record(&intent, &self.control.read_all(&intent.key().to_string()).await, 0)?;
+        if read.slot.is_some() {
+            Err(kept("it is a target itself"))
+        } else {
+            read.missing.map_or(Ok(()), Err)
+        }
+    }
+
+    fn intent(&self, names: &Names, target: &str) -> Intent {
+        let slot = SlotName {
+            root: self.root,
+            cluster: names.cluster.clone(),
+            database: names.database.clone(),
+            target: target.to_owned(),
+            declared_internal_replication: self.declared_internal_replication,
+        };
+        intent(&slot, self.owner.clone(), self.deadlines)
+    }
+}
+
+fn ask(names: &Names) -> MembersAsk {
+    MembersAsk {
+        scope: Scope::Each,
+        cluster: names.cluster.clone(),
+        database: names.database.clone(),
+        names: vec![names.target.clone(), names.candidate.clone()],
+        health_of: Some(names.target.clone()),
+        count_of: None,
+    }
+}
+
+/// What a move starts from if the target has no record: an ended move, of which later operations inherit nothing.
+fn without_history(
+    intent: &Intent,
+    inventory: &Inventory,
+    table: &GenerationIdentity,
+    random: &Random,
+) -> Slot {
+    let payload = Payload {
+        schema: v2::SCHEMA,
+        owner: intent.owner.clone(),
+        root: intent.root,
+        names: Names { candidate: intent.names.retired(random), ..intent.names.clone() },
+        rows: intent.rows,
+        row_count: 0,
+        plan_digest: intent.plan,
+        inventory_digest: inventory.digest(),
+        inventory: inventory.clone(),
+        predecessor: None,
+        desired: table.clone(),
+        dispatches: Vec::new(),
+        fenced: Vec::new(),
+        recent: Vec::new(),
+        verdicts: Vec::new(),
+        earlier_verdicts: Vec::new(),
+        prepared_ms: 0,
+        updated_ms: 0,
+        error: None,
+        receipt: None,
+    };
+    let (operation, fence) = (intent.operation, FenceToken::draw(random));
+    Slot { record: Record { operation, fence, phase: Phase::Completed, epoch: 0, payload }, version: 0 }
+}

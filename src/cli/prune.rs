@@ -1,0 +1,190 @@
+//! `prune`: has the operator list leftover candidates, asks for confirmation, and has it drop exactly those.
+
+use super::Failure;
+use super::access::{Access, stated};
+use super::inspect::runtime;
+use super::output::{Format, columns, could_not_tell, for_people, put, tell};
+use super::submit::{cluster, duration};
+use super::tables::age;
+use crate::api::{
+    ClusterRef, PinnedTable, PruneState, PrunedTable, PublicationPrune, PublicationPruneSpec,
+    PublicationPruneStatus,
+};
+use kube::api::{DeleteParams, PostParams};
+use kube::{Api, Client};
+use serde::Serialize;
+use std::io::{BufRead, IsTerminal};
+use std::process::ExitCode;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+pub(super) const EXIT_CODES: &str = "Exit code: 0 listed or dropped, 1 not confirmed or a confirmed table was kept, 2 not finished yet, 3 could not tell. See docs/guides/prune.md.";
+
+/// How long the operator may take to begin, and then to answer for one more table.
+const PATIENCE: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(300));
+const POLL: Duration = Duration::from_millis(200);
+
+#[derive(Debug, clap::Args)]
+pub(super) struct Args {
+    /// Only the candidates of this table. Defaults to all tables of the database.
+    target: Option<String>,
+    /// The PublicationCluster. Without NAMESPACE it is in the namespace of the request.
+    #[arg(long, value_name = "[NAMESPACE/]NAME", value_parser = cluster)]
+    cluster: ClusterRef,
+    /// Database of the candidates.
+    #[arg(long, value_name = "NAME")]
+    database: String,
+    /// A namespace that may publish to the database. Defaults to the namespace of the kubeconfig context.
+    #[arg(short, long)]
+    namespace: Option<String>,
+    /// Keep tables that changed within this time. At least 1h applies to a table that no failed publication names.
+    #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "1d")]
+    older_than: Duration,
+    /// Only list the candidates.
+    #[arg(long, conflicts_with = "yes")]
+    dry_run: bool,
+    /// Skip the confirmation.
+    #[arg(long)]
+    yes: bool,
+    /// Output format. json and yaml never prompt, and need --yes or --dry-run.
+    #[arg(short, long, value_enum, default_value_t)]
+    output: Format,
+    #[command(flatten)]
+    access: Access,
+}
+
+#[derive(Debug, Serialize)]
+struct Report<'a> {
+    database: &'a str,
+    tables: Vec<PrunedTable>,
+    /// Candidates that did not fit into the operator's answer.
+    omitted: i64,
+}
+
+pub(super) fn main(args: &Args) -> ExitCode {
+    runtime().and_then(|runtime| runtime.block_on(prune(args))).unwrap_or_else(|error| could_not_tell(&error))
+}
+
+async fn prune(args: &Args) -> Result<ExitCode, Failure> {
+    let config = args.access.config().await?;
+    let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
+    let api = Api::namespaced(Client::try_from(config)?, &namespace);
+    let listed = ask(&api, args, Vec::new()).await?;
+    let mut report =
+        Report { database: &args.database, tables: listed.tables, omitted: listed.omitted.unwrap_or(0) };
+    let unused = report.tables.iter().filter(|table| table.state == PruneState::Unused);
+    let unused: Vec<_> =
+        unused.map(|table| PinnedTable { name: table.name.clone(), uuids: table.uuids.clone() }).collect();
+    if args.dry_run || unused.is_empty() {
+        tell(&report, args.output, Report::screen)?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    if let Err(why) = consented(args, &report)? {
+        eprintln!("not pruned: {why}");
+        return Ok(ExitCode::FAILURE);
+    }
+    let (mut kept, mut unfinished) = (false, false);
+    for ended in ask(&api, args, unused).await?.tables {
+        kept |= ended.state == PruneState::Kept;
+        unfinished |= ended.state == PruneState::Dropping;
+        if let Some(table) = report.tables.iter_mut().find(|table| table.name == ended.name) {
+            (table.state, table.reason) = (ended.state, ended.reason);
+        }
+    }
+    tell(&report, args.output, Report::screen)?;
+    Ok(ExitCode::from(if unfinished { 2 } else { u8::from(kept) }))
+}
+
+fn consented(args: &Args, report: &Report<'_>) -> Result<Result<(), &'static str>, Failure> {
+    if args.yes {
+        return Ok(Ok(()));
+    }
+    tell(report, args.output, Report::screen)?;
+    if args.output != Format::Table || !std::io::stdin().is_terminal() {
+        return Ok(Err("there is no terminal to confirm on. Pass --yes to drop the unused tables"));
+    }
+    put(&for_people("\nThe unused tables will be dropped on every replica. Type yes to drop them: "))?;
+    let mut typed = String::new();
+    std::io::stdin().lock().read_line(&mut typed)?;
+    Ok(if typed.trim() == "yes" { Ok(()) } else { Err("you did not type yes") })
+}
+
+/// Creates one request and waits for its answer. Deleting the request afterwards also calls off what is left of it.
+async fn ask(
+    api: &Api<PublicationPrune>,
+    args: &Args,
+    drop: Vec<PinnedTable>,
+) -> Result<PublicationPruneStatus, Failure> {
+    let drops = !drop.is_empty();
+    let spec = PublicationPruneSpec {
+        cluster_ref: args.cluster.clone(),
+        database: args.database.clone(),
+        target: args.target.clone(),
+        min_age_seconds: args.older_than.as_secs().try_into()?,
+        drop,
+    };
+    let name = format!("prune-{:016x}", rand::random::<u64>());
+    match api.create(&PostParams::default(), &PublicationPrune::new(&name, spec)).await {
+        Err(kube::Error::Api(status)) if status.code == 404 && !status.message.starts_with("namespaces") => {
+            return Err("the PublicationPrune CRD is not installed; see docs/operations/upgrade.md".into());
+        }
+        created => created?,
+    };
+    let answer = tokio::select! {
+        answer = answered(api, &name) => answer,
+        // A handler that the listing installed would swallow Ctrl-C at the prompt.
+        _ = tokio::signal::ctrl_c(), if drops => Err("interrupted. A drop that has begun continues".into()),
+    };
+    if let Err(error) = api.delete(&name, &DeleteParams::default()).await {
+        eprintln!("warning: PublicationPrune {name} is left; delete it yourself: {error}");
+    }
+    let status = answer?;
+    match &status.error {
+        Some(why) => Err(super::output::screen(why).trim_end().into()),
+        None => Ok(status),
+    }
+}
+
+async fn answered(api: &Api<PublicationPrune>, name: &str) -> Result<PublicationPruneStatus, Failure> {
+    let (mut known, mut until) = (None, Instant::now() + PATIENCE.0);
+    loop {
+        match api.get(name).await?.status {
+            Some(status) if status.completion_time.is_some() => return Ok(status),
+            status if status != known => (known, until) = (status, Instant::now() + PATIENCE.1),
+            _ if Instant::now() < until => sleep(POLL).await,
+            None => {
+                return Err(
+                    "the operator is stopped, busy or too old, or may not watch PublicationPrunes".into()
+                );
+            }
+            Some(_) => return Err("the operator did not finish in time. Run the command again".into()),
+        }
+    }
+}
+
+impl Report<'_> {
+    fn screen(&self) -> String {
+        if self.tables.is_empty() {
+            return format!("Found no candidate in database {}.", self.database);
+        }
+        let cells = |table: &PrunedTable| {
+            let reason = table.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+            let (bytes, seconds) = (table.bytes.unwrap_or(0), table.age_seconds.unwrap_or(0));
+            [table.name.clone(), size(bytes), age(seconds), format!("{:?}{reason}", table.state)]
+        };
+        let heading = ["CANDIDATE", "SIZE", "AGE", "STATE"].map(str::to_owned);
+        let rows: Vec<_> = std::iter::once(heading).chain(self.tables.iter().map(cells)).collect();
+        let more = format!(
+            "\n{} more are not listed. Name a table, or run the command again afterwards.",
+            self.omitted
+        );
+        columns("", &rows) + if self.omitted > 0 { &more } else { "" }
+    }
+}
+
+/// In the largest unit of which it has at least ten.
+fn size(bytes: i64) -> String {
+    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
+    let (shift, unit) = units.into_iter().find(|(shift, _)| bytes >> shift >= 10).unwrap_or((0, "B"));
+    format!("{} {unit}", bytes >> shift)
+}

@@ -1,0 +1,74 @@
+//! lists the tables that are named like candidates, and those that requests from SQL name.
+
+use crate::clickhouse::rows::{NameRow, Read};
+use crate::clickhouse::sql::{Sql, leftovers as sql};
+use crate::clickhouse::transport::connection::Connection;
+use clickhouse::{Row, RowOwned, RowRead};
+use futures::future::try_join_all;
+use publication_protocol::admission::read_failure;
+use publication_protocol::finding::Finding;
+use publication_protocol::sqltext::TableName;
+use publication_protocol::unstable::Leftover;
+use serde::Deserialize;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// [`sql::tables`]
+#[derive(Row, Deserialize)]
+struct LeftoverRow {
+    #[serde(rename = "server")]
+    _server: String,
+    name: String,
+    id: String,
+    size: u64,
+    age: u64,
+    idle: u64,
+}
+
+impl Read for LeftoverRow {
+    const OF: &'static str = "system.parts";
+}
+
+/// By name. A table is as young as its youngest replica.
+pub(crate) async fn list(
+    connection: &Connection,
+    cluster: &str,
+    database: &str,
+) -> Result<Vec<Leftover>, Finding> {
+    let mut found = BTreeMap::new();
+    for row in everywhere::<LeftoverRow>(connection, &sql::tables(database).here()).await? {
+        let Some(names) = Leftover::names_of(cluster, database, &row.name) else { continue };
+        let new = Leftover {
+            names,
+            uuids: BTreeSet::new(),
+            bytes: 0,
+            age_seconds: row.age,
+            idle_seconds: row.idle,
+        };
+        let table = found.entry(row.name).or_insert(new);
+        table.uuids.insert(row.id);
+        table.bytes += row.size;
+        table.age_seconds = table.age_seconds.min(row.age);
+        table.idle_seconds = table.idle_seconds.min(row.idle);
+    }
+    Ok(found.into_values().collect())
+}
+
+/// Every replica is asked, because one may read an older state from Keeper.
+pub(crate) async fn requested(connection: &Connection, table: &str) -> Result<BTreeSet<String>, Finding> {
+    let name = TableName { database: connection.control_database().to_owned(), table: table.to_owned() };
+    let rows = everywhere::<NameRow>(connection, &sql::requested(&name)).await?;
+    Ok(rows.into_iter().map(|row| row.name).collect())
+}
+
+async fn everywhere<T: RowOwned + RowRead + Read>(
+    connection: &Connection,
+    sql: &Sql,
+) -> Result<Vec<T>, Finding> {
+    let reads = connection.endpoints().iter().map(|endpoint| async move {
+        connection
+            .read_any::<T>(endpoint, sql)
+            .await
+            .map_err(|failure| read_failure(endpoint.label(), failure))
+    });
+    Ok(try_join_all(reads).await?.into_iter().flatten().collect())
+}

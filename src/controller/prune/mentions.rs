@@ -1,0 +1,78 @@
+//! which tables the publications, the sets and the requests from SQL name.
+//!
+//! Objects are listed from the API server. A cache may lack the newest, and lacks those that do not decode.
+
+use crate::api::{Decode, ExtendedCluster, ExtendedPublication, ExtendedSet};
+use crate::clickhouse::Connection;
+use crate::clickhouse::catalog::leftovers::requested;
+use crate::cluster_access::created_ms;
+use crate::controller::shared::Shared;
+use crate::environment::now;
+use crate::kubernetes::listed::Listed;
+use k8s_openapi::NamespaceResourceScope;
+use kube::api::ListParams;
+use kube::{Resource, ResourceExt};
+use publication_protocol::code::ErrorCode;
+use publication_protocol::finding::Finding;
+use publication_protocol::rule::Rule;
+use publication_protocol::unstable::Mention;
+use std::fmt::Debug;
+
+const PAGE_SIZE: u32 = 200;
+
+/// Objects of every PublicationCluster count, because two of them may lead to the same servers.
+pub(super) async fn read(
+    shared: &Shared,
+    (cluster, connection): (&ExtendedCluster, &Connection),
+    database: &str,
+) -> Result<Vec<Mention>, Finding> {
+    let mut mentions = Vec::new();
+    for requests in cluster.additions().access.iter().filter_map(|entry| entry.sql_requests.as_ref()) {
+        let by = format!("a request in {}", requests.table);
+        let tables = requested(connection, &requests.table).await?.into_iter();
+        mentions.extend(tables.map(|table| Mention { by: by.clone(), table, failed_age_seconds: None }));
+    }
+    let mut add = |kind: &str, object: &ExtendedPublication| {
+        if object.spec.database == database {
+            let by = format!("{kind} {}/{}", object.namespace().unwrap_or_default(), object.name_any());
+            let (target, candidate) = (object.spec.target.clone(), object.spec.candidate.clone());
+            mentions.push(Mention { by: by.clone(), table: target, failed_age_seconds: None });
+            mentions.push(Mention { by, table: candidate, failed_age_seconds: failed_age_seconds(object) });
+        }
+    };
+    each(shared, |object: ExtendedPublication| add("publication", &object)).await?;
+    each(shared, |set: ExtendedSet| set.tables().iter().for_each(|table| add("set", table))).await?;
+    Ok(mentions)
+}
+
+fn failed_age_seconds(object: &ExtendedPublication) -> Option<u64> {
+    object.has_left_its_candidate().then(|| now().wall_ms.saturating_sub(created_ms(object)) / 1_000)
+}
+
+async fn each<K>(shared: &Shared, mut visit: impl FnMut(K)) -> Result<(), Finding>
+where
+    K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Decode + Clone + Debug,
+{
+    let unread = |_| {
+        let message = format!("the operator could not list the {}", K::plural(&()));
+        Rule::R8.waits(ErrorCode::EndpointUnavailable, message)
+    };
+    for api in shared.scope.apis::<Listed<K>>(&shared.client) {
+        let mut params = ListParams::default().limit(PAGE_SIZE);
+        loop {
+            let page = api.list(&params).await.map_err(unread)?;
+            for listed in page.items {
+                let name = format!("{}/{}", listed.namespace().unwrap_or_default(), listed.name_any());
+                visit(listed.object.ok_or_else(|| {
+                    let message = format!("{} {name} does not decode, and may name any table", K::kind(&()));
+                    Rule::R8.blocks(ErrorCode::SpecInvalid, message)
+                })?);
+            }
+            params.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
+            if params.continue_token.is_none() {
+                break;
+            }
+        }
+    }
+    Ok(())
+}
