@@ -9,10 +9,12 @@ use super::transport::Endpoint;
 use super::transport::connection::Connection;
 use clickhouse::Row;
 use publication_protocol::identity::ServerUuid;
-use publication_protocol::ports::ReadFailure;
+use publication_protocol::ports::{ReadFailure, Silence};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::VecDeque;
+
+const TOO_MANY_ROWS_OR_BYTES: u32 = 396;
 
 /// [`sql::stacked`]
 #[derive(Row, Deserialize)]
@@ -48,9 +50,9 @@ impl Stack {
         reads: &[Inner],
     ) -> Result<Self, ReadFailure> {
         let (server, rows) = match connection.read::<StackedRow>(endpoint, &sql::stacked(reads)).await {
-            // B-2: an answer without rows does not say whose it is.
-            Err(ReadFailure::Malformed) => {
-                connection.read(endpoint, &sql::stacked(&[reads, &[sql::identity()]].concat())).await?
+            // An answer without rows does not say whose it is (B-2), and a profile may allow only few rows.
+            Err(ReadFailure::Malformed | ReadFailure::NoAnswer(Silence::Server(TOO_MANY_ROWS_OR_BYTES))) => {
+                connection.read(endpoint, &sql::stacked_in_one_row_each(reads)).await?
             }
             found => found?,
         };
@@ -58,7 +60,7 @@ impl Stack {
         for row in rows {
             stack.version = row.version;
             if let Some(rows) = stack.reads.get_mut(usize::from(row.of_read)) {
-                rows.push(row.as_json);
+                rows.extend(row.as_json.split('\n').map(str::to_owned));
             }
         }
         Ok(stack)

@@ -89,7 +89,19 @@ async fn changes_results(s: &mut Stage) -> Result<()> {
 async fn four_queries(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
     s.env.cluster.sql_everywhere(&profile("max_concurrent_queries_for_user = 4")).await?;
-    publishes(s, 5).await
+    doctor(s, 0).await?;
+    // The operator lists such tables, and there are more of them than the user may get rows.
+    let (cluster, database) = (&s.env.cluster, &s.database);
+    for number in 0..41 {
+        let engine = format!("Distributed({}, system, one)", cluster.spec.cluster);
+        cluster
+            .sql(0, &format!("CREATE TABLE {database}.one_{number} (dummy UInt8) ENGINE = {engine}"))
+            .await?;
+    }
+    cluster.sql_everywhere(&profile("max_concurrent_queries_for_user = 4, max_result_rows = 40")).await?;
+    s.env.publish(&s.publication(5)).await?;
+    succeeded(s).await?;
+    s.published(5).await
 }
 
 // proves: B-4, K19

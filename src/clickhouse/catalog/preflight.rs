@@ -96,15 +96,15 @@ async fn read(
 ) -> Result<Stack, Vec<FailedRead>> {
     let (database, names) = (ask.database.as_str(), [ask.target.as_str(), ask.candidate.as_str()]);
     let (needs, reads): (Vec<_>, Vec<_>) = [
-        (SELECT_SYSTEM, sql::definitions(&ask.target)),
-        (SELECT_SYSTEM, sql::uses_and_definitions(database, &names)),
-        (SELECT_SYSTEM, sql::all_paths()),
-        (SELECT_SYSTEM, sql::replica_sets(database, &names)),
-        (SELECT_SYSTEM, sql::session_limits()),
-        (SELECT_SYSTEM, sql::server_limits()),
-        (SHOW_DICTIONARIES, sql::configured_dictionaries()),
-        (SHOW_POLICIES, sql::policies_and_filters(database, &names)),
-        (SHOW_GRANTS, sql::grants_on_any_version(database, &names)),
+        ((SELECT_SYSTEM, "system.tables"), sql::definitions(&ask.target)),
+        ((SELECT_SYSTEM, "system.tables"), sql::uses_and_definitions(database, &names)),
+        ((SELECT_SYSTEM, "system.replicas"), sql::all_paths()),
+        ((SELECT_SYSTEM, "system.replicas"), sql::replica_sets(database, &names)),
+        ((SELECT_SYSTEM, "system.settings"), sql::session_limits()),
+        ((SELECT_SYSTEM, "system.server_settings"), sql::server_limits()),
+        ((SHOW_DICTIONARIES, "system.dictionaries"), sql::configured_dictionaries()),
+        ((SHOW_POLICIES, "system.row_policies"), sql::policies_and_filters(database, &names)),
+        ((SHOW_GRANTS, "system.grants"), sql::grants_on_any_version(database, &names)),
     ]
     .into_iter()
     .unzip();
@@ -115,9 +115,12 @@ async fn read(
     let (mut stacks, mut failures) = (Vec::new(), Vec::new());
     if is_worth_splitting(whole) {
         let each = join_all(reads.chunks(1).map(|read| Stack::read(connection, endpoint, read))).await;
-        for (found, needs) in each.into_iter().zip(needs) {
+        for (found, (needs, of)) in each.into_iter().zip(needs) {
             match found {
                 Ok(stack) => stacks.push(stack),
+                Err(ReadFailure::NotText(_)) => {
+                    failures.push(failed(endpoint, ReadFailure::NotText(of), needs))
+                }
                 Err(failure) => failures.push(failed(endpoint, failure, needs)),
             }
         }

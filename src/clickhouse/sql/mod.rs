@@ -214,6 +214,15 @@ pub(super) fn stacked(reads: &[Inner]) -> Sql {
     Sql(branches.collect::<Vec<_>>().join(" UNION ALL "))
 }
 
+/// [`stacked`] with the rows of each read as the lines of one row, and with a last row that is always there.
+pub(super) fn stacked_in_one_row_each(reads: &[Inner]) -> Sql {
+    Sql(format!(
+        "SELECT server, version, of_read, arrayStringConcat(groupArray(as_json), '\\n') AS as_json FROM ({}) \
+         GROUP BY server, version, of_read",
+        stacked(&[reads, &[identity()]].concat()).0
+    ))
+}
+
 /// Who answers.
 pub fn identity() -> Inner {
     Inner(format!("SELECT {SERVER}, version() AS version"))

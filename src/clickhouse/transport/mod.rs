@@ -207,7 +207,8 @@ impl Transport {
             .into_iter()
             .fold(self.client(endpoint, &wire, self.idle.is_some()), |client, (name, value)| {
                 client.with_setting(name, value)
-            });
+            })
+            .with_setting(settings::JSON_NUMBERS.0, settings::JSON_NUMBERS.1);
         self.read_on(Line { client, wire }, endpoint, sql).await
     }
 

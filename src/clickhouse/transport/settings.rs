@@ -10,6 +10,9 @@ fn seconds(duration: Duration) -> String {
     duration.as_secs().max(1).to_string()
 }
 
+/// For the rows of a [`crate::clickhouse::stack::Stack`]. An author's check keeps the profile's value.
+pub(super) const JSON_NUMBERS: (&str, &str) = ("output_format_json_quote_64bit_integers", "0");
+
 /// Profile settings that would change the rows, the types or the meaning of a query, each with the server's default. Limits
 /// that throw (memory, rows read, concurrent queries) are the platform's to set, and are not in here.
 const PLAIN_QUERY: &[(&str, &str)] = &[
@@ -80,7 +83,6 @@ pub(in crate::clickhouse) fn read(limit: Duration, ddl_wait: Duration) -> Settin
         ("empty_result_for_aggregation_by_empty_set", "0".into()),
         // 24.8 gives tuples the names of their columns, later lines do not.
         ("enable_named_columns_in_function_tuple", "0".into()),
-        ("output_format_json_quote_64bit_integers", "0".into()),
         // One printed form of a table.
         ("show_table_uuid_in_table_create_query_if_not_nil", "0".into()),
         ("format_display_secrets_in_show_and_select", "0".into()),
