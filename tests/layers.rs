@@ -137,6 +137,7 @@ fn clickhouse_folders_import_only_earlier_ones() {
         "engine",
         "facade",
         "transport",
+        "stack",
         "ddl",
         "authority",
         "catalog",
