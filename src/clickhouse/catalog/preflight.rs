@@ -119,7 +119,7 @@ async fn read(
             match found {
                 Ok(stack) => stacks.push(stack),
                 Err(ReadFailure::NotText(_)) => {
-                    failures.push(failed(endpoint, ReadFailure::NotText(of), needs))
+                    failures.push(failed(endpoint, ReadFailure::NotText(of), needs));
                 }
                 Err(failure) => failures.push(failed(endpoint, failure, needs)),
             }
