@@ -42,6 +42,8 @@ struct Reader {
     zookeeper: ZooKeeper,
     control_plane: ControlPlane,
     work: WorkDir,
+    /// The `export` lines so far, which last in a reader's shell.
+    exports: String,
 }
 
 impl Reader {
@@ -62,7 +64,7 @@ impl Reader {
         }
         work.write("ca.crt", &tls.ca).unwrap();
         std::os::unix::fs::symlink(paths::root().join("charts"), work.join("charts")).unwrap();
-        Self { operator: None, proxies, cluster, zookeeper, control_plane, work }
+        Self { operator: None, proxies, cluster, zookeeper, control_plane, work, exports: String::new() }
     }
 
     async fn shell(&mut self, text: &str) {
@@ -71,8 +73,12 @@ impl Reader {
             return self.sql(&std::fs::read_to_string(self.work.join(file)).unwrap()).await;
         }
         // TLS ends at the proxies, whose ports no server knows.
-        let proxies = format!("{} --member {}", self.proxies[0].url(), self.proxies[1].url());
-        let text = text.replace("https://ch-0.ch:8443", &proxies);
+        let (first, second) = (self.proxies[0].url(), self.proxies[1].url());
+        let text = text.replace("--endpoint", &format!("--member {second} --endpoint"));
+        let text = text.replace("https://ch-0.ch:8443", &first);
+        let script = format!("{}{text}", self.exports);
+        self.exports
+            .extend(text.lines().filter(|line| line.starts_with("export ")).flat_map(|line| [line, "\n"]));
         let folders = [paths::operator().unwrap(), paths::tool("kubectl").unwrap()];
         let folders = folders.iter().map(|program| program.parent().unwrap().to_owned());
         let inherited = std::env::var_os("PATH").unwrap_or_default();
@@ -80,7 +86,7 @@ impl Reader {
         // What never ends fails: the page waits for outcomes.
         let mut command = Command::new("timeout");
         command
-            .args(["--kill-after=5", "300", "sh", "-euc", &text])
+            .args(["--kill-after=5", "300", "sh", "-euc", &script])
             .current_dir(self.work.path())
             .env("PATH", path);
         command.env("KUBECONFIG", self.control_plane.kubeconfig()).env("HOME", self.work.path());
@@ -141,6 +147,12 @@ async fn follow_the_page(lane: Lane) {
     assert_eq!(reader.cluster.counts("shop", retained).await.unwrap(), [1000, 1000]);
     let entries = reader.zookeeper.keeper().ddl_entries().await.unwrap();
     assert_eq!(count_kind(&entries, "EXCHANGE", None), 1);
+
+    // The script has the grants for partitions.
+    let day = "publication-operator publish -n shop --cluster platform/analytics --database shop --target orders \
+               --query \"SELECT 5000 AS id, toDate('2026-12-01') AS day, 1 AS amount\" --partitions-from-data --retain 1d";
+    reader.shell(day).await;
+    assert_eq!(reader.cluster.counts("shop", "orders").await.unwrap(), [1201, 1201]);
 
     let server = reader.cluster.member(1).unwrap().http();
     let refused = query(1, server, ("publisher", PASSWORD), "TRUNCATE TABLE shop.orders", &[]).await;

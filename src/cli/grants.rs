@@ -187,7 +187,7 @@ fn for_placement(object: &PublicationCluster, user: &str) -> Vec<Statement> {
 }
 
 /// T: on the databases that the operator may publish in.
-fn for_partitions(object: &PublicationCluster, user: &str) -> Vec<Statement> {
+pub(super) fn for_partitions(object: &PublicationCluster, user: &str) -> Vec<Statement> {
     let rights = [
         Reason {
             right: "ALTER DELETE",

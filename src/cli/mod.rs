@@ -17,6 +17,7 @@ mod installer;
 mod label;
 mod named;
 pub mod note;
+mod offenders;
 pub mod output;
 pub mod pages;
 mod placement;

@@ -53,6 +53,9 @@ pub(super) struct Args {
     /// Print only the SQL. The new user's password comes from PUBLISHER_PASSWORD or --publisher-password-file.
     #[arg(long, help_heading = OUTPUT)]
     sql: bool,
+    /// With --sql, also grant what publications of partitions need.
+    #[arg(long, requires = "sql", help_heading = OUTPUT)]
+    partitions: bool,
     /// Name of the PublicationCluster.
     #[arg(long, default_value = "clickhouse", value_parser = object_name, help_heading = OUTPUT)]
     name: String,

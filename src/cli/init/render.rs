@@ -128,6 +128,9 @@ fn statements(setup: &Setup<'_>, hash: &str) -> Vec<String> {
         identifier(user)
     ));
     let mut grants = grants::report(String::new(), &setup.object, user.clone()).statements;
+    if setup.args.partitions {
+        grants.extend(grants::for_partitions(&setup.object, user));
+    }
     for (entry, table) in setup.object.spec.access.iter().zip(&setup.args.sql_requests) {
         let table = TableName { database: setup.control_database.clone(), table: table.clone() };
         grants.extend(request_grants::of(entry, &table, user, false));

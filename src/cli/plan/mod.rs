@@ -65,6 +65,14 @@ pub(super) struct Answer {
 }
 
 impl Answer {
+    /// The rule and the message of each finding that blocks.
+    pub(super) fn blocks(&self) -> impl Iterator<Item = (&str, &str)> {
+        let findings = self.report["findings"].as_sequence().into_iter().flatten();
+        findings
+            .filter(|it| it["level"] == "block")
+            .filter_map(|it| it["rule"].as_str().zip(it["message"].as_str()))
+    }
+
     pub(super) fn new(verdict: Verdict, report: &impl Serialize, text: String) -> Self {
         Self { verdict, report: serde_yaml::to_value(report).unwrap_or_default(), text }
     }

@@ -3,11 +3,12 @@
 //! Each attempt loads a table with a random name, and only that attempt can put the name into an object. So a table whose
 //! load was cut short is never published, and an attempt that drops its table cannot harm another.
 
-use super::{Args, platform, progress};
+use super::{Args, platform, progress, table};
 use crate::api::{COPIED_FROM_ANNOTATION, ChangeStatus, ClusterPublication};
-use crate::cli::access::stated;
 use crate::cli::submit::{Stop, Submission, note};
-use crate::clickhouse::author::{Candidate, Content, Error, Query, Route, Session, Sources, Target};
+use crate::clickhouse::author::{
+    Adjustment, Candidate, Content, Error, Query, Route, Session, Sources, Target,
+};
 use k8s_openapi::jiff::Timestamp;
 use publication_protocol::identity::{CANDIDATE_INFIX, Names, PARTITION_INFIX};
 use serde_json::{Value, json};
@@ -26,40 +27,54 @@ impl From<Error> for Stop {
     }
 }
 
+/// Also gives the cluster, if the candidate is sharded.
 pub(super) async fn build_and_create(
     args: &Args,
     submission: &Submission<'_>,
     session: &Session,
     query: &str,
-) -> Result<ClusterPublication, Stop> {
-    let name = fresh_name(args)?;
+) -> Result<(ClusterPublication, Option<String>), Stop> {
     let (target, route, query, mut sources) =
-        submission.unless_interrupted(check(args, submission, session, &name, query)).await?;
+        submission.unless_interrupted(check(args, submission, session, query)).await?;
+    let name = fresh_name(args, args.terms.is_partial() && !target.is_missing())?;
+    let mut fields = json!({"candidate": name});
+    if target.is_missing() {
+        // The first partitions are the whole table.
+        (fields["partitions"], fields["emptyPartitions"]) = (Value::Null, Value::Null);
+    }
+    let widenings = match target.evolves() || target.is_missing() {
+        true => {
+            submission
+                .unless_interrupted(async { Ok(Adjustment::wider_types(session, &target).await?) })
+                .await?
+        }
+        false => Vec::new(),
+    };
     let candidate = Candidate::new(session, &target, &route, &name);
     let built = async {
         // Not interrupted: the CREATE could otherwise reach the servers after the DROP.
         candidate.create().await?;
-        submission.ask_before_load(&name).await?;
-        submission
-            .unless_interrupted(load(
-                (args, submission),
-                (session, &target),
-                &candidate,
-                &query,
-                &mut sources,
-            ))
-            .await
+        let to_widen: Vec<&str> = widenings.iter().map(|it| it.table.as_str()).collect();
+        submission.ask_before_load(fields.clone(), &to_widen).await?;
+        let loaded = load((args, submission), (session, &target), &candidate, &query, &mut sources);
+        let loaded = submission.unless_interrupted(loaded).await?;
+        // As late as possible, so that a failed load changes nothing.
+        table::adjust(session, &target, &widenings).await?;
+        Ok(loaded)
     };
-    let rows = match built.await {
-        Ok(rows) => rows,
+    let (rows, partitions) = match built.await {
+        Ok(loaded) => loaded,
         Err(stop) => {
             discard(&candidate).await;
             return Err(stop);
         }
     };
+    fields["rows"] = rows;
+    if !partitions.is_empty() && !target.is_missing() {
+        fields["partitions"] = json!(partitions);
+    }
     let copied_from = target.structure().map(|digest| (COPIED_FROM_ANNOTATION, digest));
-    let created =
-        submission.create_annotated(json!({"candidate": name, "rows": rows}), copied_from.as_slice()).await;
+    let created = submission.create_annotated(fields, copied_from.as_slice()).await;
     match &created {
         Ok(object) if object.spec.candidate == name => {}
         Ok(_) => {
@@ -71,12 +86,12 @@ pub(super) async fn build_and_create(
             note(&format!("Keeping {}, because the operator may be publishing it.", candidate.shown()));
         }
     }
-    created
+    Ok((created?, target.sharded_on().map(str::to_owned)))
 }
 
-fn fresh_name(args: &Args) -> Result<String, Stop> {
+fn fresh_name(args: &Args, is_partial: bool) -> Result<String, Stop> {
     let day = Timestamp::now().strftime("%Y%m%d");
-    let infix = if args.terms.partitions().is_empty() { CANDIDATE_INFIX } else { PARTITION_INFIX };
+    let infix = if is_partial { PARTITION_INFIX } else { CANDIDATE_INFIX };
     let name = format!("{}{infix}{day}_{:016x}", args.target, rand::random::<u64>());
     // The cluster's name is checked where it comes from.
     let names = Names::of_either("cluster", &args.options.database, &args.target, &name);
@@ -88,26 +103,25 @@ async fn check(
     args: &Args,
     submission: &Submission<'_>,
     session: &Session,
-    candidate: &str,
     query: &str,
 ) -> Result<(Target, Route, Query, Sources), Stop> {
+    let candidate = fresh_name(args, args.terms.is_partial())?;
     submission.rehearse(json!({"candidate": candidate, "rows": args.terms.rows(json!({"min": 0}))})).await?;
-    let platform = platform::check(&args.options, submission).await?;
-    let cluster = platform.as_ref().map(|platform| platform.cluster_name.clone());
-    let cluster = cluster.or_else(|| stated(args.connection.clickhouse_cluster.as_ref()));
-    let target = Target::read(session, cluster.as_deref(), &args.options.database, &args.target).await?;
-    if platform.is_some_and(|platform| !platform.servers.iter().all(|s| target.servers().any(|own| own == s)))
-    {
-        return Err(Stop::Refused(format!(
-            "the ClickHouse URL leads to other servers than those of PublicationCluster {}",
-            args.options.cluster.name
-        )));
-    }
+    let mut target = platform::target(args, submission, session).await?;
     platform::check_placement(&args.options, submission, &args.target, &target.lacking()).await?;
+    let fields = async |target: &Target| Ok(Query::describe(session, target, query).await?);
+    args.table.define(session, &mut target, fields).await?;
+    args.terms.check_partitions(&target, args.table.partition_by.is_some())?;
     if let Some((option, column)) = args.terms.columns().find(|(_, column)| !target.has_column(column)) {
         return Err(Stop::Refused(format!("{option}: {} has no column {column:?}", args.target)));
     }
-    let route = Route::find(session, &target, args.terms.distribute_by.as_deref()).await?;
+    let route = Route::find(
+        session,
+        &target,
+        args.terms.distribute_by.as_deref(),
+        args.table.sharding_key.as_deref(),
+    )
+    .await?;
     let mut query = Query::check(session, &target, query).await?;
     let sources = Sources::find(session, &target, &query).await?;
     if sources.include(&target) {
@@ -117,14 +131,14 @@ async fn check(
     Ok((target, route, query, sources))
 }
 
-/// Gives `spec.rows`.
+/// Gives `spec.rows` and `spec.partitions`.
 async fn load(
     (args, submission): (&Args, &Submission<'_>),
     (session, target): (&Session, &Target),
     candidate: &Candidate<'_>,
     query: &Query,
     sources: &mut Sources,
-) -> Result<Value, Stop> {
+) -> Result<(Value, Vec<String>), Stop> {
     let listed = args.terms.partitions();
     // Before the wait, so that the query reads everything that is counted here.
     let copied = match sources.include(target) {
@@ -155,17 +169,20 @@ async fn load(
         }
         note(&format!("warning: {change}. The publication undoes that."));
     }
-    if listed.is_empty() {
-        let (rows, before) = (loaded.rows.cast_signed(), Some(loaded.previous_rows.cast_signed()));
+    if !args.terms.is_partial() || target.is_missing() {
         submission.counted.get_or_init(|| ChangeStatus {
-            rows,
-            previous_rows: before,
+            rows: loaded.rows.cast_signed(),
+            previous_rows: (!target.is_missing()).then_some(loaded.previous_rows.cast_signed()),
             ..ChangeStatus::default()
         });
-    } else {
-        loaded.emptied = args.terms.emptied_shard(&candidate.partitions(&listed).await?)?;
     }
-    args.terms.rows_of(&loaded)
+    let mut partitions = Vec::new();
+    if args.terms.is_partial() {
+        partitions = args.terms.partitions_of(candidate).await?;
+        let listed = partitions.iter().map(String::as_str).collect();
+        loaded.emptied = args.terms.emptied_shard(&listed, &candidate.partitions(&listed).await?)?;
+    }
+    Ok((args.terms.rows_of(&loaded)?, partitions))
 }
 
 async fn discard(candidate: &Candidate<'_>) {

@@ -5,12 +5,15 @@ mod connection;
 mod platform;
 mod progress;
 mod schedule;
+mod table;
 mod terms;
 
-use super::submit::{self, Options, Stop, Submission};
+use super::offenders;
+use super::submit::{self, BLOCKED, Options, Stop, Submission, note};
 use crate::api::{ClusterPublication, Outcome};
 use crate::clickhouse::author::parameters;
 use clap::{ArgGroup, ValueHint};
+use kube::ResourceExt;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -46,6 +49,8 @@ pub(super) struct Args {
     #[arg(long, conflicts_with = "candidate", help_heading = SOURCE)]
     discard_writes: bool,
     #[command(flatten)]
+    table: table::Table,
+    #[command(flatten)]
     terms: terms::Terms,
     #[command(flatten)]
     connection: connection::Connection,
@@ -73,23 +78,34 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
         return schedule::print(args, text).await;
     }
     let values = parameters.iter().flat_map(|(name, value)| [name, value]);
-    let request: Vec<&str> = query.iter().chain(values).map(String::as_str).collect();
+    let request: Vec<&str> =
+        query.iter().chain(values).map(String::as_str).chain(args.table.request()).collect();
     let submission = Submission::new(&args.options, &args.target, fields, &request).await?;
-    let object = match (submission.earlier().await?, &query) {
+    let session = || Ok::<_, Stop>(args.connection.session()?.with_parameters(&parameters));
+    let (object, shards) = match (submission.earlier().await?, &query) {
         // The same query may have new rows. Only an invocation id says that this is the same run.
         (Some(object), Some(_)) if object.spec.invocation_id.is_none() && has_succeeded(&object) => {
             return Err(Stop::Refused(
                 "a publication with this --name has already succeeded. Pass a new --name or --invocation-id to publish again".to_owned(),
             ));
         }
-        (Some(object), _) => object,
-        (None, Some(query)) => {
-            let session = args.connection.session()?.with_parameters(&parameters);
-            build::build_and_create(args, &submission, &session, query).await?
-        }
-        (None, None) => submission.create(json!({})).await?,
+        (Some(object), _) => (object, None),
+        (None, Some(query)) => build::build_and_create(args, &submission, &session()?, query).await?,
+        (None, None) => (submission.create(json!({})).await?, None),
     };
-    submission.follow(&object).await
+    let code = submission.follow(&object).await?;
+    if code == BLOCKED {
+        let (client, namespace) = (submission.client(), submission.namespace());
+        note(&offenders::queries(client, namespace, &object.name_any(), shards.as_deref()).await);
+    }
+    if code == 0 && args.table.has_distributed_step() {
+        let completed =
+            submission.unless_interrupted(async { table::complete(args, &submission, &session()?).await });
+        completed.await.inspect_err(|_| {
+            note("The new rows are live, but a Distributed table may be missing or lack a column. The next run adds it.");
+        })?;
+    }
+    Ok(code)
 }
 
 fn has_succeeded(object: &ClusterPublication) -> bool {

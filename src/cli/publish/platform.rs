@@ -1,20 +1,43 @@
 //! What the PublicationCluster says before a load. Reading it is optional, and its Secret is never read.
 
+use super::Args;
 use crate::api::{self, AccessRule, ConditionType, PublicationCluster, TablePlacement};
+use crate::cli::access::stated;
 use crate::cli::submit::{Options, Stop, Submission, note};
+use crate::clickhouse::author::{Session, Target};
 use k8s_openapi::api::core::v1::Namespace;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 
 /// The servers that the operator publishes on.
-pub(super) struct Platform {
-    pub cluster_name: String,
+struct Platform {
+    cluster_name: String,
     /// `serverUUID()` of each.
-    pub servers: Vec<String>,
+    servers: Vec<String>,
+}
+
+/// Reads the target on the servers that the operator publishes on.
+pub(super) async fn target(
+    args: &Args,
+    submission: &Submission<'_>,
+    session: &Session,
+) -> Result<Target, Stop> {
+    let platform = check(&args.options, submission).await?;
+    let cluster = platform.as_ref().map(|platform| platform.cluster_name.clone());
+    let cluster = cluster.or_else(|| stated(args.connection.clickhouse_cluster.as_ref()));
+    let target = Target::read(session, cluster.as_deref(), &args.options.database, &args.target).await?;
+    if platform.is_some_and(|platform| !platform.servers.iter().all(|s| target.servers().any(|own| own == s)))
+    {
+        return Err(Stop::Refused(format!(
+            "the ClickHouse URL leads to other servers than those of PublicationCluster {}",
+            args.options.cluster.name
+        )));
+    }
+    Ok(target)
 }
 
 /// Stops if the operator would not take the publication now. None if the author may not read the PublicationCluster.
-pub(super) async fn check(options: &Options, submission: &Submission<'_>) -> Result<Option<Platform>, Stop> {
+async fn check(options: &Options, submission: &Submission<'_>) -> Result<Option<Platform>, Stop> {
     let (client, namespace) = (submission.client(), submission.namespace());
     let home = options.cluster.namespace_or(namespace);
     let shown = format!("PublicationCluster {home}/{}", options.cluster.name);

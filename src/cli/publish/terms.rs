@@ -1,7 +1,7 @@
 //! The options of `publish` that become spec fields: rows, checks, approval and retention.
 
-use crate::cli::submit::{Stop, duration};
-use crate::clickhouse::author::{Held, Loaded};
+use crate::cli::submit::{Stop, duration, note};
+use crate::clickhouse::author::{Candidate, Held, Loaded, Target};
 use clap::{ArgGroup, Args, ValueHint};
 use publication_protocol::admission::partitions::shown;
 use serde_json::{Value, json};
@@ -12,6 +12,10 @@ use std::time::Duration;
 const ROWS: &str = "Rows";
 const PARTITIONS: &str = "Partitions";
 const CHECKS: &str = "Checks, approval and retention";
+/// A month of days.
+const MAX_PARTITIONS: u16 = 31;
+/// Stands in `spec.partitions` while the request is checked, until the load shows the real ids.
+const FROM_DATA: &str = "from-data";
 
 #[derive(Debug, Args)]
 #[group(skip)]
@@ -38,6 +42,12 @@ pub(super) struct Terms {
     /// Like --partition, for a partition that is emptied if the candidate has no rows in it.
     #[arg(long, value_name = "ID", value_delimiter = ',', help_heading = PARTITIONS)]
     empty_partition: Vec<String>,
+    /// Replace exactly the partitions that the load has rows for. One row is enough to replace its whole partition.
+    #[arg(long, conflicts_with_all = ["candidate", "partition", "empty_partition"], help_heading = PARTITIONS)]
+    partitions_from_data: bool,
+    /// With --partitions-from-data, refuse a load with more partitions than this. Defaults to 31.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256), requires = "partitions_from_data", conflicts_with_all = ["candidate", "partition", "empty_partition"], help_heading = PARTITIONS)]
+    max_partitions: Option<u16>,
     /// Check that these comma-separated columns are a unique key. Repeat it for another key.
     #[arg(long, value_name = "COLUMNS", help_heading = CHECKS)]
     unique: Vec<String>,
@@ -67,7 +77,8 @@ pub(super) struct Terms {
 impl Terms {
     /// Only what was asked for, so that a request without new features fits an older CRD.
     pub(super) fn fields(&self) -> Result<Value, Stop> {
-        let (checks, partitions) = (self.checks()?, self.partitions());
+        let (checks, mut partitions) = (self.checks()?, self.partitions());
+        partitions.extend(self.partitions_from_data.then_some(FROM_DATA));
         Ok(present([
             ("rows", Some(self.rows(json!({})))),
             ("distributeBy", self.distribute_by.as_ref().map(|table| json!({"table": table}))),
@@ -79,18 +90,67 @@ impl Terms {
         ]))
     }
 
-    /// `spec.partitions`.
+    /// The partitions that the options list.
     pub(super) fn partitions(&self) -> BTreeSet<&str> {
         self.partition.iter().chain(&self.empty_partition).map(String::as_str).collect()
     }
 
+    pub(super) fn is_partial(&self) -> bool {
+        self.partitions_from_data || !self.partitions().is_empty()
+    }
+
+    /// Refuses a target whose partitions cannot be replaced. `has_new_key` is for one that is missing.
+    pub(super) fn check_partitions(&self, target: &Target, has_new_key: bool) -> Result<(), Stop> {
+        let shown = target.shown();
+        if self.partitions_from_data
+            && !(if target.is_missing() { has_new_key } else { target.has_partition_key() })
+        {
+            return Err(Stop::Refused(format!(
+                "--partitions-from-data: {shown} has no partition key, so the load would replace all of its rows. Leave the option out, or give a new table --partition-by"
+            )));
+        }
+        if self.is_partial() && target.evolves() {
+            return Err(Stop::Refused(format!(
+                "--evolve cannot change the columns of only some partitions of {shown}. Publish the whole table once, or change it with ALTER TABLE"
+            )));
+        }
+        Ok(())
+    }
+
+    /// `spec.partitions` for a loaded candidate.
+    pub(super) async fn partitions_of(&self, candidate: &Candidate<'_>) -> Result<Vec<String>, Stop> {
+        if !self.partitions_from_data {
+            return Ok(self.partitions().into_iter().map(str::to_owned).collect());
+        }
+        let held = candidate.partitions(&BTreeSet::new()).await?;
+        let ids = Vec::from_iter(held.iter().map(|it| it.id.as_str()).collect::<BTreeSet<_>>());
+        let most = self.max_partitions.unwrap_or(MAX_PARTITIONS);
+        if ids.is_empty() {
+            return Err(Stop::Refused(
+                "the load has no rows, so --partitions-from-data has no partition to replace. To empty one, pass --empty-partition".to_owned(),
+            ));
+        }
+        if ids.len() > most.into() {
+            return Err(Stop::Refused(format!(
+                "the load has rows for {}, but --max-partitions allows {most} of these {}. Narrow the source, or raise that limit",
+                shown(&ids),
+                ids.len()
+            )));
+        }
+        note(&format!("The rows are in {}.", shown(&ids)));
+        Ok(ids.into_iter().map(str::to_owned).collect())
+    }
+
     /// T-2: refuses a candidate that the operator would refuse, and says which shard it would empty (P-2).
-    pub(super) fn emptied_shard(&self, held: &[Held]) -> Result<Option<String>, Stop> {
-        let listed = self.partitions();
+    pub(super) fn emptied_shard(
+        &self,
+        listed: &BTreeSet<&str>,
+        held: &[Held],
+    ) -> Result<Option<String>, Stop> {
         let loaded: BTreeSet<&str> = held.iter().filter(|it| it.new).map(|it| it.id.as_str()).collect();
         let is_needed =
             |id: &str| listed.contains(id) && !self.empty_partition.iter().any(|empty| empty == id);
-        let outside: Vec<&str> = loaded.difference(&listed).copied().collect();
+        let outside: Vec<&str> = loaded.difference(listed).copied().collect();
         let missing: Vec<&str> = listed.difference(&loaded).copied().filter(|id| is_needed(id)).collect();
         let unknown: Vec<&str> =
             listed.iter().copied().filter(|id| held.iter().all(|it| it.id != *id)).collect();

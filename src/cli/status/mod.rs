@@ -83,7 +83,21 @@ async fn show(args: &Args) -> Result<Option<Outcome>, Failure> {
         Named::Set(set) if args.watch => watched(args, at, set.as_ref(), missing).await,
         Named::Publication(object) => {
             let shown = Audited { report: object.shown(), audit: AuditView::of(object.status.as_ref()) };
-            tell(&shown, args.output, |shown| shown.audit.within(&shown.report.screen(), "Conditions"))?;
+            let queries = match shown.audit.checks.iter().any(|check| check.result == "Failed") {
+                true => {
+                    super::offenders::queries(
+                        &client,
+                        &namespace,
+                        &kube::ResourceExt::name_any(&*object),
+                        None,
+                    )
+                    .await
+                }
+                false => String::new(),
+            };
+            tell(&shown, args.output, |shown| {
+                shown.audit.within(&shown.report.screen(), "Conditions") + &queries
+            })?;
             Ok(shown.report.outcome)
         }
         Named::Set(set) => {

@@ -268,10 +268,12 @@ impl<'a, K: Followed> Submission<'a, K> {
         }
     }
 
+    /// A null in `fields` removes that field.
     fn manifest(&self, fields: Value) -> Value {
         let mut spec = self.spec.clone();
         if let (Some(spec), Value::Object(fields)) = (spec.as_object_mut(), fields) {
             spec.extend(fields);
+            spec.retain(|_, value| !value.is_null());
         }
         json!({
             "apiVersion": format!("{}/{}", api::GROUP, api::VERSION),

@@ -87,11 +87,21 @@ impl<'a> Candidate<'a> {
     }
 
     pub(crate) async fn create(&self) -> Result<()> {
-        let clauses = self.target.definition.clauses_of_a_copy().unwrap_or_default();
+        let copy = || {
+            let clauses = self.target.definition.clauses_of_a_copy().unwrap_or_default();
+            format!("AS {}{clauses}", self.target.sibling(&self.target.table))
+        };
         let mut settings = settings_of_a_copy(self.session, self.target).await?;
-        self.create_table(self.name, &clauses, &mut settings).await?;
+        self.create_table(self.name, &self.target.new_definition.clone().unwrap_or_else(copy), &mut settings)
+            .await?;
+        if self.target.is_missing() {
+            // Macros that contradict the cluster would mix the rows of two shards.
+            self.count().await?;
+        }
         let copied = columns(self.session, &self.target.database, self.name).await?;
-        if let Some((column, _)) = self.target.columns.iter().zip(&copied).find(|(old, new)| old != new) {
+        if let Some((column, _)) =
+            self.target.columns.iter().zip(&copied).find(|(old, new)| !old.is_like(new))
+        {
             return Err(Error::Refused(format!(
                 "ClickHouse did not copy the column {} of {} as it is. Check your profile, or build the candidate yourself and pass --candidate",
                 identifier(&column.name),
@@ -100,7 +110,9 @@ impl<'a> Candidate<'a> {
         }
         match self.staging() {
             Some(staging) => {
-                self.create_table(&staging, " ENGINE = MergeTree ORDER BY tuple()", &mut settings).await
+                let like =
+                    format!("AS {} ENGINE = MergeTree ORDER BY tuple()", self.target.sibling(self.name));
+                self.create_table(&staging, &like, &mut settings).await
             }
             None => Ok(()),
         }
@@ -174,10 +186,11 @@ impl<'a> Candidate<'a> {
         let shards = groups(&loaded);
         if shards != groups(live) || !loaded.iter().map(|it| &it.server).eq(live.iter().map(|it| &it.server))
         {
-            return Err(Error::Refused(format!(
-                "{} is not replicated between the same servers as the target. Check the macros in the target's Keeper path",
-                self.shown()
-            )));
+            let expected = match self.target.is_missing() {
+                true => "the replicas of each shard. Check the macros shard and replica on every server",
+                false => "the same servers as the target. Check the macros in the target's Keeper path",
+            };
+            return Err(Error::Refused(format!("{} is not replicated between {expected}", self.shown())));
         }
         let rows = |shard: &[usize]| shard.iter().map(|at| loaded[*at].row_count).max().unwrap_or(0);
         let emptied =
@@ -203,7 +216,8 @@ impl<'a> Candidate<'a> {
         }
         let Target { cluster, database, table, replicas: live, .. } = self.target;
         let [cluster, database, table, name] = [cluster.as_str(), database, table, self.name].map(literal);
-        let listed = listed.iter().map(|id| literal(id)).collect::<Vec<_>>().join(", ");
+        // No partition has an empty id, and the server refuses an empty list.
+        let listed = listed.iter().chain([&""]).map(|id| literal(id)).collect::<Vec<_>>().join(", ");
         let sql = format!(
             "SELECT * FROM clusterAllReplicas({cluster}, view(\
              SELECT toString(serverUUID()) AS server, partition_id AS id, max(table = {name}) AS new FROM system.parts \
@@ -262,17 +276,17 @@ impl<'a> Candidate<'a> {
     async fn create_table(
         &self,
         table: &str,
-        clauses: &str,
+        definition: &str,
         settings: &mut Vec<(String, String)>,
     ) -> Result<()> {
-        let (new, like) = (self.target.sibling(table), self.target.sibling(&self.target.table));
-        let sql = format!("CREATE TABLE {new}{} AS {like}{clauses}", self.on_cluster());
+        let sql =
+            format!("CREATE TABLE {}{} {definition}", self.target.sibling(table), self.target.on_cluster());
         loop {
             let sent: Vec<(&str, &str)> =
                 settings.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
             let created = match self.target.others.is_empty() {
                 true => self.session.execute(&sql, &sent).await,
-                false => self.execute_on_holders(&sql, &sent).await,
+                false => execute_on_holders(self.session, &sql, &sent).await,
             };
             let Err(error) = created else { return Ok(()) };
             match setting_to_allow(&error).filter(|name| sent.iter().all(|(sent, _)| sent != name)) {
@@ -282,33 +296,31 @@ impl<'a> Candidate<'a> {
         }
     }
 
-    async fn execute_on_holders(&self, sql: &str, settings: &[(&str, &str)]) -> Result<()> {
-        let settings = [ON_HOLDERS, settings].concat();
-        for HostStatus { host, status, error } in self.session.rows::<HostStatus>(sql, &settings).await? {
-            match status {
-                Some(code) if code == 0 || NO_TABLE.contains(&code) => {}
-                Some(_) => return Err(Error::Refused(format!("on {host}: {}", error.unwrap_or_default()))),
-                None => return Err(Error::Unavailable(format!("{host} did not finish in time"))),
-            }
-        }
-        Ok(())
-    }
-
     async fn drop_table(&self, table: &str) -> Result<()> {
-        let sql = format!("DROP TABLE IF EXISTS {}{}", self.target.sibling(table), self.on_cluster());
+        let sql = format!("DROP TABLE IF EXISTS {}{}", self.target.sibling(table), self.target.on_cluster());
         let dropped = self.session.execute(&sql, &[("max_table_size_to_drop", "0")]).await;
         dropped.map_err(|error| error.within(&format!("cannot drop {}.{table}", self.target.database)))
-    }
-
-    fn on_cluster(&self) -> String {
-        if self.target.in_replicated_database {
-            return String::new();
-        }
-        format!(" ON CLUSTER {}", literal(&self.target.cluster))
     }
 
     /// The first arguments of `cluster()`.
     fn address(&self, cluster: &str, table: &str) -> String {
         [cluster, &self.target.database, table].map(literal).join(", ")
     }
+}
+
+/// Runs an `ON CLUSTER` statement that servers without the table may fail.
+pub(super) async fn execute_on_holders(
+    session: &Session,
+    sql: &str,
+    settings: &[(&str, &str)],
+) -> Result<()> {
+    let settings = [ON_HOLDERS, settings].concat();
+    for HostStatus { host, status, error } in session.rows::<HostStatus>(sql, &settings).await? {
+        match status {
+            Some(code) if code == 0 || NO_TABLE.contains(&code) => {}
+            Some(_) => return Err(Error::Refused(format!("on {host}: {}", error.unwrap_or_default()))),
+            None => return Err(Error::Unavailable(format!("{host} did not finish in time"))),
+        }
+    }
+    Ok(())
 }

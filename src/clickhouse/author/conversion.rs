@@ -14,7 +14,7 @@ pub(super) struct Conversion {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Kind {
+pub(super) enum Kind {
     Integer,
     Float,
     Decimal,
@@ -29,15 +29,15 @@ enum Kind {
 }
 
 /// A type without the wrappers that do not change its values.
-struct Type {
-    text: String,
-    name: String,
-    arguments: Vec<String>,
-    nullable: bool,
+pub(super) struct Type {
+    pub text: String,
+    pub name: String,
+    pub arguments: Vec<String>,
+    pub nullable: bool,
 }
 
 impl Type {
-    fn parse(text: &str) -> Self {
+    pub(super) fn parse(text: &str) -> Self {
         let Engine { name, arguments, .. } = Engine::parse(text);
         match (name.as_str(), arguments.last()) {
             ("Nullable", Some(inner)) => Self { nullable: true, ..Self::parse(inner) },
@@ -46,7 +46,7 @@ impl Type {
         }
     }
 
-    fn kind(&self) -> Kind {
+    pub(super) fn kind(&self) -> Kind {
         match self.name.trim_end_matches(|c: char| c.is_ascii_digit()) {
             "Int" | "UInt" | "Bool" => Kind::Integer,
             "Float" | "BFloat" => Kind::Float,
@@ -63,7 +63,7 @@ impl Type {
     }
 
     /// The decimal places that it stores, if their number is fixed.
-    fn scale(&self) -> Option<u32> {
+    pub(super) fn scale(&self) -> Option<u32> {
         match self.kind() {
             Kind::Float | Kind::Text => None,
             Kind::Decimal => self.arguments.last()?.parse().ok(),
@@ -73,7 +73,7 @@ impl Type {
     }
 
     /// The type of a list's items.
-    fn item(&self) -> String {
+    pub(super) fn item(&self) -> String {
         let arguments = self.arguments.join(", ");
         if self.name == "Array" { arguments } else { format!("Tuple({arguments})") }
     }
@@ -84,7 +84,8 @@ impl Type {
     }
 }
 
-fn named(element: &str) -> (Option<&str>, &str) {
+/// The name, if there is one, and the rest of a column or of an element of a tuple.
+pub(super) fn named(element: &str) -> (Option<&str>, &str) {
     let end = match element.starts_with('`') {
         true => {
             element.match_indices("` ").map(|(at, _)| at + 1).find(|at| !element[..at - 1].ends_with('\\'))

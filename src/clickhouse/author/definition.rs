@@ -1,5 +1,6 @@
 //! The target's definition, and how to create a true copy of it.
 
+use super::statement::from_first_bracket;
 use super::{Error, Result, Session, Target};
 use crate::clickhouse::engine::Engine;
 use publication_protocol::generation::{Replication, TableRow, identify};
@@ -9,15 +10,20 @@ use serde::Deserialize;
 /// What the server prints for a secret, such as the key of an inline disk.
 const HIDDEN: &str = "'[HIDDEN]'";
 
-/// A table on the server of the session.
-#[derive(Deserialize)]
+/// Under these settings a column is created as it is written.
+pub(super) const PLAIN_COLUMNS: &[(&str, &str)] =
+    &[("flatten_nested", "0"), ("data_type_default_nullable", "0"), ("prefer_column_name_to_alias", "0")];
+
+/// A table on the server of the session. Only `server` is set if there is no such table.
+#[derive(Default, Deserialize)]
 pub(super) struct Definition {
     pub server: String,
     pub engine_full: String,
     uuid: String,
     engine: String,
     create_table_query: String,
-    keys: [String; 4],
+    /// Sorting, primary, partition and sampling key.
+    pub keys: [String; 4],
     comment: String,
 }
 
@@ -30,6 +36,20 @@ impl Definition {
             literal(table)
         );
         Ok(session.rows(&sql, &[]).await?.pop())
+    }
+
+    pub(super) async fn of_no_table(session: &Session) -> Result<Self> {
+        let server = session.names("SELECT toString(serverUUID()) AS name").await?.pop().unwrap_or_default();
+        Ok(Self { server, ..Self::default() })
+    }
+
+    /// The declarations of the columns, in their order, and then of indexes, projections and constraints.
+    pub(super) fn elements(&self) -> Vec<String> {
+        Engine::parse(from_first_bracket(&self.create_table_query).unwrap_or_default()).arguments
+    }
+
+    pub(super) fn has_secret(&self) -> bool {
+        self.create_table_query.contains(HIDDEN)
     }
 
     /// The digest of columns, keys, indexes, projections and constraints, as the operator computes it.
@@ -73,7 +93,7 @@ pub(super) async fn settings_of_a_copy(session: &Session, target: &Target) -> Re
         let name = name.trim_start_matches("LowCardinality(").trim_start_matches("Nullable(");
         name.starts_with("DateTime") && !name.contains('\'')
     };
-    let stored = target.columns.iter().filter(|column| column.is_stored() && has_no_zone(&column.r#type));
+    let stored = target.columns.iter().filter(|it| it.is_stored() && !it.is_new && has_no_zone(&it.r#type));
     let zone = match stored.min_by_key(|column| column.is_in_partition_key == 0) {
         None => None,
         Some(column) => {
@@ -88,10 +108,8 @@ pub(super) async fn settings_of_a_copy(session: &Session, target: &Target) -> Re
                 .pop()
         }
     };
-    let fixed =
-        [("flatten_nested", "0"), ("data_type_default_nullable", "0"), ("prefer_column_name_to_alias", "0")];
-    let fixed = fixed.map(|(name, value)| (name.to_owned(), value.to_owned()));
-    Ok(fixed.into_iter().chain([("session_timezone".to_owned(), zone.unwrap_or_default())]).collect())
+    let fixed = PLAIN_COLUMNS.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+    Ok(fixed.chain([("session_timezone".to_owned(), zone.unwrap_or_default())]).collect())
 }
 
 /// The setting that a refused CREATE asks for. The target was created with it, for example for `LowCardinality(UInt16)`.

@@ -4,6 +4,9 @@ mod candidate;
 mod content;
 mod conversion;
 mod definition;
+mod design;
+mod distributed;
+mod evolution;
 mod parameters;
 mod query;
 mod route;
@@ -14,12 +17,15 @@ mod target;
 
 pub(crate) use candidate::{Candidate, Held, Loaded, Progress};
 pub(crate) use content::Content;
+pub(crate) use design::Design;
+pub(crate) use distributed::Adjustment;
+pub(crate) use evolution::evolve;
 pub(crate) use parameters::parameters;
 pub(crate) use query::Query;
 pub(crate) use route::Route;
 pub(crate) use session::{Login, Session};
 pub(crate) use sources::Sources;
-pub(crate) use target::Target;
+pub(crate) use target::{Field, Target};
 
 /// Why no candidate can be built. The text is for the author.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,10 +4,9 @@ use super::conversion::Conversion;
 use super::session::OWN_MESSAGE;
 use super::statement::Statement;
 use super::target::Column;
-use super::{Error, Result, Session, Target};
+use super::{Error, Field, Result, Session, Target};
 use publication_protocol::quoting::{identifier, literal};
 use publication_protocol::sqltext::{Token, tokenize};
-use serde::Deserialize;
 
 pub(crate) struct Query {
     pub(super) statement: Statement,
@@ -18,15 +17,13 @@ pub(crate) struct Query {
     pub warnings: Vec<String>,
 }
 
-#[derive(Deserialize)]
-struct Described {
-    name: String,
-    r#type: String,
-}
-
 impl Query {
-    /// Lets the server analyse the query, and matches its columns to the target's by name.
-    pub(crate) async fn check(session: &Session, target: &Target, text: &str) -> Result<Self> {
+    /// The columns of the result.
+    pub(crate) async fn describe(session: &Session, target: &Target, text: &str) -> Result<Vec<Field>> {
+        Ok(Self::analyse(session, target, text).await?.1)
+    }
+
+    async fn analyse(session: &Session, target: &Target, text: &str) -> Result<(Statement, Vec<Field>)> {
         // Not all of them, which would exceed a low max_result_rows.
         let formats = format!(
             "SELECT name FROM system.formats WHERE positionCaseInsensitive({}, name) > 0",
@@ -40,13 +37,19 @@ impl Query {
             ("print_pretty_type_names", "0"),
         ];
         let describe = format!("DESCRIBE {}{}", statement.subquery, statement.settings);
-        let described = session.rows::<Described>(&describe, &settings).await;
+        let described = session.rows::<Field>(&describe, &settings).await;
         let described = described.map_err(|error| match error {
             Error::Refused(why) if why.contains("(UNKNOWN_QUERY_PARAMETER)") => {
                 Error::Refused(format!("the query needs a --param NAME=VALUE: {why}"))
             }
             error => error.within("ClickHouse does not accept the query"),
         })?;
+        Ok((statement, described))
+    }
+
+    /// Lets the server analyse the query, and matches its columns to the target's by name.
+    pub(crate) async fn check(session: &Session, target: &Target, text: &str) -> Result<Self> {
+        let (statement, described) = Self::analyse(session, target, text).await?;
         let mut query = Self { statement, columns: Vec::new(), values: Vec::new(), warnings: Vec::new() };
         for column in described {
             query.add(column, target).map_err(Error::Refused)?;
@@ -108,7 +111,7 @@ impl Query {
 
     fn add(
         &mut self,
-        Described { name, r#type: from }: Described,
+        Field { name, r#type: from }: Field,
         target: &Target,
     ) -> std::result::Result<(), String> {
         let (quoted, shown) = (identifier(&name), target.shown());
@@ -119,7 +122,7 @@ impl Query {
         let Some(Column { r#type: to, .. }) = writable().find(|column| column.name == name) else {
             let known: Vec<String> = writable().map(|column| identifier(&column.name)).collect();
             return Err(format!(
-                "the query returns the column {quoted}, but {shown} takes only {}. Columns are matched by name, so rename it with AS or leave it out",
+                "the query returns the column {quoted}, but {shown} takes only {}. Columns are matched by name, so rename it with AS, leave it out, or add it with --evolve",
                 known.join(", ")
             ));
         };
@@ -131,7 +134,7 @@ impl Query {
             ));
         }
         let message = literal(&format!(
-            "{OWN_MESSAGE}{types}, which cannot hold one of its values. Correct the value, convert it in the query, or change the column's type{OWN_MESSAGE}"
+            "{OWN_MESSAGE}{types}, which cannot hold one of its values. Correct the value, convert it in the query, or change the column's type, which --evolve does if the query's is wider{OWN_MESSAGE}"
         ));
         // Not a WHERE clause, which the server could apply to rows that the query itself filters out later.
         self.values.push(match changes.is_empty() {

@@ -1,10 +1,8 @@
 //! How rows reach the shard that readers of the Distributed table expect them on.
 
+use super::distributed::{self, Distributed};
 use super::target::{groups, layout};
 use super::{Error, Result, Session, Target};
-use crate::clickhouse::engine::Engine;
-use publication_protocol::quoting::literal;
-use serde::Deserialize;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Route {
@@ -19,34 +17,22 @@ pub(crate) enum Route {
     },
 }
 
-#[derive(Deserialize)]
-struct Distributed {
-    name: String,
-    engine_full: String,
-}
-
 impl Route {
-    /// Uses the `chosen` Distributed table, or those over the target if they agree.
-    pub(crate) async fn find(session: &Session, target: &Target, chosen: Option<&str>) -> Result<Self> {
+    /// Uses the `chosen` Distributed table, or those over the target if they agree, or else `new_key`.
+    pub(crate) async fn find(
+        session: &Session,
+        target: &Target,
+        chosen: Option<&str>,
+        new_key: Option<&str>,
+    ) -> Result<Self> {
         let (shown, shards) = (target.shown(), groups(&target.replicas).len());
-        let sql = format!(
-            "SELECT name, engine_full FROM system.tables WHERE database = {} AND engine = 'Distributed' ORDER BY name",
-            literal(&target.database)
-        );
-        let mut routes = Vec::new();
-        for Distributed { name, engine_full } in session.rows(&sql, &[]).await? {
-            let engine = Engine::parse(&engine_full);
-            let over_target = engine.text(1).as_ref() == Some(&target.database)
-                && engine.text(2).as_ref() == Some(&target.table);
-            if over_target && chosen.is_none_or(|chosen| chosen == name) {
-                // A macro, such as {cluster}, stands for the cluster that the table is published on.
-                let cluster = engine
-                    .text(0)
-                    .filter(|name| !name.contains('{'))
-                    .unwrap_or_else(|| target.cluster.clone());
-                routes.extend(engine.arguments.get(3).map(|key| (name, cluster, key.clone())));
-            }
+        let mut tables = distributed::over(session, target).await?;
+        if let Some(key) = new_key.filter(|_| chosen.is_none() && tables.iter().all(|it| it.key.is_none())) {
+            tables.push(Distributed::planned(target, key)?);
         }
+        tables.retain(|table| chosen.is_none_or(|chosen| chosen == table.name));
+        let routes: Vec<_> =
+            tables.into_iter().filter_map(|it| Some((it.name, it.cluster, it.key?))).collect();
         let (name, cluster, key) = match (routes.first(), chosen) {
             (None, Some(chosen)) => {
                 return Err(Error::Refused(format!(
@@ -57,7 +43,7 @@ impl Route {
             _ if shards == 1 => return Ok(Self::Local),
             (None, None) => {
                 return Err(Error::Refused(format!(
-                    "{shown} has {shards} shards, and no Distributed table in its database says which rows go where. Create one over it, with a sharding key"
+                    "{shown} has {shards} shards, and no Distributed table in its database says which rows go where. Pass --sharding-key to create one"
                 )));
             }
             (Some(first), _) => first.clone(),

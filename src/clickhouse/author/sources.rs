@@ -210,7 +210,7 @@ fn distributed(engine_full: &str) -> Option<(String, TableName)> {
     Some((engine.text(0)?, TableName { database, table: engine.text(2)? }))
 }
 
-async fn explain(
+pub(super) async fn explain(
     session: &Session,
     target: &Target,
     what: &str,

@@ -66,6 +66,19 @@ impl Statement {
     }
 }
 
+/// The text in parentheses. None if it would end them early, or not let them end.
+pub(super) fn bracketed(text: &str) -> Option<String> {
+    // A final comment ends with its line.
+    ["", "\n"].into_iter().map(|end| format!("({text}{end})")).find(|whole| {
+        outer_parts(&format!("{whole} x")) == [0..whole.len(), whole.len() + 1..whole.len() + 2]
+    })
+}
+
+/// The text from its first parenthesis on, not counting those in quotes.
+pub(super) fn from_first_bracket(text: &str) -> Option<&str> {
+    outer_parts(text).into_iter().map(|part| &text[part.start..]).find(|rest| rest.starts_with('('))
+}
+
 fn is_set_operator(word: &str) -> bool {
     ["UNION", "INTERSECT", "EXCEPT"].contains(&word)
 }
@@ -151,6 +164,15 @@ mod tests {
             ),
         ] {
             assert_eq!(split(&format!("SELECT 'é'{tail}")), ("SELECT 'é'".to_owned(), settings.to_owned()));
+        }
+    }
+
+    #[test]
+    fn an_expression_stays_inside_its_brackets() {
+        assert_eq!(bracketed("a, f(')')").as_deref(), Some("(a, f(')'))"));
+        assert_eq!(bracketed("a -- why").as_deref(), Some("(a -- why\n)"));
+        for text in ["a) TTL (b", "f(a", "a)", "'a", "a) --"] {
+            assert_eq!(bracketed(text), None, "{text}");
         }
     }
 

@@ -6,6 +6,10 @@ use crate::clickhouse::engine::Engine;
 use publication_protocol::quoting::{identifier, literal};
 use serde::Deserialize;
 
+/// What stands for the structure of a missing target. No table has this digest, so the operator blocks the publication if
+/// another run or a person has created the target meanwhile.
+const MISSING: &str = "missing";
+
 pub(crate) struct Target {
     pub(super) database: String,
     pub(super) table: String,
@@ -16,14 +20,25 @@ pub(crate) struct Target {
     pub(super) in_replicated_database: bool,
     pub(super) engine: Engine,
     pub(super) definition: Definition,
+    /// What follows the candidate's name in CREATE TABLE, if it is not a copy of the target.
+    pub(super) new_definition: Option<String>,
+    /// As the candidate has them.
     pub(super) columns: Vec<Column>,
-    /// Those that have the table, ordered by server.
+    /// Those that have the table, or all if it is missing. Ordered by server.
     pub(super) replicas: Vec<Replica>,
     /// The other servers of the cluster. Only a placed table may have some.
     pub(super) others: Vec<Replica>,
 }
 
-#[derive(Deserialize, PartialEq, Eq)]
+/// A column of a query or a file.
+#[derive(Deserialize)]
+pub(crate) struct Field {
+    pub name: String,
+    /// As the server prints it.
+    pub r#type: String,
+}
+
+#[derive(Default, Deserialize)]
 pub(super) struct Column {
     pub name: String,
     pub r#type: String,
@@ -31,9 +46,30 @@ pub(super) struct Column {
     pub default_kind: String,
     pub default_expression: String,
     pub is_in_partition_key: u8,
+    pub is_in_sorting_key: u8,
+    /// The live table lacks it.
+    #[serde(skip)]
+    pub is_new: bool,
+    /// The live table has a narrower type.
+    #[serde(skip)]
+    pub is_changed: bool,
 }
 
 impl Column {
+    pub(super) fn new(Field { name, r#type }: &Field) -> Self {
+        Self { name: name.clone(), r#type: r#type.clone(), is_new: true, ..Self::default() }
+    }
+
+    /// Its name and type, for SQL.
+    pub(super) fn declaration(&self) -> String {
+        format!("{} {}", identifier(&self.name), self.r#type)
+    }
+
+    pub(super) fn is_like(&self, other: &Self) -> bool {
+        (&self.name, &self.r#type, &self.default_kind, &self.default_expression)
+            == (&other.name, &other.r#type, &other.default_kind, &other.default_expression)
+    }
+
     pub(super) fn is_stored(&self) -> bool {
         !matches!(self.default_kind.as_str(), "ALIAS" | "EPHEMERAL")
     }
@@ -69,7 +105,7 @@ pub(super) struct Layout {
 
 impl Target {
     /// Reads the target, and checks that every replica can take a table like it. `cluster` may be absent in a Replicated
-    /// database.
+    /// database. A missing target has no columns until it is given a design.
     pub(crate) async fn read(
         session: &Session,
         cluster: Option<&str>,
@@ -77,14 +113,12 @@ impl Target {
         table: &str,
     ) -> Result<Self> {
         let (shown, d) = (format!("{database}.{table}"), literal(database));
-        let Some(local) = Definition::read(session, database, table).await? else {
-            return Err(Error::Refused(format!(
-                "{shown} does not exist on {}, or your user has no grant on it. The candidate copies its structure, so use the URL of a server that has it, create it first, or build the first candidate yourself and pass --candidate",
-                session.label()
-            )));
+        let local = match Definition::read(session, database, table).await? {
+            Some(local) => local,
+            None => Definition::of_no_table(session).await?,
         };
         let engine = Engine::parse(&local.engine_full);
-        if !engine.name.ends_with("MergeTree") {
+        if !engine.name.is_empty() && !engine.name.ends_with("MergeTree") {
             let local_table = engine.text(2).filter(|_| engine.name == "Distributed");
             return Err(Error::Refused(match local_table {
                 Some(name) => format!("{shown} is a Distributed table. Use its local table: --target {name}"),
@@ -100,7 +134,7 @@ impl Target {
         let layout = layout(session, cluster).await?;
         let (replicas, others) =
             replicas(session, cluster, database, table).await?.into_iter().partition(Replica::has_table);
-        let target = Self {
+        let mut target = Self {
             database: database.to_owned(),
             table: table.to_owned(),
             cluster: cluster.to_owned(),
@@ -108,6 +142,7 @@ impl Target {
             in_replicated_database,
             engine,
             definition: local,
+            new_definition: None,
             columns: columns(session, database, table).await?,
             replicas,
             others,
@@ -118,20 +153,47 @@ impl Target {
                 session.label()
             )));
         }
-        target.check_replicas(&layout)?;
+        match target.is_missing() {
+            true => target.expect_everywhere(session).await?,
+            false => target.check_replicas(&layout)?,
+        }
         Ok(target)
     }
 
-    /// The digest of the structure that the candidate copies.
+    pub(crate) fn is_missing(&self) -> bool {
+        self.definition.engine_full.is_empty()
+    }
+
+    /// Whether `--evolve` found a difference.
+    pub(crate) fn evolves(&self) -> bool {
+        self.new_definition.is_some() && !self.is_missing()
+    }
+
+    pub(crate) fn has_partition_key(&self) -> bool {
+        !["", "tuple()"].contains(&self.definition.keys[2].as_str())
+    }
+
+    /// The cluster, if the rows are spread over several shards.
+    pub(crate) fn sharded_on(&self) -> Option<&str> {
+        (groups(&self.replicas).len() > 1).then_some(&self.cluster)
+    }
+
+    /// The digest of the structure that the candidate is made from.
     pub(crate) fn structure(&self) -> Option<String> {
-        self.definition.digest()
+        if self.is_missing() { Some(MISSING.to_owned()) } else { self.definition.digest() }
     }
 
     /// Fails if someone has altered the target since it was read. The publication would undo that.
     pub(crate) async fn check_unaltered(&self, session: &Session) -> Result<()> {
         let now = Definition::read(session, &self.database, &self.table).await?;
-        if now.is_some_and(|now| now.is_like(&self.definition)) {
+        if now.as_ref().map_or(self.is_missing(), |now| now.is_like(&self.definition)) {
             return Ok(());
+        }
+        if self.is_missing() {
+            return Err(Error::Refused(format!(
+                "{} was created during the load, and the publication would replace all of its rows. Run the command again to publish into it",
+                self.shown()
+            )));
         }
         Err(Error::Refused(format!(
             "the structure of {} changed during the load, and the publication would undo that. Check that the query still fits, and run the command again",
@@ -153,13 +215,53 @@ impl Target {
         self.columns.iter().any(|column| column.name == name)
     }
 
-    pub(super) fn shown(&self) -> String {
+    pub(crate) fn shown(&self) -> String {
         format!("{}.{}", self.database, self.table)
     }
 
     /// A table of the target's database, for SQL.
     pub(super) fn sibling(&self, table: &str) -> String {
         format!("{}.{}", identifier(&self.database), identifier(table))
+    }
+
+    pub(super) fn on_cluster(&self) -> String {
+        if self.in_replicated_database {
+            return String::new();
+        }
+        format!(" ON CLUSTER {}", literal(&self.cluster))
+    }
+
+    /// A new table goes on every server, and the replicas of each shard will replicate each other.
+    async fn expect_everywhere(&mut self, session: &Session) -> Result<()> {
+        #[derive(Deserialize)]
+        struct Place {
+            server: String,
+            shard: u32,
+        }
+        if let Some(Replica { host, .. }) = self.replicas.first() {
+            return Err(Error::Refused(format!(
+                "{} does not exist on {}, but it does on {host}. Use the URL of a server that has it, or drop it everywhere",
+                self.shown(),
+                session.label()
+            )));
+        }
+        let sql = format!(
+            "SELECT * FROM clusterAllReplicas({0}, view(SELECT toString(serverUUID()) AS server, shard_num AS shard \
+             FROM system.clusters WHERE cluster = {0} AND is_local))",
+            literal(&self.cluster)
+        );
+        let places: Vec<Place> = session.rows(&sql, &[]).await?;
+        self.replicas = std::mem::take(&mut self.others);
+        for replica in &mut self.replicas {
+            let place = places.iter().find(|place| place.server == replica.server).ok_or_else(|| {
+                Error::Refused(format!(
+                    "{} does not find itself in the cluster {}",
+                    replica.host, self.cluster
+                ))
+            })?;
+            replica.keeper_path = place.shard.to_string();
+        }
+        Ok(())
     }
 
     fn check_replicas(&self, layout: &Layout) -> Result<()> {
@@ -199,7 +301,7 @@ impl Target {
 
 pub(super) async fn columns(session: &Session, database: &str, table: &str) -> Result<Vec<Column>> {
     let sql = format!(
-        "SELECT name, type, default_kind, default_expression, is_in_partition_key FROM system.columns \
+        "SELECT name, type, default_kind, default_expression, is_in_partition_key, is_in_sorting_key FROM system.columns \
          WHERE database = {} AND table = {} ORDER BY position",
         literal(database),
         literal(table)

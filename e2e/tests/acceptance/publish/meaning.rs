@@ -13,7 +13,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 
 /// Runs statements on the first member, in the case's database. SYSTEM statements need `DB.` before a table.
-async fn sql(s: &Stage, statements: &[&str]) -> Result<()> {
+pub(super) async fn sql(s: &Stage, statements: &[&str]) -> Result<()> {
     let settings = [&[("database", s.database.as_str())], UNUSUAL].concat();
     for statement in statements {
         s.env
@@ -25,7 +25,7 @@ async fn sql(s: &Stage, statements: &[&str]) -> Result<()> {
     Ok(())
 }
 
-async fn on_every_replica(s: &Stage, select: &str, wanted: &str) -> Result<()> {
+pub(super) async fn on_every_replica(s: &Stage, select: &str, wanted: &str) -> Result<()> {
     for member in &s.env.cluster.members {
         let found = member.sql_with(select, &[("database", &s.database)]).await?;
         expect(select, &found.split_whitespace().collect::<Vec<_>>().join(" ").as_str(), &wanted)?;
@@ -33,7 +33,7 @@ async fn on_every_replica(s: &Stage, select: &str, wanted: &str) -> Result<()> {
     Ok(())
 }
 
-async fn no_candidate(s: &Stage) -> Result<()> {
+pub(super) async fn no_candidate(s: &Stage) -> Result<()> {
     expect("candidates", &candidates(s).await?.concat(), &Vec::new())
 }
 
@@ -248,7 +248,7 @@ pub async fn hidden_rows(s: &mut Stage) -> Result<()> {
 }
 
 /// Runs a load that reads `source`, and holds it at a URL until `statement` has run.
-async fn during_a_load(
+pub(super) async fn during_a_load(
     s: &Stage,
     desk: &Desk,
     source: &str,

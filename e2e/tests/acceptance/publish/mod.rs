@@ -5,6 +5,7 @@ mod differential;
 mod generated;
 mod meaning;
 mod schedule;
+mod tables;
 
 use crate::Case;
 use crate::shapes::{ONE_SERVER, TWO_BY_TWO};
@@ -36,6 +37,14 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("publish_waits_for_a_lagging_source", 2, |s| Box::pin(meaning::lagging_source(s))),
     ("publish_reads_a_query_as_plain_sql_does", 2, |s| Box::pin(meaning::query_text(s))),
     ("publish_passes_parameters", 2, |s| Box::pin(parameters(s))),
+    ("publish_table_is_created_once_it_has_passed", 2, |s| Box::pin(tables::new_table(s))),
+    ("publish_table_with_a_bad_design", 2, |s| Box::pin(tables::bad_design(s))),
+    ("publish_table_that_is_created_meanwhile", 2, |s| Box::pin(tables::created_meanwhile(s))),
+    ("publish_table_partitions_from_data", 2, |s| Box::pin(tables::from_data(s))),
+    ("publish_table_evolves", 2, |s| Box::pin(tables::evolves(s))),
+    ("publish_table_on_shards", TWO_BY_TWO, |s| Box::pin(tables::on_shards(s, false))),
+    ("publish_table_in_a_replicated_database", TWO_BY_TWO, |s| Box::pin(tables::on_shards(s, true))),
+    ("publish_table_on_one_server", ONE_SERVER, |s| Box::pin(tables::on_one_server(s))),
     ("publish_refuses_to_change_a_value", 2, |s| Box::pin(meaning::conversions(s))),
     ("publish_keeps_materialized_columns", 2, |s| Box::pin(meaning::materialized(s))),
     ("publish_notices_changes_during_the_load", 2, |s| Box::pin(meaning::changes_meanwhile(s))),

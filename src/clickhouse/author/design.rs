@@ -1,0 +1,200 @@
+//! The definition of a target that does not exist yet.
+//!
+//! Nothing is created under the target's name. The candidate gets this definition, and the operator renames it once it has
+//! passed its checks. So a failed run leaves no empty or partial target.
+
+use super::distributed::{self, Distributed};
+use super::sources::explain;
+use super::statement::bracketed;
+use super::target::{Column, groups};
+use super::{Error, Field, Query, Result, Session, Target};
+use crate::clickhouse::engine::Engine;
+use publication_protocol::quoting::{identifier, literal};
+use publication_protocol::sqltext::{Token, tokenize};
+
+const REPLICATED: &str = "Replicated";
+/// With `{uuid}`, the table can be renamed and each copy has a path of its own.
+const REPLICATION: [&str; 2] = ["'/clickhouse/tables/{uuid}/{shard}'", "'{replica}'"];
+
+/// The author's SQL for each part of the definition.
+#[derive(Clone, Copy)]
+pub(crate) struct Design<'a> {
+    pub order_by: Option<&'a str>,
+    pub partition_by: Option<&'a str>,
+    pub engine: Option<&'a str>,
+    pub sharding_key: Option<&'a str>,
+}
+
+impl Design<'_> {
+    /// Refuses a missing target that these options cannot create.
+    pub(crate) fn check_complete(&self, session: &Session, target: &Target) -> Result<()> {
+        let shown = target.shown();
+        if target.is_missing() && self.order_by.is_none() {
+            return Err(Error::Refused(format!(
+                "{shown} does not exist on {}, or your user has no grant on it. To create it, pass --order-by, and optionally --partition-by and --engine",
+                session.label()
+            )));
+        }
+        if target.is_missing() && target.shards > 1 && self.sharding_key.is_none() {
+            return Err(Error::Refused(format!(
+                "{shown} does not exist, and the cluster has {} shards. Say which rows go where with --sharding-key, such as 'cityHash64(id)'",
+                target.shards
+            )));
+        }
+        Ok(())
+    }
+
+    /// Gives a missing target these columns and this design. Creates nothing yet.
+    pub(crate) async fn apply(&self, session: &Session, target: &mut Target, fields: &[Field]) -> Result<()> {
+        target.columns = fields.iter().map(Column::new).collect();
+        let mut engine = self.engine()?;
+        let has_replicas = groups(&target.replicas).iter().any(|shard| shard.len() > 1);
+        if has_replicas || target.in_replicated_database {
+            engine.name.insert_str(0, REPLICATED);
+            // A Replicated database chooses the path itself.
+            if !target.in_replicated_database {
+                engine.arguments.splice(0..0, REPLICATION.map(str::to_owned));
+            }
+        }
+        let (mut clauses, mut words) = (String::new(), Vec::new());
+        for (option, clause, key) in
+            [("--partition-by", "PARTITION BY", self.partition_by), ("--order-by", "ORDER BY", self.order_by)]
+        {
+            let Some(key) = key else { continue };
+            resolved(session, target, option, key).await?;
+            clauses += &format!(" {clause} {}", expression(option, key)?);
+            words.extend(tokenize(key).unwrap_or_default());
+        }
+        let is_in_key = |name: &String| {
+            words.iter().any(|word| matches!(word, Token::Word(it) | Token::Quoted(it) if it == name))
+        };
+        if fields.iter().any(|field| field.r#type.contains("Nullable(") && is_in_key(&field.name)) {
+            clauses += " SETTINGS allow_nullable_key = 1";
+        }
+        let columns: Vec<String> = target.columns.iter().map(Column::declaration).collect();
+        let text = format!("{}({}){clauses}", engine.name, engine.arguments.join(", "));
+        target.new_definition = Some(format!("({}) ENGINE = {text}", columns.join(", ")));
+        target.engine = Engine::parse(&text);
+        Ok(())
+    }
+
+    /// A scheduled command passes the same options each time. It must not pass others and have them ignored.
+    pub(crate) async fn check_matches(&self, session: &Session, target: &Target) -> Result<()> {
+        let differs = |option: &str, present: &str| {
+            Err(Error::Refused(format!(
+                "{option} only defines a new table, and {} exists with {present}. Repeat that or leave the option out. To change the table, build a candidate yourself and pass --candidate",
+                target.shown()
+            )))
+        };
+        let [sorting_key, _, partition_key, _] = &target.definition.keys;
+        for (option, clause, given, present) in [
+            ("--order-by", "ORDER BY", self.order_by, sorting_key),
+            ("--partition-by", "PARTITION BY", self.partition_by, partition_key),
+        ] {
+            if let Some(given) = given
+                && !are_alike(session, target, option, given, present).await?
+            {
+                return differs(option, &format!("{clause} {}", or_empty_tuple(present)));
+            }
+        }
+        if self.engine.is_some() {
+            let (given, present) = (self.engine()?, &target.engine);
+            let name = present.name.trim_start_matches(REPLICATED);
+            let own =
+                present.arguments.iter().skip(if present.is_replicated() { REPLICATION.len() } else { 0 });
+            let own = own.cloned().collect::<Vec<_>>().join(", ");
+            if given.name != name
+                || !are_alike(session, target, "--engine", &given.arguments.join(", "), &own).await?
+            {
+                return differs("--engine", &format!("{name}({own})"));
+            }
+        }
+        Ok(())
+    }
+
+    /// The key must be that of a Distributed table over the target, or one must be possible.
+    pub(crate) async fn check_sharding_key(&self, session: &Session, target: &Target) -> Result<()> {
+        const OPTION: &str = "--sharding-key";
+        let Some(key) = self.sharding_key else { return Ok(()) };
+        let described = Query::describe(session, target, &select(target, OPTION, key)?).await;
+        let described = described.map_err(|error| error.within(OPTION))?;
+        if let Some(Field { r#type, .. }) =
+            described.iter().find(|it| !it.r#type.trim_start_matches('U').starts_with("Int"))
+        {
+            return Err(Error::Refused(format!(
+                "{OPTION} must be one integer that is never NULL, but its type is {type}. Hash it, as in 'cityHash64(id)'"
+            )));
+        }
+        let mut other = None;
+        for Distributed { name, key: present, .. } in distributed::over(session, target).await? {
+            let Some(present) = present else { continue };
+            if are_alike(session, target, OPTION, key, &present).await? {
+                return Ok(());
+            }
+            other = Some(format!(
+                "{OPTION} only defines a new Distributed table, and {name} exists with the key {present}. Repeat that or leave the option out"
+            ));
+        }
+        match other {
+            Some(why) => Err(Error::Refused(why)),
+            None => distributed::check_creatable(session, target).await,
+        }
+    }
+
+    /// Without replication.
+    fn engine(&self) -> Result<Engine> {
+        let text = self.engine.unwrap_or("MergeTree").trim();
+        let mut engine = Engine::parse(&text.replacen(" (", "(", 1));
+        let arguments = text[engine.name.len()..].trim_start();
+        let is_one_bracket = arguments.strip_prefix('(').and_then(|it| bracketed(it.strip_suffix(')')?));
+        let has_path =
+            engine.is_replicated() && engine.arguments.first().is_some_and(|it| it.starts_with('\''));
+        let is_named =
+            engine.name.ends_with("MergeTree") && engine.name.bytes().all(|b| b.is_ascii_alphabetic());
+        if !is_named || has_path || !(arguments.is_empty() || is_one_bracket.is_some()) {
+            return Err(Error::Refused(
+                "--engine: name an engine of the MergeTree family without a Keeper path or clauses, such as 'ReplacingMergeTree(version)'. It is replicated as the cluster needs".into(),
+            ));
+        }
+        engine.name = engine.name.trim_start_matches(REPLICATED).to_owned();
+        Ok(engine)
+    }
+}
+
+fn or_empty_tuple(key: &str) -> &str {
+    if key.trim().is_empty() { "tuple()" } else { key }
+}
+
+/// The option's text as one operand, so that it cannot add a clause to a statement.
+pub(super) fn expression(option: &str, text: &str) -> Result<String> {
+    bracketed(or_empty_tuple(text))
+        .ok_or_else(|| Error::Refused(format!("{option}: its brackets or quotes do not match")))
+}
+
+/// Evaluates an expression over the target's columns, without the table.
+fn select(target: &Target, option: &str, text: &str) -> Result<String> {
+    let value = |Column { name, r#type, .. }: &Column| {
+        format!("materialize(defaultValueOfTypeName({})) AS {}", literal(r#type), identifier(name))
+    };
+    let row: Vec<String> = target.columns.iter().map(value).collect();
+    Ok(format!("SELECT {} AS __publication_key FROM (SELECT {})", expression(option, text)?, row.join(", ")))
+}
+
+/// The server's own spelling, in which `DATE(at)` and `toDate(at)` are the same.
+async fn resolved(session: &Session, target: &Target, option: &str, text: &str) -> Result<Vec<String>> {
+    let tree = format!("QUERY TREE dump_tree = 0, dump_ast = 1 {}", select(target, option, text)?);
+    let lines = explain(session, target, &tree, &[("allow_experimental_analyzer", "1")]).await;
+    lines.map_err(|error| error.within(option))
+}
+
+async fn are_alike(
+    session: &Session,
+    target: &Target,
+    option: &str,
+    given: &str,
+    present: &str,
+) -> Result<bool> {
+    Ok(given == present
+        || resolved(session, target, option, given).await?
+            == resolved(session, target, option, present).await?)
+}

@@ -1,0 +1,161 @@
+//! The Distributed tables over the target in its database, and the statements that keep them in step with it.
+
+use super::candidate::execute_on_holders;
+use super::definition::PLAIN_COLUMNS;
+use super::design::expression;
+use super::evolution::wider;
+use super::target::{columns, groups, replicas};
+use super::{Error, Result, Session, Target};
+use crate::clickhouse::engine::Engine;
+use publication_protocol::quoting::{identifier, literal};
+use publication_protocol::sqltext::{Token, tokenize};
+use serde::Deserialize;
+
+pub(super) struct Distributed {
+    pub name: String,
+    pub cluster: String,
+    pub key: Option<String>,
+}
+
+/// A statement that creates or alters a Distributed table. It can be repeated.
+pub(crate) struct Adjustment {
+    pub table: String,
+    pub sql: String,
+}
+
+impl Distributed {
+    /// The table that `--sharding-key` creates.
+    pub(super) fn planned(target: &Target, key: &str) -> Result<Self> {
+        let key = Some(expression("--sharding-key", key)?);
+        Ok(Self { name: default_name(target), cluster: target.cluster.clone(), key })
+    }
+
+    pub(super) fn routes_by(&self, column: &str) -> bool {
+        let words = self.key.as_deref().and_then(tokenize).unwrap_or_default();
+        words.iter().any(|word| matches!(word, Token::Word(it) | Token::Quoted(it) if it == column))
+    }
+}
+
+fn default_name(target: &Target) -> String {
+    format!("{}_all", target.table)
+}
+
+/// Ordered by name.
+pub(super) async fn over(session: &Session, target: &Target) -> Result<Vec<Distributed>> {
+    #[derive(Deserialize)]
+    struct Row {
+        name: String,
+        engine_full: String,
+    }
+    let sql = format!(
+        "SELECT name, engine_full FROM system.tables WHERE database = {} AND engine = 'Distributed' ORDER BY name",
+        literal(&target.database)
+    );
+    let over_target = |Row { name, engine_full }| {
+        let engine = Engine::parse(&engine_full);
+        // A macro, such as {cluster}, stands for the cluster that the table is published on.
+        let cluster =
+            engine.text(0).filter(|name| !name.contains('{')).unwrap_or_else(|| target.cluster.clone());
+        (engine.text(1)? == target.database && engine.text(2)? == target.table).then(|| Distributed {
+            name,
+            cluster,
+            key: engine.arguments.get(3).cloned(),
+        })
+    };
+    Ok(session.rows(&sql, &[]).await?.into_iter().filter_map(over_target).collect())
+}
+
+/// For a target without a Distributed table that has a sharding key.
+pub(super) async fn check_creatable(session: &Session, target: &Target) -> Result<()> {
+    let (name, shown) = (default_name(target), target.shown());
+    if groups(&target.replicas).len() != target.shards {
+        return Err(Error::Refused(format!(
+            "--sharding-key: every shard has all rows of {shown}, so a Distributed table would repeat them. Leave the option out"
+        )));
+    }
+    match replicas(session, &target.cluster, &target.database, &name).await?.iter().find(|it| it.has_table())
+    {
+        Some(holder) => Err(Error::Refused(format!(
+            "--sharding-key would create {}.{name}, but {} has another table of that name. Rename it, or create a Distributed table over {shown} yourself",
+            target.database, holder.host
+        ))),
+        None => Ok(()),
+    }
+}
+
+impl Adjustment {
+    /// Due before the publication, because a Distributed table cuts a value down to its own type.
+    pub(crate) async fn wider_types(session: &Session, target: &Target) -> Result<Vec<Self>> {
+        let mut all = Vec::new();
+        for Distributed { name, .. } in over(session, target).await? {
+            let own = columns(session, &target.database, &name).await?;
+            let commands = own.iter().filter_map(|old| {
+                let new = target
+                    .columns
+                    .iter()
+                    .find(|new| new.name == old.name && (new.is_changed || new.is_new))?;
+                Some(format!(
+                    "MODIFY COLUMN {} {}",
+                    identifier(&old.name),
+                    wider(&old.r#type, &new.r#type, true)?
+                ))
+            });
+            all.extend(Self::alter(target, name, &commands.collect::<Vec<_>>()));
+        }
+        Ok(all)
+    }
+
+    /// Due after the publication, because readers fail on a column that the target lacks.
+    pub(crate) async fn new_columns(session: &Session, target: &Target) -> Result<Vec<Self>> {
+        let mut all = Vec::new();
+        for Distributed { name, .. } in over(session, target).await? {
+            let own = columns(session, &target.database, &name).await?;
+            // `--evolve` adds plain columns at the end. Any other that the table lacks was left out on purpose.
+            let last = target.columns.iter().rposition(|it| own.iter().any(|own| own.name == it.name));
+            let new = target
+                .columns
+                .iter()
+                .skip(last.map_or(0, |at| at + 1))
+                .filter(|it| it.default_kind.is_empty());
+            let commands = new.map(|column| format!("ADD COLUMN IF NOT EXISTS {}", column.declaration()));
+            all.extend(Self::alter(target, name, &commands.collect::<Vec<_>>()));
+        }
+        Ok(all)
+    }
+
+    /// Due after the publication, so that a failed run leaves no table that leads nowhere.
+    pub(crate) async fn new_table(session: &Session, target: &Target, key: &str) -> Result<Option<Self>> {
+        if over(session, target).await?.iter().any(|table| table.key.is_some()) {
+            return Ok(None);
+        }
+        let table = default_name(target);
+        let sql = format!(
+            "CREATE TABLE IF NOT EXISTS {}{} AS {} ENGINE = Distributed({}, {})",
+            target.sibling(&table),
+            target.on_cluster(),
+            target.sibling(&target.table),
+            [target.cluster.as_str(), &target.database, &target.table].map(literal).join(", "),
+            expression("--sharding-key", key)?
+        );
+        Ok(Some(Self { table, sql }))
+    }
+
+    pub(crate) async fn run(&self, session: &Session, target: &Target) -> Result<()> {
+        // The target has these types already.
+        let settings =
+            [PLAIN_COLUMNS, &[("session_timezone", ""), ("allow_suspicious_low_cardinality_types", "1")]]
+                .concat();
+        // A Distributed table need not be on every server.
+        let done = match self.sql.starts_with("ALTER") && !target.in_replicated_database {
+            true => execute_on_holders(session, &self.sql, &settings).await,
+            false => session.execute(&self.sql, &settings).await,
+        };
+        done.map_err(|error| error.within(&format!("cannot run {}", self.sql)))
+    }
+
+    fn alter(target: &Target, table: String, commands: &[String]) -> Option<Self> {
+        let sql =
+            format!("ALTER TABLE {}{} {}", target.sibling(&table), target.on_cluster(), commands.join(", "));
+        (!commands.is_empty()).then_some(Self { table, sql })
+    }
+}
