@@ -11,6 +11,7 @@ mod faults;
 mod figures;
 mod hand;
 mod idle;
+mod load;
 mod partitions;
 mod placement;
 mod profile;
@@ -32,6 +33,7 @@ async fn main() -> Result<()> {
         ("crowd", crowd::measure().boxed_local()),
         ("sets", sets::measure().boxed_local()),
         ("partitions", partitions::measure().boxed_local()),
+        ("load", load::measure().boxed_local()),
         ("idle", idle::measure().boxed_local()),
         ("checks", checks::measure().boxed_local()),
         ("faults", faults::measure().boxed_local()),

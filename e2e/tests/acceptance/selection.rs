@@ -157,6 +157,8 @@ const FULL_ONLY: &[&str] = &[
     "prune_on_shards",
     "prune_survives_a_restart",
     "publish_checks_the_cluster_first",
+    "publish_file_in_further_variants",
+    "publish_file_on_shards",
     "publish_in_a_replicated_database",
     "publish_on_one_server",
     "publish_table_in_a_replicated_database",

@@ -3,7 +3,7 @@
 //! Each attempt loads a table with a random name, and only that attempt can put the name into an object. So a table whose
 //! load was cut short is never published, and an attempt that drops its table cannot harm another.
 
-use super::{Args, platform, progress, table};
+use super::{Args, file, platform, progress, table};
 use crate::api::{COPIED_FROM_ANNOTATION, ChangeStatus, ClusterPublication};
 use crate::cli::submit::{Stop, Submission, note};
 use crate::clickhouse::author::{
@@ -109,6 +109,9 @@ async fn check(
     submission.rehearse(json!({"candidate": candidate, "rows": args.terms.rows(json!({"min": 0}))})).await?;
     let mut target = platform::target(args, submission, session).await?;
     platform::check_placement(&args.options, submission, &args.target, &target.lacking()).await?;
+    if args.file.is_some() && (target.is_missing() || args.table.evolve) {
+        return Err(file::has_no_types());
+    }
     let fields = async |target: &Target| Ok(Query::describe(session, target, query).await?);
     args.table.define(session, &mut target, fields).await?;
     args.terms.check_partitions(&target, args.table.partition_by.is_some())?;
@@ -122,6 +125,10 @@ async fn check(
         args.table.sharding_key.as_deref(),
     )
     .await?;
+    if let Some(path) = &args.file {
+        let query = args.spelling.of(path, &args.terms).check(session, &target).await?;
+        return Ok((target, route, query, Sources::default()));
+    }
     let mut query = Query::check(session, &target, query).await?;
     let sources = Sources::find(session, &target, &query).await?;
     if sources.include(&target) {
@@ -154,9 +161,12 @@ async fn load(
     let with_values = std::io::stderr().is_terminal();
     tokio::select! {
         loaded = candidate.load(query, args.max_source_bytes, with_values) => loaded?,
-        never = progress::show(candidate) => match never {},
+        never = progress::show(candidate, query.upload.as_ref()) => match never {},
     }
     let mut loaded = candidate.count().await?;
+    if let Some(warning) = query.upload.as_ref().map_or(Ok(None), |upload| upload.check_count(&loaded))? {
+        note(&format!("warning: {warning}."));
+    }
     note(&format!("Loaded {} rows.", loaded.rows));
     target.check_unaltered(session).await?;
     if let Some(copied) = copied

@@ -5,7 +5,7 @@ use crate::clickhouse::author::{Login, Session};
 use clap::{Args, ValueHint};
 use std::path::{Path, PathBuf};
 
-const HEADING: &str = "ClickHouse (only with a query)";
+const HEADING: &str = "ClickHouse (only with a query or a file)";
 pub(super) const PASSWORD_VARIABLE: &str = "CLICKHOUSE_PASSWORD";
 
 #[derive(Debug, Args)]
@@ -32,7 +32,8 @@ impl Connection {
     pub(super) fn session(&self) -> Result<Session, Stop> {
         let required = |value: &Option<String>, how: &str| {
             let value = value.clone().filter(|value| !value.is_empty());
-            value.ok_or_else(|| Stop::Refused(format!("a query runs under your own ClickHouse login: {how}")))
+            value
+                .ok_or_else(|| Stop::Refused(format!("the load runs under your own ClickHouse login: {how}")))
         };
         let password = match &self.password_file {
             Some(file) => read("--password-file", file)?.trim_end_matches(['\r', '\n']).to_owned(),

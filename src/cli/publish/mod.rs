@@ -2,6 +2,7 @@
 
 mod build;
 mod connection;
+mod file;
 mod platform;
 mod progress;
 mod schedule;
@@ -18,10 +19,10 @@ use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-const SOURCE: &str = "Source (exactly one of the first three)";
+const SOURCE: &str = "Source (exactly one of the first four)";
 
 #[derive(Debug, clap::Args)]
-#[command(group = ArgGroup::new("source").required(true).args(["candidate", "query", "query_file"]))]
+#[command(group = ArgGroup::new("source").required(true).args(["candidate", "query", "query_file", "file"]))]
 pub(super) struct Args {
     #[command(flatten)]
     line: schedule::CommandLine,
@@ -39,6 +40,9 @@ pub(super) struct Args {
     /// A file with that SELECT; `-` reads standard input.
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = SOURCE)]
     query_file: Option<PathBuf>,
+    /// A file with the new rows: CSV, TSV, JSON lines or Parquet, plain, gzip or zstd; `-` reads standard input.
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with_all = ["params", "max_source_bytes", "discard_writes"], help_heading = SOURCE)]
+    file: Option<PathBuf>,
     /// The value of {NAME:Type} in the query, such as day=2026-11-30. Repeatable.
     #[arg(long = "param", value_name = "NAME=VALUE", value_parser = parameter, conflicts_with = "candidate", help_heading = SOURCE)]
     params: Vec<(String, String)>,
@@ -48,6 +52,8 @@ pub(super) struct Args {
     /// If the query reads the target, publish although that undoes what was written to the target during the load.
     #[arg(long, conflicts_with = "candidate", help_heading = SOURCE)]
     discard_writes: bool,
+    #[command(flatten)]
+    spelling: file::Spelling,
     #[command(flatten)]
     table: table::Table,
     #[command(flatten)]
@@ -67,6 +73,8 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
         Some(file) => Some(read("--query-file", file)?),
         None => args.query.clone(),
     };
+    // A file has no query yet. Its name and options stand in for one.
+    let query = query.or_else(|| args.file.as_deref().map(|path| args.spelling.request(path)));
     let mut fields = args.terms.fields()?;
     if let Some(candidate) = &args.candidate {
         fields["candidate"] = json!(candidate);

@@ -2,7 +2,7 @@
 
 use crate::cli::output::CLEAR_LINE;
 use crate::cli::status::changes::seconds;
-use crate::clickhouse::author::{Candidate, Progress};
+use crate::clickhouse::author::{Candidate, Progress, Upload};
 use std::convert::Infallible;
 use std::io::{IsTerminal, Write};
 use std::time::{Duration, Instant};
@@ -19,14 +19,17 @@ impl Drop for Line {
 }
 
 /// Runs until it is dropped. Without a terminal it asks nothing and prints nothing.
-pub(super) async fn show(candidate: &Candidate<'_>) -> Infallible {
+pub(super) async fn show(candidate: &Candidate<'_>, upload: Option<&Upload>) -> Infallible {
     if !std::io::stderr().is_terminal() {
         return std::future::pending().await;
     }
     let (_line, begun) = (Line, Instant::now());
     loop {
         tokio::time::sleep(TICK).await;
-        let read = candidate.progress().await.map(|progress| describe(&progress)).unwrap_or_default();
+        let read = match upload {
+            Some(upload) => bar(upload.progress()),
+            None => candidate.progress().await.map(|progress| describe(&progress)).unwrap_or_default(),
+        };
         draw(&format!("  {}{read}", seconds(begun.elapsed())));
     }
 }
@@ -35,6 +38,13 @@ fn describe(progress: &Progress) -> String {
     let percent = progress.read_rows.saturating_mul(100).checked_div(progress.total_rows_approx);
     let percent = percent.map(|percent| format!(", {}%", percent.min(100))).unwrap_or_default();
     format!(", read {} rows, {} MiB{percent}", progress.read_rows, progress.read_bytes >> 20)
+}
+
+fn bar((read, size): (u64, Option<u64>)) -> String {
+    let Some(size) = size else { return format!(", read {} MiB", read >> 20) };
+    let percent = read.saturating_mul(100).checked_div(size).unwrap_or(100).min(100);
+    let done = "#".repeat(percent as usize / 5);
+    format!(" [{done:.<20}] {percent}% of {} MiB", size >> 20)
 }
 
 fn draw(text: &str) {

@@ -24,7 +24,7 @@ pub(super) struct Table {
     pub sharding_key: Option<String>,
     /// Take new columns and wider types from the source, for the target and its Distributed tables.
     #[arg(long, conflicts_with = "candidate", help_heading = HEADING)]
-    evolve: bool,
+    pub evolve: bool,
 }
 
 impl Table {

@@ -1,8 +1,9 @@
 //! Creates, loads, counts and drops one candidate.
 
 use super::definition::{setting_to_allow, settings_of_a_copy};
+use super::session::text;
 use super::target::{Replica, columns, groups, replicas};
-use super::{Error, Query, Result, Route, Session, Target};
+use super::{Error, Query, Result, Route, Session, Target, Upload};
 use publication_protocol::quoting::{identifier, literal};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -151,7 +152,7 @@ impl<'a> Candidate<'a> {
         let insert = format!("INSERT INTO {into} ({names}) SETTINGS {} {}", settings("0"), query.select());
         let bytes = source_bytes_max.map(|bytes| bytes.to_string());
         let limit = bytes.as_deref().map(|bytes| ("max_bytes_to_read", bytes));
-        self.insert(&insert, self.name, limit.as_slice(), with_values).await?;
+        self.insert(&insert, query.upload.as_ref(), self.name, limit.as_slice(), with_values).await?;
 
         let (Some(staging), Route::Sharded { cluster, .. }) = (staging, self.route) else { return Ok(()) };
         // Every replica now has its shard's rows in an unreplicated table, and one replica of each shard copies them. The
@@ -165,7 +166,7 @@ impl<'a> Candidate<'a> {
         );
         // The staging table has no partitions, so the query's own limit on them has not counted yet.
         let limit = query.statement.settings.contains(PARTITION_LIMIT).then_some((PARTITION_LIMIT, "0"));
-        self.insert(&copy, &self.copy_id(), limit.as_slice(), with_values).await?;
+        self.insert(&copy, None, &self.copy_id(), limit.as_slice(), with_values).await?;
         self.drop_table(&staging).await
     }
 
@@ -265,10 +266,20 @@ impl<'a> Candidate<'a> {
         format!("query_id IN ({}, {})", literal(self.name), literal(&self.copy_id()))
     }
 
-    async fn insert(&self, sql: &str, id: &str, settings: &[(&str, &str)], with_values: bool) -> Result<()> {
+    async fn insert(
+        &self,
+        sql: &str,
+        upload: Option<&Upload>,
+        id: &str,
+        settings: &[(&str, &str)],
+        with_values: bool,
+    ) -> Result<()> {
         let own = [("query_id", id), ("database", self.target.database.as_str())];
-        let loaded =
-            self.session.load(sql, &[&own, settings].concat(), &self.target.columns, with_values).await;
+        let (settings, columns) = ([&own, settings].concat(), &self.target.columns);
+        let loaded = match upload {
+            Some(upload) => upload.send(self.session, sql, &settings, columns, with_values).await,
+            None => self.session.load(text(sql), &settings, columns, with_values).await,
+        };
         loaded.map_err(|error| error.within(&format!("the load failed (query_id {id})")))
     }
 

@@ -79,7 +79,7 @@ impl Type {
     }
 
     /// Of a tuple: the name, if it has one, and the type of each element.
-    fn elements(&self) -> Vec<(Option<&str>, &str)> {
+    pub(super) fn elements(&self) -> Vec<(Option<&str>, &str)> {
         self.arguments.iter().map(|element| named(element)).collect()
     }
 }

@@ -4,7 +4,7 @@ use super::conversion::Conversion;
 use super::session::OWN_MESSAGE;
 use super::statement::Statement;
 use super::target::Column;
-use super::{Error, Field, Result, Session, Target};
+use super::{Error, Field, Result, Session, Target, Upload};
 use publication_protocol::quoting::{identifier, literal};
 use publication_protocol::sqltext::{Token, tokenize};
 
@@ -13,8 +13,10 @@ pub(crate) struct Query {
     /// In the order of the result.
     pub(super) columns: Vec<String>,
     /// For each column, its value. It fails the load if the INSERT would change that value.
-    values: Vec<String>,
+    pub(super) values: Vec<String>,
     pub warnings: Vec<String>,
+    /// The rows of `input()`, if the source is a file.
+    pub upload: Option<Upload>,
 }
 
 impl Query {
@@ -50,7 +52,8 @@ impl Query {
     /// Lets the server analyse the query, and matches its columns to the target's by name.
     pub(crate) async fn check(session: &Session, target: &Target, text: &str) -> Result<Self> {
         let (statement, described) = Self::analyse(session, target, text).await?;
-        let mut query = Self { statement, columns: Vec::new(), values: Vec::new(), warnings: Vec::new() };
+        let mut query =
+            Self { statement, columns: Vec::new(), values: Vec::new(), warnings: Vec::new(), upload: None };
         for column in described {
             query.add(column, target).map_err(Error::Refused)?;
         }

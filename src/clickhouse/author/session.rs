@@ -1,12 +1,15 @@
 //! Statements over HTTP as the author. Each is sent once, on a connection of its own.
 
+use super::file::misfit;
 use super::target::Column;
 use super::{Error, Result};
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::error::ServerError;
 use crate::clickhouse::transport::tls::{TlsMaterial, client_config};
 use base64::Engine as _;
-use http_body_util::{BodyExt, Limited};
+use http_body_util::combinators::UnsyncBoxBody;
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::body::Bytes;
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -68,6 +71,13 @@ const THROWN: u32 = 395;
 /// Stands before and after a message that a load gives to `throwIf`.
 pub(super) const OWN_MESSAGE: &str = "<publish>";
 
+type Body = UnsyncBoxBody<Bytes, std::io::Error>;
+
+/// A statement without data.
+pub(super) fn text(sql: &str) -> Body {
+    Full::from(sql.to_owned()).map_err(|never| match never {}).boxed_unsync()
+}
+
 /// Where to connect, and as whom.
 pub(crate) struct Login {
     pub url: String,
@@ -78,7 +88,7 @@ pub(crate) struct Login {
 }
 
 pub(crate) struct Session {
-    http: Client<HttpsConnector<HttpConnector>, String>,
+    http: Client<HttpsConnector<HttpConnector>, Body>,
     url: url::Url,
     label: String,
     authorization: String,
@@ -170,7 +180,7 @@ impl Session {
     /// An INSERT, which may take any time. A message that could quote a row is given only if `with_values`.
     pub(super) async fn load(
         &self,
-        sql: &str,
+        sql: Body,
         settings: &[(&str, &str)],
         columns: &[Column],
         with_values: bool,
@@ -180,7 +190,8 @@ impl Session {
             Ok(body) => self.exception(&body, http::StatusCode::OK)?,
             Err(exception) => exception,
         };
-        if let Some(own) = exception.message.split(OWN_MESSAGE).nth(1).filter(|_| exception.code == THROWN) {
+        let is_own = |own: &&str| exception.code == THROWN || misfit(own).is_some();
+        if let Some(own) = exception.message.split(OWN_MESSAGE).nth(1).filter(is_own) {
             return Err(Error::Refused(own.to_owned()));
         }
         // Judged before its words are hidden.
@@ -208,7 +219,7 @@ impl Session {
     async fn bounded(&self, sql: &str, settings: &[(&str, &str)]) -> Result<String> {
         let late =
             |_| Error::Unavailable(format!("{} did not respond within {} s", self.label, TIMEOUT.as_secs()));
-        tokio::time::timeout(TIMEOUT, self.send(sql, settings))
+        tokio::time::timeout(TIMEOUT, self.send(text(sql), settings))
             .await
             .map_err(late)??
             .map_err(|exception| exception.kind()(exception.message))
@@ -216,7 +227,7 @@ impl Session {
 
     async fn send(
         &self,
-        sql: &str,
+        sql: Body,
         settings: &[(&str, &str)],
     ) -> Result<std::result::Result<String, Exception>> {
         let mut url = self.url.clone();
@@ -224,7 +235,7 @@ impl Session {
         url.query_pairs_mut().extend_pairs(defaults).extend_pairs(settings);
         let request = http::Request::post(url.as_str())
             .header(http::header::AUTHORIZATION, &self.authorization)
-            .body(sql.to_owned())
+            .body(sql)
             .map_err(|error| self.silent(&error))?;
         let response = self.http.request(request).await.map_err(|error| self.silent(&error))?;
         let status = response.status();

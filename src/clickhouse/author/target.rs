@@ -38,7 +38,7 @@ pub(crate) struct Field {
     pub r#type: String,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Clone, Default, Deserialize, PartialEq, Eq)]
 pub(super) struct Column {
     pub name: String,
     pub r#type: String,

@@ -2,6 +2,7 @@
 
 pub mod desk;
 mod differential;
+mod file;
 mod generated;
 mod meaning;
 mod schedule;
@@ -32,6 +33,11 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("publish_on_a_schedule_loads_the_scheduled_day", 2, |s| Box::pin(schedule::late_run(s))),
     ("publish_on_a_schedule_refuses_bad_input", 2, |s| Box::pin(schedule::bad_input(s))),
     ("publish_on_one_server", ONE_SERVER, |s| Box::pin(one_server(s))),
+    ("publish_file_in_each_format", 2, |s| Box::pin(file::formats(s))),
+    ("publish_file_never_publishes_a_cut_stream", 2, |s| Box::pin(file::cut_streams(s))),
+    ("publish_file_as_spreadsheets_save_it", 2, |s| Box::pin(file::spreadsheets(s))),
+    ("publish_file_in_further_variants", 2, |s| Box::pin(file::variants(s))),
+    ("publish_file_on_shards", TWO_BY_TWO, |s| Box::pin(file::shards(s))),
     ("publish_matches_plain_sql", 2, |s| Box::pin(differential::seeds(s))),
     ("publish_keeps_the_targets_time_zone", 2, |s| Box::pin(meaning::time_zone(s))),
     ("publish_waits_for_a_lagging_source", 2, |s| Box::pin(meaning::lagging_source(s))),

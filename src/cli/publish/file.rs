@@ -1,0 +1,64 @@
+//! The options of `publish` that say how a file is written.
+
+use super::terms::Terms;
+use crate::cli::submit::Stop;
+use crate::clickhouse::author::File;
+use clap::{ArgGroup, Args};
+use serde_json::json;
+use std::path::Path;
+
+const HEADING: &str = "How the file is written (only with --file)";
+
+#[derive(Debug, Args)]
+#[group(skip)]
+#[command(group = ArgGroup::new("spelling").multiple(true).conflicts_with_all(["candidate", "query", "query_file"])
+    .args(["skip_lines", "ignore_column", "decimal_mark", "date_order", "dialect"]))]
+pub(super) struct Spelling {
+    /// Skip this many lines above the header, such as a title.
+    #[arg(long, value_name = "N", help_heading = HEADING)]
+    skip_lines: Option<u64>,
+    /// Leave out this column of the file. Repeatable.
+    #[arg(long, value_name = "NAME", help_heading = HEADING)]
+    ignore_column: Vec<String>,
+    /// What begins the fraction of a number. Needed for 12,5, and for 1.234 unless commas separate the fields.
+    #[arg(long, value_name = "MARK", value_parser = ["point", "comma"], help_heading = HEADING)]
+    decimal_mark: Option<String>,
+    /// Whether the day or the month is first in a date that ends in the year.
+    #[arg(long, value_name = "ORDER", value_parser = ["dmy", "mdy"], help_heading = HEADING)]
+    date_order: Option<String>,
+    /// Whether fields between tabs have quotes (csv) or backslash escapes (tsv).
+    #[arg(long, value_parser = ["csv", "tsv"], help_heading = HEADING)]
+    dialect: Option<String>,
+}
+
+/// Types that were guessed from some rows would turn a postcode into a number.
+pub(super) fn has_no_types() -> Stop {
+    Stop::Refused(
+        "--file takes its types from the target, so it cannot create the target or --evolve it. Check --target and your grants on it, \
+         or define the columns first, for example with --query \"SELECT 0::UInt64 AS id, '' AS name WHERE 0\" --min-rows 0 --order-by id"
+            .to_owned(),
+    )
+}
+
+impl Spelling {
+    pub(super) fn of(&self, path: &Path, terms: &Terms) -> File {
+        let is = |option: &Option<String>, value: &str| option.as_ref().map(|option| option == value);
+        let rows = terms.rows(json!({}));
+        File {
+            path: path.to_owned(),
+            escapes: is(&self.dialect, "tsv"),
+            decimal_comma: is(&self.decimal_mark, "comma"),
+            day_first: is(&self.date_order, "dmy"),
+            skip_lines: self.skip_lines.unwrap_or(0),
+            ignored: self.ignore_column.clone(),
+            has_least_rows: rows.get("exact").or(rows.get("min")).is_some(),
+        }
+    }
+
+    /// What tells this request from another. As with a query, the rows are no part of it.
+    pub(super) fn request(&self, path: &Path) -> String {
+        let Self { skip_lines, ignore_column, decimal_mark, date_order, dialect } = self;
+        json!([path.to_string_lossy(), skip_lines, ignore_column, decimal_mark, date_order, dialect])
+            .to_string()
+    }
+}

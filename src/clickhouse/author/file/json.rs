@@ -1,0 +1,74 @@
+//! JSON lines. The keys of the first line are the header.
+
+use super::lines::Lines;
+use super::upload::{Rows, Step};
+use super::values::{Field, Kind, LINE};
+use super::{Column, Header, Layout, Result, refused, unreadable};
+use crate::clickhouse::author::conversion::Type;
+use publication_protocol::quoting::identifier;
+use serde::de::IgnoredAny;
+use std::collections::BTreeMap;
+use std::io::Write;
+
+struct Objects {
+    lines: Lines,
+    /// The current line has not been passed on yet.
+    is_first: bool,
+    /// The keys that a line may have, and whether it must.
+    keys: BTreeMap<String, bool>,
+}
+
+pub(super) fn layout(lines: Lines, header: &mut Header) -> Result<Layout> {
+    let (place, mut fields) = (format!("line {}", lines.number), Vec::new());
+    for name in keys(&lines)?.into_keys() {
+        fields.push(Field { column: header.take(&name, &place)?, name, kind: Kind::Json });
+    }
+    // Many writers leave out the key of a null.
+    let may_be_absent =
+        |column: &Column| column.default_kind.is_empty() && Type::parse(&column.r#type).nullable;
+    for column in header.columns.iter().filter(|column| may_be_absent(column)) {
+        if fields.iter().all(|field| field.column.as_ref() != Some(column) && field.name != column.name) {
+            let name = identifier(&column.name);
+            header.warnings.push(format!("{place} has no key {name}. It is NULL in each line without it"));
+            fields.push(Field { name: column.name.clone(), column: Some(column.clone()), kind: Kind::Json });
+        }
+    }
+    let is_needed = |field: &Field| field.column.as_ref().is_some_and(|column| !may_be_absent(column));
+    let keys = fields.iter().map(|field| (field.name.clone(), is_needed(field))).collect();
+    let rows = Box::new(Objects { lines, is_first: true, keys });
+    Ok(Layout { format: "JSONEachRow", settings: Vec::new(), fields, may_group_digits: false, rows })
+}
+
+fn keys(lines: &Lines) -> Result<BTreeMap<String, IgnoredAny>> {
+    // The parser's own message may quote a value.
+    serde_json::from_slice(lines.current()).map_err(|error| {
+        let (line, at) = (lines.number, error.column());
+        refused(format!("line {line} is not one JSON object (at byte {at}). Write one object on each line"))
+    })
+}
+
+impl Rows for Objects {
+    fn next(&mut self, out: &mut Vec<u8>) -> Result<Step> {
+        if !std::mem::take(&mut self.is_first) && !self.lines.advance()? {
+            return Ok(Step::End);
+        }
+        let (line, text) = (self.lines.number, self.lines.current().trim_ascii());
+        if text.is_empty() {
+            return Ok(Step::Empty);
+        }
+        let found = keys(&self.lines)?;
+        if let Some(key) = found.keys().find(|key| !self.keys.contains_key(*key)) {
+            let key = identifier(key);
+            return Err(refused(format!(
+                "line {line} has the key {key}, which the first line lacks. Add it there, or remove it"
+            )));
+        }
+        if let Some((key, _)) = self.keys.iter().find(|(key, needed)| **needed && !found.contains_key(*key)) {
+            return Err(refused(format!("line {line} has no key {}. Add it", identifier(key))));
+        }
+        write!(out, "{{\"{LINE}\":{line}{}", if found.is_empty() { "" } else { "," }).map_err(unreadable)?;
+        out.extend_from_slice(&text[1..]);
+        out.push(b'\n');
+        Ok(Step::Row)
+    }
+}

@@ -1,0 +1,113 @@
+//! A file as the source of a load. It becomes a query over `input()`, so it is loaded as any query is.
+//!
+//! The client finds where each row begins and ends, and numbers it by its line. ClickHouse parses the rows, and tests each
+//! value before it stores it.
+
+mod delimited;
+mod header;
+mod json;
+mod lines;
+mod parquet;
+mod stream;
+mod upload;
+mod values;
+mod zstd;
+
+pub(crate) use upload::Upload;
+pub(super) use values::misfit;
+
+use super::definition::settings_of_a_copy;
+use super::target::Column;
+use super::{Error, Query, Result, Session, Target};
+use header::Header;
+use std::path::PathBuf;
+use std::sync::Arc;
+use stream::{Content, Meter};
+use upload::Rows;
+use values::Field;
+
+/// A file, and what the author says about it. Where an option is None, a file that depends on it is refused.
+#[derive(Debug, Clone)]
+pub(crate) struct File {
+    /// `-` is standard input.
+    pub path: PathBuf,
+    /// Backslash escapes as in TSV, or else quotes as in CSV.
+    pub escapes: Option<bool>,
+    pub decimal_comma: Option<bool>,
+    pub day_first: Option<bool>,
+    pub skip_lines: u64,
+    pub ignored: Vec<String>,
+    /// The author gave the least number of rows, which a pipe that ends early would miss.
+    pub has_least_rows: bool,
+}
+
+/// What the beginning of a file says about the rest.
+struct Layout {
+    /// ClickHouse's name for it.
+    format: &'static str,
+    settings: Vec<(&'static str, String)>,
+    fields: Vec<Field>,
+    /// Its writer may use a decimal comma, and then 1.234 is more than a thousand.
+    may_group_digits: bool,
+    rows: Box<dyn Rows>,
+}
+
+impl File {
+    /// Reads the header, and matches its columns to the target's.
+    pub(crate) async fn check(&self, session: &Session, target: &Target) -> Result<Query> {
+        let (file, meter) = (self.clone(), Arc::new(Meter::default()));
+        let mut header = Header::new(target, &self.ignored);
+        let content = in_thread({
+            let (path, meter) = (file.path.clone(), meter.clone());
+            move || stream::open(&path, &meter)
+        });
+        let (layout, mut header) = match content.await? {
+            Content::Parquet(data) => (parquet::layout(session, data, &mut header).await?, header),
+            Content::Text(mut lines) => {
+                let read = in_thread(move || {
+                    if lines.may_be_cut() && !file.has_least_rows {
+                        header.warnings.push(
+                            "a pipe that ends early looks like a complete file. Pass --rows or --min-rows, or compress the data".to_owned(),
+                        );
+                    }
+                    lines.skip(file.skip_lines)?;
+                    let layout = match lines.current().trim_ascii_start().starts_with(b"{") {
+                        true => json::layout(lines, &mut header),
+                        false => delimited::layout(lines, &file, &mut header),
+                    };
+                    Ok((layout?, header))
+                });
+                read.await?
+            }
+        };
+        header.check_complete(&layout.fields)?;
+        let select = values::select(&layout, self, &mut header.warnings);
+        // A time without a zone is one of the target's zone, whatever the user's profile says.
+        let zone = settings_of_a_copy(session, target).await?;
+        let upload = Upload::new(layout, zone, select.complaints, meter);
+        Ok(Query {
+            statement: select.statement,
+            columns: select.columns,
+            values: select.values,
+            warnings: header.warnings,
+            upload: Some(upload),
+        })
+    }
+}
+
+/// Starts work that may wait for a pipe. A runtime would wait for its own blocking threads before the command can end.
+fn in_thread<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T> + Send + 'static,
+) -> impl Future<Output = Result<T>> {
+    let (done, result) = tokio::sync::oneshot::channel();
+    std::thread::spawn(move || done.send(work()).is_ok());
+    async { result.await.unwrap_or_else(|_| Err(refused("the reader stopped"))) }
+}
+
+fn refused(why: impl std::fmt::Display) -> Error {
+    Error::Refused(format!("--file: {why}"))
+}
+
+fn unreadable(error: impl std::fmt::Display) -> Error {
+    refused(format!("cannot read it to its end: {error}"))
+}
