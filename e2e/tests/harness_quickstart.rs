@@ -148,6 +148,10 @@ async fn follow_the_page(lane: Lane) {
     let entries = reader.zookeeper.keeper().ddl_entries().await.unwrap();
     assert_eq!(count_kind(&entries, "EXCHANGE", None), 1);
 
+    let nightly =
+        reader.control_plane.kubectl(["get", "cronjobs", "-n", "shop", "-o", "jsonpath={..schedule}"]).await;
+    assert_eq!(nightly.unwrap(), "0 4 * * *");
+
     // The script has the grants for partitions.
     let day = "publication-operator publish -n shop --cluster platform/analytics --database shop --target orders \
                --query \"SELECT 5000 AS id, toDate('2026-12-01') AS day, 1 AS amount\" --partitions-from-data --retain 1d";

@@ -163,6 +163,7 @@ const FULL_ONLY: &[&str] = &[
     "publish_on_one_server",
     "publish_table_in_a_replicated_database",
     "publish_table_on_one_server",
+    "publish_table_that_is_created_meanwhile",
     "publish_table_with_a_bad_design",
     "receipt_of_a_verdict",
     "receipts_are_bounded",

@@ -63,6 +63,11 @@ fn name(args: &Args) -> Result<String, Stop> {
 }
 
 fn write(objects: &[Value], format: Format) -> Result<(), Failure> {
+    // kubectl reads these words as booleans, and serde_yaml does not quote them. JSON is YAML too.
+    let text = json!(objects).to_string().to_lowercase();
+    let is_misread =
+        ["y", "n", "yes", "no", "on", "off"].iter().any(|word| text.contains(&format!(":\"{word}\"")));
+    let format = if is_misread { Format::Json } else { format };
     if format != Format::Table {
         return tell(&json!({"apiVersion": "v1", "kind": "List", "items": objects}), format, |_| {
             String::new()
