@@ -267,6 +267,57 @@ pub async fn variants(s: &mut Stage) -> Result<()> {
     Ok(())
 }
 
+pub async fn types(s: &mut Stage) -> Result<()> {
+    let columns = "id Int128, `it's ``odd``` LowCardinality(Nullable(String)), ok Bool, kind Enum8('a' = 1, 'b = c' = 2), \
+                   code FixedString(2), key UUID, v4 IPv4, v6 IPv6, at DateTime('Europe/Berlin'), fine Nullable(DateTime64(3)), \
+                   born Date32, ratio Float32, list Array(UInt8), tags Map(String, Date) DEFAULT if(id = 1, map(), map('k', '2026-01-02')), \
+                   pair Tuple(a UInt8, b String), \
+                   twice Int128 DEFAULT id * 2";
+    let rows = "VALUES (-170141183460469231731687303715884105727, 'a\\tb\\\\n\\n', true, 'b = c', 'ab', \
+                '61f0c404-5cb3-11e7-907b-a6006ad3dba0', '10.0.0.1', '::1', '2026-07-01 12:00:00', NULL, '1901-02-03', 0.5, \
+                [1, 2], {'k': '2026-01-02'}, (1, 'x'), 2), (1, NULL, false, 'a', 'cd', '61f0c404-5cb3-11e7-907b-a6006ad3dba1', \
+                '10.0.0.2', '::2', '2026-01-01 00:30:00', '2026-01-02 03:04:05.120', '2026-01-02', -2, [], {}, (2, ''), 2)";
+    let bench = Bench::new(s, columns, rows).await?;
+    bench.desk.profile(s, &[("session_timezone", "Asia/Tokyo")]).await?;
+    bench.refuses("a.csv", "id,tags\n", &[], "cannot read the Map").await?;
+    let tsv = bench.export("a.tsv", "TSVWithNames", "* EXCEPT tags").await?;
+    bench.loads("a.tsv", &tsv, &["--dialect", "tsv"]).await?;
+    let escaped = String::from_utf8_lossy(&tsv).replace("'x'", r"'C:\\new'");
+    bench.refuses("a.tsv", escaped, &["--dialect", "tsv"], "has a backslash").await?;
+    let json = String::from_utf8(bench.export("a.json", "JSONEachRow", "*").await?).context("JSON")?;
+    let zoned = json.replace("2026-07-01 12:00:00", "2026-07-01T15:30+05:30").replace("05.120", "05.12");
+    let zoned = zoned.replace("2026-01-01 00:30:00", "2025-12-31T23:30:00.000Z").replace("dba0", "DBA0");
+    bench.loads("a.json", zoned.replace("true", "\"TRUE\""), &[]).await?;
+    for (good, bad, column) in [
+        ("true", "2", "ok"),
+        ("b = c", "b", "kind"),
+        ("\"ab\"", "\"abc\"", "code"),
+        ("dba0", "dbaz", "key"),
+        ("10.0.0.1", "10.0.1", "v4"),
+        ("::1", "::x", "v6"),
+        ("2026-07-01 12:00:00", "2026-03-29 02:30:00", "at"),
+        ("2026-07-01 12:00:00", "1960-07-01T12:00:00Z", "at"),
+        ("2026-07-01 12:00:00", "2026-07-01 12:00:00.5", "at"),
+        ("2026-07-01 12:00:00", "1782900000", "at"),
+        ("\"fine\":null", "\"fine\":\"9999-12-31T00:00:00Z\"", "fine"),
+        ("1901-02-03", "1801-02-03", "born"),
+        ("0.5", "1e39", "ratio"),
+        ("[1,2]", "[1,256]", "list"),
+        ("\"k\":\"2026-01-02", "\"k\":\"2026-02-30", "tags"),
+        ("\"a\":1,", "", "pair"),
+    ] {
+        bench.refuses("a.json", json.replace(good, bad), &[], &format!("the value of `{column}`")).await?;
+    }
+    let update =
+        format!("ALTER TABLE {}.expected DELETE WHERE id != 1 SETTINGS mutations_sync = 1", s.database);
+    s.env.cluster.sql(0, &update).await?;
+    let csv = bench
+        .export("a.csv", "CSVWithNames", "* EXCEPT (twice, tags) REPLACE (toString(pair) AS pair)")
+        .await?;
+    let said = bench.loads("a.csv", csv, &[]).await?;
+    expect(&format!("a warning in\n{said}"), &said.contains("column `twice`"), &true)
+}
+
 pub async fn shards(s: &mut Stage) -> Result<()> {
     let bench = Bench::new(s, COLUMNS, "SELECT number, 'new' FROM numbers(10)").await?;
     s.env.cluster.create_distributed(&s.database, "orders_all", "orders", "id >= 3").await?;

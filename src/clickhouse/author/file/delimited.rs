@@ -4,6 +4,8 @@ use super::lines::{Lines, ROW_BYTES_MAX};
 use super::upload::{Rows, Step};
 use super::values::{Field, Kind};
 use super::{Error, File, Header, Layout, Result, refused, unreadable};
+use crate::clickhouse::author::conversion::Type;
+use publication_protocol::quoting::identifier;
 use std::io::Write;
 
 const DELIMITERS: [u8; 4] = *b",;\t|";
@@ -119,6 +121,12 @@ pub(super) fn layout(mut lines: Lines, file: &File, header: &mut Header) -> Resu
     let mut fields = Vec::new();
     for (at, name) in names.iter().enumerate() {
         let column = if name.is_empty() { None } else { header.take(name, &place)? };
+        if let Some(column) = column.as_ref().filter(|column| Type::parse(&column.r#type).name == "Map") {
+            let name = identifier(&column.name);
+            return Err(refused(format!(
+                "it cannot read the Map {name} from CSV or TSV. Use JSON lines or Parquet"
+            )));
+        }
         fields.push(Field {
             name: format!("c{at}"),
             column,
