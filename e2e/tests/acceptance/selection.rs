@@ -159,6 +159,7 @@ const FULL_ONLY: &[&str] = &[
     "publish_checks_the_cluster_first",
     "publish_file_in_further_variants",
     "publish_file_on_shards",
+    "publish_file_with_each_type",
     "publish_in_a_replicated_database",
     "publish_on_one_server",
     "publish_table_in_a_replicated_database",

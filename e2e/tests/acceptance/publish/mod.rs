@@ -38,6 +38,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("publish_file_as_spreadsheets_save_it", 2, |s| Box::pin(file::spreadsheets(s))),
     ("publish_file_in_further_variants", 2, |s| Box::pin(file::variants(s))),
     ("publish_file_on_shards", TWO_BY_TWO, |s| Box::pin(file::shards(s))),
+    ("publish_file_with_each_type", 2, |s| Box::pin(file::types(s))),
     ("publish_matches_plain_sql", 2, |s| Box::pin(differential::seeds(s))),
     ("publish_keeps_the_targets_time_zone", 2, |s| Box::pin(meaning::time_zone(s))),
     ("publish_waits_for_a_lagging_source", 2, |s| Box::pin(meaning::lagging_source(s))),
