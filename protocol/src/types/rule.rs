@@ -139,8 +139,6 @@ pub enum Rule {
     R5,
     #[strum(serialize = "R-6")]
     R6,
-    #[strum(serialize = "R-8")]
-    R8,
     #[strum(serialize = "S-1")]
     S1,
     #[strum(serialize = "S-2")]
@@ -191,6 +189,8 @@ pub enum Rule {
     W3,
     #[strum(serialize = "W-4")]
     W4,
+    #[strum(serialize = "R-8")]
+    R8,
 }
 
 impl Rule {

@@ -80,7 +80,7 @@ pub(crate) async fn reconcile(object: Arc<ExtendedPublication>, ctx: Arc<Context
     let work = async {
         let input = Input::new(object, &caches.written, now().wall_ms);
         if ctx.pending_releases.take(&input.object) {
-            Box::pin(release_slot(&input, &ctx)).await;
+            release_slot(&input, &ctx).await;
             // The API server shows the object as finished, and the cache has yet to.
             if input.stage != Stage::Finished {
                 return Ok(Action::await_change());
@@ -100,8 +100,7 @@ pub(super) async fn by_stage(subject: &impl Subject, ctx: &Context) -> kube::Res
             set_finalizer(&ctx.shared.client, object, Finalizer::Add, version).await?;
             Ok(Action::await_change())
         }
-        // Boxed, or each of the many finished objects that are looked at together would take the memory of a whole pass.
-        Stage::Active => within_limit(whole, ctx, Box::pin(advance(subject, ctx))).await,
+        Stage::Active => within_limit(whole, ctx, advance(subject, ctx)).await,
         Stage::Finished | Stage::Leaving => {
             subject.tables().iter().for_each(|table| ctx.just_ended.forget(&table.object));
             let_go(subject, ctx).await?;

@@ -5,6 +5,7 @@ use crate::cli::submit::Stop;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, FromArgMatches, ValueHint};
 use std::collections::BTreeMap;
+use std::panic::AssertUnwindSafe;
 use std::path::Path;
 
 /// The variable that has the name of the pod's Job.
@@ -31,17 +32,17 @@ const COPIED_FILES: [&str; 2] = ["ca-file", "checks-file"];
 const TEXT_BYTES_MAX: usize = 100_000;
 
 /// The options as they were typed, so that a new option of `publish` reaches the pods without a change here. It must be the
-/// first field of [`Args`], because clap removes each value that it has read.
+/// first field of [`Args`], because clap removes each value that it has read. The wrapper keeps the released `Cli` unwind safe.
 #[derive(Debug)]
-pub(in crate::cli::publish) struct CommandLine(ArgMatches);
+pub(in crate::cli::publish) struct CommandLine(AssertUnwindSafe<ArgMatches>);
 
 impl FromArgMatches for CommandLine {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        Ok(Self(matches.clone()))
+        Ok(Self(AssertUnwindSafe(matches.clone())))
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        self.0 = matches.clone();
+        self.0 = AssertUnwindSafe(matches.clone());
         Ok(())
     }
 }
