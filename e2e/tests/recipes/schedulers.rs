@@ -50,7 +50,7 @@ async fn real_airflow_runs_both_examples(bed: &Bed) -> Result<()> {
 
     bed.stage(0).await?;
     let said = sh(bed, "! airflow dags test summary 2>&1").await?;
-    assert_eq!(said.matches("the query returned no rows").count(), 1, "a refusal is not retried: {said}");
+    assert_eq!(said.matches("the load returned no rows").count(), 1, "a refusal is not retried: {said}");
     assert_eq!(cluster.counts(SPACE, "summary").await?, [1, 1]);
     Ok(())
 }

@@ -158,7 +158,7 @@ impl Terms {
             format!("the query returned rows for {}, which --partition does not list", shown(&outside))
         } else if !missing.is_empty() {
             format!(
-                "the query returned no rows for {}. To empty a partition, pass it as --empty-partition",
+                "the load returned no rows for {}. To empty a partition, pass it as --empty-partition",
                 shown(&missing)
             )
         } else if !unknown.is_empty() {
@@ -192,7 +192,7 @@ impl Terms {
         let (least, most) = (self.rows.or(self.min_rows), self.rows.or(self.max_rows));
         let refusal = match (least, most, &loaded.emptied) {
             (None, ..) if count == 0 && self.empty_partition.is_empty() => {
-                "the query returned no rows. To publish an empty table, pass --min-rows 0".to_owned()
+                "the load returned no rows. To publish an empty table, pass --min-rows 0".to_owned()
             }
             (Some(least), ..) if count < least => {
                 format!("the candidate has {count} rows, but needs at least {least}")
@@ -202,7 +202,7 @@ impl Terms {
                 format!("the candidate has {count} rows, but may have at most {most}")
             }
             (.., Some(server)) if count > 0 && !self.allow_empty_shards => format!(
-                "the query returned no rows for the shard of {server}, which has some now. If that is meant, pass --allow-empty-shards"
+                "the load returned no rows for the shard of {server}, which has some now. If that is meant, pass --allow-empty-shards"
             ),
             _ if loaded.exact || count == 0 => return Ok(self.for_shards(json!({"exact": count}))),
             _ => return Ok(self.rows(json!({"min": 1, "max": count}))),

@@ -6,13 +6,21 @@ use std::collections::BTreeMap;
 /// The server reads values of these types as they are, and all others as a field of TSV.
 const UNESCAPED: [&str; 4] = ["Array", "Map", "Tuple", "Identifier"];
 
+/// Each placeholder's name, and the text that begins with its type.
+pub(crate) fn placeholders(query: &str) -> impl Iterator<Item = (&str, &str)> {
+    query
+        .split('{')
+        .skip(1)
+        .filter_map(|rest| rest.split_once(':'))
+        .map(|(name, of)| (name.trim(), of.trim()))
+}
+
 /// The HTTP parameters that give `query` these values, ordered by name.
 pub(crate) fn parameters(query: &str, given: &[(String, String)]) -> Result<BTreeMap<String, String>> {
     let mut all = BTreeMap::new();
     for (name, value) in given {
-        let mut placeholders = query.split('{').skip(1).filter_map(|rest| rest.split_once(':'));
-        let is_unescaped = placeholders
-            .any(|(it, of)| it.trim() == name && UNESCAPED.iter().any(|it| of.trim_start().starts_with(it)));
+        let is_unescaped =
+            placeholders(query).any(|(it, of)| it == name && UNESCAPED.iter().any(|it| of.starts_with(it)));
         let value = match is_unescaped {
             true => value.clone(),
             false => value.replace('\\', r"\\").replace('\t', r"\t").replace('\n', r"\n"),

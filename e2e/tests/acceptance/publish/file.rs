@@ -143,7 +143,9 @@ pub async fn cut_streams(s: &mut Stage) -> Result<()> {
     let bench = Bench::new(s, COLUMNS, "SELECT number, hex(sipHash128(number)) FROM numbers(100000)").await?;
     let packed = bench.export("a.gz", "CSVWithNames", "*").await?;
     bench.refuses("a.gz", &packed[..packed.len() - 9], &[], "cannot read it to its end").await?;
-    bench.refuses("-", "id,value\n1,a\n2,priv", &[], "line 3 has no line end").await?;
+    bench.refuses("-", "id,value\n1,a\n", &[], "Pass --rows or --min-rows").await?;
+    let least = ["--min-rows", "1"];
+    bench.refuses("-", "id,value\n1,a\n2,priv", &least, "line 3 has no line end").await?;
     let rows: String = (0..300_000).map(|id| format!("{id},private\n")).collect();
     // The server refuses while the client still sends.
     let early = format!("id,value\n1,a\n-1,b\n{}", rows.repeat(8));
@@ -151,12 +153,12 @@ pub async fn cut_streams(s: &mut Stage) -> Result<()> {
 
     // The writer of the pipe stalls.
     let live = bench.live().await?;
-    let mut child = bench.start("-", format!("id,value\n{rows}").as_bytes(), &[]).await?;
+    let mut child = bench.start("-", format!("id,value\n{rows}").as_bytes(), &least).await?;
     let _open = child.stdin.take();
     loads(s, 1).await?;
     let pid = child.id().and_then(|id| Pid::from_raw(id.cast_signed())).context("a process")?;
     kill_process(pid, Signal::TERM).context("SIGTERM")?;
-    ends(child, 3, "a pipe that ends early").await?;
+    ends(child, 3, "").await?;
     bench.is_untouched(&live).await?;
     expect("objects", &bench.desk.objects(s).await?.len(), &0)
 }
@@ -296,6 +298,8 @@ pub async fn types(s: &mut Stage) -> Result<()> {
         ("10.0.0.1", "10.0.1", "v4"),
         ("::1", "::x", "v6"),
         ("2026-07-01 12:00:00", "2026-03-29 02:30:00", "at"),
+        ("2026-07-01 12:00:00", "2026-10-25 02:00:00", "at"),
+        ("2026-07-01 12:00:00", "2026-10-25T02:59", "at"),
         ("2026-07-01 12:00:00", "1960-07-01T12:00:00Z", "at"),
         ("2026-07-01 12:00:00", "2026-07-01 12:00:00.5", "at"),
         ("2026-07-01 12:00:00", "1782900000", "at"),

@@ -1,5 +1,6 @@
 //! Schedules, time zones, and the time for which a Job was scheduled.
 
+use crate::clickhouse::author::placeholders;
 use k8s_openapi::jiff::Timestamp;
 use k8s_openapi::jiff::tz::TimeZone;
 
@@ -30,8 +31,7 @@ pub(super) fn zone(text: &str) -> Result<TimeZone, &'static str> {
 }
 
 pub(super) fn is_used_by(query: &str) -> bool {
-    let mut placeholders = query.split('{').skip(1).filter_map(|rest| rest.split_once(':'));
-    placeholders.any(|(name, _)| [TIME, DATE].contains(&name.trim()))
+    placeholders(query).any(|(name, _)| [TIME, DATE].contains(&name))
 }
 
 /// Kubernetes ends the name of a CronJob's Job with the scheduled time, in minutes since 1970. A pod can see it nowhere else.

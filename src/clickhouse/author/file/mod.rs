@@ -66,9 +66,9 @@ impl File {
             Content::Text(mut lines) => {
                 let read = in_thread(move || {
                     if lines.may_be_cut() && !file.has_least_rows {
-                        header.warnings.push(
-                            "a pipe that ends early looks like a complete file. Pass --rows or --min-rows, or compress the data".to_owned(),
-                        );
+                        return Err(refused(
+                            "a pipe that ends early looks like a complete file. Pass --rows or --min-rows, or compress the data",
+                        ));
                     }
                     lines.skip(file.skip_lines)?;
                     let layout = match lines.current().trim_ascii_start().starts_with(b"{") {

@@ -10,6 +10,7 @@ use publication_protocol::quoting::{identifier, literal};
 /// The column that the client puts before each row.
 pub(super) const LINE: &str = "publish line";
 const TRUE: &str = "'true', 't', 'yes', 'y', '1'";
+const OFFSET: &str = "(Z|[+-][01][0-9](:?[0-5][0-9])?)";
 const FALSE: &str = "'false', 'f', 'no', 'n', '0'";
 
 /// A column of the file.
@@ -247,6 +248,10 @@ impl Spelling<'_> {
             _ => return None,
         };
         let mut tests = vec![(good, wrong)];
+        if to.kind() == DateTime {
+            let wrong = "occurs twice in the column's time zone, because the clocks were set back. Add its offset, such as +02:00";
+            tests.push((format!("NOT {} OR {}", occurs_twice(&value), has_offset(text)), wrong.to_owned()));
+        }
         if matches!(to.kind(), Float | Decimal) && self.may_group_digits && self.file.decimal_comma.is_none()
         {
             let grouped = matches(text, "^[+-]?[1-9][0-9]{0,2}[.][0-9]{3}$");
@@ -274,14 +279,13 @@ fn moment(text: &str, to: &Type) -> (String, String) {
     let zone = to.arguments.last().filter(|zone| zone.starts_with('\'')).map(|zone| format!(", {zone}"));
     let parsed = format!("parseDateTime64BestEffortOrNull({text}, {places}{})", zone.unwrap_or_default());
     let value = cast(&parsed, &to.text);
-    let offset = "(Z|[+-][01][0-9](:?[0-5][0-9])?)";
     let shape = format!(
-        "^[0-9]{{4}}(-[0-9]{{2}}){{2}}([ T][0-9]{{2}}:[0-9]{{2}}(:[0-9]{{2}}([.][0-9]{{0,{places}}}0*)?)?{offset}?)?$"
+        "^[0-9]{{4}}(-[0-9]{{2}}){{2}}([ T][0-9]{{2}}:[0-9]{{2}}(:[0-9]{{2}}([.][0-9]{{0,{places}}}0*)?)?{OFFSET}?)?$"
     );
     let clock = format!("replaceOne(extract({text}, '^[0-9-]+(?:[ T][0-9:]+)?'), 'T', ' ')");
     let printed = format!(
         "if({}, toString(parseDateTime64BestEffortOrNull({clock}, 0, 'UTC')), toString({parsed}))",
-        matches(text, &format!(":.*{offset}$"))
+        has_offset(text)
     );
     // The parser takes a second off a time before 1970 that has a fraction.
     let is_exact = format!("toInt64({parsed}) > 0 OR NOT {}", matches(text, "[.][0-9]*[1-9]"));
@@ -290,6 +294,20 @@ fn moment(text: &str, to: &Type) -> (String, String) {
         matches(text, &shape)
     );
     (value, good)
+}
+
+fn has_offset(text: &str) -> String {
+    matches(text, &format!(":.*{OFFSET}$"))
+}
+
+/// Whether the clocks show this time twice: they are set back by some seconds, no more than that before or after it.
+fn occurs_twice(time: &str) -> String {
+    let set_back = |within: &str| {
+        format!(
+            "(timeZoneOffset(addSeconds({time}, -{within})) - timeZoneOffset(addSeconds({time}, {within})))"
+        )
+    };
+    format!("({} > 0)", set_back(&format!("greatest({}, 0)", set_back("10800"))))
 }
 
 fn cast(value: &str, to: &str) -> String {
