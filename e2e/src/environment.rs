@@ -154,7 +154,9 @@ impl Environment {
         let mut slots = Vec::new();
         for root in keeper.keeper_map_roots().await? {
             let rows = keeper.keeper_map_rows(&root).await?;
-            let rows = rows.iter().filter(|row| row.key != FACADE_KEY && row.key != SELF_TEST_KEY);
+            let rows = rows
+                .iter()
+                .filter(|row| ![FACADE_KEY, SELF_TEST_KEY, "membership"].contains(&row.key.as_str()));
             slots.extend(rows.map(Slot::decode).collect::<Result<Vec<_>>>()?);
         }
         Ok(slots)

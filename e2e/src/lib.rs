@@ -17,6 +17,7 @@ pub mod keeper;
 pub mod kubernetes;
 pub mod leash;
 pub mod manifests;
+pub mod membership;
 pub mod misbehaving;
 pub mod operator;
 pub mod paths;

@@ -1,5 +1,7 @@
 //! A TCP relay on loopback. Dropping it cuts one server off from Keeper while the others keep their sessions.
 
+use std::net::SocketAddr;
+
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};
 
@@ -11,7 +13,11 @@ pub struct Relay(JoinHandle<()>);
 
 impl Relay {
     pub async fn start(port: u16, upstream: String) -> Result<Self> {
-        let listener = TcpListener::bind(ports::loopback(port)).await.context("the relay's port")?;
+        Self::start_at(ports::loopback(port), upstream).await
+    }
+
+    pub async fn start_at(address: SocketAddr, upstream: String) -> Result<Self> {
+        let listener = TcpListener::bind(address).await.context("the relay's port")?;
         Ok(Self(tokio::spawn(async move {
             let mut connections = JoinSet::new();
             while let Ok((client, _)) = listener.accept().await {

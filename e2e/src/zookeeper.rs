@@ -71,8 +71,12 @@ impl ZooKeeper {
         self.keeper.clone()
     }
 
+    pub fn process(&mut self) -> Result<&mut Leashed> {
+        Ok(&mut self.own()?.process)
+    }
+
     pub async fn kill9(&mut self) -> Result<()> {
-        self.own()?.process.kill9().await
+        self.process()?.kill9().await
     }
 
     /// Starts it again on the same port and data, ending it first if it runs.

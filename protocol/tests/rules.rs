@@ -19,6 +19,7 @@ mod distribution;
 mod explained;
 mod facade;
 mod facade_identity;
+mod follow;
 mod formats;
 mod happy;
 mod identity;

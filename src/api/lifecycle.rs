@@ -53,6 +53,13 @@ impl ClusterPublication {
         matches!(outcome, Some(Outcome::Succeeded | Outcome::Failed)) && !self.is_release_pending()
     }
 
+    /// Admission has refused the candidate, and still looks at it.
+    pub(crate) fn has_invalid_candidate(&self) -> bool {
+        let error = self.status.as_ref().and_then(|status| status.error.as_ref());
+        let code = publication_protocol::code::ErrorCode::CandidateInvalid.as_str();
+        !self.is_finished() && !self.holds_slot() && error.is_some_and(|error| error.code == code)
+    }
+
     /// C-14: the root under which the object has shown a version. None means that nothing was ever dispatched.
     pub(crate) fn witnessed_root(&self) -> Option<RootId> {
         let status = self.status.as_ref()?;
@@ -101,6 +108,11 @@ impl PublicationCluster {
 }
 
 impl ExtendedCluster {
+    /// whether the operator accepts other replicas without a verdict.
+    pub(crate) fn follows_membership(&self) -> bool {
+        self.additions().membership == Some(super::Membership::Follow)
+    }
+
     /// whether the operator finishes an interrupted swap without a verdict.
     pub(crate) fn repairs_automatically(&self) -> bool {
         self.additions().recovery == Some(super::Recovery::Automatic)

@@ -62,6 +62,18 @@ pub(crate) async fn read(
     Ok(())
 }
 
+/// V-1: the records of placed tables.
+pub(crate) async fn placed(connection: &Connection) -> Result<Vec<(Record, Extension)>, Finding> {
+    let (listed, mut placed) = (list(connection).await?, Vec::new());
+    read(connection, &Vec::from_iter(listed.keys().map(String::as_str)), |slot, extension| {
+        if extension.placement.is_some() || extension.transition.is_some() {
+            placed.push((slot.record, extension));
+        }
+    })
+    .await?;
+    Ok(placed)
+}
+
 async fn anywhere<'a, T, F>(
     connection: &'a Connection,
     ask: impl Fn(&'a Endpoint) -> F,

@@ -1,5 +1,6 @@
 //! Secrets and CAs, read by GET when needed, never listed, watched or kept.
 
+use super::discovery;
 use crate::api::{CaRefKind, ExtendedCluster, PublicationCluster};
 use crate::clickhouse::{
     ClientCertificate, Connection, ConnectionError, ConnectionSpec, Endpoint, Timeouts, TlsError, TlsMaterial,
@@ -9,6 +10,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::{Api, Client, ResourceExt};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
+use publication_protocol::inventory::ClusterRow;
 use publication_protocol::limits::Deadlines;
 use publication_protocol::rule::Rule;
 use std::collections::BTreeMap;
@@ -39,7 +41,15 @@ const CALLER_DENIED: &str =
 
 /// Makes the connection of one pass, from what the platform listed and nothing else.
 pub(crate) async fn connect(client: &Client, cluster: &ExtendedCluster) -> Result<Connection, Finding> {
-    connect_as(client, cluster, OPERATOR_DENIED).await
+    Ok(connect_as(client, cluster, OPERATOR_DENIED, discovery::known(cluster)).await?.0)
+}
+
+/// The same, to the replicas that the servers list now. Under `discovery` it has the row of each endpoint.
+pub(crate) async fn connect_afresh(
+    client: &Client,
+    cluster: &ExtendedCluster,
+) -> Result<(Connection, Vec<ClusterRow>), Finding> {
+    connect_as(client, cluster, OPERATOR_DENIED, Vec::new()).await
 }
 
 /// The same with the rights of whoever runs a command.
@@ -47,7 +57,7 @@ pub(crate) async fn connect_as_caller(
     client: &Client,
     cluster: &ExtendedCluster,
 ) -> Result<Connection, Finding> {
-    connect_as(client, cluster, CALLER_DENIED).await
+    Ok(connect_as(client, cluster, CALLER_DENIED, Vec::new()).await?.0)
 }
 
 /// The ClickHouse user, with the rights of whoever runs a command.
@@ -56,6 +66,16 @@ pub(crate) async fn user_as_caller(client: &Client, cluster: &PublicationCluster
     let reader = Reader { client, namespace: &namespace, denied: CALLER_DENIED };
     let secret = reader.secret(&cluster.spec.auth.secret_ref.name, "auth.secretRef").await?;
     text(&secret, "username", "auth.secretRef")
+}
+
+/// The same with its password.
+pub(crate) async fn login_as_caller(
+    client: &Client,
+    cluster: &PublicationCluster,
+) -> Result<(String, String), Finding> {
+    let namespace = cluster.namespace().unwrap_or_default();
+    let reader = Reader { client, namespace: &namespace, denied: CALLER_DENIED };
+    reader.login(&cluster.spec.auth.secret_ref.name, "auth.secretRef").await
 }
 
 /// The name of a `checkUser`, with the rights of whoever runs a command.
@@ -88,25 +108,28 @@ pub(crate) async fn connect_check_user(
             format!("{CHECK_USER}: is the operator's own user; SQL checks need a user that can only read");
         return Err(Rule::R3.blocks(ErrorCode::CredentialsInvalid, message));
     }
-    connect_with(reader, cluster, login).await
+    Ok(connect_with(reader, cluster, login, discovery::known(cluster)).await?.0)
 }
 
 async fn connect_as(
     client: &Client,
     cluster: &ExtendedCluster,
     denied: &'static str,
-) -> Result<Connection, Finding> {
+    known: Vec<ClusterRow>,
+) -> Result<(Connection, Vec<ClusterRow>), Finding> {
     let namespace = cluster.namespace().unwrap_or_default();
     let reader = Reader { client, namespace: &namespace, denied };
     let login = reader.login(&cluster.spec.auth.secret_ref.name, "auth.secretRef").await?;
-    connect_with(reader, cluster, login).await
+    connect_with(reader, cluster, login, known).await
 }
 
+/// Discovers the replicas if none are `known`.
 async fn connect_with(
     reader: Reader<'_>,
     cluster: &ExtendedCluster,
     (user, password): (String, String),
-) -> Result<Connection, Finding> {
+    known: Vec<ClusterRow>,
+) -> Result<(Connection, Vec<ClusterRow>), Finding> {
     let spec = &cluster.spec;
     let mut tls = TlsMaterial::default();
     if let Some(refs) = &spec.tls {
@@ -120,28 +143,27 @@ async fn connect_with(
             tls.client = Some(ClientCertificate { chain_pem, key_pem: bytes(&pair, "tls.key", field)? });
         }
     }
-    let endpoints = spec
-        .members
-        .iter()
-        .map(|member| {
-            Endpoint::parse(&member.endpoint).ok_or_else(|| {
-                let message = "members: an endpoint is not a URL of one server, as https://host:port";
-                Rule::Api.blocks(ErrorCode::SpecInvalid, message)
-            })
+    let open = |endpoints: Vec<Endpoint>| {
+        let send_deadline = Duration::from_millis(deadlines(cluster).send_deadline_ms());
+        Connection::new(ConnectionSpec {
+            endpoints,
+            user: user.clone(),
+            password: password.clone(),
+            tls: tls.clone(),
+            timeouts: Timeouts::with_send_deadline(send_deadline),
+            cluster: spec.cluster_name.clone(),
+            control_database: spec.control_database.clone(),
+            known_servers: BTreeMap::new(),
         })
-        .collect::<Result<Vec<_>, Finding>>()?;
-    Connection::new(ConnectionSpec {
-        endpoints,
-        user,
-        password,
-        tls,
-        timeouts: Timeouts::with_send_deadline(Duration::from_millis(deadlines(cluster).send_deadline_ms())),
-        cluster: spec.cluster_name.clone(),
-        control_database: spec.control_database.clone(),
-        known_servers: BTreeMap::new(),
-    })
-    .map(|it| it.accepting_internal_replication_off(cluster.additions().accept.internal_replication_off))
-    .map_err(|error| refused(&error))
+        .map(|it| it.accepting_internal_replication_off(cluster.additions().accept.internal_replication_off))
+        .map_err(|error| refused(&error))
+    };
+    let rows = match &cluster.additions().discovery {
+        Some(asked) if known.is_empty() => discovery::discover(cluster, asked, open).await?,
+        Some(_) => known,
+        None => Vec::new(),
+    };
+    Ok((open(discovery::endpoints(cluster, &rows)?)?, rows))
 }
 
 /// The field of the spec that a connection cannot be made from.

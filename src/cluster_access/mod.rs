@@ -3,6 +3,7 @@
 
 pub(crate) mod checks;
 pub(crate) mod credentials;
+pub(crate) mod discovery;
 pub(crate) mod examination;
 pub(crate) mod owner;
 pub(crate) mod placement;

@@ -258,7 +258,13 @@ async fn work(parts: Parts, planner: Option<plan::Planner>, stop: future::Shared
         move |new| approval::wake_publication(new, &shared)
     });
     let cluster_changes = changes(at, watch_writer, undecodable(), ready.caches(), |c: &ExtendedCluster| {
-        spec_hash(c, c.status.as_ref().map(|s| format!("{:?}{:?}", s.facade_root, s.conditions)).as_deref())
+        spec_hash(
+            c,
+            c.status
+                .as_ref()
+                .map(|s| format!("{:?}{:?}{:?}", s.facade_root, s.inventory_digest, s.conditions))
+                .as_deref(),
+        )
     });
 
     let signal = {

@@ -303,6 +303,35 @@ spec:
                     description: No proxy or service mesh between the operator and the servers retries requests.
                     type: boolean
                 type: object
+              discovery:
+                description: The schema has the description of the type.
+                properties:
+                  endpoint:
+                    description: URL of any server of the cluster, or of a Service over them, as `https://HOST:PORT`. It is only asked for the list.
+                    maxLength: 512
+                    minLength: 1
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'endpoint: must begin with http:// or https:// (lower case): write it as https://HOST:PORT'
+                      rule: self.matches('^https?://')
+                    - message: 'endpoint: must not contain user information: put the user name and password in the Secret named by spec.auth.secretRef'
+                      rule: '!self.contains(''@'')'
+                    - message: 'endpoint: must not have a query or a fragment: remove everything after the port, because the operator sets all ClickHouse settings itself'
+                      rule: '!self.contains(''?'') && !self.contains(''#'')'
+                    - message: 'endpoint: must be scheme, host and port only, without a path or a trailing slash (B-2): write it as https://HOST:PORT'
+                      rule: '!self.matches(''^https?://'') || self.contains(''@'') || self.contains(''?'') || self.contains(''#'') || self.matches(''^https?://([A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?|\\[[0-9A-Fa-f:.]+\\])(:[1-9][0-9]{0,4})?$'')'
+                  memberUrl:
+                    description: URL of each replica, such as `https://{host}.clickhouse.svc:8443`. `{host}`, `{shard}` and `{replica}` come from `system.clusters`. A host that ends in the domain does not get it twice.
+                    maxLength: 512
+                    minLength: 1
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'memberUrl: must be scheme, host and port, and the host must begin with {host} or contain {shard} or {replica} (X-1): write it as https://{host}.DOMAIN:PORT'
+                      rule: self.contains('{') && self.matches('^https?://([{]host[}])?([A-Za-z0-9._-]|[{]shard[}]|[{]replica[}])*(:[1-9][0-9]{0,4})?$')
+                required:
+                - endpoint
+                - memberUrl
+                type: object
               driftCheckSeconds:
                 description: How often the operator compares the published tables with their records. It reports differences in the `Drifted` condition and changes nothing. Off by default.
                 format: int64
@@ -328,7 +357,7 @@ spec:
                     type: integer
                 type: object
               members:
-                description: The replicas of all shards of the cluster, one endpoint each.
+                description: The replicas of all shards of the cluster, one endpoint each. Give either this or `discovery`.
                 items:
                   description: One replica of the cluster.
                   properties:
@@ -355,6 +384,14 @@ spec:
                 x-kubernetes-list-map-keys:
                 - endpoint
                 x-kubernetes-list-type: map
+              membership:
+                description: |-
+                  What happens when a replica is added, replaced or removed. `Pinned` (the default): nothing is published until a `Rebound`
+                  verdict. `Follow`: the operator accepts the change by itself, unless a shard has no server left.
+                enum:
+                - Pinned
+                - Follow
+                type: string
               recovery:
                 description: |-
                   What happens when a swap is partial, has failed or cannot be proved. `Manual` (the default): the publication is Blocked until
@@ -421,11 +458,14 @@ spec:
             - auth
             - clusterName
             - controlDatabase
-            - members
             type: object
             x-kubernetes-validations:
             - message: 'members: every endpoint must use https:// when spec.tls is set: change the endpoints, or remove spec.tls'
-              rule: '!has(self.tls) || self.members.all(m, m.endpoint.startsWith(''https://''))'
+              rule: '!has(self.tls) || !has(self.members) || self.members.all(m, m.endpoint.startsWith(''https://''))'
+            - message: 'members, discovery: give exactly one of them (X-1): list each replica in members, or let the operator find them'
+              rule: has(self.members) != has(self.discovery)
+            - message: 'discovery: both URLs must use https:// when spec.tls is set: change them, or remove spec.tls'
+              rule: '!has(self.tls) || !has(self.discovery) || (self.discovery.endpoint.startsWith(''https://'') && self.discovery.memberUrl.startsWith(''https://''))'
           status:
             description: Result of the operator's last check of the cluster.
             properties:

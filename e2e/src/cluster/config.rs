@@ -77,5 +77,7 @@ fn shards(cluster: &ClusterSpec) -> String {
         let internal = cluster.internal_replication;
         format!("<shard><internal_replication>{internal}</internal_replication>{replicas}</shard>")
     };
-    cluster.members.chunk_by(|a, b| a.shard == b.shard).map(shard).collect()
+    let listed = cluster.members.iter().enumerate().filter(|(at, _)| !cluster.unlisted.contains(at));
+    let listed: Vec<MemberSpec> = listed.map(|(_, member)| member.clone()).collect();
+    listed.chunk_by(|a, b| a.shard == b.shard).map(shard).collect()
 }

@@ -58,6 +58,15 @@ impl ClickHouseCluster {
         write(&self.spec)
     }
 
+    /// Leaves these members out of `remote_servers`, on one server after the other.
+    pub async fn list_all_but(&mut self, unlisted: &[usize]) -> Result<()> {
+        self.respec(|spec| spec.unlisted = unlisted.to_vec())?;
+        for member in &self.members {
+            member.sql("SYSTEM RELOAD CONFIG").await?;
+        }
+        Ok(())
+    }
+
     /// Servers that run already.
     pub fn external(external: &External) -> Self {
         let spec = external.spec();

@@ -85,6 +85,8 @@ pub struct ClusterSpec {
     pub keeper_map_prefix: String,
     /// Shard by shard.
     pub members: Vec<MemberSpec>,
+    /// Members that run, but are not in `remote_servers`.
+    pub unlisted: Vec<usize>,
     pub internal_replication: bool,
     /// Whether the harness creates the operator's user and grants it its rights.
     pub publisher: bool,
@@ -123,6 +125,7 @@ impl ClusterSpec {
             zookeeper,
             keeper_map_prefix: KEEPER_MAP_PREFIX.to_owned(),
             members,
+            unlisted: Vec::new(),
             internal_replication: true,
             publisher: true,
             publisher_password,

@@ -32,6 +32,7 @@ mod late;
 mod leader;
 mod lifecycle;
 mod looks;
+mod membership;
 mod names;
 mod namespaces;
 mod new_disk;
@@ -146,6 +147,7 @@ fn main() {
         errors::CASES,
         bad_clusters::CASES,
         names::CASES,
+        membership::CASES,
         new_disk::CASES,
         placement::CASES,
         api::CASES,

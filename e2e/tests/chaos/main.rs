@@ -1,5 +1,6 @@
-//! Chaos: 20 publications on 5 targets while operator, members and Keeper are killed, answers are cut, and objects are
-//! deleted and made anew. Seeded and bounded; judged from ClickHouse and Keeper alone.
+//! Chaos: 20 publications, sets, partitions and rollbacks on 4 targets, while operator, members and Keeper are killed and
+//! paused, a member loses its disk, answers are cut, and objects are deleted and made anew. Seeded and bounded; judged from
+//! ClickHouse and Keeper alone.
 //!
 //! `CHAOS_SEEDS=7` replays one seed, `CHAOS_SEEDS=1..40` runs many.
 
@@ -7,37 +8,32 @@
 
 mod judge;
 mod storm;
+mod work;
 
 use judge::Ledger;
 use libtest_mimic::{Arguments, Failed, Trial};
 use publication_e2e::kubernetes::Kind;
-use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication};
+use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
+use publication_e2e::membership::Discovered;
 use publication_e2e::paths::root;
-use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{Environment, Error, Options, Result};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use serde_json::json;
-use std::time::Duration;
+use std::time::{Duration, Instant};
+use work::Work;
 
 const SEEDS: std::ops::Range<u64> = 1..4;
 /// Environments at once.
 const AT_ONCE: usize = 3;
 const SPACE: &str = "shop";
 const DATABASE: &str = "shop";
-const TARGETS: usize = 5;
+const TARGETS: usize = 4;
+const WORKS_PER_ROUND: usize = 5;
 const ROUNDS: usize = 4;
 /// Small, so that the waits of D-5 (this, and about 45 s) end within a round.
 const STATEMENT_TIMEOUT_SECONDS: u32 = 1;
-const PASSING: [&str; 5] = [
-    "ENDPOINT_UNAVAILABLE",
-    "AUTHORITY_UNAVAILABLE",
-    "INCOMPLETE_INVENTORY",
-    "CAS_OUTCOME_UNKNOWN",
-    "CAS_CONFLICT",
-];
 const READY_WITHIN: Duration = Duration::from_secs(60);
-const SETTLES_WITHIN: Duration = Duration::from_secs(240);
 
 fn main() {
     let mut arguments = Arguments::from_args();
@@ -80,87 +76,55 @@ fn parse(text: &str) -> Vec<u64> {
     }
 }
 
-// proves: C-3, C-4, C-6, C-7, C-8, C-12, D-3, D-5, G-1, G-2, G-3, G-5, K30
+// proves: C-3, C-4, C-6, C-7, C-8, C-12, D-3, D-5, G-1, G-2, G-3, G-5, K30, X-2
 async fn run(seed: u64) -> Result<()> {
     let options = Options { name: format!("chaos-{seed}"), ..Options::default() };
     let mut env = Environment::start(options).await?;
     env.apply_platform().await?;
-    let patch = json!({"spec": {"statementTimeoutSeconds": STATEMENT_TIMEOUT_SECONDS}});
+    let cluster = Discovered::start(&env).await?;
+    let mut patch = json!({"spec": cluster.spec});
+    patch["spec"]["statementTimeoutSeconds"] = STATEMENT_TIMEOUT_SECONDS.into();
     env.control_plane.merge_patch(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, &patch).await?;
     env.namespace(SPACE).await?;
     env.start_operator().await?;
     env.wait_cluster_ready(READY_WITHIN).await?;
-    let result = rounds(&mut env, seed).await;
-    let ledger = match result {
-        Ok(ledger) => ledger,
-        Err(error) => {
-            let seen = env.diagnose().await;
-            return Err(env.explain(&Error::other(error.to_string(), seen)));
-        }
-    };
-    println!("seed {seed}: {}", ledger.summary());
+    if let Err(error) = rounds(&mut env, &cluster, seed).await {
+        let seen = env.diagnose().await;
+        return Err(env.explain(&Error::other(error.to_string(), seen)));
+    }
     Ok(())
 }
 
-async fn rounds(env: &mut Environment, seed: u64) -> Result<Ledger> {
-    let mut rng = StdRng::seed_from_u64(seed);
-    let mut ledger = Ledger::default();
+async fn rounds(env: &mut Environment, cluster: &Discovered, seed: u64) -> Result<()> {
+    let (mut rng, mut ledger, mut done) = (StdRng::seed_from_u64(seed), Ledger::new(), Vec::new());
+    env.cluster.create_database(DATABASE).await?;
     for target in (0..TARGETS).map(target) {
-        env.cluster.table_with_rows(DATABASE, &target, 3, 0).await?;
-        ledger.live(env, &target).await?;
+        Work::table(env, &target, 0, &[0, 1]).await?;
     }
     for round in 0..ROUNDS {
-        let mut open = Vec::new();
-        let moving: Vec<usize> = (0..TARGETS).filter(|at| !ledger.is_stopped(&target(*at))).collect();
-        for at in moving {
-            let (target, rows) = (target(at), (10 * (round + 1) + at) as u64);
-            let candidate = format!("{target}__pub_{round}");
-            env.cluster.table_with_rows(DATABASE, &candidate, rows, 1_000).await?;
-            ledger.candidate(env, &target, &candidate, rows).await?;
-            let name = format!("{target}-{round}");
-            let publication = Publication::new(SPACE, &name, DATABASE, &target, rows).candidate(&candidate);
-            open.push(publication);
+        let draw = |at| Work::draw(done.len() + at, &done, &mut rng);
+        let mut open: Vec<Work> = (1..=WORKS_PER_ROUND).map(draw).collect();
+        for work in &open {
+            work.build(env).await?;
         }
         storm::faults(env, &mut rng)?;
-        for publication in &open {
-            env.publish(publication).await?;
+        for work in &open {
+            work.ask(env).await?;
         }
-        storm::disrupt(env, &mut rng, &mut open).await?;
-        storm::heal(env).await?;
-        for publication in &open {
-            settle(env, &mut ledger, publication).await?;
+        let struck = storm::disrupt(env, &mut rng, &mut open).await?;
+        storm::heal(env, cluster).await?;
+        let healed = Instant::now();
+        for work in &mut open {
+            work.settle(env).await?;
         }
-        ledger.judge(env).await?;
+        let (seconds, ends) = (healed.elapsed().as_secs(), open.iter().map(|it| (it.effect, it.succeeded)));
+        println!(
+            "seed {seed}, round {round}: last outcome {seconds} s after {struck:?}: {:?}",
+            Vec::from_iter(ends)
+        );
+        ledger.judge(env, &open).await?;
+        done.append(&mut open);
     }
-    Ok(ledger)
-}
-
-/// Waits for an outcome. What it says is used to know when to look, and what to leave alone afterwards; nothing is
-/// judged by it.
-async fn settle(env: &Environment, ledger: &mut Ledger, publication: &Publication) -> Result<()> {
-    let what = format!("{} settles", publication.name);
-    // Behind one that waits for a person it waits as long.
-    let held = ledger.is_stopped(&publication.target);
-    let outcome = eventually(SETTLES_WITHIN, &what, || async {
-        let Some(object) = env.control_plane.object(Kind::Publication, SPACE, &publication.name).await?
-        else {
-            return Ok(Seen::Done("gone".to_owned()));
-        };
-        let status = &object["status"];
-        // Trouble on the way to the evidence passes by itself, now that everybody is well.
-        let code = status["error"]["code"].as_str().unwrap_or_default();
-        if held && code == "AUTHORITY_CONFLICT" {
-            return Ok(Seen::Done("held".to_owned()));
-        }
-        let passes = PASSING.contains(&code);
-        let outcome = status["outcome"].as_str().filter(|outcome| *outcome != "Blocked" || !passes);
-        Ok(outcome.map_or_else(|| Seen::not_yet(status), |outcome| Seen::Done(outcome.to_owned())))
-    })
-    .await?;
-    if outcome == "Blocked" {
-        ledger.stop(&publication.target);
-    }
-    ledger.count(&outcome);
     Ok(())
 }
 

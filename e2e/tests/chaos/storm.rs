@@ -1,8 +1,8 @@
 //! What goes wrong: drawn from the seed, triggered by what the operator has sent so far, never by time.
 
-use crate::{DATABASE, SPACE};
-use publication_e2e::kubernetes::Kind;
-use publication_e2e::manifests::{CONTROL_DATABASE, Publication};
+use crate::work::Work;
+use publication_e2e::manifests::CONTROL_DATABASE;
+use publication_e2e::membership::Discovered;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, Rule};
 use publication_e2e::{Environment, Result};
@@ -30,7 +30,13 @@ pub fn faults(env: &Environment, rng: &mut StdRng) -> Result<()> {
     Ok(())
 }
 
-pub async fn disrupt(env: &mut Environment, rng: &mut StdRng, open: &mut Vec<Publication>) -> Result<()> {
+/// Returns what it did. A pause lasts until the next disruption.
+pub async fn disrupt(
+    env: &mut Environment,
+    rng: &mut StdRng,
+    open: &mut [Work],
+) -> Result<Vec<&'static str>> {
+    let mut struck = Vec::new();
     for _ in 0..rng.random_range(DISRUPTIONS) {
         let more = rng.random_range(1..60);
         let sent = env.records().len() + more;
@@ -40,46 +46,49 @@ pub async fn disrupt(env: &mut Environment, rng: &mut StdRng, open: &mut Vec<Pub
             Ok(Seen::when(now >= sent, now))
         })
         .await;
+        resume(env)?;
         let member = rng.random_range(0..env.cluster.members.len());
-        match rng.random_range(0..6) {
+        let runs = env.cluster.member_mut(member)?.is_running();
+        let (what, done) = match rng.random_range(0..10) {
             0 => {
                 env.operator(0)?.kill9().await?;
-                env.operator(0)?.restart().await?;
+                ("operator killed", env.operator(0)?.restart().await)
             }
-            1 if env.cluster.member_mut(member)?.is_running() => env.kill_member(member).await?,
-            1 | 2 => env.restart_member(member).await?,
-            3 => {
+            1 => ("operator paused", env.operator(0)?.process().stop().await),
+            2..=5 if !runs => ("member restarted", env.restart_member(member).await),
+            2 => ("member killed", env.kill_member(member).await),
+            3 => ("member paused", env.cluster.sigstop(member).await),
+            4 => ("DDL worker busy", env.cluster.member(member)?.ddl_pause().await.or(Ok(()))),
+            // The first member keeps the rows.
+            5 | 6 if env.cluster.member_mut(1)?.is_running() => {
+                ("disk lost", env.cluster.replace_disk(1).await)
+            }
+            7 => {
                 env.zookeeper.kill9().await?;
-                env.zookeeper.restart().await?;
+                ("Keeper killed", env.zookeeper.restart().await)
             }
-            4 => env.cluster.member(member)?.ddl_pause().await.or(Ok(()))?,
-            _ => replace(env, rng, open).await?,
+            8 => ("Keeper paused", env.zookeeper.process()?.stop().await),
+            _ => ("object replaced", open[rng.random_range(0..open.len())].replace(env).await),
+        };
+        done?;
+        struck.push(what);
+    }
+    Ok(struck)
+}
+
+fn resume(env: &mut Environment) -> Result<()> {
+    for member in &mut env.cluster.members {
+        if member.is_running() {
+            member.sigcont()?;
         }
     }
-    Ok(())
+    env.zookeeper.process()?.cont()?;
+    env.operator(0)?.process().cont()
 }
 
-/// An object is deleted, and another asks for the same: a second operation for one candidate.
-async fn replace(env: &Environment, rng: &mut StdRng, open: &mut Vec<Publication>) -> Result<()> {
-    if open.is_empty() {
-        return Ok(());
-    }
-    let at = rng.random_range(0..open.len());
-    let old = open[at].clone();
-    if env.control_plane.object(Kind::Publication, SPACE, &old.name).await?.is_none() {
-        return Ok(());
-    }
-    env.control_plane.delete(Kind::Publication, SPACE, &old.name).await?;
-    let name = format!("{}-again", old.name);
-    let rows = old.rows["exact"].as_u64().unwrap_or(0);
-    let again = Publication::new(SPACE, &name, DATABASE, &old.target, rows).candidate(&old.candidate);
-    env.publish(&again).await?;
-    open.push(again);
-    Ok(())
-}
-
-/// Everybody alive and nothing in the way: what is left is the protocol's to resolve.
-pub async fn heal(env: &mut Environment) -> Result<()> {
+/// Everybody alive and set up, and nothing in the way: what is left is the protocol's to resolve.
+pub async fn heal(env: &mut Environment, cluster: &Discovered) -> Result<()> {
+    resume(env)?;
     for member in 0..env.cluster.members.len() {
         if !env.cluster.member_mut(member)?.is_running() {
             env.restart_member(member).await?;
@@ -88,6 +97,11 @@ pub async fn heal(env: &mut Environment) -> Result<()> {
     }
     for proxy in &env.proxies {
         proxy.clear_rules();
+    }
+    // Only a server that lost its disk lacks the control table. Others differ while a statement runs.
+    let control = format!("EXISTS TABLE {CONTROL_DATABASE}.publication_authority");
+    if env.cluster.sql(1, &control).await?.trim() == "0" {
+        cluster.install(env, &[]).await?;
     }
     // A member that does not find its way back to Keeper is the test bed's fault, and is told as such.
     let facade = format!("SELECT count() FROM {CONTROL_DATABASE}.publication_authority");

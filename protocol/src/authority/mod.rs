@@ -34,6 +34,15 @@ pub enum Mutation {
     },
 }
 
+impl Mutation {
+    /// The write of a reserved row over what was read under its key.
+    pub(crate) fn over(found: Option<&VersionedRow>, row: RawRow) -> Self {
+        let Some(VersionedRow { row: old, version }) = found.cloned() else { return Self::Insert(row) };
+        let RawRow { operation_id, fence_token, phase, .. } = old;
+        Self::Update { row, expected: Predicate { version, operation_id, fence_token, phase } }
+    }
+}
+
 /// C-3: beside the key.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Predicate {

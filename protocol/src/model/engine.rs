@@ -72,6 +72,7 @@ pub(crate) struct Stmt {
 pub(crate) struct Engine {
     pub(crate) intents: Vec<Intent>,
     pub(crate) sharded: bool,
+    follows: bool,
     pub(crate) replicated: bool,
     pub(crate) retains: Option<super::retention::Retains>,
     pub(crate) repair: super::repair::Known,
@@ -95,6 +96,7 @@ impl Engine {
         Self {
             intents: (0..operations).filter_map(|op| real::intent(op, &candidate(op))).collect(),
             sharded,
+            follows: config.follows,
             replicated,
             retains: None,
             repair: super::repair::Known::new(config.repairs),
@@ -111,7 +113,7 @@ impl Engine {
     }
 
     pub(crate) fn shape(&self, members: usize) -> real::Shape {
-        real::Shape { members, sharded: self.sharded }
+        real::Shape { members, sharded: self.sharded, copied: self.follows }
     }
 
     /// A new pass and its first call.

@@ -63,7 +63,11 @@ fn operation(engine: &Engine, record: &Record) -> Judged<usize> {
 /// Every member's target is this operation's generation now.
 fn served(engine: &Engine, state: &State, op: usize) -> bool {
     let desired = state.operations[op].desired;
-    desired.is_some() && (0..state.members.len()).all(|at| table(engine, state, at, real::TARGET) == desired)
+    let serves = |at| {
+        let target = table(engine, state, at, real::TARGET);
+        target == desired || super::membership::may_differ(engine, state, at, target)
+    };
+    desired.is_some() && (0..state.members.len()).all(serves)
 }
 
 fn serves_anywhere(engine: &Engine, state: &State, op: usize) -> bool {

@@ -9,6 +9,7 @@ mod explore;
 mod input;
 mod intern;
 mod judge;
+mod membership;
 mod next;
 mod person;
 mod real;

@@ -111,6 +111,7 @@ pub(crate) fn successors(engine: &mut Engine, config: &Config, state: &State) ->
     }
     upgrade_steps(&mut steps);
     person::membership_steps(&mut steps);
+    super::membership::steps(&mut steps);
     queue_steps(&mut steps);
     network_steps(&mut steps);
     author_steps(&mut steps);

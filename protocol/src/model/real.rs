@@ -62,6 +62,8 @@ pub(crate) fn server(at: usize) -> Option<ServerUuid> {
 pub(crate) struct Shape {
     pub(crate) members: usize,
     pub(crate) sharded: bool,
+    /// An installer has copied the tables with their UUIDs.
+    pub(crate) copied: bool,
 }
 
 impl Shape {
@@ -77,13 +79,15 @@ impl Shape {
 
     /// Rows of a table on each member; there are ten in all.
     pub(crate) fn rows(self) -> u64 {
-        if self.sharded { 5 } else { 10 }
+        if self.sharded && self.members > 1 { 5 } else { 10 }
     }
 
     fn generation(self, n: u8, at: usize) -> Option<GenerationIdentity> {
         let mut identity = generation(n)?;
         if self.sharded && at > 0 {
-            identity.uuid = TableUuid::parse(&format!("11111111-0000-0000-{at:04}-{:012}", plain(n)))?;
+            if !self.copied {
+                identity.uuid = TableUuid::parse(&format!("11111111-0000-0000-{at:04}-{:012}", plain(n)))?;
+            }
             identity.zookeeper_path.push_str("-shard-2");
         }
         Some(identity)

@@ -157,6 +157,8 @@ pub(crate) struct Config {
     pub(crate) reprint: bool,
     /// Members are removed for good, or join with the tables of another.
     pub(crate) membership: bool,
+    /// `membership: Follow`: see [`super::membership`].
+    pub(crate) follows: bool,
     /// A person works on what has stopped, and decides.
     pub(crate) verdicts: bool,
     /// Operation 0 has retained the old table. See [`super::retention`].

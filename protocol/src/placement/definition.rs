@@ -8,6 +8,7 @@ type Macros = BTreeMap<String, String>;
 
 /// ClickHouse gives up on macros that are nested deeper.
 const MACRO_DEPTH_MAX: usize = 10;
+const UNREADABLE: &str = "its definition cannot be read; create the replica yourself";
 const REPLICA_MACRO: &str = "{replica}";
 
 /// What follows the name in the new replica's CREATE, and its name in Keeper. The error completes "the table cannot be added".
@@ -16,12 +17,8 @@ pub(super) fn for_replica(
     from: &Macros,
     to: &Macros,
 ) -> Result<(String, String), &'static str> {
-    const UNREADABLE: &str = "its definition cannot be read; create the replica yourself";
-    let body = body(create).ok_or(UNREADABLE)?;
+    let body = copyable(create)?;
     let (path, replica) = arguments(body).ok_or(UNREADABLE)?;
-    if body.contains("'[HIDDEN]'") {
-        return Err("its definition contains a secret that ClickHouse hides; create the replica yourself");
-    }
     if expand(&path, from) != expand(&path, to) {
         return Err(
             "the macros in its Keeper path have other values there; give the replicas of a shard the same",
@@ -40,6 +37,29 @@ pub(super) fn for_replica(
     let pair = |replica: &str| format!("({}, {}", literal(&path), literal(replica));
     let (before, after) = body.split_once(&pair(&replica)).ok_or(UNREADABLE)?;
     Ok((format!("{before}{}{after}", pair(REPLICA_MACRO)), own))
+}
+
+/// the same for a server of another shard, where the table must be empty.
+pub(super) fn for_shard(create: &str, from: &Macros, to: &Macros) -> Result<String, &'static str> {
+    let body = copyable(create)?;
+    match arguments(body) {
+        Some((path, _)) if expand(&path, from) == expand(&path, to) => {
+            Err("its Keeper path would be that of another shard; create the table yourself")
+        }
+        Some((_, replica)) if !replica.contains('{') => {
+            Err("its replica name is not a macro; create the table yourself")
+        }
+        _ => Ok(body.to_owned()),
+    }
+}
+
+fn copyable(create: &str) -> Result<&str, &'static str> {
+    match body(create).ok_or(UNREADABLE)? {
+        body if body.contains("'[HIDDEN]'") => {
+            Err("its definition contains a secret that ClickHouse hides; create the replica yourself")
+        }
+        body => Ok(body),
+    }
 }
 
 /// From the bracket of the column list on.

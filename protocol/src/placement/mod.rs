@@ -8,6 +8,7 @@ mod facts;
 mod grants;
 mod join;
 mod names;
+pub(crate) mod new_server;
 mod parts;
 mod pins;
 mod planned;

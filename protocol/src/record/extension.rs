@@ -69,6 +69,13 @@ pub struct MemberTables {
     pub desired: GenerationIdentity,
 }
 
+impl MemberTables {
+    /// P-3: the member is in a shard that joined after the swap. Its target stays, and it has no old table.
+    pub(crate) fn keeps_target(&self) -> bool {
+        self.predecessor.as_ref() == Some(&self.desired)
+    }
+}
+
 /// A replaced generation that stays under its retired name.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]

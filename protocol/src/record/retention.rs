@@ -80,11 +80,12 @@ impl Retained {
     /// Whether `found` is this generation, on a member that had `recorded`. The printed definition may have changed since.
     ///
     /// A member that joined later has no recorded identity, or after a Rebound another member's. Its table counts if it is a
-    /// replica of the generation.
+    /// replica of the generation, or an installer's copy with its UUID.
     pub(crate) fn is(&self, recorded: Option<&GenerationIdentity>, found: &GenerationIdentity) -> bool {
         let replicates = |other: &GenerationIdentity| other.replicates_with(found);
         recorded.is_some_and(|recorded| recorded.same_table(found) || replicates(recorded))
-            || (recorded.is_none() && self.identities.iter().flatten().any(replicates))
+            || (recorded.is_none()
+                && self.identities.iter().flatten().any(|it| replicates(it) || it.uuid == found.uuid))
     }
 
     /// a rollback has given it a candidate name, and has not published it.
@@ -132,13 +133,17 @@ impl Record {
         } else if self.phase == Phase::Completed {
             all.retain(|kept| Some(kept.operation) != *restores);
             let retired_ms = self.last_dispatch().map_or(0, |last| last.at_ms);
-            all.extend(name.zip(*seconds).map(|(name, seconds)| Retained {
-                operation: self.operation,
-                name,
-                until_ms: retired_ms.saturating_add(seconds.saturating_mul(1_000)),
-                identities: extension.tables(&self.payload).into_iter().map(|t| t.predecessor).collect(),
-                partitions: Vec::new(),
-                placed: !extension.others.is_empty(),
+            all.extend(name.zip(*seconds).map(|(name, seconds)| {
+                Retained {
+                    operation: self.operation,
+                    name,
+                    until_ms: retired_ms.saturating_add(seconds.saturating_mul(1_000)),
+                    identities: (extension.tables(&self.payload).iter())
+                        .map(|own| own.predecessor.clone().filter(|_| !own.keeps_target()))
+                        .collect(),
+                    partitions: Vec::new(),
+                    placed: !extension.others.is_empty(),
+                }
             }));
         } else if let Some(repair) = extension.repair.as_deref().filter(|repair| repair.is_reverted()) {
             // a rollback that was reverted leaves its table under the repair's last name.

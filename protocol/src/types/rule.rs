@@ -191,6 +191,10 @@ pub enum Rule {
     W4,
     #[strum(serialize = "R-8")]
     R8,
+    #[strum(serialize = "X-1")]
+    X1,
+    #[strum(serialize = "X-2")]
+    X2,
 }
 
 impl Rule {

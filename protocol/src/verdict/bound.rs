@@ -5,6 +5,7 @@ use crate::admission::placed::shard_without_holder;
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::MembersAnswer;
+use crate::observation::queue::QueueRow;
 use crate::record::{Extension, MemberTables, Record};
 use crate::strategy::exchange::replica::{MemberState, observe_extended};
 use crate::types::canonical::Digest;
@@ -51,8 +52,9 @@ pub(super) fn rebound(
     let (inventory, narrowed) = holders_only(inventory, afresh, extension)?;
     let afresh = &narrowed;
     let mut next = record.clone();
-    keep_host_sets(&mut next, &inventory);
-    let by_member = inventory.members.iter().map(|member| inherited(afresh, extension, member)).collect();
+    keep_host_sets(&mut next, &inventory, afresh.rows.as_deref().unwrap_or_default());
+    let by_member =
+        inventory.members.iter().map(|member| inherited(afresh, extension, &inventory, member)).collect();
     extension.realign(&record.payload.inventory, &inventory);
     next.payload.inventory_digest = inventory.digest();
     next.payload.inventory = inventory;
@@ -96,8 +98,8 @@ fn holders_only(
 }
 
 /// P-3: a server that stays keeps its tables. A new one is bound to those of a former member of its shard: the one whose tables
-/// it has, or else the first. It is never bound to a table that the record does not know.
-fn inherited(afresh: &Afresh, extension: &Extension, member: &Member) -> MemberTables {
+/// it has, or else the first. It is never bound to an old table that the record does not know.
+fn inherited(afresh: &Afresh, extension: &Extension, now: &Inventory, member: &Member) -> MemberTables {
     let payload = &afresh.slot.record.payload;
     let of = |member: &Member| extension.tables_of(payload, &member.server_uuid);
     if payload.inventory.by_uuid(&member.server_uuid).is_some() {
@@ -113,9 +115,44 @@ fn inherited(afresh: &Afresh, extension: &Extension, member: &Member) -> MemberT
             .flat_map(|own| found.iter().map(move |it| (own, *it)));
         pairs.map(|(own, it)| usize::from(own.same_table(it)) + usize::from(own == it)).sum()
     };
-    let peers = payload.inventory.members.iter().filter(|peer| peer.shard == member.shard);
+    // A shard's number changes when one before it comes or goes, so a server that stays tells which shard it is.
+    let place = |shard: &[&Member]| {
+        shard.iter().find_map(|old| now.by_uuid(&old.server_uuid)).map_or(shard[0].shard, |it| it.shard)
+    };
+    let shards = payload.inventory.shards();
+    let peers = shards.iter().filter(|shard| place(shard) == member.shard).flatten().copied();
     // `max_by_key` keeps the last of equals.
-    peers.rev().map(of).max_by_key(fit).unwrap_or_else(|| of(member))
+    let inherited = peers.rev().map(of).max_by_key(fit);
+    inherited.or_else(|| in_new_shard(afresh, extension, member)).unwrap_or_else(|| of(member))
+}
+
+/// P-3: a server of a new shard is bound to its copies of the tables, which have their UUIDs. If it has only a target, and
+/// all others have swapped, the operation counts as done before that shard came, and the target stays.
+fn in_new_shard(afresh: &Afresh, extension: &Extension, member: &Member) -> Option<MemberTables> {
+    let record = &afresh.slot.record;
+    let recorded = extension.tables(&record.payload);
+    let copy_of = |pick: fn(&MemberTables) -> Option<&GenerationIdentity>| {
+        let is_copy =
+            |it: &&GenerationIdentity| recorded.iter().filter_map(pick).any(|own| own.uuid == it.uuid);
+        identities(&afresh.members, member).find(is_copy).cloned()
+    };
+    let (old, new) = (copy_of(|it| it.predecessor.as_ref()), copy_of(|it| Some(&it.desired)));
+    let its = afresh.members.members.iter().find(|its| its.server_uuid == member.server_uuid)?;
+    let target = its.tables.get(&record.payload.names.target)?.identity().cloned();
+    let predecessor = old.or_else(|| record.payload.predecessor.clone());
+    if record.is_move() {
+        return Some(MemberTables { predecessor, desired: target? });
+    }
+    let has_only_target = its.tables.values().filter(|fact| **fact != TableFact::Absent).count() == 1;
+    let states = observe_extended(record, extension, &afresh.members).0;
+    let stays = |server: &_| afresh.members.members.iter().any(|its| its.server_uuid == *server);
+    let have_swapped = states.iter().all(|(server, state)| state.is_published() || !stays(server));
+    match target {
+        Some(target) if has_only_target && have_swapped && predecessor.is_some() => {
+            Some(MemberTables { predecessor: Some(target.clone()), desired: target })
+        }
+        _ => Some(MemberTables { predecessor, desired: new? }),
+    }
 }
 
 /// The generations that a member has under any name of the operation.
@@ -128,7 +165,7 @@ fn identities<'a>(
 }
 
 /// An entry without a receipt is judged by the hosts that it was sent to.
-fn keep_host_sets(next: &mut Record, inventory: &Inventory) {
+fn keep_host_sets(next: &mut Record, inventory: &Inventory, rows: &[QueueRow]) {
     let hosts = |inventory: &Inventory| -> Vec<String> {
         let mut hosts: Vec<String> = inventory.members.iter().map(Member::endpoint).collect();
         hosts.sort();
@@ -139,7 +176,12 @@ fn keep_host_sets(next: &mut Record, inventory: &Inventory) {
         return;
     }
     for dispatch in next.payload.dispatches.iter_mut().filter(|d| d.receipt.is_none() && d.hosts.is_none()) {
-        dispatch.hosts = Some(before.clone());
+        // The server that queued it may have known the new list already.
+        let own = rows.iter().filter(|row| row.token == dispatch.token.as_str());
+        let sent_to = own.filter_map(|row| Some(format!("{}:{}", row.host.as_ref()?, row.port?)));
+        if sent_to.collect::<BTreeSet<_>>().into_iter().ne(hosts(inventory)) {
+            dispatch.hosts = Some(before.clone());
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 mod bound;
 mod ended;
 pub mod evidence;
+pub(crate) mod follow;
 pub(crate) mod repair;
 mod set;
 
@@ -22,6 +23,9 @@ use crate::types::phase::{Actor, Edge, Phase, edge};
 use crate::types::rule::Rule;
 use bound::{rebaselined, rebound};
 use ended::{cleared, ended};
+
+/// Stands for the UID of a verdict in the note that the operator leaves when it decides by itself.
+pub(crate) const OPERATOR_UID: &str = "operator";
 
 /// What a person decided.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, strum::IntoStaticStr)]

@@ -75,7 +75,19 @@ pub struct RowAdditions {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
+#[x_kube(validation = Rule::new("has(self.members) != has(self.discovery)").message(
+    "members, discovery: give exactly one of them (X-1): list each replica in members, or let the operator find them"
+))]
+#[x_kube(validation = Rule::new(
+    "!has(self.tls) || !has(self.discovery) || (self.discovery.endpoint.startsWith('https://') && self.discovery.memberUrl.startsWith('https://'))"
+).message("discovery: both URLs must use https:// when spec.tls is set: change them, or remove spec.tls"))]
 pub struct ClusterAdditions {
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub discovery: Option<super::Discovery>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub membership: Option<super::Membership>,
     /// How often the operator compares the published tables with their records. It reports differences in the `Drifted` condition and changes nothing. Off by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 604_800))]

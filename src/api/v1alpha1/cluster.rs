@@ -42,7 +42,7 @@ use super::rules;
     printcolumn(name = "Control-DB", type_ = "string", json_path = ".spec.controlDatabase", priority = 1),
     printcolumn(name = "Root", type_ = "string", json_path = ".status.facadeRoot", priority = 1)
 )]
-#[x_kube(validation = Rule::new("!has(self.tls) || self.members.all(m, m.endpoint.startsWith('https://'))").message(
+#[x_kube(validation = Rule::new("!has(self.tls) || !has(self.members) || self.members.all(m, m.endpoint.startsWith('https://'))").message(
     "members: every endpoint must use https:// when spec.tls is set: change the endpoints, or remove spec.tls"
 ))]
 pub struct PublicationClusterSpec {
@@ -56,7 +56,8 @@ pub struct PublicationClusterSpec {
     #[x_kube(validation = rules::printable("controlDatabase"))]
     #[x_kube(validation = rules::immutable("controlDatabase", "the control table cannot be moved, so restore the previous value"))]
     pub control_database: String,
-    /// The replicas of all shards of the cluster, one endpoint each.
+    /// The replicas of all shards of the cluster, one endpoint each. Give either this or `discovery`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 64))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["endpoint".into()]))]
     pub members: Vec<Member>,

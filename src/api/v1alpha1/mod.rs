@@ -7,6 +7,7 @@ mod checks;
 mod cluster;
 mod common;
 mod distribution;
+mod membership;
 mod partitions;
 mod placement;
 mod plan;
@@ -36,6 +37,7 @@ pub use cluster::{
 };
 pub use common::{ErrorStatus, LocalClusterRef, MESSAGE_BYTES_MAX, SecretRef};
 pub use distribution::DistributeBy;
+pub use membership::{Discovery, Membership};
 pub use partitions::PartitionId;
 pub use placement::{
     RECLAIM_ANNOTATION, Reclaim, TRANSITION_FINALIZER, TablePlacement, TablePlacementSpec,

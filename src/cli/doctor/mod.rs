@@ -3,6 +3,7 @@
 mod cluster;
 mod databases;
 mod evidence;
+mod fix;
 mod gather;
 pub mod judge;
 pub mod report;
@@ -13,7 +14,7 @@ mod servers;
 mod settings;
 
 use super::inspect::{At, Failure, runtime};
-use super::output::{Format, could_not_tell, tell};
+use super::output::{Format, could_not_tell, put, tell};
 use clap::Args as ClapArgs;
 use std::process::ExitCode;
 
@@ -28,11 +29,18 @@ pub struct Args {
     /// Test compare-and-swap and EXCHANGE on scratch tables in the control database, then drop those tables.
     #[arg(long)]
     self_test: bool,
+    /// Print the SQL that gives each server the operator's user, and the databases and tables that it lacks. Runs nothing.
+    #[arg(long, conflicts_with_all = ["self_test", "output"])]
+    print_fix: bool,
 }
 
 /// Prints the report; the exit code says healthy (0), blocked (1), waiting (2), could not tell (3).
 pub(super) fn main(args: &Args) -> ExitCode {
     let told = runtime().and_then(|runtime| {
+        if args.print_fix {
+            put(&runtime.block_on(fix::script(&args.at))?)?;
+            return Ok(0);
+        }
         let report = judge::report(&runtime.block_on(gather::gather(&args.at, args.self_test)));
         tell(&report, args.output, screen::table)?;
         Ok::<_, Failure>(report.verdict.exit_code())

@@ -47,7 +47,7 @@ impl Address {
         Self::parse("", &format!("{}://{host}:{port}", self.scheme())).ok()
     }
 
-    fn scheme(&self) -> &'static str {
+    pub(super) fn scheme(&self) -> &'static str {
         if self.tls { "https" } else { "http" }
     }
 }

@@ -4,6 +4,7 @@ use super::Given;
 use super::login::{Address, ip, is_loopback};
 use crate::clickhouse::catalog::probe::{ServerProbe, probe};
 use crate::clickhouse::catalog::survey::KnownCluster;
+use crate::cluster_access::discovery::member_endpoint;
 use futures::future::join_all;
 use publication_protocol::inventory::{ClusterRow, row_name};
 use publication_protocol::ports::ReadFailure;
@@ -121,6 +122,20 @@ fn candidates(given: &Address, row: &ClusterRow, domain: Option<&str>, ports: &[
         }
     }
     found
+}
+
+/// `discovery.endpoint`, and the narrowest template that gives every member its address.
+pub(super) fn discovery(given: &Address, members: &[Member]) -> Option<(String, String)> {
+    let first = &members.first()?.address;
+    let domains = first.host.match_indices('.').filter(|_| ip(&first.host).is_none());
+    let domains = domains.map(|(at, _)| &first.host[at..]).chain([""]);
+    let fits = |template: &String| {
+        members.iter().all(|it| member_endpoint(template, &it.row).as_ref() == Some(&it.address.endpoint))
+    };
+    let template =
+        domains.map(|domain| format!("{}://{{host}}{domain}:{}", first.scheme(), first.port)).find(fits)?;
+    // A forwarded port means nothing to the operator.
+    Some((if is_loopback(&given.host) { first } else { given }.to_string(), template))
 }
 
 /// A name that Kubernetes resolves only inside the server's own namespace.

@@ -7,6 +7,8 @@ mod members;
 mod render;
 mod setup;
 
+pub(super) use render::create_user;
+
 use super::inspect::runtime;
 use super::output::{could_not_tell, put};
 use super::{Failure, USAGE};

@@ -16,7 +16,7 @@ const WIDTH: usize = 110;
 pub(super) fn manifest(setup: &Setup<'_>) -> String {
     let Setup { args, cluster, .. } = setup;
     let head = format!("The ClickHouse cluster {}: {}.", cluster.name, size(cluster));
-    let sql = statements(setup, "'<hash>' SALT '<salt>'").join("\n");
+    let sql = statements(setup, None).join("\n");
     let steps = [
         format!("1. Run this SQL on one server. `init --sql` prints it with the password's hash.\n\n{sql}"),
         format!("2. Store the login, then apply this file.\n\n{}", commands(setup).join("\n")),
@@ -39,12 +39,21 @@ fn spec(setup: &Setup<'_>) -> Vec<String> {
     let mut lines = vec![
         format!("clusterName: {}", quoted(&setup.cluster.name)),
         format!("controlDatabase: {}", quoted(&setup.control_database)),
-        "members:".to_owned(),
     ];
-    for member in &setup.members {
-        let doubt = if member.server.is_ok() { "" } else { " # not verified" };
-        lines.push(format!("  - endpoint: {}{doubt}", quoted(&member.address.to_string())));
+    if let Some((endpoint, template)) = &setup.discovery {
+        lines.push("discovery:".to_owned());
+        lines.extend([
+            format!("  endpoint: {}", quoted(endpoint)),
+            format!("  memberUrl: {}", quoted(template)),
+        ]);
+    } else {
+        lines.push("members:".to_owned());
+        for member in &setup.members {
+            let doubt = if member.server.is_ok() { "" } else { " # not verified" };
+            lines.push(format!("  - endpoint: {}{doubt}", quoted(&member.address.to_string())));
+        }
     }
+    lines.extend(["membership: Follow", "recovery: Automatic"].map(str::to_owned));
     let reference = |suffix: &str| format!("{{name: {}}}", quoted(&format!("{}{suffix}", args.secret)));
     lines.extend(["auth:".to_owned(), format!("  secretRef: {}", reference(""))]);
     if args.ca_file.is_some() || args.client_cert.is_some() {
@@ -104,29 +113,34 @@ fn commands(setup: &Setup<'_>) -> Vec<String> {
     commands
 }
 
-/// The script. It has a salted hash of the password, because the DDL queue keeps the text of an ON CLUSTER statement.
-pub(super) fn sql(setup: &Setup<'_>, password: &str) -> String {
+/// It has a salted hash of the password, because the DDL queue keeps the text of an ON CLUSTER statement.
+pub(in crate::cli) fn create_user(user: &str, on_cluster: &str, password: Option<&str>) -> String {
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
-    let salt = hex(&System.random().0);
-    let hash = hex(&Sha256::digest(format!("{password}{salt}")));
-    let statements = statements(setup, &format!("{} SALT {}", literal(&hash), literal(&salt)));
+    let (hash, salt) = password.map_or(("<hash>".to_owned(), "<salt>".to_owned()), |password| {
+        let salt = hex(&System.random().0);
+        (hex(&Sha256::digest(format!("{password}{salt}"))), salt)
+    });
+    let (user, hash, salt) = (identifier(user), literal(&hash), literal(&salt));
+    format!("CREATE USER IF NOT EXISTS {user}{on_cluster} IDENTIFIED WITH sha256_hash BY {hash} SALT {salt}")
+}
+
+/// The script.
+pub(super) fn sql(setup: &Setup<'_>, password: &str) -> String {
+    let statements = statements(setup, Some(password));
     let head =
         "Run this on one server. It can be repeated, and does not change the password of an existing user.";
     format!("{}{}{}\n", notes("-- ", setup), comment("-- ", head), statements.join("\n"))
 }
 
 /// One line each.
-fn statements(setup: &Setup<'_>, hash: &str) -> Vec<String> {
+fn statements(setup: &Setup<'_>, password: Option<&str>) -> Vec<String> {
     let on = format!(" ON CLUSTER {}", identifier(&setup.cluster.name));
     let database =
         |name: &String| format!("CREATE DATABASE IF NOT EXISTS {}{on} ENGINE = Atomic;", identifier(name));
     let mut statements: Vec<String> = setup.new_databases.iter().map(database).collect();
     let on = if setup.users_replicated { "" } else { &on };
     let user = &setup.args.publisher;
-    statements.push(format!(
-        "CREATE USER IF NOT EXISTS {}{on} IDENTIFIED WITH sha256_hash BY {hash};",
-        identifier(user)
-    ));
+    statements.push(create_user(user, on, password) + ";");
     let mut grants = grants::report(String::new(), &setup.object, user.clone()).statements;
     if setup.args.partitions {
         grants.extend(grants::for_partitions(&setup.object, user));

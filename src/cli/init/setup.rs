@@ -1,7 +1,7 @@
 //! From the servers' answers to everything that `init` prints.
 
 use super::choice::{choose, size};
-use super::members::{Member, Search, is_short};
+use super::members::{Member, Search, discovery, is_short};
 use super::{Args, Given, clickhouse_name};
 use crate::api::PublicationCluster;
 use crate::cli::access::stated;
@@ -27,6 +27,8 @@ pub(super) struct Setup<'a> {
     pub(super) namespace: Option<String>,
     pub(super) cluster: KnownCluster,
     pub(super) members: Vec<Member>,
+    /// The endpoint and the template, if one gives every member's address.
+    pub(super) discovery: Option<(String, String)>,
     pub(super) control_database: String,
     pub(super) databases: Vec<String>,
     /// Those of the control database and `databases` that the SQL creates.
@@ -69,6 +71,7 @@ pub(super) async fn gather<'a>(args: &'a Args, given: &Given) -> Result<Setup<'a
         args,
         namespace: stated(args.namespace.as_ref()),
         cluster: cluster.clone(),
+        discovery: discovery(&given.endpoint, &members),
         members,
         new_databases: std::iter::once(&control_database).chain(missing).cloned().collect(),
         control_database,

@@ -24,7 +24,7 @@ use std::sync::Arc;
 pub(in crate::cli) struct Cluster {
     pub(in crate::cli) client: Client,
     pub(in crate::cli) object: ExtendedCluster,
-    connection: Arc<Connection>,
+    pub(in crate::cli) connection: Arc<Connection>,
 }
 
 impl Cluster {

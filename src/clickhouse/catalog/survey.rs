@@ -1,13 +1,13 @@
 //! How a server was set up, as `init` and `doctor` need it. Rows are not attributed to a server, so the endpoint may be a
 //! load balancer.
 
-use crate::clickhouse::rows::{KnownClusterRow, NameRow, SettingRow};
-use crate::clickhouse::sql::{Inner, Sql, survey};
+use crate::clickhouse::rows::{ClusterViewRow, KnownClusterRow, NameRow, SettingRow};
+use crate::clickhouse::sql::{Inner, Sql, cluster_rows, survey};
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::inventory::ClusterRow;
 use publication_protocol::ports::ReadFailure;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Settings that name an HTTP port: the usual one, and the official operator's composable protocol.
 const HTTP_PORTS: [&str; 2] = ["http_port", "protocols.http.port"];
@@ -63,6 +63,26 @@ impl Surveyor<'_> {
             has_keeper: !self.names(survey::keeper()).await?.is_empty(),
             has_keeper_map_table: !self.names(survey::keeper_map()).await?.is_empty(),
         })
+    }
+
+    /// the rows of the connection's cluster, by shard and replica.
+    pub(crate) async fn cluster(self) -> Result<Vec<ClusterRow>, ReadFailure> {
+        let read = cluster_rows(self.connection.cluster()).here();
+        let found: Vec<ClusterViewRow> = self.connection.read_any(self.endpoint, &read).await?;
+        let mut rows: Vec<ClusterRow> = found.iter().map(super::members::cluster_row).collect();
+        rows.sort();
+        Ok(rows)
+    }
+
+    /// each database with its engine, and each MergeTree table with its database.
+    pub(crate) async fn contents(
+        self,
+    ) -> Result<(BTreeMap<String, String>, BTreeSet<(String, String)>), ReadFailure> {
+        let databases = self.pairs(survey::engines().here()).await?;
+        Ok((
+            databases.into_iter().collect(),
+            self.pairs(survey::tables().here()).await?.into_iter().collect(),
+        ))
     }
 
     pub(crate) async fn marks(self) -> Result<Marks, ReadFailure> {

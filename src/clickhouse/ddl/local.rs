@@ -3,10 +3,12 @@
 use super::DistributedDdl;
 use crate::clickhouse::sql::local as sql;
 use crate::clickhouse::transport::connection::Connection;
+use crate::clickhouse::transport::error::read_failure;
 use crate::clickhouse::transport::{Answer, OneShot, settings};
 use futures::future::join_all;
 use publication_protocol::authority::local::{Local, LocalOutcome, LocalPermit, SyncAsk};
 use publication_protocol::identity::ServerUuid;
+use publication_protocol::ports::ReadFailure;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -66,6 +68,23 @@ pub(in crate::clickhouse) async fn sync(connection: &Connection, ask: &SyncAsk) 
     let Some(endpoint) = connection.endpoint_of(&ask.server).await else { return LocalOutcome::NotSent };
     let (statement, wait) = (sql::sync_replica(&ask.table), Duration::from_secs(ask.wait_seconds));
     outcome(&connection.one_shot(endpoint, &statement, settings::sync(wait), wait + SYNC_GRACE, None).await.0)
+}
+
+/// creates a replica of a table. That needs no permit: it publishes nothing, and its UUID makes a second one fail.
+pub(crate) async fn create_replica(
+    connection: &Connection,
+    server: &ServerUuid,
+    create: &Local,
+) -> Result<(), ReadFailure> {
+    let statement = sql::statement(create).filter(|_| matches!(create, Local::CreateReplica(..)));
+    let (statement, endpoint) =
+        statement.zip(connection.endpoint_of(server).await).ok_or(ReadFailure::Unavailable)?;
+    let id = settings::mutation(format!("chpub1-replica-{:032x}", rand::random::<u128>()));
+    match connection.one_shot(endpoint, &statement, id, connection.timeouts().mutation, None).await.0.answer {
+        Answer::Done { .. } => Ok(()),
+        Answer::Exception(error) => Err(read_failure(error)),
+        Answer::NotSent | Answer::Broken => Err(ReadFailure::Unavailable),
+    }
 }
 
 fn outcome(sent: &OneShot) -> LocalOutcome {

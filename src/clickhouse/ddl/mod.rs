@@ -1,7 +1,7 @@
 //! D: distributed statements. `send.rs` sends each once, and `evidence/` reads what became of them.
 
 pub(super) mod evidence;
-pub(super) mod local;
+pub(crate) mod local;
 pub(super) mod partitions;
 mod send;
 

@@ -3,7 +3,7 @@
 use super::{Inner, SERVER, facade, literals};
 use publication_protocol::facade::BINDING_KEY;
 use publication_protocol::phase::Phase;
-use publication_protocol::quoting::literal;
+use publication_protocol::unstable::MEMBERSHIP_KEY;
 use std::collections::BTreeSet;
 
 /// Every record's key and version, and whether it may have work for the upkeep. No payload is sent.
@@ -15,9 +15,9 @@ pub(in crate::clickhouse) fn record_keys(control_database: &str) -> Inner {
          OR position(payload, '\"retained\":[{{') > 0) AS retains, \
          toUInt8(phase NOT IN ({ended}) OR position(payload, '\"receipt\":null') > 0 \
          OR position(payload, '\"fenced\":[{{') > 0) AS open \
-         FROM {} WHERE target_key != {}",
+         FROM {} WHERE target_key NOT IN ({})",
         facade(control_database),
-        literal(BINDING_KEY)
+        literals([BINDING_KEY, MEMBERSHIP_KEY])
     ))
 }
 

@@ -23,6 +23,21 @@ pub(crate) fn databases() -> Inner {
     ))
 }
 
+/// The same with their engines, as a CREATE gives them.
+pub(crate) fn engines() -> Inner {
+    Inner(format!(
+        "SELECT {SERVER}, name, engine_full AS value FROM system.databases WHERE engine IN ('Atomic', 'Replicated')"
+    ))
+}
+
+/// Database and name of every MergeTree table. A view's inner table comes with its view.
+pub(crate) fn tables() -> Inner {
+    Inner(format!(
+        "SELECT {SERVER}, database AS name, value FROM (SELECT database, name AS value FROM system.tables \
+         WHERE {OWN_DATABASES} AND endsWith(engine, 'MergeTree') AND NOT startsWith(name, '.'))"
+    ))
+}
+
 /// The kind of storage that CREATE USER writes to: the first one that is not a configuration file or LDAP.
 pub(crate) fn user_storage() -> Inner {
     Inner(format!(

@@ -8,6 +8,7 @@ use crate::controller::shared::Shared;
 use crate::environment::now;
 use kube::ResourceExt;
 use kube::runtime::reflector::ObjectRef;
+use publication_protocol::canonical::Digest;
 use publication_protocol::driver::bootstrap::Memory;
 use std::sync::Arc;
 
@@ -18,6 +19,8 @@ pub(super) struct Remembered {
     /// Reconciles in a row that left something to retry.
     failures: u32,
     pub(super) examination: Option<Examination>,
+    /// the inventory that every unfinished record was found to have.
+    pub(super) followed: Option<Digest>,
 }
 
 /// The last examination whose result is in the status.
@@ -56,7 +59,7 @@ impl Context {
     /// The next reconcile examines the cluster again, even while its deletion is held back.
     pub(crate) fn forget_examination(&self, cluster: &ObjectRef<ExtendedCluster>) {
         if let Some(uid) = self.shared.caches.clusters.get(cluster).and_then(|cluster| cluster.uid()) {
-            self.remembered.update(&uid, |remembered| remembered.examination = None);
+            self.remembered.update(&uid, |it| (it.examination, it.followed) = (None, None));
         }
     }
 }

@@ -2,6 +2,7 @@
 
 mod context;
 mod deletion;
+mod follow;
 mod guard;
 mod observe;
 mod perform;

@@ -6,7 +6,7 @@ use super::status::Observed;
 use crate::api::{ExtendedCluster, MemberStatus};
 use crate::clickhouse::catalog::probe::{EndpointProbe, ServerProbe, probe};
 use crate::clickhouse::{Connection, MemberCatalog};
-use crate::cluster_access::credentials::connect;
+use crate::cluster_access::credentials::connect_afresh;
 use crate::cluster_access::examination::{
     among_members, capabilities, control_is_replicated, inventory_of, reach,
 };
@@ -47,11 +47,18 @@ async fn probe_all(
     client: &Client,
     observed: &mut Observed,
 ) -> Result<Replicas, Finding> {
-    let connection = Arc::new(connect(client, cluster).await?);
+    let (connection, discovered) = connect_afresh(client, cluster).await?;
+    let connection = Arc::new(connection);
     let asked_ms = now().boot_ms;
     let probes = probe(&connection).await;
     let answered_ms = now().boot_ms;
     observed.members = probes.iter().map(member).collect();
+    // other connections are made from this list, so it has the discovered rows, whoever has answered.
+    for (member, row) in observed.members.iter_mut().zip(&discovered) {
+        member.shard = discovered.iter().any(|other| other.shard != row.shard).then_some(row.shard.into());
+        (member.replica, member.port) = (row.replica.into(), row.port.into());
+        member.host = cut(&row.host, HOST_BYTES_MAX);
+    }
     observed
         .members
         .sort_by(|a, b| (a.shard, a.replica, &a.host, a.port).cmp(&(b.shard, b.replica, &b.host, b.port)));

@@ -40,12 +40,12 @@ const PAGE_SIZE: u32 = 50;
 pub(super) async fn bootstrap(
     cluster: &Resolved<'_>,
     observed: &Observed,
-    replicas: Replicas,
+    replicas: &Replicas,
     ctx: &Context,
 ) -> (Progress, Option<Finding>) {
     let shared = &ctx.shared;
-    let (task, memory) = (cluster.task(&replicas), ctx.remembered.get(&cluster.uid).bootstrap);
-    let (connection, inventory) = (replicas.connection, replicas.inventory);
+    let (task, memory) = (cluster.task(replicas), ctx.remembered.get(&cluster.uid).bootstrap);
+    let (connection, inventory) = (Arc::clone(&replicas.connection), replicas.inventory.clone());
     let control = Metered::new(Authority::new(Arc::clone(&connection)), &shared.metrics);
     let ddl = DistributedDdl::new(Arc::clone(&connection), Arc::new(now))
         .with_control_replicas(control_is_replicated(&replicas.servers).then(|| inventory.clone()));

@@ -1,5 +1,6 @@
 //! One reconcile of a PublicationCluster: resolve, observe, decide and perform, report.
 
+use super::follow::{self, Following};
 use super::resolve::Resolved;
 use super::status::{Examined, project};
 use super::{Context, deletion, observe, perform, requeue};
@@ -28,15 +29,20 @@ async fn steps(object: &ExtendedCluster, ctx: &Context) -> kube::Result<Action> 
     let (mut observed, replicas) = observe::replicas(&cluster, ctx).await;
 
     // The state machine in `publication_protocol::driver::bootstrap` decides. `perform` makes its calls.
-    let (progress, finding) = match replicas {
-        Ok(replicas) => perform::bootstrap(&cluster, &observed, replicas, ctx).await,
-        Err(finding) => (Default::default(), Some(finding)),
+    let (progress, Following { finding, warning }) = match replicas {
+        Ok(replicas) => {
+            let (progress, finding) = perform::bootstrap(&cluster, &observed, &replicas, ctx).await;
+            let following = follow::after_bootstrap(&cluster, &replicas, (&progress, finding), ctx).await;
+            (progress, following)
+        }
+        Err(finding) => (Default::default(), Following { finding: Some(finding), warning: None }),
     };
 
-    observed.warning = ctx.shared.agenda.request_trouble.get(&cluster.uid).or(observed.warning);
+    let is_unsettled = finding.is_some() || warning.is_some() || progress.loss_is_pending();
+    observed.warning = warning.or(ctx.shared.agenda.request_trouble.get(&cluster.uid)).or(observed.warning);
     let upkeep = ctx.shared.agenda.told.get(&cluster.uid);
     let examined = Examined { observed, progress, in_use: cluster.in_use.clone(), upkeep };
-    let failures = ctx.count_failures(&cluster.uid, finding.is_some() || examined.progress.loss_is_pending());
+    let failures = ctx.count_failures(&cluster.uid, is_unsettled);
     let status = report(&cluster, &examined, finding.as_ref(), ctx).await?;
     Ok(requeue::after(&cluster, &status, finding.as_ref(), failures))
 }

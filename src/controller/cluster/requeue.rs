@@ -13,6 +13,8 @@ pub(super) const WHILE_DELETION_IS_BLOCKED: Duration = Duration::from_secs(2);
 const DELETED_BACKOFF_MAX: Duration = Duration::from_secs(10);
 /// The longest backoff during a Keeper outage. Its end changes the status, which wakes the publications.
 const KEEPER_BACKOFF_MAX: Duration = Duration::from_secs(5);
+/// the longest backoff under `membership: Follow`. Nothing says when an installer has finished.
+const FOLLOWING_BACKOFF_MAX: Duration = Duration::from_secs(5);
 /// How often a ready cluster is examined while its status may become outdated without an event.
 const WHILE_UNSETTLED: Duration = Duration::from_secs(30);
 
@@ -24,6 +26,8 @@ pub(super) fn after(
     failures: u32,
 ) -> Action {
     let backoff = Duration::from_millis((500_u64 << failures.min(7)).min(60_000));
+    let follows = cluster.object.follows_membership();
+    let backoff = if follows { backoff.min(FOLLOWING_BACKOFF_MAX) } else { backoff };
     let deletion_is_blocked = cluster.in_use.blocks_deletion();
     Action::requeue(match finding {
         Some(_) if deletion_is_blocked => backoff.min(DELETED_BACKOFF_MAX),
@@ -33,7 +37,7 @@ pub(super) fn after(
         None if deletion_is_blocked => WHILE_DELETION_IS_BLOCKED,
         // This condition ends with the publications that it names, and they do not change this object.
         None if is_true(&status.conditions, ConditionType::RepointingBlocked) => WHILE_UNSETTLED,
-        None if cluster.cache_is_behind => WHILE_UNSETTLED,
+        None if cluster.cache_is_behind || follows => WHILE_UNSETTLED,
         None => return Action::await_change(),
     })
 }

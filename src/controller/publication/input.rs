@@ -5,11 +5,11 @@ use crate::api::{
     ClusterPublicationStatus, ConditionType, ExtendedCluster, ExtendedPublication, Outcome, Phase,
     REQUESTED_AT_ANNOTATION, is_true,
 };
-use crate::cluster_access::{deadline_ms, deadline_passed};
+use crate::cluster_access::{created_ms, deadline_ms, deadline_passed};
 use crate::kubernetes::writes::{Version, has_finalizer};
 use crate::kubernetes::written::Written;
 use kube::ResourceExt;
-use kube::runtime::reflector::ObjectRef;
+use kube::runtime::reflector::{ObjectRef, Store};
 use publication_protocol::canonical::Canonical;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{AcceptedRetry, ObjectState, RetryStatus, WaitedFor};
@@ -17,6 +17,9 @@ use std::sync::Arc;
 
 /// The longest `requestedAt` that the status repeats. It shows the digest of a longer one.
 const REQUESTED_AT_BYTES_MAX: usize = 256;
+
+/// how long after its creation an object waits for a change of the cluster.
+const EXPECTS_CHANGES_MS: u64 = 15 * 60_000;
 
 /// What a reconcile has to do with the object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,6 +79,14 @@ impl Input {
             status,
             object,
         }
+    }
+
+    /// notes whether the object waits for a change of its cluster instead of being blocked by it.
+    pub(super) fn among(mut self, clusters: &Store<ExtendedCluster>) -> Self {
+        let is_young = self.begun_ms < created_ms(&self.object) + EXPECTS_CHANGES_MS;
+        self.state.expects_changes =
+            is_young && clusters.get(&self.cluster).is_some_and(|cluster| cluster.follows_membership());
+        self
     }
 
     /// G-4: a digest of what a person can change to have a failed DROP retried, apart from `requestedAt`. The status stores

@@ -78,7 +78,7 @@ pub(crate) async fn reconcile(object: Arc<ExtendedPublication>, ctx: Arc<Context
         return Ok(caches.retry());
     }
     let work = async {
-        let input = Input::new(object, &caches.written, now().wall_ms);
+        let input = Input::new(object, &caches.written, now().wall_ms).among(&caches.clusters);
         if ctx.pending_releases.take(&input.object) {
             release_slot(&input, &ctx).await;
             // The API server shows the object as finished, and the cache has yet to.
@@ -132,7 +132,7 @@ async fn advance(subject: &impl Subject, ctx: &Context) -> kube::Result<Action> 
     let resolved: Vec<Resolved> = join_all(tables.iter().map(|table| resolve(table, ctx))).await;
     tables.iter().zip(&resolved).for_each(|(table, resolved)| super::gate::before_pass(table, ctx, resolved));
     let conclusion = subject.pass(ctx, &resolved).await?;
-    probe_cluster(&whole.object, ctx, &conclusion.report);
+    probe_cluster(&whole.object, ctx, &conclusion);
 
     if conclusion.is_final() {
         tables.iter().for_each(|table| wake_next(&table.object, ctx));

@@ -6,14 +6,14 @@ use crate::api::{ClusterPublication, ConditionType};
 use crate::kubernetes::conditions::is_true;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::diagnose::StuckCause;
-use publication_protocol::driver::Report;
 use publication_protocol::driver::bootstrap::is_keeper_outage;
+use publication_protocol::driver::{Conclusion, Report};
 use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::rule::Rule;
 
 /// B-5: the cluster's status says of its members and its facade what the last probe saw. A pass that saw otherwise has it
 /// probed again, once for each change of mind; one that saw the facade missing on a member each time, for a probe fills it (B-6).
-pub(crate) fn probe_cluster(object: &ClusterPublication, ctx: &Context, report: &Report) {
+pub(crate) fn probe_cluster(object: &ClusterPublication, ctx: &Context, conclusion: &Conclusion) {
     use ErrorCode::{
         AccessDenied, AuthorityConflict, AuthorityLost, CapabilityMissing, CredentialsInvalid,
         EndpointUnavailable, IncompleteInventory, ReferenceNotFound, UnsupportedTopology,
@@ -26,11 +26,22 @@ pub(crate) fn probe_cluster(object: &ClusterPublication, ctx: &Context, report: 
     };
     let shown = object.status.as_ref().and_then(|s| s.error.as_ref()).map(|e| e.code.as_str());
     let is_news = |finding: &Finding| is_missing(finding) || shown != Some(finding.code.as_str());
+    let report = &conclusion.report;
     if report.findings.iter().find(of_cluster).is_some_and(is_news)
+        || is_to_be_followed(object, ctx, conclusion)
         || has_unreported_outage(object, ctx, report)
     {
         ctx.shared.wake.cluster(object.cluster_ref());
     }
+}
+
+/// the cluster's controller may be able to remove what the pass has met, and does not retry by itself.
+fn is_to_be_followed(object: &ClusterPublication, ctx: &Context, conclusion: &Conclusion) -> bool {
+    let Some(cluster) = ctx.shared.caches.clusters.get(&object.cluster_ref()) else { return false };
+    let is_ready = cluster.status.as_ref().is_some_and(|it| is_true(&it.conditions, ConditionType::Ready));
+    let first = conclusion.report.findings.first();
+    let lacks_table = first.is_some_and(|it| it.code == ErrorCode::CandidateInvalid && it.is_about(Rule::B7));
+    cluster.follows_membership() && is_ready && (conclusion.sees_change_of_cluster() || lacks_table)
 }
 
 /// The pass ran into a Keeper outage, and the PublicationCluster still says Ready.

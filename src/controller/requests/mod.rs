@@ -15,6 +15,8 @@ mod tests;
 
 use super::shared::Shared;
 use crate::api::{ExtendedCluster, REQUEST_TABLE_LABEL};
+use crate::clickhouse::Endpoint;
+use crate::cluster_access::discovery;
 use crate::cluster_access::{root, status::stage};
 use crate::kubernetes::watch::intent_hash;
 use futures::future::{join, join_all};
@@ -121,9 +123,13 @@ async fn supervise(shared: &Arc<Shared>) {
 }
 
 /// What a task depends on, besides its tables.
-fn settings(cluster: &ExtendedCluster) -> (Option<i64>, Option<&String>, bool) {
+fn settings(cluster: &ExtendedCluster) -> (Option<i64>, Option<&String>, bool, Vec<Endpoint>) {
     let root_id = cluster.status.as_ref().and_then(|status| status.facade_root.as_ref());
-    (cluster.metadata.generation, root_id, root(cluster).is_ok())
+    (cluster.metadata.generation, root_id, root(cluster).is_ok(), members(cluster))
+}
+
+fn members(cluster: &ExtendedCluster) -> Vec<Endpoint> {
+    discovery::endpoints(cluster, &discovery::known(cluster)).unwrap_or_default()
 }
 
 fn tables(cluster: &ExtendedCluster, held: &[Requested]) -> BTreeMap<String, Table> {
@@ -138,7 +144,7 @@ fn tables(cluster: &ExtendedCluster, held: &[Requested]) -> BTreeMap<String, Tab
 }
 
 fn start(shared: &Arc<Shared>, cluster: Arc<ExtendedCluster>, tables: BTreeMap<String, Table>) -> Task {
-    let (span, members) = (super::log::cluster(&cluster), cluster.spec.members.len());
+    let (span, members) = (super::log::cluster(&cluster), members(&cluster).len());
     let (shared, replicas) = (Arc::clone(shared), Replicas::new(members));
     let served = Arc::new(Served { shared, cluster, tables, replicas, open: AtomicUsize::new(0) });
     let own = Arc::clone(&served);

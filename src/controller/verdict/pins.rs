@@ -18,15 +18,7 @@ pub(super) async fn refusal<C: ControlTable, K: Catalog, D, P, E>(
     let (Asked::Binding { inventory: wanted, .. } | Asked::Slot(_, Decision::Rebound(wanted))) = asked else {
         return Ok(None);
     };
-    let listed = records::list(connection).await?;
-    let keys: Vec<&str> = listed.keys().map(String::as_str).collect();
-    let mut placed = Vec::new();
-    records::read(connection, &keys, |slot, extension| {
-        if extension.placement.is_some() || extension.transition.is_some() {
-            placed.push((slot.record, extension));
-        }
-    })
-    .await?;
+    let placed = records::placed(connection).await?;
     if placed.is_empty() {
         return Ok(None);
     }

@@ -204,6 +204,9 @@ fn last_write(outcome: &Outcome) -> Cas {
 fn wake(object: &PublicationVerdict, ctx: &Context) {
     let cluster =
         ObjectRef::new(&object.spec.cluster_ref.name).within(&object.namespace().unwrap_or_default());
+    if object.spec.inventory_digest.is_some() {
+        ctx.shared.wake.cluster(cluster.clone());
+    }
     ctx.shared.wake.placements(cluster);
     for publication in ctx.shared.caches.tables().iter().filter(|p| concerns(object, p)) {
         ctx.shared.wake.after_verdict(publication);

@@ -5,7 +5,7 @@
 //! this operator therefore moves the row to format 2. Nothing moves it back.
 
 use super::{BINDING_SCHEMA, FacadeBinding, FacadeSeen};
-use crate::authority::{Mutation, Predicate};
+use crate::authority::Mutation;
 use crate::record::{RawRow, VersionedRow, v1, v2};
 use crate::types::identity::ServerUuid;
 
@@ -21,13 +21,7 @@ impl FacadeBinding {
         if Self::is_current_format(&found.row) || self.matches(&found.row).is_err() {
             return None;
         }
-        let expected = Predicate {
-            version: found.version,
-            operation_id: found.row.operation_id.clone(),
-            fence_token: found.row.fence_token.clone(),
-            phase: found.row.phase.clone(),
-        };
-        Some(Mutation::Update { row: Self { schema: BINDING_SCHEMA, ..self.clone() }.encode(), expected })
+        Some(Mutation::over(Some(found), Self { schema: BINDING_SCHEMA, ..self.clone() }.encode()))
     }
 }
 

@@ -190,6 +190,11 @@ impl FacadeBinding {
         }
     }
 
+    /// Whether every server that the row binds is one of these.
+    pub(crate) fn includes(&self, row: &RawRow) -> bool {
+        Self::decode(row).is_ok_and(|found| found.servers.iter().all(|server| self.servers.contains(server)))
+    }
+
     /// Reads a row as strictly as a record (C-9).
     fn decode(row: &RawRow) -> Result<Self, RecordError> {
         if row.payload.len() > RECORD_BYTES_MAX {

@@ -4,7 +4,7 @@ use super::{Outcome, Ports, agreed_row, wait};
 use crate::admission::inventory;
 use crate::authority::control_table::{BINDING_KEY, FacadeBinding};
 use crate::authority::read::AuthorityRead;
-use crate::authority::{Mutation, MutationOutcome, Predicate};
+use crate::authority::{Mutation, MutationOutcome};
 use crate::driver::Memory;
 use crate::driver::cas::access_denied;
 use crate::driver::ports::{Catalog, ControlTable};
@@ -131,34 +131,27 @@ where
         // A row that does not decode says nothing of the verdict.
         Err(finding) => return Some(wait(finding, memory)),
     }
-    let expected = Predicate {
-        version: found.version,
-        operation_id: found.row.operation_id.clone(),
-        fence_token: found.row.fence_token.clone(),
-        phase: found.row.phase.clone(),
-    };
     let written = wanted.encode();
-    let answer = ports.control.mutate(&server, &Mutation::Update { row: written.clone(), expected }).await;
+    let answer = ports.control.mutate(&server, &Mutation::over(Some(&found), written.clone())).await;
     if answer.transport_calls != 1 {
         return Some(Outcome::Halted);
     }
-    let unproved = || {
-        Rule::C7.waits(
-            ErrorCode::CasOutcomeUnknown,
-            "the write of the binding row is not confirmed yet; retrying",
-        )
-    };
     match answer.outcome {
         MutationOutcome::Refused => return Some(wait(access_denied(), memory)),
-        MutationOutcome::Conflict | MutationOutcome::Unknown => return Some(wait(unproved(), memory)),
+        MutationOutcome::Conflict | MutationOutcome::Unknown => return Some(wait(unconfirmed(), memory)),
         MutationOutcome::Acknowledged => {}
     }
     match ports.control.read_exact(&server, BINDING_KEY).await {
         Some((at, Some(now))) if at == server && now.row == written && now.version == found.version + 1 => {
             None
         }
-        _ => Some(wait(unproved(), memory)),
+        _ => Some(wait(unconfirmed(), memory)),
     }
+}
+
+pub(super) fn unconfirmed() -> Finding {
+    Rule::C7
+        .waits(ErrorCode::CasOutcomeUnknown, "the write of the binding row is not confirmed yet; retrying")
 }
 
 /// The row that every member reads, and one that answered.

@@ -11,7 +11,7 @@ use crate::verdict::{Decision, Verdict, judge_extended};
 use std::collections::BTreeMap;
 
 /// Stands for the UID of a verdict in the note that the operator leaves when it clears a fence.
-pub const OPERATOR_UID: &str = "operator";
+pub const OPERATOR_UID: &str = crate::verdict::OPERATOR_UID;
 
 /// When this process first read each statement of one target's record, by its monotonic clock. Losing it makes waits longer.
 ///

@@ -95,6 +95,9 @@ fn state_against(record: &Record, own: &MemberTables, tables: &BTreeMap<String, 
     match retired.as_slice() {
         [] if is_old(target) && candidate.identity() == desired => MemberState::Pending,
         [] if serves && is_old(candidate) => MemberState::Committed,
+        [] if serves && absent(candidate) && own.keeps_target() && record.phase.is_dispatched() => {
+            MemberState::Committed
+        }
         [] if serves && absent(candidate) => MemberState::Cleaned,
         [one] if serves && absent(candidate) && is_old(at(one)) => MemberState::Retired((*one).to_owned()),
         _ => MemberState::Unknown(mismatch(record, own, tables)),

@@ -5,10 +5,13 @@ use crate::driver::publication::{
     Driver, End, Met, ObjectState, Progress, Report, Requeue, RetryStatus, WaitedFor,
 };
 use crate::record::Extension;
+use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::types::code::ErrorCode;
-use crate::types::finding::Finding;
+use crate::types::finding::{Finding, Severity};
+use crate::types::remedies;
 use crate::types::rule::Rule;
 
+const CHANGE_AGAIN_MS: u64 = 5_000;
 const DEADLINE_PASSED: &str = "admissionDeadlineSeconds passed before dispatch";
 
 /// The result of a pass for the object. The controller shows it and changes nothing in it.
@@ -50,6 +53,7 @@ impl Conclusion {
             met: Met::default(),
         };
         conclusion.let_undispatched_go(object);
+        conclusion.wait_for_membership(object);
         conclusion.keep_blocked(object);
         conclusion.apply_deadline(object);
         conclusion
@@ -75,6 +79,36 @@ impl Conclusion {
             finding.code == ErrorCode::AuthorityConflict && (is_other_side || finding.is_about(Rule::U3))
         };
         self.met.guest_is_held || self.report.findings.iter().any(waits)
+    }
+
+    /// whether the pass has ended on what a change of the cluster looks like.
+    #[doc(hidden)]
+    pub fn sees_change_of_cluster(&self) -> bool {
+        let is_drift =
+            self.report.class.and_then(Classification::cause) == Some(Cause::InventoryDrift.as_str());
+        let is_change = |finding: &Finding| match finding.code {
+            // The operator has found that only a verdict helps.
+            _ if finding.is_about(Rule::X2) || finding.is_about(Rule::V3) => false,
+            ErrorCode::IncompleteInventory => true,
+            ErrorCode::AuthorityUnavailable => finding.is_about(Rule::B5),
+            _ => is_drift || finding.remedy == Some(remedies::EXTRA_REPLICA),
+        };
+        let mut blocking = self.report.findings.iter().filter(|it| it.severity == Severity::Block).peekable();
+        blocking.peek().is_some() && blocking.all(is_change)
+    }
+
+    /// nobody has to act on a change that the operator follows. A table that a replica lacks may come too.
+    fn wait_for_membership(&mut self, object: &ObjectState) {
+        if !object.expects_changes || self.report.end != End::Stalled {
+            return;
+        }
+        let is_of_tables = |finding: &Finding| finding.is_about(Rule::B7) || finding.is_about(Rule::B3);
+        if self.sees_change_of_cluster() {
+            self.report.end = End::Waiting;
+        } else if !self.report.findings.iter().any(is_of_tables) {
+            return;
+        }
+        self.report.requeue = self.report.requeue.min(Requeue::AfterMs(CHANGE_AGAIN_MS));
     }
 
     /// The pass did not end the operation, and did not see a record of it.

@@ -30,6 +30,8 @@ pub struct ObjectState {
     pub deadline_message: Option<String>,
     /// G-4: what the status says about retries of a failed DROP.
     pub retry: crate::driver::publication::RetryStatus,
+    /// the cluster has `membership: Follow`, and the object is young enough to wait for that without a word.
+    pub expects_changes: bool,
     /// The value of the `requestedAt` annotation.
     pub requested_at: Option<String>,
 }

@@ -1,0 +1,76 @@
+//! the statements that give a server a table which others have. ClickHouse's replication then fills it.
+
+use super::definition::{for_replica, for_shard};
+use super::{CopiesAnswer, CopiesAsk, Found, MemberCopies};
+use crate::authority::local::Local;
+use crate::sql::parse::TableName;
+use crate::types::identity::{Names, ServerUuid};
+
+/// Each statement with the server that runs it, in order. The error completes "the table cannot be added".
+pub type Remedy = Result<Vec<(ServerUuid, Local)>, &'static str>;
+
+impl CopiesAsk {
+    /// Every table whose name begins with this one's, so also a target's candidates.
+    #[doc(hidden)]
+    pub fn beginning_with(cluster: &str, table: &TableName) -> Self {
+        let TableName { database, table } = table.clone();
+        Self { cluster: cluster.to_owned(), database, prefixes: vec![table.clone()], table }
+    }
+}
+
+/// The servers that lack a MergeTree table, which a server of their shard has, or else of another shard.
+pub fn lacking<'a>(name: &TableName, answer: &'a CopiesAnswer) -> Vec<(&'a MemberCopies, Remedy)> {
+    let shard = |its: &MemberCopies| its.view.iter().find(|row| row.is_local).map(|row| row.shard);
+    let having = || answer.members.iter().filter_map(|its| Some((its, its.tables.get(&name.table)?)));
+    let lacks = |its: &&MemberCopies| !its.tables.contains_key(&name.table);
+    let remedy = |to: &'a MemberCopies| {
+        let beside = having().find(|(its, _)| shard(its) == shard(to));
+        let (from, found) = beside.or_else(|| having().next())?;
+        let uuid = found.fact.identity()?.uuid.clone();
+        let made = match beside {
+            _ if to.hidden.contains(&name.table) => Err("it is detached or being dropped there"),
+            _ if to.database_engine.as_deref().is_some_and(|engine| engine != "Atomic") => {
+                Err("only an Atomic database takes a table for one server")
+            }
+            Some(_) => for_replica(&found.definition, &from.macros, &to.macros),
+            None => for_shard(&found.definition, &from.macros, &to.macros).map(|body| (body, String::new())),
+        };
+        let statements = made.and_then(|(body, own)| {
+            let stale = stale(found, own)?.map(|own| Local::DropReplica(own, name.clone()));
+            let create = (to.server_uuid.clone(), Local::CreateReplica(name.clone(), uuid, body));
+            Ok(stale.map(|drop| (from.server_uuid.clone(), drop)).into_iter().chain([create]).collect())
+        });
+        Some((to, statements))
+    };
+    answer.members.iter().filter(lacks).filter_map(remedy).collect()
+}
+
+/// The replica that a former server has left in Keeper under this name.
+fn stale(found: &Found, own: String) -> Result<Option<String>, &'static str> {
+    match found.replicas.get(&own) {
+        Some(true) => {
+            Err("Keeper shows an active replica with its name; try again when that session has expired")
+        }
+        Some(false) => Ok(Some(own)),
+        None => Ok(None),
+    }
+}
+
+/// What the operator sends by itself: the CREATE of a waiting candidate on new servers. An installer copies a server's
+/// tables only once, so it misses a candidate that is built before the server is in the cluster.
+///
+/// A server that lacks the target is left to the installer, or holds no copy of a placed table.
+pub fn candidate_copies(
+    names: &Names,
+    answer: &CopiesAnswer,
+    is_new: impl Fn(&ServerUuid) -> bool,
+) -> Vec<(ServerUuid, Local)> {
+    let has_target = |its: &MemberCopies| its.tables.contains_key(&names.target);
+    let is_first = !answer.members.iter().any(has_target);
+    let candidate = TableName { database: names.database.clone(), table: names.candidate.clone() };
+    let is_ready = |to: &MemberCopies| {
+        answer.failures.is_empty() && is_new(&to.server_uuid) && (is_first || has_target(to))
+    };
+    let remedies = lacking(&candidate, answer).into_iter().filter(|(to, _)| is_ready(to));
+    remedies.filter_map(|(_, remedy)| remedy.ok().filter(|all| all.len() == 1)).flatten().collect()
+}
