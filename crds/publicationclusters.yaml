@@ -304,7 +304,7 @@ spec:
                     type: boolean
                 type: object
               discovery:
-                description: The schema has the description of the type.
+                description: Reads the replicas from `system.clusters`, instead of `members`.
                 properties:
                   endpoint:
                     description: URL of any server of the cluster, or of a Service over them, as `https://HOST:PORT`. It is only asked for the list.

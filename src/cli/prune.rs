@@ -56,6 +56,8 @@ pub(super) struct Args {
 #[derive(Debug, Serialize)]
 struct Report<'a> {
     database: &'a str,
+    #[serde(skip)]
+    target: Option<&'a str>,
     tables: Vec<PrunedTable>,
     /// Candidates that did not fit into the operator's answer.
     omitted: i64,
@@ -70,8 +72,12 @@ async fn prune(args: &Args) -> Result<ExitCode, Failure> {
     let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
     let api = Api::namespaced(Client::try_from(config)?, &namespace);
     let listed = ask(&api, args, Vec::new()).await?;
-    let mut report =
-        Report { database: &args.database, tables: listed.tables, omitted: listed.omitted.unwrap_or(0) };
+    let mut report = Report {
+        database: &args.database,
+        target: args.target.as_deref(),
+        tables: listed.tables,
+        omitted: listed.omitted.unwrap_or(0),
+    };
     let unused = report.tables.iter().filter(|table| table.state == PruneState::Unused);
     let unused: Vec<_> =
         unused.map(|table| PinnedTable { name: table.name.clone(), uuids: table.uuids.clone() }).collect();
@@ -119,7 +125,10 @@ async fn ask(
     let spec = PublicationPruneSpec {
         cluster_ref: args.cluster.clone(),
         database: args.database.clone(),
-        target: args.target.clone(),
+        target: args
+            .target
+            .as_ref()
+            .map(|it| it.strip_prefix(&format!("{}.", args.database)).unwrap_or(it).to_owned()),
         min_age_seconds: args.older_than.as_secs().try_into()?,
         drop,
     };
@@ -165,7 +174,8 @@ async fn answered(api: &Api<PublicationPrune>, name: &str) -> Result<Publication
 impl Report<'_> {
     fn screen(&self) -> String {
         if self.tables.is_empty() {
-            return format!("Found no candidate in database {}.", self.database);
+            let of = self.target.map(|target| format!(" of {target}")).unwrap_or_default();
+            return format!("Found no candidate{of} in database {}.", self.database);
         }
         let cells = |table: &PrunedTable| {
             let reason = table.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();

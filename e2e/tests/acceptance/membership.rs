@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 pub const CASES: &[(&str, usize, Case)] = &[
     ("replicas_are_followed", 2, |s| Box::pin(replicas(s))),
     ("shards_are_followed", UNEVEN, |s| Box::pin(shards(s))),
+    ("outdated_replica_is_followed", 2, |s| Box::pin(outdated(s))),
     ("strangers_are_not_followed", 2, |s| Box::pin(strangers(s))),
 ];
 
@@ -25,6 +26,7 @@ async fn follow(s: &mut Stage) -> Result<Discovered> {
     let databases = json!([{"name": s.database}]);
     s.platform(|object| {
         merge(&mut object["spec"], &cluster.spec);
+        object["spec"].as_object_mut().map(|spec| spec.remove("members"));
         object["spec"]["access"][0]["databases"] = databases;
     })
     .await?;
@@ -137,6 +139,34 @@ async fn replicas(s: &mut Stage) -> Result<()> {
     let events = s.shell("kubectl -n platform get events --field-selector reason=MembershipChanged").await?;
     let said = ["bound to 1 replica(s)", "bound to 2 replica(s)"].map(|words| events.contains(words));
     expect(&format!("events in {events}"), &said, &[true; 2])
+}
+
+/// An installer copies the tables, and publications go on before the server is in the cluster.
+// proves: X-3
+async fn outdated(s: &mut Stage) -> Result<()> {
+    let _cluster = follow(s).await?;
+    publish(s, 1, &[&[0, 1]], json!({})).await?;
+    s.env.cluster.list_all_but(&[1]).await?;
+    let (cluster, database) = (&s.env.cluster, &s.database);
+    let with_uuid = [("show_table_uuid_in_table_create_query_if_not_nil", "1")];
+    let show = format!("SHOW CREATE TABLE {database}.orders FORMAT TSVRaw");
+    let copied = cluster.member(0)?.sql_with(&show, &with_uuid).await?;
+    cluster.sql(1, &format!("DROP TABLE {database}.orders SYNC")).await?;
+    publish(s, 2, &[&[0]], json!({"retain": {"seconds": 3600}})).await?;
+    cluster.sql(1, &copied).await?;
+
+    s.env.cluster.list_all_but(&[]).await?;
+    let (cluster, database) = (&s.env.cluster, &s.database);
+    let tables = format!("SELECT name, uuid FROM system.tables WHERE database = '{database}' ORDER BY name");
+    let (wanted, live) =
+        (cluster.sql(0, &tables).await?, format!("SELECT * FROM {database}.orders ORDER BY id"));
+    eventually(2 * SOON, "the same tables", || async {
+        let found = cluster.sql(1, &tables).await?;
+        Ok(Seen::when(found == wanted, found))
+    })
+    .await?;
+    expect("rows", &cluster.sql(1, &live).await?, &cluster.sql(0, &rows(2, 0)).await?)?;
+    publish(s, 3, &[&[0, 1]], json!({})).await
 }
 
 // proves: X-2, P-3

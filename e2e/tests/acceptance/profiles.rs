@@ -101,7 +101,7 @@ async fn four_queries(s: &mut Stage) -> Result<()> {
     cluster.sql_everywhere(&profile("max_concurrent_queries_for_user = 4, max_result_rows = 40")).await?;
     s.env.publish(&s.publication(5)).await?;
     succeeded(s).await?;
-    s.published(5).await
+    s.published_by_shard(&[5]).await
 }
 
 // proves: B-4, K19

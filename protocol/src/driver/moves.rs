@@ -181,6 +181,11 @@ impl PlannedMove {
     ) -> Result<Option<Vec<GenerationIdentity>>, Finding> {
         let (target, kept) = (&self.over.record.payload.names.target, &self.generation);
         let drops = exists && self.to == Destination::Dropped;
+        let peers = |of: &Member| {
+            let shard = of.shard;
+            let members = inventory.members.iter().filter(move |member| member.shard == shard);
+            members.filter_map(|member| fact(answer, member, target)?.identity())
+        };
         let mut live = Vec::new();
         for member in &inventory.members {
             let identity = fact(answer, member, target).and_then(TableFact::identity);
@@ -190,6 +195,10 @@ impl PlannedMove {
                     "is that same table"
                 }
                 Some(table) if is_below(table, kept) => "has a replication path below that table's",
+                // X-3 is about to replace it.
+                Some(table) if peers(member).any(|it| it.is_replicated() && !it.replicates_with(table)) => {
+                    "is not the table that the other replicas have"
+                }
                 Some(table) => {
                     live.push(table.clone());
                     continue;

@@ -12,7 +12,7 @@ mod judge;
 mod membership;
 mod next;
 mod person;
-mod real;
+pub(crate) mod real;
 mod repair;
 mod repair_configs;
 mod retention;

@@ -52,6 +52,10 @@ pub struct MemberCopies {
 }
 
 impl MemberCopies {
+    pub(super) fn shard(&self) -> Option<u32> {
+        self.view.iter().find(|row| row.is_local).map(|row| row.shard)
+    }
+
     /// A member with an `Atomic` database that has none of the tables.
     pub fn empty(server_uuid: ServerUuid, view: Vec<ClusterRow>) -> Self {
         Self {

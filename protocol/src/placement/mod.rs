@@ -9,6 +9,7 @@ mod grants;
 mod join;
 mod names;
 pub(crate) mod new_server;
+pub(crate) mod outdated;
 mod parts;
 mod pins;
 mod planned;

@@ -20,40 +20,37 @@ impl CopiesAsk {
 
 /// The servers that lack a MergeTree table, which a server of their shard has, or else of another shard.
 pub fn lacking<'a>(name: &TableName, answer: &'a CopiesAnswer) -> Vec<(&'a MemberCopies, Remedy)> {
-    let shard = |its: &MemberCopies| its.view.iter().find(|row| row.is_local).map(|row| row.shard);
     let having = || answer.members.iter().filter_map(|its| Some((its, its.tables.get(&name.table)?)));
-    let lacks = |its: &&MemberCopies| !its.tables.contains_key(&name.table);
     let remedy = |to: &'a MemberCopies| {
-        let beside = having().find(|(its, _)| shard(its) == shard(to));
-        let (from, found) = beside.or_else(|| having().next())?;
-        let uuid = found.fact.identity()?.uuid.clone();
-        let made = match beside {
-            _ if to.hidden.contains(&name.table) => Err("it is detached or being dropped there"),
-            _ if to.database_engine.as_deref().is_some_and(|engine| engine != "Atomic") => {
-                Err("only an Atomic database takes a table for one server")
-            }
-            Some(_) => for_replica(&found.definition, &from.macros, &to.macros),
-            None => for_shard(&found.definition, &from.macros, &to.macros).map(|body| (body, String::new())),
-        };
-        let statements = made.and_then(|(body, own)| {
-            let stale = stale(found, own)?.map(|own| Local::DropReplica(own, name.clone()));
-            let create = (to.server_uuid.clone(), Local::CreateReplica(name.clone(), uuid, body));
-            Ok(stale.map(|drop| (from.server_uuid.clone(), drop)).into_iter().chain([create]).collect())
-        });
-        Some((to, statements))
+        let from = having().find(|(its, _)| its.shard() == to.shard()).or_else(|| having().next())?;
+        Some((to, new_replica(name.clone(), from, to)))
     };
-    answer.members.iter().filter(lacks).filter_map(remedy).collect()
+    answer.members.iter().filter(|its| !its.tables.contains_key(&name.table)).filter_map(remedy).collect()
 }
 
-/// The replica that a former server has left in Keeper under this name.
-fn stale(found: &Found, own: String) -> Result<Option<String>, &'static str> {
-    match found.replicas.get(&own) {
-        Some(true) => {
-            Err("Keeper shows an active replica with its name; try again when that session has expired")
-        }
-        Some(false) => Ok(Some(own)),
-        None => Ok(None),
+/// Creates a table with this name and the UUID of `found`. A replica that a former server has left in Keeper goes first.
+pub(super) fn new_replica(
+    name: TableName,
+    (from, found): (&MemberCopies, &Found),
+    to: &MemberCopies,
+) -> Remedy {
+    let uuid = found.fact.identity().ok_or("its definition cannot be read")?.uuid.clone();
+    if to.hidden.contains(&name.table) {
+        return Err("it is detached or being dropped there");
     }
+    if to.database_engine.as_deref().is_some_and(|engine| engine != "Atomic") {
+        return Err("only an Atomic database takes a table for one server");
+    }
+    let (body, own) = match from.shard() == to.shard() {
+        true => for_replica(&found.definition, &from.macros, &to.macros)?,
+        false => (for_shard(&found.definition, &from.macros, &to.macros)?, String::new()),
+    };
+    let stale = match found.replicas.get(&own) {
+        Some(true) => return Err("Keeper shows an active replica with its name"),
+        Some(false) => Some((from.server_uuid.clone(), Local::DropReplica(own, name.clone()))),
+        None => None,
+    };
+    Ok(stale.into_iter().chain([(to.server_uuid.clone(), Local::CreateReplica(name, uuid, body))]).collect())
 }
 
 /// What the operator sends by itself: the CREATE of a waiting candidate on new servers. An installer copies a server's

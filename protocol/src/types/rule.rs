@@ -195,6 +195,8 @@ pub enum Rule {
     X1,
     #[strum(serialize = "X-2")]
     X2,
+    #[strum(serialize = "X-3")]
+    X3,
 }
 
 impl Rule {

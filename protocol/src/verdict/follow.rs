@@ -41,13 +41,11 @@ impl Followed {
         row.and_then(|found| serde_json::from_str(&found.row.payload).ok()).unwrap_or_default()
     }
 
-    /// Whether this server has joined within the last day.
-    pub fn is_new(&self, server: &ServerUuid, now: Now) -> bool {
-        self.0.windows(2).any(|pair| {
-            pair[0].inventory.by_uuid(server).is_none()
-                && pair[1].inventory.by_uuid(server).is_some()
-                && now.wall_ms < pair[1].at_ms.saturating_add(NEW_FOR_MS)
-        })
+    /// When this server joined, if that was within the last day.
+    pub fn joined_ms(&self, server: &ServerUuid, now: Now) -> Option<u64> {
+        let has = |noted: &Noted| noted.inventory.by_uuid(server).is_some();
+        let joined = self.0.windows(2).rfind(|pair| !has(&pair[0]) && has(&pair[1]))?[1].at_ms;
+        (now.wall_ms < joined.saturating_add(NEW_FOR_MS)).then_some(joined)
     }
 
     fn encode(&self) -> RawRow {

@@ -82,7 +82,7 @@ pub struct RowAdditions {
     "!has(self.tls) || !has(self.discovery) || (self.discovery.endpoint.startsWith('https://') && self.discovery.memberUrl.startsWith('https://'))"
 ).message("discovery: both URLs must use https:// when spec.tls is set: change them, or remove spec.tls"))]
 pub struct ClusterAdditions {
-    /// The schema has the description of the type.
+    /// Reads the replicas from `system.clusters`, instead of `members`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub discovery: Option<super::Discovery>,
     /// The schema has the description of the type.

@@ -21,7 +21,9 @@ use assemble::{Wanted, assemble_sharded, unreadable};
 use clap::{Args as ClapArgs, ValueHint};
 use gather::Look;
 use kube::Client;
+use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
+use publication_protocol::remedies::EXTRA_REPLICA;
 use report::Verdict;
 use serde::Serialize;
 use serde_json::Value;
@@ -71,6 +73,15 @@ impl Answer {
         findings
             .filter(|it| it["level"] == "block")
             .filter_map(|it| it["rule"].as_str().zip(it["message"].as_str()))
+    }
+
+    /// whether a finding is one that servers cause while they join or leave.
+    pub(in crate::cli) fn sees_change_of_cluster(&self) -> bool {
+        self.report["findings"]
+            .as_sequence()
+            .into_iter()
+            .flatten()
+            .any(|it| it["code"] == ErrorCode::IncompleteInventory.as_str() || it["remedy"] == EXTRA_REPLICA)
     }
 
     pub(super) fn new(verdict: Verdict, report: &impl Serialize, text: String) -> Self {

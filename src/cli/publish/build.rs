@@ -7,7 +7,7 @@ use super::{Args, file, platform, progress, table};
 use crate::api::{COPIED_FROM_ANNOTATION, ChangeStatus, ClusterPublication};
 use crate::cli::submit::{Stop, Submission, note};
 use crate::clickhouse::author::{
-    Adjustment, Candidate, Content, Error, Query, Route, Session, Sources, Target,
+    Adjustment, Candidate, Content, Error, Query, Route, Session, Sources, Target, check_values,
 };
 use k8s_openapi::jiff::Timestamp;
 use publication_protocol::identity::{CANDIDATE_INFIX, Names, PARTITION_INFIX};
@@ -107,6 +107,7 @@ async fn check(
 ) -> Result<(Target, Route, Query, Sources), Stop> {
     let candidate = fresh_name(args, args.terms.is_partial())?;
     submission.rehearse(json!({"candidate": candidate, "rows": args.terms.rows(json!({"min": 0}))})).await?;
+    check_values(session, query, &args.params).await?;
     let mut target = platform::target(args, submission, session).await?;
     platform::check_placement(&args.options, submission, &args.target, &target.lacking()).await?;
     if args.file.is_some() && (target.is_missing() || args.table.evolve) {
@@ -168,6 +169,12 @@ async fn load(
         note(&format!("warning: {warning}."));
     }
     note(&format!("Loaded {} rows.", loaded.rows));
+    if !loaded.exact {
+        let key = target.sorting_key();
+        note(&format!(
+            "The engine merges rows with the same sorting key ({key}), so the source may have had more."
+        ));
+    }
     target.check_unaltered(session).await?;
     if let Some(copied) = copied
         && let Some(change) = Content::read(session, target, &listed).await?.change_since(&copied, target)

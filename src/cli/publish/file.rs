@@ -5,6 +5,8 @@ use crate::cli::submit::Stop;
 use crate::clickhouse::author::File;
 use clap::{ArgGroup, Args};
 use serde_json::json;
+use sha2::{Digest, Sha256};
+use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 
 const HEADING: &str = "How the file is written (only with --file)";
@@ -55,10 +57,22 @@ impl Spelling {
         }
     }
 
-    /// What tells this request from another. As with a query, the rows are no part of it.
-    pub(super) fn request(&self, path: &Path) -> String {
+    /// What tells this request from another. A run that may resume an earlier one must have the same file. A pipe cannot be
+    /// read twice, so its rows are no part of it, as with a query.
+    pub(super) fn request(&self, path: &Path, may_resume: bool) -> String {
         let Self { skip_lines, ignore_column, decimal_mark, date_order, dialect } = self;
-        json!([path.to_string_lossy(), skip_lines, ignore_column, decimal_mark, date_order, dialect])
+        let content = (may_resume && path.is_file()).then(|| digest(path).ok());
+        json!([path.to_string_lossy(), skip_lines, ignore_column, decimal_mark, date_order, dialect, content])
             .to_string()
     }
+}
+
+fn digest(path: &Path) -> io::Result<Vec<u8>> {
+    let (mut file, mut digest) = (BufReader::new(std::fs::File::open(path)?), Sha256::new());
+    while let read @ [_, ..] = file.fill_buf()? {
+        let length = read.len();
+        digest.update(read);
+        file.consume(length);
+    }
+    Ok(digest.finalize().to_vec())
 }

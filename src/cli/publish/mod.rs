@@ -12,7 +12,7 @@ mod terms;
 use super::offenders;
 use super::submit::{self, BLOCKED, Options, Stop, Submission, note};
 use crate::api::{ClusterPublication, Outcome};
-use crate::clickhouse::author::parameters;
+use crate::clickhouse::author::{parameters, placeholders};
 use clap::{ArgGroup, ValueHint};
 use kube::ResourceExt;
 use serde_json::json;
@@ -74,7 +74,8 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
         None => args.query.clone(),
     };
     // A file has no query yet. Its name and options stand in for one.
-    let query = query.or_else(|| args.file.as_deref().map(|path| args.spelling.request(path)));
+    let may_resume = args.options.invocation_id.is_some() || args.options.name.is_some();
+    let query = query.or_else(|| args.file.as_deref().map(|path| args.spelling.request(path, may_resume)));
     let mut fields = args.terms.fields()?;
     if let Some(candidate) = &args.candidate {
         fields["candidate"] = json!(candidate);
@@ -83,6 +84,16 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
     let scheduled = args.schedule.parameters(text, args.options.invocation_id.as_deref())?;
     let parameters = parameters(text, &[args.params.clone(), scheduled].concat())?;
     if args.schedule.cron.is_some() {
+        let is_unset = |(name, of): &(&str, &str)| {
+            parameter(&format!("{name}=")).is_ok()
+                && of.starts_with(char::is_uppercase)
+                && !parameters.contains_key(&format!("param_{name}"))
+        };
+        if let Some((name, _)) = placeholders(text).find(is_unset) {
+            return Err(Stop::Refused(format!(
+                "the query needs --param {name}=VALUE, or every run would fail"
+            )));
+        }
         return schedule::print(args, text).await;
     }
     let values = parameters.iter().flat_map(|(name, value)| [name, value]);

@@ -26,14 +26,17 @@ pub(super) async fn target(
     let cluster = platform.as_ref().map(|platform| platform.cluster_name.clone());
     let cluster = cluster.or_else(|| stated(args.connection.clickhouse_cluster.as_ref()));
     let target = Target::read(session, cluster.as_deref(), &args.options.database, &args.target).await?;
-    if platform.is_some_and(|platform| !platform.servers.iter().all(|s| target.servers().any(|own| own == s)))
-    {
-        return Err(Stop::Refused(format!(
-            "the ClickHouse URL leads to other servers than those of PublicationCluster {}",
-            args.options.cluster.name
-        )));
+    let bound = platform.map(|platform| platform.servers).unwrap_or_default();
+    let name = &args.options.cluster.name;
+    match bound.iter().filter(|server| target.servers().any(|own| own == *server)).count() {
+        all if all == bound.len() => Ok(target),
+        0 => Err(Stop::Refused(format!(
+            "the ClickHouse URL leads to other servers than those of PublicationCluster {name}"
+        ))),
+        _ => Err(Stop::Unknown(format!(
+            "a server of PublicationCluster {name} was replaced or removed. Try again when the operator has bound the new list"
+        ))),
     }
-    Ok(target)
 }
 
 /// Stops if the operator would not take the publication now. None if the author may not read the PublicationCluster.

@@ -21,6 +21,13 @@ impl Submission<'_> {
                 if !to_widen.is_empty() && answer.blocks().all(will_fit) {
                     return Ok(());
                 }
+                if answer.sees_change_of_cluster() {
+                    let why = format!(
+                        "the cluster's replicas are changing, so nothing was loaded:\n{}",
+                        answer.text
+                    );
+                    return Err(Stop::Unknown(why));
+                }
                 let why = format!(
                     "the operator would block this publication, so nothing was loaded:\n{}",
                     answer.text

@@ -259,7 +259,7 @@ impl<'a, K: Followed> Submission<'a, K> {
         match self.api().get_opt(&self.name).await? {
             Some(object) if object.annotations().get(REQUEST_ANNOTATION) != Some(&self.digest) => {
                 Err(Stop::Refused(format!(
-                    "{} exists, and was created with another query or other options. \
+                    "{} exists, and was created with another query or file, or other options. \
                      Repeat the earlier command, use a new --invocation-id or --name, or delete that object",
                     self.shown()
                 )))

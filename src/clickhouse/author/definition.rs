@@ -72,16 +72,17 @@ impl Definition {
 
     /// What follows `CREATE TABLE copy AS table`. None if no statement can copy the table.
     pub(super) fn clauses_of_a_copy(&self) -> Option<String> {
-        let engine = Engine::parse(&self.engine_full);
         if self.engine_full.contains(HIDDEN) {
             // Without an ENGINE clause the server copies the secrets, but also the Keeper path.
-            return (!engine.needs_fresh_path()).then(String::new);
+            return (!Engine::parse(&self.engine_full).needs_fresh_path()).then(String::new);
         }
         let comment = if self.comment.is_empty() {
             String::new()
         } else {
             format!(" COMMENT {}", literal(&self.comment))
         };
+        // A replica that an installer copied has `{uuid}` written out.
+        let engine = Engine::parse(&self.engine_full.replace(&self.uuid, "{uuid}"));
         Some(format!(" ENGINE = {}{comment}", engine.with_fresh_path()))
     }
 }

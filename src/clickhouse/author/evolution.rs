@@ -54,7 +54,15 @@ pub(crate) async fn evolve(session: &Session, target: &mut Target, fields: &[Fie
 
 /// The type that holds every value of `old` and more of `new`, if there is one. It keeps `old`'s LowCardinality.
 pub(super) fn wider(old: &str, new: &str, may_add_null: bool) -> Option<String> {
-    let (from, to) = (Type::parse(old), Type::parse(new));
+    let (from, mut to) = (Type::parse(old), Type::parse(new));
+    if from.kind() == Kind::DateTime && to.name == "DateTime64" {
+        // The column keeps its time zone.
+        let zone = from.arguments.iter().filter(|it| it.starts_with('\''));
+        to.text = format!(
+            "DateTime64({})",
+            Vec::from_iter(to.arguments.iter().take(1).chain(zone).cloned()).join(", ")
+        );
+    }
     let outer = Engine::parse(old).name;
     let values = match (from.name.as_str(), to.name.as_str()) {
         _ if outer == "SimpleAggregateFunction" => return None,
@@ -86,10 +94,7 @@ fn holds_more(wide: &Type, narrow: &Type) -> bool {
             whole(wide) >= whole(narrow) && wide.scale() >= narrow.scale()
         }
         (Kind::Date, Kind::Date) => wide.name == "Date32",
-        (Kind::DateTime, Kind::DateTime) => {
-            let zone = |it: &Type| it.arguments.last().filter(|it| it.starts_with('\'')).cloned();
-            wide.name == "DateTime64" && wide.scale() >= narrow.scale() && zone(wide) == zone(narrow)
-        }
+        (Kind::DateTime, Kind::DateTime) => wide.name == "DateTime64" && wide.scale() >= narrow.scale(),
         (Kind::Enum, Kind::Enum) => {
             wide.arguments.len() > narrow.arguments.len()
                 && narrow.arguments.iter().all(|member| wide.arguments.contains(member))
@@ -123,7 +128,8 @@ mod tests {
             ("String", "LowCardinality(String)", None),
             ("Decimal(9, 2)", "Decimal(9, 4)", None),
             ("DateTime64(6)", "DateTime64(3)", None),
-            ("DateTime", "DateTime64(3, 'Asia/Tokyo')", None),
+            ("DateTime", "DateTime64(3, 'Asia/Tokyo')", Some("DateTime64(3)")),
+            ("DateTime('UTC')", "DateTime64(3)", Some("DateTime64(3, 'UTC')")),
             ("Enum8('a' = 1)", "Enum8('b' = 1, 'a' = 2)", None),
             ("Array(UInt8)", "Nullable(String)", None),
             ("SimpleAggregateFunction(max, UInt8)", "UInt64", None),

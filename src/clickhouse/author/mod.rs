@@ -22,7 +22,7 @@ pub(crate) use design::Design;
 pub(crate) use distributed::Adjustment;
 pub(crate) use evolution::evolve;
 pub(crate) use file::{File, Upload};
-pub(crate) use parameters::{parameters, placeholders};
+pub(crate) use parameters::{check_values, parameters, placeholders};
 pub(crate) use query::Query;
 pub(crate) use route::Route;
 pub(crate) use session::{Login, Session};

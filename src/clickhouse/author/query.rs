@@ -137,7 +137,7 @@ impl Query {
             ));
         }
         let message = literal(&format!(
-            "{OWN_MESSAGE}{types}, which cannot hold one of its values. Correct the value, convert it in the query, or change the column's type, which --evolve does if the query's is wider{OWN_MESSAGE}"
+            "{OWN_MESSAGE}{types}, which cannot hold one of its values. Correct the value, convert it in the query, or pass --evolve with a type that holds the column's values and this one{OWN_MESSAGE}"
         ));
         // Not a WHERE clause, which the server could apply to rows that the query itself filters out later.
         self.values.push(match changes.is_empty() {

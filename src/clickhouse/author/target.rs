@@ -148,8 +148,8 @@ impl Target {
             others,
         };
         if !target.servers().any(|server| server == target.definition.server) {
-            return Err(Error::Refused(format!(
-                "{} is not a server of the cluster {cluster}",
+            return Err(Error::Unavailable(format!(
+                "{} is not a server of the cluster {cluster}. If it is joining, try again",
                 session.label()
             )));
         }
@@ -167,6 +167,10 @@ impl Target {
     /// Whether `--evolve` found a difference.
     pub(crate) fn evolves(&self) -> bool {
         self.new_definition.is_some() && !self.is_missing()
+    }
+
+    pub(crate) fn sorting_key(&self) -> &str {
+        &self.definition.keys[0]
     }
 
     pub(crate) fn has_partition_key(&self) -> bool {
@@ -270,14 +274,20 @@ impl Target {
         if let Some(Replica { host, .. }) = self.others.first().filter(|_| !may_be_placed) {
             return Err(Error::Refused(format!("{shown} does not exist on {host}. Create it there")));
         }
-        for Replica { host, definition, read_only, .. } in &self.replicas {
+        // A path may have the table's UUID, which a shard that joined later does not share.
+        let engine = |replica: &Replica| {
+            let Engine { name, arguments, .. } =
+                Engine::parse(&replica.definition.replace(&replica.uuid, "{uuid}"));
+            (name, arguments)
+        };
+        let local = self.replicas.iter().find(|it| it.server == self.definition.server).map(engine);
+        for replica @ Replica { host, read_only, .. } in &self.replicas {
             if *read_only != 0 {
                 return Err(Error::Unavailable(format!(
                     "{shown} is read-only on {host}. Check its Keeper session"
                 )));
             }
-            let other = Engine::parse(definition);
-            if (&other.name, &other.arguments) != (&self.engine.name, &self.engine.arguments) {
+            if local.as_ref() != Some(&engine(replica)) {
                 return Err(Error::Refused(format!(
                     "{shown} has another engine or Keeper path on {host}, so one CREATE cannot copy it. Build the candidate yourself and pass --candidate"
                 )));

@@ -17,13 +17,16 @@ use publication_protocol::admission::read_failure;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::bootstrap::Progress;
 use publication_protocol::finding::Finding;
-use publication_protocol::identity::RootId;
+use publication_protocol::identity::{Names, RootId};
+use publication_protocol::inventory::Member;
 use publication_protocol::placement::{CopiesAsk, keeps_pins};
 use publication_protocol::ports::Catalog;
 use publication_protocol::remedies::REBOUND;
 use publication_protocol::rule::Rule;
 use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::{Followed, candidate_copies, follow_cluster, follow_record, is_behind};
+use publication_protocol::unstable::{
+    Followed, candidate_copies, follow_cluster, follow_record, follow_target, is_behind,
+};
 use std::sync::Arc;
 
 /// What is left after one pass.
@@ -47,11 +50,20 @@ pub(super) async fn after_bootstrap(
     let Some(root) = progress.root.filter(|_| follows && (has_changed || finding.is_none())) else {
         return Following { finding, warning: None };
     };
-    let follower = Follower { cluster, replicas, root, ctx };
+    let connection = || Arc::clone(&replicas.connection);
+    let ports = Ports {
+        control: &Metered::new(Authority::new(connection()), &ctx.shared.metrics),
+        catalog: &MemberCatalog::new(connection()),
+        ddl: &DistributedDdl::new(connection(), Arc::new(now)),
+        processes: &MemberProcesses::new(connection()),
+        environment: &System,
+    };
+    let follower = Follower { cluster, replicas, root, ctx, ports };
     match follower.bind(has_changed).await {
         Ok(_) if has_changed => Following { finding: Some(follower.announce().await), warning: None },
         Ok(followed) => {
-            let (records, candidates) = (follower.records().await, follower.candidates(&followed).await);
+            let (records, candidates) =
+                (follower.records(&followed).await, follower.candidates(&followed).await);
             Following { finding: None, warning: records.and(candidates).err() }
         }
         Err(finding) if has_changed => Following { finding: Some(finding), warning: None },
@@ -64,13 +76,10 @@ struct Follower<'a> {
     replicas: &'a Replicas,
     root: RootId,
     ctx: &'a Context,
+    ports: Ports<'a, Metered<'a, Authority>, MemberCatalog, DistributedDdl, MemberProcesses, System>,
 }
 
 impl Follower<'_> {
-    fn control(&self) -> Metered<'_, Authority> {
-        Metered::new(Authority::new(Arc::clone(&self.replicas.connection)), &self.ctx.shared.metrics)
-    }
-
     fn halt(&self) -> Finding {
         self.ctx.shared.halt();
         Rule::C4.blocks(ErrorCode::InternalInvariant, "the operator has halted after a failed safety check")
@@ -81,10 +90,7 @@ impl Follower<'_> {
         let placed = if has_changed { records::placed(connection).await? } else { Vec::new() };
         let kept = placed.iter().try_for_each(|(record, extension)| keeps_pins(record, extension, inventory));
         kept.map_err(|pinned| Finding { code: ErrorCode::IncompleteInventory, ..pinned })?;
-        let control = self.control();
-        let followed = follow_cluster(self.root, inventory, &control, &System).await;
-        control.judge(|_| if followed.is_ok() { Cas::Verified } else { Cas::Unknown });
-        followed.map_err(|finding| finding.unwrap_or_else(|| self.halt()))
+        self.counted(follow_cluster(self.root, inventory, self.ports.control, &System).await)
     }
 
     /// Returns what the status shows until the next reconcile has found the new binding.
@@ -104,76 +110,120 @@ impl Follower<'_> {
         Rule::X2.waits(ErrorCode::IncompleteInventory, note)
     }
 
-    /// Lists the records once for each inventory, and again while one is behind.
-    async fn records(&self) -> Result<(), Finding> {
+    /// Looks at the records once for each inventory, and again while one needs something.
+    async fn records(&self, followed: &Followed) -> Result<(), Finding> {
         let (Replicas { connection, inventory, .. }, uid) = (self.replicas, &self.cluster.uid);
         if self.ctx.remembered.get(uid).followed == Some(inventory.digest()) {
             return Ok(());
         }
-        let listed = records::list(connection).await?;
-        let open: Vec<&str> =
-            listed.iter().filter(|(_, row)| row.open).map(|(key, _)| key.as_str()).collect();
-        let mut behind = Vec::new();
-        records::read(connection, &open, |slot, extension| {
+        let (listed, has_new) = (records::list(connection).await?, self.has_new_server(followed));
+        let keys = listed.iter().filter(|(_, row)| row.open || has_new).map(|(key, _)| key.as_str());
+        let (mut behind, mut unseen) = (Vec::new(), Vec::new());
+        records::read(connection, &Vec::from_iter(keys), |slot, extension| {
+            let (names, known) = (&slot.record.payload.names, &slot.record.payload.inventory);
             if is_behind(&slot.record, &extension, inventory) {
-                behind.push(slot.record.payload.names);
+                behind.push(self.slot(names));
+            }
+            if has_new
+                && (known != inventory || slot.record.is_move() || !slot.record.payload.verdicts.is_empty())
+            {
+                unseen.push(self.slot(names));
             }
         })
         .await?;
         let mut all = Ok(());
-        for names in behind {
-            all = all.and(self.record(names.database, names.target).await);
+        for name in behind {
+            all = all.and(self.about(&name, self.record(&name).await.map(|()| true)));
+        }
+        for name in self.diverged(&unseen).await? {
+            all = all.and(self.about(name, self.counted(follow_target(name, followed, &self.ports).await)));
         }
         all.map(|()| self.ctx.remembered.update(uid, |it| it.followed = Some(inventory.digest())))
     }
 
-    async fn record(&self, database: String, target: String) -> Result<(), Finding> {
-        let (object, shared, connection) = (self.cluster.object, &self.ctx.shared, &self.replicas.connection);
-        let ports = Ports {
-            control: &self.control(),
-            catalog: &MemberCatalog::new(Arc::clone(connection)),
-            ddl: &DistributedDdl::new(Arc::clone(connection), Arc::new(now)),
-            processes: &MemberProcesses::new(Arc::clone(connection)),
-            environment: &System,
+    fn has_new_server(&self, followed: &Followed) -> bool {
+        let is_new = |member: &Member| followed.joined_ms(&member.server_uuid, now()).is_some();
+        !self.cluster.object.spec.suspend && self.replicas.inventory.members.iter().any(is_new)
+    }
+
+    fn slot(&self, Names { cluster, database, target, .. }: &Names) -> SlotName {
+        let (cluster, database, target) = (cluster.clone(), database.clone(), target.clone());
+        let declared_internal_replication = self.cluster.object.spec.declare.internal_replication;
+        SlotName { root: self.root, cluster, database, target, declared_internal_replication }
+    }
+
+    /// Names the target in a finding. If something was `done`, wakes whatever has waited for it.
+    fn about(
+        &self,
+        SlotName { database, target, .. }: &SlotName,
+        done: Result<bool, Finding>,
+    ) -> Result<(), Finding> {
+        if !done.map_err(|why| Finding { message: format!("{database}.{target}: {}", why.message), ..why })? {
+            return Ok(());
+        }
+        let unfinished = self.cluster.publications.iter().filter(|it| !it.is_finished());
+        unfinished.filter(|it| it.spec.target == *target).for_each(|it| self.ctx.shared.wake.publication(it));
+        let cluster = ObjectRef::from_obj(self.cluster.object);
+        self.ctx.shared.agenda.look_after(cluster, (database.clone(), target.clone()), 0);
+        Ok(())
+    }
+
+    /// The targets that are not one table on the replicas of each shard, from one read of each server.
+    async fn diverged<'n>(&self, names: &'n [SlotName]) -> Result<Vec<&'n SlotName>, Finding> {
+        if names.is_empty() {
+            return Ok(Vec::new());
+        }
+        let asked = Vec::from_iter(names.iter().map(|it| (it.database.as_str(), it.target.as_str())));
+        let found = records::targets(&self.replicas.connection, &asked).await?;
+        let differs = |name: &&SlotName| {
+            let key = (name.database.clone(), name.target.clone());
+            let path = |member: &Member| {
+                let (_, tables) = found.iter().find(|(server, _)| *server == member.server_uuid)?;
+                Some(&tables.get(&key)?.identity()?.zookeeper_path)
+            };
+            let pairs = self.replicas.inventory.members.windows(2);
+            pairs.filter(|two| two[0].shard == two[1].shard).any(|two| path(&two[0]) != path(&two[1]))
         };
-        let (cluster, declared_internal_replication) =
-            (object.spec.cluster_name.clone(), object.spec.declare.internal_replication);
-        let name = SlotName { root: self.root, cluster, database, target, declared_internal_replication };
+        Ok(names.iter().filter(differs).collect())
+    }
+
+    async fn record(&self, name: &SlotName) -> Result<(), Finding> {
+        let object = self.cluster.object;
         let (outcome, extension) =
-            follow_record(&name, &self.replicas.inventory, deadlines(object), &ports).await;
-        ports
+            follow_record(name, &self.replicas.inventory, deadlines(object), &self.ports).await;
+        self.ports
             .control
             .judge(|_| if matches!(outcome, Outcome::Applied(_)) { Cas::Verified } else { Cas::Unknown });
-        let SlotName { database, target, .. } = name;
         match outcome {
             Outcome::Applied(slot) if !slot.record.is_move() => {
                 let (namespace, name) = (object.namespace().unwrap_or_default(), object.name_any());
-                shared.receipts.keep_of_slot((&namespace, &name), &slot, &extension).await;
+                self.ctx.shared.receipts.keep_of_slot((&namespace, &name), &slot, &extension).await;
+                Ok(())
             }
-            Outcome::Refused(why) | Outcome::Waiting(why, _) => {
-                return Err(Finding { message: format!("{database}.{target}: {}", why.message), ..why });
-            }
-            Outcome::Halted => return Err(self.halt()),
-            _ => {}
+            Outcome::Refused(why) | Outcome::Waiting(why, _) => Err(why),
+            Outcome::Halted => Err(self.halt()),
+            _ => Ok(()),
         }
-        let unfinished = self.cluster.publications.iter().filter(|it| !it.is_finished());
-        unfinished.filter(|it| it.spec.target == target).for_each(|it| shared.wake.publication(it));
-        shared.agenda.look_after(ObjectRef::from_obj(object), (database, target), 0);
-        Ok(())
+    }
+
+    fn counted<T>(&self, done: Result<T, Option<Finding>>) -> Result<T, Finding> {
+        let is_lost = matches!(&done, Err(Some(why)) if why.code == ErrorCode::CasOutcomeUnknown);
+        self.ports.control.judge(|_| if is_lost { Cas::Unknown } else { Cas::Verified });
+        done.map_err(|finding| finding.unwrap_or_else(|| self.halt()))
     }
 
     /// gives new servers the candidates that were refused.
     async fn candidates(&self, followed: &Followed) -> Result<(), Finding> {
         let (Replicas { connection, inventory, .. }, spec) = (self.replicas, &self.cluster.object.spec);
-        let is_new = |server: &_| followed.is_new(server, now());
-        if spec.suspend || !inventory.members.iter().any(|member| is_new(&member.server_uuid)) {
+        if !self.has_new_server(followed) {
             return Ok(());
         }
-        let (catalog, mut all) = (MemberCatalog::new(Arc::clone(connection)), Ok(()));
+        let (is_new, mut all) = (|server: &_| followed.joined_ms(server, now()).is_some(), Ok(()));
         for waiting in self.cluster.publications.iter().filter(|it| it.has_invalid_candidate()) {
             let Ok(names) = names(waiting, &spec.cluster_name) else { continue };
             let target = TableName { database: names.database.clone(), table: names.target.clone() };
-            let found = catalog.copies(&CopiesAsk::beginning_with(&spec.cluster_name, &target)).await;
+            let found =
+                self.ports.catalog.copies(&CopiesAsk::beginning_with(&spec.cluster_name, &target)).await;
             for (server, create) in candidate_copies(&names, &found, is_new) {
                 let (database, candidate) = (&names.database, &names.candidate);
                 let what =

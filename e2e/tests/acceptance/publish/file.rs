@@ -135,8 +135,10 @@ pub async fn formats(s: &mut Stage) -> Result<()> {
     bench.refuses("a", CSV, &["--evolve"], "takes its types from the target").await?;
 
     let args = ["--invocation-id", "1"];
-    bench.loads("a.tsv", bench.export("a.tsv", "TSVWithNames", "*").await?, &args).await?;
-    ends(bench.start("a.tsv", b"", &args).await?, 0, "Resuming").await.map(drop)
+    let tsv = bench.export("a.tsv", "TSVWithNames", "*").await?;
+    bench.loads("a.tsv", &tsv, &args).await?;
+    bench.refuses("a.tsv", CSV, &args, "another query or file").await?;
+    ends(bench.start("a.tsv", &tsv, &args).await?, 0, "Resuming").await.map(drop)
 }
 
 pub async fn cut_streams(s: &mut Stage) -> Result<()> {

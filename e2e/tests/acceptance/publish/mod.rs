@@ -161,6 +161,11 @@ async fn parameters(s: &mut Stage) -> Result<()> {
     desk.run(s, &with(&["--param", "n"]), 64, "NAME=VALUE").await?;
     desk.run(s, &with(&["--param", "n=two"]), 1, "BAD_QUERY_PARAMETER").await?;
     desk.run(s, &with(&["--param", "n=2", "--param", "n=3"]), 1, "n is given twice").await?;
+    for (of, value) in [("UInt8", "300"), ("Date", "2026-11-31"), ("Array(Decimal(9, 2))", "[1, 19.999]")] {
+        let query = format!("SELECT 1 AS id, toString({{p:{of}}}) AS value");
+        desk.run(s, &["--query", &query, "--param", &format!("p={value}")], 1, "cannot hold this value")
+            .await?;
+    }
     let said = desk.run(s, &with(&["--param", "n=2"]), 0, "Loaded 2 rows").await?;
     expect(&format!("a warning in\n{said}"), &said.contains("cannot tell"), &false)?;
     desk.run(s, &with(&["--param", "n=2"]), 0, "Resuming").await?;

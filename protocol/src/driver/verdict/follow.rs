@@ -1,22 +1,27 @@
 //! the reads and writes with which the operator follows a change of the cluster.
 
 use super::outcome::{store, undecided};
-use super::{Outcome, Ports, SlotName, agreed_row, binding, look_extended, wait};
+use super::{Outcome, Ports, SlotName, agreed, agreed_row, binding, look_extended, wait};
+use crate::admission::read_failures;
 use crate::authority::control_table::{BINDING_KEY, unbound};
-use crate::authority::{Mutation, MutationOutcome};
+use crate::authority::local::{LocalOrder, LocalOutcome};
+use crate::authority::{Mutation, MutationOutcome, PendingCas, Write};
 use crate::driver::Memory;
-use crate::driver::cas::access_denied;
+use crate::driver::cas::{self, access_denied};
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
 use crate::observation::inventory::Inventory;
+use crate::placement::{CopiesAsk, outdated};
 use crate::record::{Extension, VersionedRow};
+use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
-use crate::types::identity::RootId;
+use crate::types::identity::{Action, CorrelationToken, RootId};
 use crate::types::limits::Deadlines;
 use crate::types::rule::Rule;
+use crate::types::server_error::server_error;
 use crate::verdict::follow::{Followed, MEMBERSHIP_KEY, next_write, rebound};
 
-/// The note, the binding row, and the read that confirms it.
+/// Two writes, and the read that confirms them.
 const ROUNDS: usize = 3;
 
 /// Binds the control table to the inventory. No write is trusted until every server reads it.
@@ -88,4 +93,63 @@ where
         Ok((record, next)) => (store(&afresh, record, next.clone(), now, memory, ports).await, next),
         Err(finding) => (undecided(finding, memory), extension),
     }
+}
+
+/// brings the target of each new replica up to date, while its record is free. Returns whether it sent anything.
+///
+/// # Errors
+/// As for [`follow_cluster`].
+pub async fn follow_target<C, K, D, P, E>(
+    name: &SlotName,
+    followed: &Followed,
+    ports: &Ports<'_, C, K, D, P, E>,
+) -> Result<bool, Option<Finding>>
+where
+    C: ControlTable,
+    K: Catalog,
+    D: Ddl,
+    E: Environment,
+{
+    let waits = |why: &str| {
+        Rule::X3.waits(ErrorCode::TargetInvalid, format!("a new replica has another table: {why}"))
+    };
+    let target = TableName { database: name.database.clone(), table: name.target.clone() };
+    for round in 0..ROUNDS {
+        let read = agreed(name.root, &ports.control.read_all(&name.key()).await)?;
+        let Some((slot, extension)) = read.filter(|(_, extension)| extension.placement.is_none()) else {
+            return Ok(round > 0);
+        };
+        let found = ports.catalog.copies(&CopiesAsk::beginning_with(&name.cluster, &target)).await;
+        read_failures(&found.failures).map_or(Ok(()), Err)?;
+        let now = ports.environment.now();
+        let Some((server, step)) = outdated::next(&slot, &found, |server| followed.joined_ms(server, now))
+        else {
+            return Ok(round > 0);
+        };
+        if !slot.record.phase.is_final() {
+            return Err(Some(waits("an operation holds the record")));
+        }
+        let order = |statement| {
+            let token = CorrelationToken::draw(
+                slot.record.operation,
+                Action::Bootstrap,
+                0,
+                &ports.environment.random(),
+            );
+            LocalOrder { server: server.clone(), statement, token }
+        };
+        let orders = step.map_err(waits)?.into_iter().map(order).collect();
+        let write = Write { record: slot.record.clone(), extension, orders };
+        let (pending, mutation) = PendingCas::new(Some(&slot), write, None, server, now);
+        let (result, permits) = cas::write(ports.control, pending, &mutation).await;
+        cas::written(result)?;
+        for outcome in ports.ddl.send_local(permits).await {
+            match outcome {
+                LocalOutcome::OneShotViolation => return Err(None),
+                LocalOutcome::Failed(code) => return Err(Some(waits(&server_error(code)))),
+                _ => {}
+            }
+        }
+    }
+    Err(Some(waits("the operator is replacing it")))
 }

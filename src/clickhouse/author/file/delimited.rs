@@ -106,6 +106,11 @@ struct Table {
 pub(super) fn layout(mut lines: Lines, file: &File, header: &mut Header) -> Result<Layout> {
     let (place, (known, mut row)) = (format!("line {}", lines.number), split(&lines, file, header));
     if known == 0 {
+        if lines.current().trim_ascii_start().starts_with(b"[") {
+            return Err(refused(
+                "it looks like a JSON array. Write one object on each line, as `jq -c '.[]'` does",
+            ));
+        }
         // The line is not repeated, because it may be a row.
         let remedy = match later_header(&mut lines, file, header) {
             Some(line) => format!("Line {line} looks like the header: pass --skip-lines {}", line - 1),
@@ -139,6 +144,8 @@ pub(super) fn layout(mut lines: Lines, file: &File, header: &mut Header) -> Resu
         settings: vec![
             ("format_csv_delimiter", char::from(row.delimiter).to_string()),
             ("input_format_csv_allow_whitespace_or_tab_as_delimiter", u8::from(has_tabs).to_string()),
+            // Between tabs, the server would drop only the spaces after a value.
+            ("input_format_csv_trim_whitespaces", u8::from(!has_tabs).to_string()),
         ],
         fields,
         may_group_digits: row.delimiter != b',' && row.escapes != Some(true),

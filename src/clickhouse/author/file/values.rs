@@ -129,7 +129,6 @@ fn with_text_inside(of: &Type) -> String {
 const NOT_NULL: &str =
     "is NULL or empty, which the column cannot hold. Fill it in, or make the column Nullable";
 const CHANGED: &str = "does not fit that type. Correct the value, or change the column's type";
-const ORDER: &str = "For 31/12/2026 or 12/31/2026, pass --date-order";
 
 /// How a file writes its values.
 struct Spelling<'a> {
@@ -188,7 +187,13 @@ impl Spelling<'_> {
         };
         let mark = match self.file.decimal_comma {
             Some(true) => "Write it as 1234,5",
-            _ => "Write it as 1234.5, or pass --decimal-mark comma",
+            _ => {
+                "Write it as 1234.5 without thousands separators, or pass --decimal-mark comma if a comma begins the fraction"
+            }
+        };
+        let order = match self.file.day_first {
+            Some(_) => "A year needs four digits, and a time the 24-hour clock",
+            None => "For 31/12/2026 or 12/31/2026, pass --date-order",
         };
         let ((value, good), wrong) = match to.kind() {
             _ if to.name == "Bool" => {
@@ -232,13 +237,13 @@ impl Spelling<'_> {
             }
             Date => (
                 or_tidied(&replace(&self.year_first(text), "[ T]00:00(:00([.]0+)?)?$", "")),
-                format!("is not a date such as 2026-12-31 in the range of that type. {ORDER}"),
+                format!("is not a date such as 2026-12-31 in the range of that type. {order}"),
             ),
             DateTime => {
                 let (value, good) = moment(&self.year_first(text), to);
                 let wrong =
                     "is not a time such as 2026-12-31 23:59:59 that exists, and that this type can hold";
-                (or_else(&value, &good), format!("{wrong}. {ORDER}"))
+                (or_else(&value, &good), format!("{wrong}. {order}"))
             }
             IPv4 => ((cast(text), quick.clone()), CHANGED.to_owned()),
             _ if to.name == "UUID" => (or_tidied(&format!("lower({text})")), CHANGED.to_owned()),

@@ -102,7 +102,8 @@ impl Conclusion {
         if !object.expects_changes || self.report.end != End::Stalled {
             return;
         }
-        let is_of_tables = |finding: &Finding| finding.is_about(Rule::B7) || finding.is_about(Rule::B3);
+        let is_of_tables =
+            |finding: &Finding| [Rule::B3, Rule::B7, Rule::P3].iter().any(|it| finding.is_about(*it));
         if self.sees_change_of_cluster() {
             self.report.end = End::Waiting;
         } else if !self.report.findings.iter().any(is_of_tables) {
