@@ -1,14 +1,14 @@
 //! the changes of the cluster that the operator accepts by itself.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
-use crate::support::build::{OLD, TARGET, intent, inventory, root, server};
+use crate::support::build::{DEADLINES, OLD, TARGET, intent, inventory, root, server};
 use crate::support::ports::Worker;
 use crate::support::run::one;
 use crate::support::shards::sharded_world;
-use crate::support::verdicts::decide;
+use crate::support::verdicts::slot_name;
 use crate::support::world::{Execution, MemberSim, World};
 use futures::executor::block_on;
-use publication_protocol::adjudicate::Outcome;
+use publication_protocol::adjudicate::{Outcome, Ports};
 use publication_protocol::authority::{Mutation, MutationAnswer, MutationOutcome};
 use publication_protocol::driver::Memory;
 use publication_protocol::facade::{BINDING_KEY, FacadeBinding, FacadeSeen};
@@ -16,8 +16,7 @@ use publication_protocol::identity::ServerUuid;
 use publication_protocol::inventory::Inventory;
 use publication_protocol::ports::{AuthorityRead, ControlTable};
 use publication_protocol::record::VersionedRow;
-use publication_protocol::unstable::follow_cluster;
-use publication_protocol::verdict::Decision;
+use publication_protocol::unstable::{follow_cluster, follow_record};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
@@ -131,7 +130,9 @@ fn a_new_shard_keeps_its_target_only_after_the_others_have_swapped() {
     world.lock().execute(0, 1);
     world.lock().shards = Some(&[2, 1]);
     world.lock().members.push(MemberSim::new(3, [(TARGET.to_owned(), OLD)].into()));
-    let rebound = || decide(&world, Decision::Rebound(layout("12 3").digest()));
+    let w = Worker::new(&world);
+    let ports = Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
+    let rebound = || block_on(follow_record(&slot_name(), &layout("12 3"), DEADLINES, &ports)).0;
     assert!(matches!(rebound(), Outcome::Refused(_)));
     world.lock().execute(1, 1);
     assert!(matches!(rebound(), Outcome::Applied(_)));

@@ -157,6 +157,9 @@ async fn gather(args: &Args) -> Result<Report, Failure> {
     if args.partitions {
         report.statements.extend(for_partitions(&object, &report.user));
     }
+    if object.follows_membership() {
+        report.statements.extend(for_following(&report.user));
+    }
     report.statements.extend(for_check_users(&client, &object).await);
     if args.placement {
         report.statements.extend(for_placement(&object, &report.user));
@@ -208,18 +211,27 @@ pub(super) fn for_partitions(object: &PublicationCluster, user: &str) -> Vec<Sta
         rights: rights.to_vec(),
         note: select.prefix.then_some(NO_PREFIXES),
     });
-    let engines = ["ReplicatedMergeTree", "MergeTree"].into_iter().flat_map(|engine| {
-        statements(&[Right::KeeperMap], &to).into_iter().map(move |grant| Statement {
-            sql: grant.sql.replacen("KeeperMap", engine, 1),
-            rights: vec![Reason {
-                right: "TABLE ENGINE",
-                rule: Rule::T5.id(),
-                why: "old partitions are kept in a table with the target's engine",
-            }],
-            note: Some("only if table_engines_require_grant is on; name the engines of your targets"),
-        })
-    });
-    on_each_database.chain(engines).collect()
+    let why = "old partitions are kept in a table with the target's engine";
+    on_each_database.chain(engines(&["ReplicatedMergeTree", "MergeTree"], user, Rule::T5, why)).collect()
+}
+
+/// what `membership: Follow` needs.
+pub(super) fn for_following(user: &str) -> Vec<Statement> {
+    engines(
+        &["ReplicatedMergeTree"],
+        user,
+        Rule::X3,
+        "the operator adds tables on a server that has just joined",
+    )
+}
+
+fn engines(names: &[&str], user: &str, rule: Rule, why: &'static str) -> Vec<Statement> {
+    let grant = |engine: &&str| Statement {
+        sql: format!("GRANT TABLE ENGINE ON {engine} TO {}", identifier(user)),
+        rights: vec![Reason { right: "TABLE ENGINE", rule: rule.id(), why }],
+        note: Some("only if table_engines_require_grant is on; name the engines of your targets"),
+    };
+    names.iter().map(grant).collect()
 }
 
 /// each `checkUser` reads the databases of its access entry. A user whose Secret cannot be read is shown as `<user>`.

@@ -96,7 +96,7 @@ pub(super) async fn discover(
             answer => failure = failure.or(Some(answer.err().unwrap_or(ReadFailure::UnknownCluster))),
         }
     }
-    let label = format!("discovery.endpoint {}", first.label());
+    let label = format!("{} (discovery.endpoint)", first.label());
     Err(read_failure(&label, failure.unwrap_or(ReadFailure::Unavailable)))
 }
 

@@ -30,6 +30,11 @@ async fn follow(s: &mut Stage) -> Result<Discovered> {
         object["spec"]["access"][0]["databases"] = databases;
     })
     .await?;
+    let grants =
+        s.shell(&format!("publication-operator grants --cluster {CLUSTER_OBJECT} -n {PLATFORM}")).await?;
+    for grant in grants.split_terminator(";\n").filter(|grant| grant.contains("(X-3)")) {
+        s.env.cluster.sql_everywhere(grant).await?;
+    }
     s.env.wait_cluster_ready(SOON).await?;
     Ok(cluster)
 }
@@ -215,6 +220,7 @@ async fn strangers(s: &mut Stage) -> Result<()> {
     // A server with another place in Keeper.
     s.env.cluster.replace_disk(1).await?;
     s.env.cluster.member(1)?.configure("<keeper_map_path_prefix>/elsewhere</keeper_map_path_prefix>").await?;
+    s.env.cluster.restart(1).await?;
     cluster.install(&s.env, &[]).await?;
     cluster_says(s, "reads a different binding row").await?;
 

@@ -62,8 +62,12 @@ async fn of_cluster(Cluster { client, object: cluster, connection }: &Cluster) -
             Err(ReadFailure::Credentials) => {
                 let (user, password) = login_as_caller(client, cluster).await?;
                 script.add(label, &create_user(&user, "", Some(&password)));
+                let following = cluster.follows_membership().then(|| grants::for_following(&user));
                 let grants = grants::report(String::new(), cluster, user).statements;
-                grants.iter().for_each(|grant| script.add(label, &grant.sql));
+                grants
+                    .iter()
+                    .chain(following.iter().flatten())
+                    .for_each(|grant| script.add(label, &grant.sql));
             }
             Err(failure) => return Err(read_failure(label, failure)),
         }

@@ -142,6 +142,7 @@ fn statements(setup: &Setup<'_>, password: Option<&str>) -> Vec<String> {
     let user = &setup.args.publisher;
     statements.push(create_user(user, on, password) + ";");
     let mut grants = grants::report(String::new(), &setup.object, user.clone()).statements;
+    grants.extend(grants::for_following(user));
     if setup.args.partitions {
         grants.extend(grants::for_partitions(&setup.object, user));
     }
