@@ -314,7 +314,7 @@ spec:
                 properties:
                   publicationTTLSeconds:
                     default: 604800
-                    description: Seconds after which a ClusterPublication that succeeded is deleted; 0 keeps it. Failed and blocked ones are always kept.
+                    description: Seconds after which a ClusterPublication that succeeded is deleted; 0 keeps it. Failed and blocked ones are always kept, and so are those that Flux or Argo CD manages.
                     format: int64
                     maximum: 315360000.0
                     minimum: 0.0
@@ -362,6 +362,14 @@ spec:
                 enum:
                 - Manual
                 - Automatic
+                type: string
+              staleCandidates:
+                description: |-
+                  What happens to a whole-table candidate that was created before the live table. `Allow` (the default): it is published.
+                  `Refuse`: its publication fails with `SUPERSEDED`. A rollback is always allowed.
+                enum:
+                - Allow
+                - Refuse
                 type: string
               statementTimeoutSeconds:
                 default: 180

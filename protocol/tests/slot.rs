@@ -99,7 +99,7 @@ fn a_prepared_slot_is_taken_only_when_a_live_get_shows_its_owner_gone() {
         let record = world.record().expect("a record");
         assert_eq!(record.operation == other().operation, taken, "{gone:?}");
     }
-    // Of another Kubernetes cluster: not even asked.
+    // Of another Kubernetes cluster: a GET here says nothing of it.
     let mut foreign = record_in(Phase::Prepared, 2);
     foreign.payload.owner.kube_uid = "kube-2".into();
     let world = holding(&foreign);

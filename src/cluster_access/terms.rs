@@ -2,6 +2,7 @@
 
 use crate::api::{
     AccessAdditions, COPIED_FROM_ANNOTATION, ExtendedCluster, ExtendedPublication, PartitionId,
+    StaleCandidates,
 };
 use kube::ResourceExt;
 use publication_protocol::admission::Terms;
@@ -25,6 +26,8 @@ pub(crate) fn terms(
     terms.allow_empty_shards = object.additions().rows.allow_empty_shards;
     terms.unreplicated_targets = cluster.additions().accept.unreplicated_targets;
     terms.automatic_repair = cluster.repairs_automatically();
+    terms.refuses_stale = cluster.additions().stale_candidates == Some(StaleCandidates::Refuse);
+    terms.invocation.clone_from(&object.spec.invocation_id);
     terms.distribute_by = object.additions().distribute_by.as_ref().map(|by| by.table.clone());
     terms.copied_from = object.annotations().get(COPIED_FROM_ANNOTATION).cloned();
     terms.retention = super::retention::asked(object, entries);

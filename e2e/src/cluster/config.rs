@@ -49,6 +49,7 @@ fn settings(cluster: &ClusterSpec, member: &MemberSpec) -> Result<String> {
     <http_port>{http_port}</http_port>
     <tcp_port>{tcp_port}</tcp_port>
     <interserver_http_port>{interserver_port}</interserver_http_port>
+    <backups><allowed_path>{dir}/../backups/</allowed_path></backups>
     <user_directories>
         <users_xml><path>{dir}/users.xml</path></users_xml>
         <local_directory><path>{dir}/access/</path></local_directory>

@@ -48,6 +48,7 @@ mod profiles;
 mod prune;
 mod publish;
 mod reader;
+mod rebuilt;
 mod receipts;
 mod references;
 mod refusals;
@@ -158,6 +159,7 @@ fn main() {
         requests_setup::CASES,
         scenarios::CASES,
         keeper_lost::CASES,
+        rebuilt::CASES,
         shards::CASES,
         shard_layouts::CASES,
         shard_faults::CASES,

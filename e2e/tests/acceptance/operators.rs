@@ -19,6 +19,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("two_operators_meet_at_the_cas", 2, |s| Box::pin(two_operators_meet_at_the_cas(s))),
     ("two_operators_two_objects", 2, |s| Box::pin(two_operators_two_objects(s))),
     ("two_operators_bootstrap", 2, |s| Box::pin(two_operators_bootstrap(s))),
+    ("two_operators_one_set", 2, |s| Box::pin(two_operators_one_set(s))),
     ("cluster_and_publication_applied_together", 2, |s| Box::pin(applied_together(s))),
     ("a_lagging_operator_takes_nothing_back", 2, |s| Box::pin(a_lagging_operator_takes_nothing_back(s))),
 ];
@@ -58,7 +59,22 @@ async fn two_operators_one_object(s: &mut Stage) -> Result<()> {
     expect("a dispatching CAS without a version", &moved.contains(&None), &false)
 }
 
-/// The race that the case above leaves to chance: both have sent the dispatching CAS before either arrives.
+// proves: S-2
+async fn two_operators_one_set(s: &mut Stage) -> Result<()> {
+    s.env.start_operator().await?;
+    for _ in 0..3 {
+        s.fresh_database().await?;
+        s.env.apply(&crate::setkind::built(s).await?).await?;
+        let outcome = |set: &Value| set["status"]["outcome"].as_str().map(str::to_owned);
+        let first = s.env.wait_for(Kind::Set, SPACE, &s.database, 3 * SOON, "an outcome", outcome).await?;
+        expect("the first outcome", &first.as_str(), &"Succeeded")?;
+        crate::setkind::expect_rows(s, 5).await?;
+        expect("EXCHANGE entries in Keeper", &s.entries("EXCHANGE").await?, &2)?;
+    }
+    check_one_shot(&s.env.records())
+}
+
+/// The race that `two_operators_one_object` leaves to chance: both have sent the dispatching CAS before either arrives.
 // proves: C-3, C-6, S05
 async fn two_operators_meet_at_the_cas(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;

@@ -13,7 +13,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("used_cluster_is_not_deleted", 2, |s| Box::pin(used_cluster_is_not_deleted(s))),
 ];
 
-/// What succeeded goes. What failed or is blocked stays, and so does every slot.
+/// What succeeded goes, unless Flux manages it. What failed or is blocked stays, and so does every slot.
 // proves: C-1
 async fn finished_objects_expire(s: &mut Stage) -> Result<()> {
     s.tables(true, 5).await?;
@@ -25,6 +25,13 @@ async fn finished_objects_expire(s: &mut Stage) -> Result<()> {
     s.wait(&missing.name, "Blocked", blocked).await?;
     s.env.publish(&s.publication(5)).await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
+    let mut synced =
+        Publication::new(SPACE, &format!("{}-synced", s.name()), &s.database, "users", 2).manifest();
+    synced["metadata"]["labels"] = json!({"kustomize.toolkit.fluxcd.io/name": "shop"});
+    s.env.cluster.table_with_rows(&s.database, "users__pub_1", 2, 0).await?;
+    s.env.apply(&synced).await?;
+    let synced = text(&synced["metadata"]["name"]);
+    s.env.wait_outcome(SPACE, synced, "Succeeded", SOON).await?;
     s.platform(|cluster| cluster["spec"]["history"] = json!({"publicationTTLSeconds": 1})).await?;
     s.env.control_plane.wait_gone(Kind::Publication, SPACE, &s.name(), SOON).await?;
     let mut late = s.publication(5).manifest();
@@ -36,7 +43,17 @@ async fn finished_objects_expire(s: &mut Stage) -> Result<()> {
     s.env.wait_outcome(SPACE, &name, "Failed", SOON).await?;
     // Waited for: after the edit of its PublicationCluster it is judged anew.
     s.wait(&missing.name, "still there and Blocked", blocked).await?;
-    expect("phase", &s.slot().await?.phase.as_str(), &"COMPLETED")?;
+    let phases: Vec<String> = s
+        .env
+        .slots()
+        .await?
+        .into_iter()
+        .filter(|slot| slot.payload["names"]["database"] == s.database)
+        .map(|slot| slot.phase)
+        .collect();
+    expect("phases", &phases, &vec!["COMPLETED".to_owned(); 2])?;
+    // The deadline above has outlasted its time to live.
+    expect("what Flux manages", &truth(&s.env.publication(SPACE, synced).await?, "Ready"), &Some("True"))?;
     for name in [&missing.name, &name] {
         s.env.control_plane.delete(Kind::Publication, SPACE, name).await?;
         s.env.control_plane.wait_gone(Kind::Publication, SPACE, name, SOON).await?;

@@ -98,7 +98,7 @@ async fn command(s: &Stage, verb: &str, more: &[&str], code: i32) -> Result<Stri
     Ok(printed(&output))
 }
 
-async fn cluster_condition(s: &Stage, kind: &str, status: Option<&str>) -> Result<String> {
+pub async fn cluster_condition(s: &Stage, kind: &str, status: Option<&str>) -> Result<String> {
     let found = |cluster: &Value| {
         let message = condition(cluster, kind).map(|condition| text(&condition["message"]).to_owned());
         (truth(cluster, kind) == status).then(|| message.unwrap_or_default())

@@ -51,7 +51,7 @@ fn table(s: &Stage, target: &str) -> Publication {
 }
 
 /// Targets of 3 rows and candidates of 5, and their set, which has the database's name.
-async fn built(s: &Stage) -> Result<Value> {
+pub async fn built(s: &Stage) -> Result<Value> {
     for target in TARGETS {
         s.env.cluster.table_with_rows(&s.database, target, 3, 0).await?;
         s.env.cluster.table_with_rows(&s.database, &format!("{target}__pub_1"), 5, 100).await?;
@@ -59,7 +59,7 @@ async fn built(s: &Stage) -> Result<Value> {
     Ok(manifests::set(&s.database, &TARGETS.map(|target| table(s, target))))
 }
 
-async fn expect_rows(s: &Stage, rows: u64) -> Result<()> {
+pub async fn expect_rows(s: &Stage, rows: u64) -> Result<()> {
     for target in TARGETS {
         expect(target, &s.env.cluster.counts(&s.database, target).await?, &vec![rows; 2])?;
     }

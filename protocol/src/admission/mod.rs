@@ -1,6 +1,7 @@
 //! B: what must hold before a slot is taken (B-1..B-8), and again before the dispatch ([`crate::admission::revalidation`]).
 
 pub mod activity;
+pub(crate) mod age;
 pub mod checks;
 mod convergence;
 pub mod distribution;

@@ -1,9 +1,11 @@
 //! what the target's retained generations demand of a publication or a rollback.
 
+use crate::observation::database::is_replicated;
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::Inventory;
 use crate::observation::members::MembersAnswer;
 use crate::record::{Retained, Retention};
+use crate::sql::quoting::identifier;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -90,6 +92,34 @@ pub(crate) fn holding<'a>(
         }
         _ => Holding::AnotherTable,
     })
+}
+
+/// no member has the generation, and some have another table under its name. RESTORE gives a table a new UUID, so nothing
+/// proves what that table is, and only a person may drop it.
+pub(crate) fn replaced(
+    names: &Names,
+    kept: &Retained,
+    recorded: &Inventory,
+    answer: &MembersAnswer,
+) -> Option<Finding> {
+    let any = |is: fn(Holding<'_>) -> bool| {
+        answer.members.iter().filter_map(|its| holding(kept, recorded, &its.server_uuid, answer)).any(is)
+    };
+    if any(|it| matches!(it, Holding::Generation(_))) || !any(|it| it == Holding::AnotherTable) {
+        return None;
+    }
+    let on = if is_replicated(answer) {
+        String::new()
+    } else {
+        format!(" ON CLUSTER {}", identifier(&names.cluster))
+    };
+    let message = format!(
+        "{} is not the table that was retained, and may have been restored from a backup, so the operator does not drop it; rename it, or run DROP TABLE IF EXISTS {}.{}{on}",
+        kept.name,
+        identifier(&names.database),
+        identifier(&kept.name)
+    );
+    Some(Rule::R5.blocks(ErrorCode::UnsafeCleanupIdentity, message))
 }
 
 /// a rollback publishes the recorded generation and nothing else. G-3: no candidate lies below the Keeper path of a

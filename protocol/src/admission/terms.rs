@@ -27,4 +27,10 @@ pub struct Terms {
     pub references: super::references::ReferenceTerms,
     /// T-1: `partitions` and `emptyPartitions`.
     pub partitions: super::partitions::PartitionTerms,
+    /// `staleCandidates: Refuse`.
+    #[doc(hidden)]
+    pub refuses_stale: bool,
+    /// H-2: `invocationId`, from which the operation's id in another Kubernetes cluster follows.
+    #[doc(hidden)]
+    pub invocation: Option<String>,
 }

@@ -1,6 +1,7 @@
 //! The small ports behind which every effect lives. Nothing here retries; what is not surely known is `Unknown`.
 
 use crate::admission::activity::ActivityAnswer;
+use crate::admission::age::Creations;
 use crate::admission::checks::{ContentAnswer, ContentAsk};
 use crate::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
 use crate::admission::partitions::{PartitionAnswer, PartitionAsk};
@@ -114,6 +115,12 @@ pub trait Catalog {
     fn retained_sizes(&self, _database: &str, _target: &str) -> impl Future<Output = RetainedSizes> + Send {
         std::future::ready(RetainedSizes::default())
     }
+    /// when these tables were created, each member at its own endpoint. With the default no candidate is proved newer.
+    #[doc(hidden)]
+    fn creations(&self, _database: &str, _tables: &[&str]) -> impl Future<Output = Creations> + Send {
+        std::future::ready(Creations::default())
+    }
+
     /// Syncs each replica, side by side, and answers in the same order. Only `Done` proves anything; the default sends nothing.
     fn sync(&self, asks: &[SyncAsk]) -> impl Future<Output = Vec<LocalOutcome>> + Send {
         std::future::ready(vec![LocalOutcome::NotSent; asks.len()])

@@ -201,6 +201,17 @@ pub(super) fn heavy() -> Vec<Config> {
         },
         Config {
             workers: vec![0, 1],
+            faults: 1,
+            foreign: true,
+            snapshot: true,
+            coarse: true,
+            loss: true,
+            crash: true,
+            delay: true,
+            ..base("n2_two_kubernetes_clusters")
+        },
+        Config {
+            workers: vec![0, 1],
             faults: 2,
             snapshot: true,
             loss: true,

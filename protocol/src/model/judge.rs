@@ -82,7 +82,8 @@ fn judge_row(engine: &mut Engine, state: &mut State, row: u32) -> Judged<()> {
     if next.phase == Phase::Prepared {
         if let Some(last) = &last {
             let owner = operation(engine, last)?;
-            let gone = last.phase == Phase::Prepared && owner != op && state.operations[owner].deleted;
+            let gone =
+                last.phase == Phase::Prepared && owner != op && state.operations[owner].counts_as_gone();
             let own = owner == op && last.phase == Phase::Released;
             if !(gone || own || (owner != op && last.phase.is_final())) {
                 return Err(format!("C-8: a slot in {} was taken over", last.phase));

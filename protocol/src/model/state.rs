@@ -81,6 +81,8 @@ pub(crate) struct Worker {
 pub(crate) struct Operation {
     pub(crate) witness: Option<u64>,
     pub(crate) deleted: bool,
+    /// See [`Config::foreign`].
+    pub(crate) foreign: bool,
     /// Ghost: generation of the target when the slot was taken last.
     pub(crate) predecessor: Option<u8>,
     /// Ghost: generation of the candidate at that moment.
@@ -148,6 +150,8 @@ pub(crate) struct Config {
     pub(crate) undo: bool,
     pub(crate) removal: bool,
     pub(crate) deletion: bool,
+    /// C-11: operation 0 is another Kubernetes cluster's. It counts as gone at any time, and goes on working.
+    pub(crate) foreign: bool,
     pub(crate) again: bool,
     /// All operations name one candidate, and what comes after the first is built under that name again.
     pub(crate) one_name: bool,
@@ -164,6 +168,12 @@ pub(crate) struct Config {
     /// The upkeep also joins a rollback that is in the middle of a pass and holds the slot.
     pub(crate) eager_upkeep: bool,
     pub(crate) repairs: super::repair::Repairs,
+}
+
+impl Operation {
+    pub(crate) fn counts_as_gone(&self) -> bool {
+        self.deleted || self.foreign
+    }
 }
 
 impl State {
@@ -184,9 +194,15 @@ impl State {
             stale: false,
             retries: None,
         };
-        let operation =
-            Operation { witness: None, deleted: false, predecessor: None, desired: None, settled: false };
-        let state = Self {
+        let operation = Operation {
+            witness: None,
+            deleted: false,
+            foreign: false,
+            predecessor: None,
+            desired: None,
+            settled: false,
+        };
+        let mut state = Self {
             members: vec![
                 Member { tables, up: true, recovering: false, unsynced: Vec::new() };
                 config.members
@@ -204,6 +220,7 @@ impl State {
             residue: false,
             snapshot: config.snapshot,
         };
+        state.operations[0].foreign = config.foreign;
         engine.retains = config.retains;
         if config.retains.is_some() {
             super::retention::after_publication(engine, config, state)

@@ -138,7 +138,7 @@ fn read(engine: &Engine, state: &State, call: u32) -> Option<InputKey> {
         }
         CallData::OwnerGone(uid) => {
             let owner = engine.intents.iter().position(|i| i.owner.uid == *uid);
-            Some(InputKey::OwnerGone(owner.map(|owner| state.operations[owner].deleted)))
+            Some(InputKey::OwnerGone(owner.map(|owner| state.operations[owner].counts_as_gone())))
         }
         _ => None,
     }

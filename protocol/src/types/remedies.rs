@@ -156,3 +156,6 @@ pub const EXPIRY_FIRST: &str = "Wait. If this lasts, the ExpiryBlocked condition
 
 /// R-6.
 pub const FRESH_NAME: &str = "Create the rollback with another candidate name, and create no table under it. The operator renames the retained table to that name.";
+
+/// X-5: a new object would be refused too.
+pub(crate) const STALE_CANDIDATE: &str = "Build a new candidate, and drop this one with `prune`. To publish its rows anyway, copy them into the new candidate.";

@@ -301,18 +301,37 @@ fn a_table_that_cannot_expire_does_not_keep_the_others() {
 
 // proves: R-5
 #[test]
-fn a_table_that_somebody_removed_or_replaced_everywhere_is_only_forgotten() {
-    for replaced in [false, true] {
-        let (world, _) = retaining();
-        let name = listed(&world).remove(0);
-        world.lock().members.iter_mut().for_each(|member| member.tables.clear());
-        if replaced {
-            put(&world, &name, ALIEN);
-        }
-        world.advance(DAY_MS);
-        assert_eq!(keep_up(&world, &[]).requeue, Requeue::Never);
-        assert_eq!((listed(&world).len(), world.lock().queue.len()), (0, 2));
+fn a_table_that_was_restored_from_a_backup_is_reported_until_somebody_removes_it() {
+    let (world, _) = retaining();
+    let name = listed(&world).remove(0);
+    put(&world, &name, ALIEN);
+    world.advance(DAY_MS);
+    let report = keep_up(&world, &[]);
+    assert_eq!(code(&report), (End::Stalled, Some(ErrorCode::UnsafeCleanupIdentity)));
+    assert!(
+        report.findings[0].message.ends_with(&format!("DROP TABLE IF EXISTS `db`.`{name}` ON CLUSTER `c`"))
+    );
+    assert_tables(&world, NEW, &[ALIEN]);
+
+    world.lock().members.iter_mut().for_each(|member| member.tables.clear());
+    assert_eq!(keep_up(&world, &[]).requeue, Requeue::Never);
+    assert_eq!((listed(&world).len(), world.lock().queue.len()), (0, 2));
+}
+
+// proves: R-5
+#[test]
+fn a_restored_table_holds_up_no_publication_and_is_not_forgotten_without_a_word() {
+    let (world, _) = retaining();
+    let name = listed(&world).remove(0);
+    put(&world, &name, ALIEN);
+    for generation in 3..=6 {
+        let candidate = format!("t__pub_{generation}");
+        put(&world, &candidate, generation);
+        assert_eq!(run(&world, &intent(&candidate), &for_a_day()).end, End::Succeeded);
     }
+    let warnings = keep_up(&world, &[]).warnings;
+    assert!(warnings.len() == 1 && warnings[0].message.starts_with(&name), "{warnings:?}");
+    assert_eq!((listed(&world).len(), world.at(&name)), (4, vec![Some(ALIEN); 2]));
 }
 
 // proves: R-5

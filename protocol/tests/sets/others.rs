@@ -4,7 +4,7 @@ use super::bed::{
     self, NEW, OLD, Set, TARGETS, by_key, finish, killed_when, live, phases, put, record, world,
 };
 use super::{COMPLETED, guest};
-use crate::support::build::DEADLINES;
+use crate::support::build::{DEADLINES, intent_in};
 use crate::support::ports::Worker;
 use crate::support::world::{Fault, World};
 use futures::task::noop_waker;
@@ -95,6 +95,83 @@ fn two_overlapping_sets_both_finish_in_any_interleaving() {
         assert_eq!([one.run(&world), two.run(&world)].map(|done| done.set.report.end), [End::Succeeded; 2]);
         assert_eq!(world.publications(), 4);
     }
+}
+
+// proves: S-2
+#[test]
+fn two_operators_of_one_set_leave_each_other_an_attempt() {
+    // Each begins a pass as soon as its last has ended, because the other's status write wakes it.
+    for head_start in (0..60).step_by(3) {
+        let world = world();
+        let (ended, operators) =
+            (std::cell::Cell::new(false), [(); 2].map(|()| Set::new("set", &TARGETS, 1)));
+        let mut loops = operators.map(|mut set| {
+            let (world, ended) = (&world, &ended);
+            Box::pin(async move {
+                while set.reconcile(Worker::yielding(world)).await.set.report.end != End::Succeeded {}
+                ended.set(true);
+            })
+        });
+        for turn in (0..20_000).take_while(|_| !ended.get()) {
+            finish(loops[if turn < head_start { 0 } else { turn % 2 }].as_mut());
+            world.advance(20);
+        }
+        assert_eq!((ended.get(), live(&world), world.publications()), (true, NEW, 3), "{head_start}");
+        let rows = world.lock().others[&bed::intent("", by_key()[0], 1).key().to_string()].clone();
+        let aborts = rows.iter().filter(|row| row.row.phase == Phase::Released.as_str()).count();
+        assert!(aborts <= 3, "{head_start}: {aborts} aborts");
+    }
+}
+
+// proves: S-2
+#[test]
+fn an_operator_waits_for_the_second_attempt_of_another_and_then_aborts_it() {
+    let (world, mut dying) = killed_when("set", bed::all_prepared);
+    let mut other = Set::new("set", &TARGETS, 1);
+    other.stopping = true;
+    other.pass(&world);
+    assert!(phases(&world).iter().flatten().all(|phase| phase.is_final()), "the first is aborted at once");
+    other.stopping = false;
+
+    bed::kill_when(&world, &mut dying, bed::all_prepared);
+    let waiting = other.pass(&world).unwrap().set;
+    assert!(waiting.met.yields && bed::all_prepared(&world), "{:?}", waiting.report.findings);
+    assert_eq!((other.run(&world).set.report.end, live(&world)), (End::Succeeded, NEW));
+}
+
+// proves: S-4
+#[test]
+fn a_swap_by_the_other_operator_does_not_block_a_committed_set() {
+    let (world, mut set) = killed_when("set", bed::committed);
+    let (mut slow, reads) = (Set::new("set", &TARGETS, 1), world.counts().slot_reads);
+    let mut pass = Box::pin(slow.reconcile(Worker::yielding(&world)));
+    // The coordinator and then the drivers have read the three records, and the last check is next.
+    while world.counts().slot_reads < reads + 6 {
+        assert!(finish(pass.as_mut()).is_none());
+    }
+    assert_eq!((set.run(&world).set.report.end, live(&world)), (End::Succeeded, NEW));
+    let late = std::iter::repeat_with(|| finish(pass.as_mut())).flatten().next().unwrap().set.report;
+    assert_eq!((late.end, late.findings), (End::Waiting, vec![]));
+}
+
+// proves: H-2, S-4
+#[test]
+fn a_set_of_a_lost_kubernetes_cluster_is_finished_and_then_reported_as_published() {
+    let of = |kube: &str| {
+        let mut set = Set::new(kube, &TARGETS, 1);
+        for (intent, terms) in &mut set.tables {
+            (*intent, terms.invocation) =
+                (intent_in(kube, Some("run"), intent.names.clone()), Some("run".into()));
+        }
+        set
+    };
+    let (world, mut again) = (world(), of("kube-1"));
+    bed::kill_when(&world, &mut of("lost"), bed::committed);
+    assert_eq!((again.pass(&world).unwrap().set.report.end, live(&world)), (End::Waiting, OLD));
+    bed::keep_up(&world, "a");
+    let done = again.run(&world);
+    assert!(done.tables.iter().all(|table| table.report.end == End::Succeeded), "{:?}", done.set.report);
+    assert_eq!((done.set.report.end, live(&world), world.publications()), (End::Succeeded, NEW, 3));
 }
 
 // proves: S-1, S-4, S-5

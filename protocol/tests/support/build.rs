@@ -133,6 +133,15 @@ pub fn intent() -> Intent {
     intent_of("uid-1", names())
 }
 
+/// The intent of an object in this Kubernetes cluster, whose UID is the cluster's too.
+pub fn intent_in(kube: &str, invocation: Option<&str>, names: Names) -> Intent {
+    let mut intent = intent_of(kube, names);
+    let run = invocation.map_or(Invocation::Object(kube.into()), |id| Invocation::Given(id.into()));
+    intent.operation = operation_id(kube, "ns", &run, intent.plan, root(), &intent.names);
+    intent.owner.kube_uid = kube.into();
+    intent
+}
+
 /// PREPARED by [`intent`], with or without a predecessor.
 pub fn prepared(members: u32, predecessor: bool) -> Record {
     let intent = intent();

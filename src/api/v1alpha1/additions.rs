@@ -95,6 +95,20 @@ pub struct ClusterAdditions {
     /// Limits of the publications' checks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checks: Option<CheckLimits>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stale_candidates: Option<StaleCandidates>,
+}
+
+/// What happens to a whole-table candidate that was created before the live table. `Allow` (the default): it is published.
+/// `Refuse`: its publication fails with `SUPERSEDED`. A rollback is always allowed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[non_exhaustive]
+pub enum StaleCandidates {
+    /// The age of the tables does not matter.
+    Allow,
+    /// The publication fails.
+    Refuse,
 }
 
 /// Further fields of `spec.accept`.

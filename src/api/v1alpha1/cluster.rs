@@ -190,7 +190,7 @@ pub enum DependentKind {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct History {
-    /// Seconds after which a ClusterPublication that succeeded is deleted; 0 keeps it. Failed and blocked ones are always kept.
+    /// Seconds after which a ClusterPublication that succeeded is deleted; 0 keeps it. Failed and blocked ones are always kept, and so are those that Flux or Argo CD manages.
     #[serde(rename = "publicationTTLSeconds", default = "publication_ttl_seconds_default")]
     #[schemars(range(min = 0, max = 315_360_000))]
     pub publication_ttl_seconds: i64,

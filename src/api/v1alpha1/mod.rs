@@ -23,7 +23,9 @@ mod verdict;
 mod verdict_additions;
 
 pub use access::{AccessRule, DatabasePattern, NamespaceFrom, NamespacePolicy};
-pub use additions::{AcceptAdditions, AccessAdditions, ClusterAdditions, PublicationAdditions, RowAdditions};
+pub use additions::{
+    AcceptAdditions, AccessAdditions, ClusterAdditions, PublicationAdditions, RowAdditions, StaleCandidates,
+};
 pub use approval::{
     PublicationApproval, PublicationApprovalSpec, PublicationApprovalStatus, PublicationKind, PublicationRef,
 };

@@ -80,7 +80,9 @@ pub(super) fn replaced_since(
     objects: &[ExtendedPublication],
 ) -> Option<String> {
     let (object, last) = published(objects).pop()?;
-    (uuid(last) != uuid(status)).then(|| named::shown(object))
+    let is_same =
+        last.operation_id == status.operation_id || uuid(last).is_some_and(|live| Some(live) == uuid(status));
+    (!is_same).then(|| named::shown(object))
 }
 
 /// An object that has replaced partitions of the table after `status`. That leaves the table's UUID as it was.
@@ -101,14 +103,11 @@ impl History {
         now: &Time,
     ) -> Result<Self, String> {
         match published(objects).last() {
-            Some((_, status)) if status.is_in(Phase::Completed) => Ok(Self::new(
-                table,
-                Source::Status,
-                status.operation_id.clone(),
-                &status.retained,
-                objects,
-                now,
-            )),
+            Some((_, status)) if status.is_in(Phase::Completed) || !status.retained.is_empty() => {
+                // Without the phase, the live table is from a later publication, whose object is gone.
+                let last = status.operation_id.clone().filter(|_| status.is_in(Phase::Completed));
+                Ok(Self::new(table, Source::Status, last, &status.retained, objects, now))
+            }
             Some((object, _)) => Err(format!(
                 "the status of {} does not say what {} retains. Read the Keeper record with --live",
                 object.name_any(),
@@ -220,6 +219,9 @@ impl History {
             (None, _, Some(id)) => {
                 Err(format!("{name} retains no table that operation {id} replaced. {list}"))
             }
+            (None, _, None) if self.last.is_none() => Err(format!(
+                "no object in this namespace has published the live table of {name}. {list}; choose one with --to"
+            )),
             (None, _, None) => Err(format!(
                 "{name} does not retain the table that its last publication replaced. {list}; choose one with --to"
             )),
@@ -298,6 +300,13 @@ mod tests {
     // proves: R-6
     #[test]
     fn a_rollback_never_goes_further_back_than_it_was_asked_to() {
+        // It was created again, and publication 3 was not.
+        let mut again = object(2, &[(2, 20), (3, 20)]);
+        again.status.iter_mut().for_each(|status| status.phase = None);
+        let rebuilt = history(&[again]);
+        assert!(rebuilt.restorable(None).unwrap_err().contains("choose one with --to"));
+        assert_eq!(rebuilt.restorable(Some("3")).unwrap().0, "3".repeat(WHOLE_ID));
+
         let history = history(&[object(3, &[(2, 20)])]);
         assert!(history.restorable(None).unwrap_err().contains("choose one with --to"));
         assert_eq!(history.restorable(Some("2")).unwrap().0, "2".repeat(WHOLE_ID));

@@ -2,7 +2,7 @@
 
 use super::report::History;
 use super::rollback::{Args, restore};
-use crate::api::{ExtendedPublication, ExtendedSet, Outcome};
+use crate::api::{ExtendedPublication, ExtendedSet, Outcome, Phase};
 use crate::cli::access::stated;
 use crate::cli::submit::{Stop, Submission, note};
 use crate::cli::target::Table;
@@ -59,6 +59,9 @@ fn restoring(set: &ExtendedSet, objects: &[ExtendedPublication]) -> Result<Vec<V
             return Err(format!(
                 "{later} has replaced partitions of {name} since. To go back all the same, roll back each table with --to"
             ));
+        }
+        if !status.is_in(Phase::Completed) {
+            return Err(format!("{name} may have been published since. Roll back each table with --to"));
         }
         let operation = status.operation_id.unwrap_or_default();
         if !status.retained.iter().any(|kept| kept.operation_id == operation) {

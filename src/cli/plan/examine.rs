@@ -136,7 +136,7 @@ impl Examiner {
 /// Whether a finding says only that a read gave no result.
 fn is_unread(stage: Stage, finding: &Finding) -> bool {
     match stage {
-        Stage::CandidateName | Stage::Partitions => finding.is_about(Rule::B2),
+        Stage::Age | Stage::CandidateName | Stage::Partitions => finding.is_about(Rule::B2),
         Stage::Distribution => finding.severity == Severity::Wait,
         _ => false,
     }

@@ -5,6 +5,7 @@ pub(crate) mod aftermath;
 pub(crate) mod checks;
 pub mod checkup;
 mod copies;
+mod creations;
 mod distribution;
 pub(crate) mod leftovers;
 mod members;
@@ -37,7 +38,7 @@ use publication_protocol::ports::{
     AuthorityRead, Catalog, MemberAnswer, MembersAnswer, MembersAsk, ReadFailure, Scope,
 };
 use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
-use publication_protocol::unstable::RetainedSizes;
+use publication_protocol::unstable::{Creations, RetainedSizes};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -242,6 +243,10 @@ impl Catalog for MemberCatalog {
 
     async fn retained_sizes(&self, database: &str, target: &str) -> RetainedSizes {
         aftermath::retained_sizes(self.connection(), database, target).await
+    }
+
+    async fn creations(&self, database: &str, tables: &[&str]) -> Creations {
+        creations::read(&self.connection, database, tables).await
     }
 
     async fn states(&self, ask: &MembersAsk) -> MembersAnswer {

@@ -17,6 +17,7 @@ pub(super) mod activity;
 pub(super) mod aftermath;
 pub(super) mod checks;
 mod copies;
+pub(super) mod creations;
 pub(super) mod database;
 mod distribution;
 mod entries;

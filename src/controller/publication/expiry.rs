@@ -11,6 +11,20 @@ use std::time::Duration;
 /// Longest time between two looks at a finished object; a look reads the cache and nothing else.
 const LOOK_EVERY_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 
+/// The labels and annotations by which Flux and Argo CD track their objects. Argo CD 2 uses the last one by default.
+const TRACKED_BY: [&str; 5] = [
+    "kustomize.toolkit.fluxcd.io/name",
+    "helm.toolkit.fluxcd.io/name",
+    "argocd.argoproj.io/tracking-id",
+    "argocd.argoproj.io/instance",
+    "app.kubernetes.io/instance",
+];
+
+/// The next sync would create such an object again, and that one might be Blocked. It goes when its manifest does.
+fn is_synced_from_git(object: &ClusterPublication) -> bool {
+    object.labels().keys().chain(object.annotations().keys()).any(|key| TRACKED_BY.contains(&key.as_str()))
+}
+
 /// What becomes of an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Expiry {
@@ -28,7 +42,7 @@ fn expiry(object: &ClusterPublication, ttl_seconds: i64, now_seconds: i64) -> Ex
     let (None, Some(completed)) = (&object.metadata.deletion_timestamp, completed) else {
         return Expiry::Stays;
     };
-    if ttl_seconds <= 0 {
+    if ttl_seconds <= 0 || is_synced_from_git(object) {
         return Expiry::Stays;
     }
     // `history` and `rollback` find retained tables in the status.
@@ -113,6 +127,16 @@ mod tests {
         assert_eq!(expiry(&object, 60, DONE + 60), Expiry::Due);
         let left = Expiry::In(Duration::from_secs((i64::MAX - DONE - 1) as u64));
         assert_eq!(expiry(&object, i64::MAX, DONE + 1), left);
+    }
+
+    #[test]
+    fn what_flux_or_argo_cd_would_create_again_stays() {
+        let [mut flux, mut argo, mut other] = [(); 3].map(|()| ended("Succeeded"));
+        flux.labels_mut().insert("kustomize.toolkit.fluxcd.io/name".into(), "shop".into());
+        argo.annotations_mut().insert("argocd.argoproj.io/tracking-id".into(), "shop:…".into());
+        other.labels_mut().insert("team".into(), "shop".into());
+        let found = [flux, argo, other].map(|object| expiry(&object, 60, DONE + 60));
+        assert_eq!(found, [Expiry::Stays, Expiry::Stays, Expiry::Due]);
     }
 
     #[test]

@@ -47,7 +47,7 @@ pub(super) fn is_no_news(input: &Input, resolved: &Resolved, conclusion: &Conclu
     // Waiting for the cluster's next examination says nothing about what blocked the object.
     let still_blocked =
         resolved.cluster_unexamined && end == End::Waiting && input.status.outcome == Some(Outcome::Blocked);
-    end == End::Gone || still_pending || still_blocked
+    end == End::Gone || still_pending || still_blocked || (conclusion.met.yields && end == End::Waiting)
 }
 
 pub(super) fn facts<'a>(
@@ -56,12 +56,17 @@ pub(super) fn facts<'a>(
     conclusion: &'a Conclusion,
 ) -> status::Facts<'a> {
     let (object, report) = (&input.object, &conclusion.report);
+    let listed = conclusion.listed.as_deref();
+    // H-2: the operation may have run under the id that another Kubernetes cluster gave it.
+    let recorded =
+        report.slot.as_ref().map(|slot| slot.record.operation).or(listed.map(|it| it.entry.operation));
     status::Facts {
         generation: object.metadata.generation,
         deleted: object.is_deleted(),
         release_pending: conclusion.release_pending,
         uid: object.metadata.uid.clone(),
-        operation: intent.map(|intent| intent.operation.to_string()),
+        operation: intent.map(|intent| recorded.unwrap_or(intent.operation).to_string()),
+        listed,
         root: intent.map(|intent| intent.root),
         retry: conclusion.retry.clone(),
         waited_for: conclusion.waited_for.as_ref(),

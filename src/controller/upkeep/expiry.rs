@@ -26,6 +26,7 @@ use publication_protocol::limits::UNOBSERVED_GRACE_MS;
 use publication_protocol::ports::Owners;
 use publication_protocol::publisher::Ports;
 use publication_protocol::record::Owner;
+use publication_protocol::rule::Rule;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tracing::Instrument;
@@ -233,6 +234,10 @@ async fn pass(
     if let Some((_, extension)) = ended.filter(|_| aftermath::is_due(&outcome.report, false)) {
         let (about, target) = (cluster.object_ref(&()), (target.0.as_str(), target.1.as_str()));
         aftermath::settle(connection, (recorder, &about), target, (&outcome.report, extension)).await;
+    }
+    for forgotten in outcome.report.warnings.iter().filter(|warning| warning.is_about(Rule::R5)) {
+        tracing::warn!("{}", forgotten.message);
+        super::warn(recorder, cluster, forgotten.code.reason(), &forgotten.message).await;
     }
     super::repair::report((shared, recorder), cluster, target, &outcome).await;
     due.after(&outcome);

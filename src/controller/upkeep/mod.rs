@@ -171,16 +171,20 @@ async fn tell(shared: &Shared, recorder: &Recorder, cluster: &ExtendedCluster, t
         shared.wake.cluster(ObjectRef::from_obj(cluster));
         let Says::This(Some(true), _, message) = says else { continue };
         tracing::warn!(condition = kind.as_str(), "{message}");
-        let event = Event {
-            type_: EventType::Warning,
-            reason: kind.as_str().to_owned(),
-            note: Some(cut(message, NOTE_BYTES_MAX)),
-            action: "Observe".to_owned(),
-            secondary: None,
-        };
-        if let Err(error) = recorder.publish(&event, &cluster.object_ref(&())).await {
-            tracing::debug!(error = %error, "the operator could not create an event");
-        }
+        warn(recorder, cluster, kind.as_str(), message).await;
+    }
+}
+
+async fn warn(recorder: &Recorder, cluster: &ExtendedCluster, reason: &str, message: &str) {
+    let event = Event {
+        type_: EventType::Warning,
+        reason: reason.to_owned(),
+        note: Some(cut(message, NOTE_BYTES_MAX)),
+        action: "Observe".to_owned(),
+        secondary: None,
+    };
+    if let Err(error) = recorder.publish(&event, &cluster.object_ref(&())).await {
+        tracing::debug!(error = %error, "the operator could not create an event");
     }
 }
 

@@ -19,7 +19,7 @@ pub use review::{
     Preview, Review, Standing, admission_ask, preview, review, review_references, review_with, where_placed,
     where_retained,
 };
-pub(crate) use review::{drifted, expired, held_by};
+pub(crate) use review::{drifted, expired, held_against, held_by};
 pub(crate) use stages::writers;
 
 use crate::admission::checks::Audit;
@@ -37,7 +37,7 @@ use crate::types::identity::{Names, ServerUuid};
 
 /// The order of admission. The operator stops at the first stage that objects. `plan` goes on, to report everything at once.
 pub(crate) fn admission(publication: &Examination<'_>) -> Examined {
-    let order: [(Stage, Judge); 13] = [
+    let order: [(Stage, Judge); 14] = [
         (Stage::History, stages::history),
         (Stage::Replicas, stages::replicas),
         // A recovering replica seems to lack tables that it has, so its database is judged before them.
@@ -47,6 +47,7 @@ pub(crate) fn admission(publication: &Examination<'_>) -> Examined {
         (Stage::ControlTable, stages::control_table),
         // The stages below may scan rows, which is wasted on a publication that has to wait anyway.
         (Stage::Turn, stages::turn),
+        (Stage::Age, stages::age),
         (Stage::CandidateName, stages::candidate_name),
         (Stage::Partitions, stages::partitions),
         (Stage::Distribution, stages::distribution),
@@ -86,6 +87,8 @@ pub enum Stage {
     ControlTable,
     /// The publication is not suspended, no older one is waiting, and no surplus copy has to go first.
     Turn,
+    /// The candidate was created after the live table.
+    Age,
     /// A candidate of partitions is not a target itself, because it will be dropped (T-1).
     CandidateName,
     /// What REPLACE PARTITION needs (T-2).

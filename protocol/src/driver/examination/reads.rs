@@ -1,6 +1,7 @@
 //! The reads that an examination asks for, and their answers.
 
 use crate::admission::activity::ActivityAnswer;
+use crate::admission::age::Creations;
 use crate::admission::checks::{ContentAnswer, ContentAsk};
 use crate::admission::distribution::{LayoutAnswer, LayoutAsk, Scan, ScanAnswer};
 use crate::admission::partitions::{PartitionAnswer, PartitionAsk};
@@ -9,6 +10,7 @@ use crate::authority::read::AuthorityRead;
 use crate::driver::ports::{Catalog, ControlTable};
 use crate::observation::database::{DatabaseAnswer, DatabaseAsk};
 use crate::observation::members::{MembersAnswer, MembersAsk};
+use crate::types::identity::Names;
 use std::collections::BTreeMap;
 
 /// One call of the port method with the same name. It changes nothing.
@@ -24,6 +26,7 @@ pub enum Read {
     MisplacedRows(Vec<Scan>),
     Preflight(PreflightAsk),
     Contents(ContentAsk),
+    Creations(Names),
 }
 
 /// The result of a [`Read`].
@@ -38,6 +41,7 @@ pub enum Answer {
     MisplacedRows(ScanAnswer),
     Preflight(PreflightAnswer),
     Contents(ContentAsk, ContentAnswer),
+    Creations(Creations),
 }
 
 impl Read {
@@ -54,6 +58,9 @@ impl Read {
             Self::Layouts(ask) => Answer::Layouts(catalog.layouts(&ask).await),
             Self::MisplacedRows(scans) => Answer::MisplacedRows(catalog.misplaced_rows(&scans).await),
             Self::Preflight(ask) => Answer::Preflight(catalog.preflight(&ask).await),
+            Self::Creations(Names { database, target, candidate, .. }) => {
+                Answer::Creations(catalog.creations(&database, &[&target, &candidate]).await)
+            }
             Self::Contents(ask) => {
                 let contents = catalog.contents(&ask).await;
                 Answer::Contents(ask, contents)
@@ -73,6 +80,7 @@ pub struct Facts {
     pub preflight: Option<PreflightAnswer>,
     pub(super) partitions: Option<PartitionAnswer>,
     pub(super) layouts: Option<LayoutAnswer>,
+    pub(super) creations: Option<Creations>,
     pub(super) misplaced_rows: Option<ScanAnswer>,
     records: BTreeMap<String, AuthorityRead>,
     contents: Vec<(ContentAsk, ContentAnswer)>,
@@ -86,6 +94,7 @@ impl Facts {
             Answer::Database(database) => self.database = Some(database),
             Answer::Record(key, read) => drop(self.records.insert(key, read)),
             Answer::Partitions(partitions) => self.partitions = Some(partitions),
+            Answer::Creations(creations) => self.creations = Some(creations),
             Answer::Layouts(layouts) => self.layouts = Some(layouts),
             Answer::MisplacedRows(scanned) => self.misplaced_rows = Some(scanned),
             Answer::Preflight(preflight) => self.preflight = Some(preflight),

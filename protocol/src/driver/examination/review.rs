@@ -10,10 +10,11 @@ use crate::authority::Now;
 use crate::authority::read::AuthorityRead;
 use crate::driver::intent::{Intent, invariant};
 use crate::driver::ports::{Catalog, ControlTable};
+use crate::driver::rebuilt::earlier_operation;
 use crate::driver::{abandoned, read_record};
 use crate::observation::inventory::Inventory;
 use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
-use crate::record::{Ending, Extension, SCHEMA_VERSION, Slot};
+use crate::record::{Ending, Extension, Owner, SCHEMA_VERSION, Slot};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, Random};
@@ -92,7 +93,11 @@ pub fn preview(
     facts: &Facts,
 ) -> Preview {
     let mut findings = Vec::new();
-    let (slot, extension, standing) = match read.map(|read| read_record(intent, read, 0)) {
+    let found = read.map(|read| read_record(intent, read, 0));
+    let slot = found.iter().flatten().find_map(|found| found.slot.as_ref());
+    let operation = slot.and_then(|slot| earlier_operation(intent, terms, slot)).unwrap_or(intent.operation);
+    let intent = &Intent { operation, ..intent.clone() };
+    let (slot, extension, standing) = match found {
         Some(Ok(found)) => {
             findings.extend(found.missing);
             let standing = standing(intent, found.slot.as_ref(), owner_gone, &mut findings);
@@ -289,7 +294,7 @@ fn standing(
         findings.push(under_way(slot));
         return Standing::UnderWay;
     }
-    findings.push(held_by(slot));
+    findings.push(held_against(slot, &intent.owner));
     Standing::Held
 }
 
@@ -336,11 +341,37 @@ pub(crate) fn held_by(slot: &Slot) -> Finding {
         true => format!("the expiry, rollback or pruning of {}", payload.names.candidate),
         false => format!("{}/{}", payload.owner.namespace, payload.owner.name),
     };
-    let message = format!(
-        "the target's Keeper record is held by {holder} (operation {}, {})",
-        slot.record.operation.short(),
-        slot.record.phase
-    );
+    held(slot, &holder, "")
+}
+
+/// The same for an object that may have the holder's name, because it was created again.
+pub(crate) fn held_against(slot: &Slot, asking: &Owner) -> Finding {
+    let owner = &slot.record.payload.owner;
+    let is_namesake = (&owner.namespace, &owner.name) == (&asking.namespace, &asking.name);
+    let holder = match is_namesake {
+        true => "an earlier object with this name".to_owned(),
+        false => format!("{}/{}", owner.namespace, owner.name),
+    };
+    if slot.record.is_move() || owner.uid == asking.uid {
+        return held_by(slot);
+    }
+    // `plan` may be unable to read which Kubernetes cluster it runs in.
+    if owner.kube_uid == asking.kube_uid || asking.kube_uid.is_empty() {
+        return held(slot, &holder, "");
+    }
+    let next = match slot.record.phase {
+        Phase::Prepared => "; if that cluster is lost, the operator goes on by itself after a minute",
+        _ => {
+            "; if that cluster is lost, the operator finishes a set, or with `recovery: Automatic` any swap, after a minute; otherwise run `repair` with --cluster, --database and --target"
+        }
+    };
+    held(slot, &format!("{holder} in another Kubernetes cluster"), next)
+}
+
+fn held(Slot { record, .. }: &Slot, holder: &str, next: &str) -> Finding {
+    let (operation, phase) = (record.operation.short(), record.phase);
+    let message =
+        format!("the target's Keeper record is held by {holder} (operation {operation}, {phase}){next}");
     Rule::C8.waits(ErrorCode::AuthorityConflict, message)
 }
 

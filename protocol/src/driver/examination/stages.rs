@@ -9,7 +9,7 @@ use crate::admission::distribution::{self, Distribution};
 use crate::admission::partitions::{self, PartitionAnswer, PartitionAsk, is_a_target};
 use crate::admission::placed::{in_force, locate};
 use crate::admission::references::{self, Survey};
-use crate::admission::{Admitted, admit_with, inventory, preflight, retention};
+use crate::admission::{Admitted, admit_with, age, inventory, preflight, retention};
 use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
 use crate::driver::intent::Intent;
@@ -145,6 +145,19 @@ pub(super) fn turn(it: &Examination<'_>, found: &mut Examined) -> Result<(), Sto
         true => Err(Stop::Against(Vec::new())),
         false => Ok(()),
     }
+}
+
+/// The last check does not repeat this stage: it finds the same two tables, or releases the record.
+pub(super) fn age(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
+    let is_exempt = it.terms.retention.restores.is_some() || it.terms.partitions.apply();
+    let replaces = |admitted: &&Admitted| admitted.predecessor.is_some();
+    let Some(admitted) =
+        found.admitted.as_ref().filter(replaces).filter(|_| it.terms.refuses_stale && !is_exempt)
+    else {
+        return Ok(());
+    };
+    let creations = it.facts.creations.as_ref().ok_or_else(|| Read::Creations(found.names.clone()))?;
+    Ok(age::judge(&found.names, admitted, creations)?)
 }
 
 pub(super) fn candidate_name(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {

@@ -256,6 +256,7 @@ impl Driver {
         self.observed.stuck = None;
         self.warnings.clear();
         self.admission.converged = false;
+        self.admission.listed = None;
         self.passed.clear();
         (self.moves.written, self.moves.fenced) = (0, None);
         self.repair_progress = Progress::default();

@@ -94,6 +94,8 @@ impl Pass {
             |at: usize| all[at].report.findings.iter().any(|it| it.code == ErrorCode::AuthorityConflict);
         met.guest_is_held = (0..all.len()).any(|at| self.role(at) == Role::Guest && conflicts(at));
 
+        let lost = |it: &Finding| it.code == ErrorCode::CasConflict && !it.is_about(Rule::C14);
+        met.yields = report.end == End::Waiting && report.findings.iter().any(lost);
         all.truncate(asked.len());
         for table in &mut all {
             table.report.findings.extend(self.finding.clone());

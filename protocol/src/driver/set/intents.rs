@@ -52,6 +52,8 @@ pub(super) fn recorded_terms(extension: &Extension) -> Terms {
         checks: CheckTerms { bound: extension.checked.is_some(), ..CheckTerms::default() },
         distribute_by: None,
         copied_from: None,
+        refuses_stale: false,
+        invocation: None,
         references: ReferenceTerms::default(),
         guests: Vec::new(),
     }

@@ -8,6 +8,7 @@ mod conclusion;
 pub(crate) mod coordinator;
 mod intents;
 mod pass;
+mod rival;
 mod shell;
 pub(crate) mod standing;
 
@@ -38,6 +39,7 @@ use std::collections::BTreeMap;
 pub struct SetTracker {
     tables: BTreeMap<TableName, Tracker>,
     memory: Memory,
+    attempts: rival::Attempts,
 }
 
 impl SetTracker {

@@ -8,7 +8,8 @@ use crate::admission::Terms;
 use crate::authority::read::AuthorityRead;
 use crate::authority::{CasResult, Mutation, Now, PendingCas};
 use crate::driver::intent::{Intent, invariant};
-use crate::driver::{Driver, Report, SetStage, Tick, Tracker, read_record, unwritten};
+use crate::driver::rebuilt::earlier_operation;
+use crate::driver::{Driver, Gate, Report, SetStage, Tick, Tracker, read_record, unwritten};
 use crate::record::{Extension, Membership, SetEnding, Slot};
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
@@ -114,6 +115,7 @@ impl Pass {
                 self.server = Some(found.server);
                 self.coordinator.tables[at].is_read = true;
                 self.learn(at, found.slot.map(|slot| (slot, found.extension)));
+                self.recognize();
             }
             Err(finding) => {
                 let lasts = finding.is_about(Rule::C13) || finding.code == ErrorCode::AuthorityLost;
@@ -121,6 +123,18 @@ impl Pass {
                 table.trouble = Some(finding);
                 self.coordinator.fail();
             }
+        }
+    }
+
+    /// H-2: a set that has ended in another Kubernetes cluster is reported under the ids that it had there.
+    fn recognize(&mut self) {
+        let asked = (0..self.tables.len()).take_while(|at| self.role(*at) == Role::Published);
+        let earlier =
+            |Table { intent, terms, known, .. }: &Table| earlier_operation(intent, terms, &known.as_ref()?.0);
+        let all: Option<Vec<Digest>> = asked.map(|at| earlier(&self.tables[at])).collect();
+        for (at, operation) in all.into_iter().flatten().enumerate() {
+            self.tables[at].intent.operation = operation;
+            self.learn(at, self.tables[at].known.clone());
         }
     }
 
@@ -164,6 +178,9 @@ impl Pass {
             table.report = Some(report);
         }
         self.coordinator.tables[at].run = gate.map_or(Run::Ended, Run::At);
+        if let Some((slot, _)) = known.as_ref().filter(|(_, it)| gate == Some(Gate::Taken) && is_first(it)) {
+            self.tracker.attempts.own = Some(slot.record.fence_digest());
+        }
         self.learn(at, known);
     }
 
@@ -214,6 +231,12 @@ impl Pass {
             self.refuse(invariant());
             return None;
         };
+        let aborts = *change == Change::Release && is_first(extension);
+        if aborts && !self.tracker.attempts.aborts(slot.record.fence_digest(), now.boot_ms) {
+            let message = "another operator seems to be publishing the same tables; waiting for it";
+            self.refuse(Rule::S2.waits(ErrorCode::CasConflict, message));
+            return None;
+        }
         Some(PendingCas::new(Some(slot), change.apply(slot, extension, now), None, server, now))
     }
 
@@ -236,6 +259,10 @@ impl Pass {
         }
         self.learn(at, Some((slot, extension)));
     }
+}
+
+fn is_first(extension: &Extension) -> bool {
+    extension.set.as_ref().is_some_and(|set| set.first.is_none())
 }
 
 impl Table {

@@ -18,6 +18,7 @@ use publication_protocol::queue::{HostResult, QueueView};
 use publication_protocol::record::{Dispatch, Extension, Record, Slot};
 use publication_protocol::repair::Direction;
 use publication_protocol::replica::MemberState;
+use publication_protocol::unstable::Listed;
 use std::collections::BTreeMap;
 
 /// What the slot says.
@@ -54,6 +55,15 @@ pub(crate) fn of_slot(
         let published = states.values().filter(|s| s.is_published()).count();
         new.replicas_committed = Some(format!("{published}/{}", states.len()));
     }
+}
+
+/// H-2: what `history` and `rollback` need of an object that was created again. Only the last publication gets a phase, which
+/// tells them that it has published the live table.
+pub(crate) fn of_history(new: &mut ClusterPublicationStatus, listed: &Listed, extension: &Extension) {
+    new.phase = listed.is_last.then(|| phase_name(Phase::Completed));
+    new.authority_version = i64::try_from(listed.entry.final_version).ok();
+    (new.predecessor, new.desired) = (None, listed.table.as_ref().map(generation));
+    new.retained = crate::cluster_access::retention::retained(&listed.record, extension);
 }
 
 /// What a look found. Without one, what COMPLETED proves of every member (G-5): the pass that wrote it may have ended before

@@ -23,6 +23,7 @@ use publication_protocol::finding::Finding;
 use publication_protocol::identity::RootId;
 use publication_protocol::phase::Phase;
 use publication_protocol::record::Extension;
+use publication_protocol::unstable::Listed;
 
 /// What a pass, or a refusal before it, says.
 #[derive(Debug, Clone)]
@@ -35,6 +36,8 @@ pub(crate) struct Facts<'a> {
     /// Of the object.
     pub(crate) uid: Option<String>,
     pub(crate) operation: Option<String>,
+    /// H-2: it has completed, and another operation has taken the record since.
+    pub(crate) listed: Option<&'a Listed>,
     pub(crate) root: Option<RootId>,
     /// G-4: retries of a failed DROP.
     pub(crate) retry: RetryStatus,
@@ -57,6 +60,7 @@ impl<'a> Facts<'a> {
             release_pending: false,
             uid: Some("uid-1".into()),
             operation: None,
+            listed: None,
             root: None,
             retry: RetryStatus::default(),
             waited_for: None,
@@ -113,6 +117,9 @@ fn projected(
             new.classification =
                 report.class.map(|c| c.as_str().to_owned()).or_else(|| last_seen(old, report));
         }
+    }
+    if let Some(listed) = facts.listed.filter(|_| !old.holds_slot()) {
+        evidence::of_history(&mut new, listed, facts.extension);
     }
     if report.end == End::Succeeded {
         // The report's classification is the one that led to the last write.

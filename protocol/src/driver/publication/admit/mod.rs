@@ -2,6 +2,7 @@
 
 pub(super) mod activity;
 pub(super) mod first_look;
+pub(super) mod owner;
 pub(super) mod ownership;
 pub(super) mod placement;
 pub(super) mod prepare;
@@ -35,6 +36,8 @@ pub(crate) struct Admission {
     pub(crate) audit: Option<Box<Audit>>,
     /// The tables on the other side of a reference, whose records the publication must hold too (U-3).
     pub(crate) guests: Vec<TableName>,
+    /// H-2: the operation has completed, and another has taken the record since.
+    pub(crate) listed: Option<Box<crate::driver::rebuilt::Listed>>,
     /// The tables that the target will refer to.
     parents: Vec<TableName>,
 }
@@ -107,7 +110,7 @@ impl Driver {
             }
             // Nobody answered this read, but a smaller one may still show what the names are.
             (Stage::Tables, _) if found.holders.members.is_empty() => self.wait_outside(findings, tick),
-            (Stage::Placement | Stage::Tables, _) => self.end_unheld(findings, tick),
+            (Stage::Placement | Stage::Tables | Stage::Age, _) => self.end_unheld(findings, tick),
             (Stage::Checks, _) if found.audit.is_some() => self.wait_for_checks(findings, tick),
             _ => self.end_with_all(findings, tick),
         }
@@ -166,7 +169,7 @@ fn holds_up_others((stage, findings): &(Stage, Vec<Finding>)) -> Option<bool> {
     match stage {
         Stage::History | Stage::Replicas | Stage::Database | Stage::Placement | Stage::Tables => None,
         // A candidate that has to be loaded again must not hold up a newer one.
-        Stage::CandidateName | Stage::Partitions | Stage::Distribution => Some(false),
+        Stage::Age | Stage::CandidateName | Stage::Partitions | Stage::Distribution => Some(false),
         Stage::Preflight => Some(!findings.iter().any(|finding| finding.is_about(Rule::P2))),
         Stage::ControlTable | Stage::Turn | Stage::References | Stage::Checks => Some(true),
     }

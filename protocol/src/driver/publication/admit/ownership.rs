@@ -1,8 +1,9 @@
 //! The first decision of a pass: whose the Keeper record is (C-8, C-11), and whether this publication may be admitted.
 
 use crate::authority::read::AuthorityRead;
-use crate::driver::examination::{Facts, drifted, expired, held_by};
+use crate::driver::examination::{Facts, drifted, expired, held_against};
 use crate::driver::publication::{Call, Driver, End, Next, Requeue, State, Tick};
+use crate::driver::rebuilt::{Listed, earlier_operation};
 use crate::observation::members::{MembersAnswer, Scope};
 use crate::record::{Ending, Slot};
 use crate::strategy::exchange::replica::observe_extended;
@@ -20,6 +21,11 @@ impl Driver {
         };
         let (slot, missing) = (found.slot, found.missing);
         self.seen_slot.clone_from(&slot);
+        // The coordinator decides this for all tables of a set together.
+        if let Some(slot) = slot.as_ref().filter(|_| !self.is_in_set()) {
+            self.intent.operation =
+                earlier_operation(&self.intent, &self.terms, slot).unwrap_or(self.intent.operation);
+        }
         if let Some(next) = self.first_move(slot.as_ref(), missing.as_ref(), tick) {
             return next;
         }
@@ -64,11 +70,15 @@ impl Driver {
         let listed = slot.record.payload.recent.iter().rev().find(|r| r.operation == self.intent.operation);
         match listed.map(|r| r.ending) {
             // F-2: an operation listed as completed reports success, wherever the slot is now.
-            Some(Ending::Completed) => return self.finish(End::Succeeded, vec![], Requeue::Never),
+            Some(Ending::Completed) => {
+                self.admission.listed =
+                    Listed::of(&slot, &self.extension, self.intent.operation).map(Box::new);
+                return self.finish(End::Succeeded, vec![], Requeue::Never);
+            }
             Some(Ending::Abandoned) => return self.finish(End::Failed, vec![abandoned()], Requeue::Never),
             Some(Ending::Released) | None => {}
         }
-        if let Some(next) = self.resume_transition(&slot) {
+        if let Some(next) = self.resume_transition(&slot, tick) {
             return next;
         }
         if self.intent.deleted {
@@ -80,20 +90,22 @@ impl Driver {
         if self.extension.set.is_some() {
             return self.examine_other_set(slot, missing.as_ref(), tick);
         }
-        let owner = slot.record.payload.owner.clone();
+
         // B-5: nothing is taken over while a member's view of the slot is missing.
         if let (Phase::Prepared, Some(finding), None) = (slot.record.phase, &missing, self.expired()) {
             return self.wait_outside(vec![finding.clone()], tick);
         }
-        let known = owner.kube_uid == self.intent.owner.kube_uid;
-        if slot.record.phase == Phase::Prepared && known {
-            self.state = State::AskingOwner(slot);
-            return Call::OwnerGone(owner).into();
+        if slot.record.phase == Phase::Prepared {
+            return self.ask_for_owner(slot, tick);
+        }
+        if self.is_foreign(&slot) {
+            // Only the upkeep can finish it, and it may not know of this record yet.
+            self.met.waited_for = Some(slot.record.target());
         }
         self.held(&slot, tick)
     }
 
-    /// C-11: only a live GET that shows the UID gone opens a PREPARED slot.
+    /// C-11: only an owner that is gone opens a PREPARED slot.
     pub(crate) fn owner_answered(&mut self, slot: Slot, gone: Option<bool>, tick: &Tick) -> Next {
         if let Some(next) = self.upkeep_asked_owner(&slot, gone, tick) {
             return next;
@@ -108,7 +120,7 @@ impl Driver {
         if let Some(expired) = self.expired() {
             return self.finish(End::Failed, vec![expired], Requeue::Never);
         }
-        self.wait_outside(vec![held_by(slot)], tick)
+        self.wait_outside(vec![held_against(slot, &self.intent.owner)], tick)
     }
 
     pub(crate) fn expired(&self) -> Option<Finding> {

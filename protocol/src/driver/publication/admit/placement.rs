@@ -5,7 +5,7 @@
 use crate::admission::{inventory, read_failures};
 use crate::driver::placement::{self, Goal, Outcome};
 use crate::driver::publication::observe::overdue::Ended;
-use crate::driver::publication::{Call, Driver, End, Input, Next, Reply, Requeue, State, Tick};
+use crate::driver::publication::{Driver, End, Input, Next, Reply, Requeue, State, Tick};
 use crate::driver::verdict::SlotName;
 use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
@@ -63,17 +63,14 @@ impl Driver {
     }
 
     /// Goes on with a candidate's transition that holds the record. There may be no TablePlacement to do that.
-    pub(crate) fn resume_transition(&mut self, slot: &Slot) -> Option<Next> {
+    pub(crate) fn resume_transition(&mut self, slot: &Slot, tick: &Tick) -> Option<Next> {
         let candidate = self.candidate_in_transition(slot)?;
         let owner = &slot.record.payload.owner;
         if owner.uid == self.intent.owner.uid {
             let stops = self.gives_up() || self.intent.denied.is_some();
             return Some(self.place(if stops { Goal::End } else { Goal::Candidate(candidate) }));
         }
-        (owner.kube_uid == self.intent.owner.kube_uid && !self.gives_up()).then(|| {
-            self.state = State::AskingOwner(slot.clone());
-            Call::OwnerGone(owner.clone()).into()
-        })
+        (!self.gives_up()).then(|| self.ask_for_owner(slot.clone(), tick))
     }
 
     /// As in C-11, but the transition is finished first.

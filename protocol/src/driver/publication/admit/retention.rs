@@ -13,8 +13,8 @@ use crate::observation::database::{DatabaseAnswer, DatabaseAsk, LogEntries, is_r
 use crate::observation::members::{MembersAnswer, Scope};
 use crate::record::{Destination, Record, Retained, Slot};
 use crate::types::code::ErrorCode;
-use crate::types::finding::Finding;
-use crate::types::limits::STALLED_REOBSERVE_MS;
+use crate::types::finding::{Finding, Severity};
+use crate::types::limits::{RETAINED_MAX, SET_STANDSTILL_MS, STALLED_REOBSERVE_MS};
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
 
@@ -148,18 +148,14 @@ impl Driver {
         if due_ms > tick.now.wall_ms {
             return self.finish(End::Succeeded, vec![], Requeue::AfterMs(due_ms - tick.now.wall_ms));
         }
-        let owner = &slot.record.payload.owner;
-        let may_be_orphaned =
-            slot.record.phase == Phase::Prepared && owner.kube_uid == self.intent.owner.kube_uid;
+        let may_be_orphaned = slot.record.phase == Phase::Prepared;
         match (task, missing) {
             (Task::Resume, _) => self.observe(slot.clone(), tick),
             (_, Some(finding)) => self.end_with(finding.clone(), tick),
-            _ if may_be_orphaned && owner_gone.is_none() => {
-                self.state = State::AskingOwner(slot.clone());
-                Call::OwnerGone(owner.clone()).into()
-            }
+            _ if may_be_orphaned && owner_gone.is_none() => self.ask_for_owner(slot.clone(), tick),
             _ if !slot.record.phase.is_final() && owner_gone != Some(true) => {
-                self.finish(End::Waiting, vec![held_by(slot)], Requeue::AfterMs(STALLED_REOBSERVE_MS))
+                let again_ms = if self.is_foreign(slot) { SET_STANDSTILL_MS } else { STALLED_REOBSERVE_MS };
+                self.finish(End::Waiting, vec![held_by(slot)], Requeue::AfterMs(again_ms))
             }
             _ if self.is_held(tick) => self.held_back(tick),
             (Task::Move(generation, to), None) => self.plan_move(slot.clone(), generation, to),
@@ -239,6 +235,21 @@ impl Driver {
                 sizes.and_then(|sizes| sizes.unread().or_else(|| sizes.against(&planned.generation)));
             against.map_or(Ok(first), Err)
         });
+        let replaced = retention::replaced(
+            &intent.names,
+            &planned.generation,
+            &planned.over.record.payload.inventory,
+            answer,
+        );
+        let first = match replaced.filter(|_| sizes.is_some()) {
+            // Publications wait for this expiry, so the record forgets the table, with a warning.
+            Some(finding) if self.generations(Some(&planned.over)).len() > RETAINED_MAX => {
+                self.warnings.push(Finding { severity: Severity::Warn, ..finding });
+                first
+            }
+            Some(finding) => Err(finding),
+            None => first,
+        };
         let write = match first {
             Ok(first) => first,
             Err(finding) if finding.code == ErrorCode::InternalInvariant => return self.halt(),

@@ -293,8 +293,9 @@ impl Driver {
                 record.payload.updated_ms = tick.now.wall_ms;
                 self.begin_cas(Some(from), (record, self.extension.clone()), None, after, tick)
             }
+            // A second operator may have swapped the tables since the record was read.
             After::Released(Some(why)) if self.is_committed_to_set() => {
-                self.end_with(unpublishable(why), tick)
+                self.read_slot(State::Confirming(vec![unpublishable(why)]))
             }
             After::Released(why) => self.released(why, tick),
             _ => self.halt(),

@@ -17,7 +17,7 @@ const WRITES_PER_PASS_MAX: u32 = 3;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Met {
-    /// The target whose record a set holds, if the pass waits for that.
+    /// The target whose record a set or another Kubernetes cluster holds, if the pass waits for that.
     pub waited_for: Option<TableName>,
     /// S-3: undecided sets that the pass has aborted.
     pub reset: u32,
@@ -25,6 +25,9 @@ pub struct Met {
     pub reference_resets: u32,
     /// U-3: the record of a guest is held by another operation.
     pub(crate) guest_is_held: bool,
+    /// S-2: another process has got ahead of this pass over a set. A status write now would cost it its own (C-14).
+    #[doc(hidden)]
+    pub yields: bool,
     writes: u32,
 }
 

@@ -46,11 +46,14 @@ impl Driver {
     }
 
     /// Ends a pass that judged the tables without holding the record. Another operation may have taken the record since it was
-    /// read, and half a swap looks like a broken table.
+    /// read, and half a swap looks like a broken table. After a whole swap, the candidate looks stale.
     pub(crate) fn end_unheld(&mut self, findings: Vec<Finding>, tick: &Tick) -> Next {
         let may_be_a_swap = |finding: &Finding| {
             finding.severity == Severity::Block
-                && matches!(finding.code, ErrorCode::TargetInvalid | ErrorCode::UnsafeCleanupIdentity)
+                && matches!(
+                    finding.code,
+                    ErrorCode::TargetInvalid | ErrorCode::UnsafeCleanupIdentity | ErrorCode::Superseded
+                )
         };
         if findings.iter().any(may_be_a_swap) {
             return self.read_slot(State::Confirming(findings));
@@ -63,6 +66,9 @@ impl Driver {
         let judged = self.seen_slot.as_ref().map(|slot| slot.version);
         if read.rows.iter().any(|(_, row)| row.as_ref().map(|row| row.version) > judged) {
             return self.finish(End::Waiting, vec![], Requeue::Now);
+        }
+        if findings.iter().any(|finding| finding.code == ErrorCode::Superseded) {
+            return self.finish(End::Failed, findings, Requeue::Never);
         }
         self.end_with_all(findings, tick)
     }

@@ -33,6 +33,9 @@ pub struct Conclusion {
     pub retry: RetryStatus,
     /// S-3: the sets that the pass waits for, or has aborted.
     pub met: Met,
+    /// H-2: what the record says of a completed operation that no longer holds it.
+    #[doc(hidden)]
+    pub listed: Option<Box<crate::driver::rebuilt::Listed>>,
 }
 
 impl Conclusion {
@@ -48,6 +51,7 @@ impl Conclusion {
             waited_for: None,
             retry: object.retry.clone(),
             met: Met::default(),
+            listed: None,
         };
         conclusion.let_undispatched_go(object);
         conclusion.keep_blocked(object);
@@ -135,6 +139,7 @@ impl Driver {
         conclusion.audit = self.audit().cloned().map(Box::new);
         conclusion.repair = self.repair_progress();
         conclusion.met.clone_from(&self.met);
+        conclusion.listed.clone_from(&self.admission.listed);
     }
 }
 

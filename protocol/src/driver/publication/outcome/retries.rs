@@ -30,6 +30,8 @@ pub struct Retries {
     pub(crate) requested_epoch: Option<u64>,
     /// S-3: an undecided attempt of a set, and when this process first read it (monotonic).
     pub(crate) watched: Option<(crate::types::identity::FenceToken, u64)>,
+    /// C-11, Q-1: the record of another Kubernetes cluster that is waited for.
+    pub(crate) foreign: Option<crate::driver::publication::admit::owner::Watched>,
     /// the server of each statement that a repair is sending.
     pub(crate) repair_servers: Vec<ServerUuid>,
     /// the last error code with which each server answered a repair.

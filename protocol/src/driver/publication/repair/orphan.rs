@@ -1,7 +1,7 @@
 //! a pass that serves no object takes up a publication whose object is gone, if that is being repaired or may be.
 
 use crate::driver::due::Upkeep;
-use crate::driver::publication::{Call, Driver, End, Next, Requeue, State, Tick};
+use crate::driver::publication::{Driver, End, Next, Requeue, Tick};
 use crate::record::{Orderer, Slot};
 
 /// How often the upkeep asks whether the object is still there.
@@ -23,16 +23,11 @@ impl Driver {
         tick: &Tick,
     ) -> Option<Next> {
         let record = &slot.record;
-        // Another Kubernetes cluster's object looks gone from here, and that cluster may not repair automatically.
-        let is_ours = record.payload.owner.kube_uid == self.intent.owner.kube_uid;
-        if !upkeep.carries_on(record, &self.extension) || !(is_ours || self.needs_no_object()) {
+        if !upkeep.carries_on(record, &self.extension) {
             return None;
         }
         match owner_gone {
-            None => {
-                self.state = State::AskingOwner(slot.clone());
-                Some(Call::OwnerGone(record.payload.owner.clone()).into())
-            }
+            None => Some(self.ask_for_owner(slot.clone(), tick)),
             Some(true) => {
                 self.intent.operation = record.operation;
                 self.intent.names.clone_from(&record.payload.names);
