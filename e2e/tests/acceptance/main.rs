@@ -49,6 +49,7 @@ mod profiles;
 mod prune;
 mod publish;
 mod reader;
+mod rebuilt;
 mod receipts;
 mod references;
 mod refusals;
@@ -160,6 +161,7 @@ fn main() {
         requests_setup::CASES,
         scenarios::CASES,
         keeper_lost::CASES,
+        rebuilt::CASES,
         shards::CASES,
         shard_layouts::CASES,
         shard_faults::CASES,

@@ -197,6 +197,8 @@ pub enum Rule {
     X2,
     #[strum(serialize = "X-3")]
     X3,
+    #[strum(serialize = "X-5")]
+    X5,
 }
 
 impl Rule {
