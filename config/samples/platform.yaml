@@ -62,6 +62,10 @@ spec:
     dependents: [View, MaterializedView, Dictionary]
   # Automatic finishes an interrupted swap without a person (docs/operations/recovery.md).
   recovery: Manual
+  # Follow accepts added, replaced and removed replicas without a person (docs/guides/cluster-changes.md).
+  membership: Follow
+  # A candidate that is older than the live table is not published.
+  staleCandidates: Refuse
   declare:
     # Say true only if it is: no proxy or mesh between the operator and ClickHouse repeats a request.
     noRetryingProxy: true
