@@ -7,8 +7,9 @@ use crate::kubernetes::conditions::cut;
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::runtime::events::{Event, EventType, Recorder};
 use publication_protocol::driver::{End, Report};
-use publication_protocol::finding::Finding;
+use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::record::Extension;
+use publication_protocol::rule::Rule;
 use publication_protocol::sqltext::TableName;
 
 const NOTE_BYTES_MAX: usize = 1000;
@@ -20,7 +21,12 @@ pub(super) fn is_due(report: &Report, was_blocked: bool) -> bool {
         End::Succeeded => true,
         // A swap was taken back.
         End::Failed => record.is_some_and(|record| record.epoch > 0),
-        End::Stalled => !was_blocked && record.is_some_and(|record| record.phase.is_cleanup()),
+        End::Stalled => {
+            // nor do they wait for an absent replica.
+            let is_restored =
+                report.findings.iter().any(|it| it.is_about(Rule::X4) && it.severity == Severity::Block);
+            !was_blocked && (is_restored || record.is_some_and(|record| record.phase.is_cleanup()))
+        }
         End::Gone | End::Waiting | End::Halted => false,
     }
 }

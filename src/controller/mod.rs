@@ -202,6 +202,7 @@ async fn work(parts: Parts, planner: Option<plan::Planner>, stop: future::Shared
     // A second watch of the few clusters: publications wait for what its status says. They read what woke them.
     let (watched, watch_writer) = reflector::store();
     let (approvals, approval_writer) = reflector::store();
+    let (verdicts, verdict_writer) = reflector::store();
     let (wake, woken) = Wakeups::channels();
     let shared = Arc::new(Shared {
         client: client.clone(),
@@ -212,6 +213,7 @@ async fn work(parts: Parts, planner: Option<plan::Planner>, stop: future::Shared
             clusters: watched,
             publications: publications.clone(),
             sets: set_cache::SetCache::new(sets.0, &client),
+            verdicts: verdicts.clone(),
             approvals: approvals.clone(),
             approvals_ready: Arc::new(health::Readiness::new(1)),
             undecodable: Undecodable::new(&client),
@@ -242,7 +244,6 @@ async fn work(parts: Parts, planner: Option<plan::Planner>, stop: future::Shared
         ready.caches(),
         requests::watching::<ExtendedPublication>(&shared),
     );
-    let (verdicts, verdict_writer) = reflector::store();
     let verdict_stream = changes(at, verdict_writer, undecodable(), ready.caches(), |v: &ExtendedVerdict| {
         intent_hash(v, None)
     });

@@ -61,6 +61,7 @@ pub(crate) struct Caches {
     pub(crate) clusters: Store<ExtendedCluster>,
     pub(crate) publications: Store<ExtendedPublication>,
     pub(crate) sets: SetCache,
+    pub(crate) verdicts: Store<crate::api::ExtendedVerdict>,
     pub(crate) approvals: Store<PublicationApproval>,
     /// Not part of `ready`: a role that may not list approvals must stop only the publications that need one.
     pub(crate) approvals_ready: Arc<Readiness>,

@@ -72,6 +72,7 @@ mod some_namespaces;
 mod speed;
 mod stage;
 mod stuck;
+mod unreachable;
 mod upgrade;
 mod verdicts;
 mod verdicts_beside;
@@ -125,6 +126,7 @@ fn main() {
         upgrade::CASES,
         retention::CASES,
         rollback::CASES,
+        unreachable::CASES,
         prune::CASES,
         placed::CASES,
         partitions::CASES,

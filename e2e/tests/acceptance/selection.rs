@@ -239,6 +239,8 @@ const FULL_ONLY: &[&str] = &[
     "two_operators_meet_at_the_cas",
     "two_operators_two_objects",
     "undecodable_publication_keeps_its_cluster",
+    "unreachable_replica_is_removed_and_returns",
+    "unreachable_replica_loses_its_entry",
     "used_cluster_is_not_deleted",
     "verdict_absent_target",
     "verdict_drop_failed",

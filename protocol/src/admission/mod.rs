@@ -1,5 +1,6 @@
 //! B: what must hold before a slot is taken (B-1..B-8), and again before the dispatch ([`crate::admission::revalidation`]).
 
+pub(crate) mod absence;
 pub mod activity;
 pub mod checks;
 mod convergence;

@@ -92,6 +92,9 @@ pub(crate) fn judge_content(
     checks: &CheckTerms,
     answer: &ContentAnswer,
 ) -> Revalidation {
+    // the results are bound to the replicas that the checks saw.
+    let seen = record.without_absent(extension);
+    let record = seen.as_ref().map_or(record, |(record, _)| record);
     match recheck(record, extension.checked.as_deref(), checks, answer) {
         Revalidation::Changed(finding) if finding.code == ErrorCode::ChecksRunning => Revalidation::Changed(
             Rule::Q2.blocks(ErrorCode::CheckNotRun, "checks: the tables changed after they were checked"),

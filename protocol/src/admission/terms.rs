@@ -27,4 +27,7 @@ pub struct Terms {
     pub references: super::references::ReferenceTerms,
     /// T-1: `partitions` and `emptyPartitions`.
     pub partitions: super::partitions::PartitionTerms,
+    /// the `AllowUnreachable` verdicts that name this rollback.
+    #[doc(hidden)]
+    pub excuses: Vec<super::absence::Excuse>,
 }

@@ -110,7 +110,9 @@ impl Explorer<'_> {
                 let id = self.parents.len() as u32;
                 new.insert(id);
                 self.parents.push(parent);
-                let ended = ended(state) && super::repair::is_settled(&mut self.engine, state);
+                let ended = super::absence::is_settled(&mut self.engine, self.config, state)
+                    && ended(state)
+                    && super::repair::is_settled(&mut self.engine, state);
                 self.goals.push(ended && super::retention::is_settled(&mut self.engine, state));
                 self.successes.push(succeeded(state));
                 let free = self.is_free(state);

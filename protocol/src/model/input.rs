@@ -92,6 +92,7 @@ pub(crate) fn real(engine: &mut Engine, key: &InputKey) -> Result<Reply, String>
                 let target = found.iter().flatten().all(has);
                 let mut answer = real::unobstructed(ask, engine.shape(found.len()), target);
                 for (at, _) in found.iter().enumerate().filter(|(_, f)| f.is_none()) {
+                    answer.members.retain(|its| Some(&its.server_uuid) != real::server(at).as_ref());
                     answer.failures.push(FailedRead {
                         endpoint: real::label(at),
                         failure: ReadFailure::Unavailable,

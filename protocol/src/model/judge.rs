@@ -39,6 +39,7 @@ pub(crate) fn apply(
     judge_row(engine, state, id)?;
     retention::judge_listing(engine, state, id)?;
     super::repair::judge_row(engine, state, id)?;
+    super::absence::judge_row(engine, state, id)?;
     state.slot.push(id);
     if state.slot.len() > 2 {
         state.slot.remove(0);

@@ -1,6 +1,7 @@
 //! Explicit-state model checking of the real protocol: every reachable state of small worlds, with the real driver,
 //! step, authority, queue and record code in each worker. See `docs/internals/verification.md`.
 
+mod absence;
 mod configs;
 mod database;
 mod effects;

@@ -7,7 +7,7 @@ use super::intern::Interner;
 use super::judge::{apply, run};
 use super::next::{Label, Steps, current};
 use super::real;
-use super::state::{Busy, Entry, Held, Stage, State};
+use super::state::{Busy, Config, Entry, Held, Stage, State};
 use super::worker::answer;
 use crate::authority::PendingCas;
 use crate::authority::local::{Local, LocalPermit};
@@ -300,10 +300,15 @@ pub(super) fn allows_faults(engine: &mut Engine, state: &State) -> bool {
     (!automatic && orders == 0) || state.row().and_then(|row| engine.record(row).ok()).is_some_and(swaps)
 }
 
+/// Where a table is retained, the other workers have operations of their own.
+pub(super) fn is_second_repairer(config: &Config, at: usize) -> bool {
+    config.repairs.automatic && config.retains.is_none() && at > 0
+}
+
 /// A second repairer begins a pass only between the swap's queue result and the proof. Each pass costs a fault.
 pub(super) fn stands_back(steps: &mut Steps<'_>, at: usize) -> bool {
     let state = steps.state;
-    if !steps.config.repairs.automatic || at == 0 {
+    if !is_second_repairer(steps.config, at) {
         return false;
     }
     let record = state.row().and_then(|row| steps.engine.record(row).ok());

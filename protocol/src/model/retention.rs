@@ -14,7 +14,7 @@ use crate::intent::Intent;
 use crate::phase::Phase;
 use crate::record::{Record, Retention};
 
-const ROLLBACK: usize = 1;
+pub(super) const ROLLBACK: usize = 1;
 /// Every move counts as this operation's, whoever makes it.
 pub(super) const UPKEEP: usize = 2;
 
@@ -38,7 +38,8 @@ pub(super) fn equip(engine: &Engine, intent: Intent, new: impl FnOnce(Intent) ->
         (Some(Retains::Briefly), _) => Retention { seconds: Some(0), ..Retention::default() },
         (Some(Retains::ForLong), _) => Retention::asked(Some(86_400), None),
     };
-    driver.with_terms(Terms { retention, automatic_repair: engine.repair.is_automatic(), ..Terms::default() })
+    let (automatic_repair, excuses) = (engine.repair.is_automatic(), engine.excuses.clone());
+    driver.with_terms(Terms { retention, automatic_repair, excuses, ..Terms::default() })
 }
 
 /// The state after operation 0 has published without a fault.
@@ -52,6 +53,9 @@ pub(super) fn after_publication(engine: &mut Engine, config: &Config, mut state:
     state.queue.clear();
     state.slot.drain(..state.slot.len() - 1);
     state.workers.extend(workers);
+    if config.absence {
+        super::absence::begin(engine, &mut state);
+    }
     State { faults, ..state }
 }
 
@@ -64,10 +68,12 @@ pub(super) fn is_upkeep(config: &Config, op: u8) -> bool {
 /// free or the rollback is idle. A pass that has begun still races with everything.
 pub(super) fn stands_back(steps: &mut Steps<'_>, at: usize) -> bool {
     let state = steps.state;
-    is_upkeep(steps.config, state.workers[at].op)
-        && !steps.config.eager_upkeep
-        && matches!(state.workers[ROLLBACK].stage, Stage::Busy(_))
-        && state.row().is_some_and(|row| !steps.engine.is_final(row))
+    if !is_upkeep(steps.config, state.workers[at].op) || steps.config.eager_upkeep {
+        return false;
+    }
+    super::absence::upkeep_waits(steps.config, state)
+        || (matches!(state.workers[ROLLBACK].stage, Stage::Busy(_))
+            && state.row().is_some_and(|row| !steps.engine.is_final(row)))
 }
 
 pub(super) fn may_be_deleted(config: &Config, op: usize) -> bool {
@@ -164,11 +170,12 @@ pub(super) fn must_reach(config: &Config) -> &'static [&'static str] {
     match config.retains {
         None => &[],
         Some(Retains::Briefly) => &["retention restored", "retention expired"],
+        Some(Retains::ForLong) if config.absence && !config.deletion => &["retention restored"],
         Some(Retains::ForLong) => &["retention restored", "retention put back"],
     }
 }
 
-fn config(name: &'static str, retains: Retains) -> Config {
+pub(super) fn config(name: &'static str, retains: Retains) -> Config {
     Config {
         name,
         retains: Some(retains),

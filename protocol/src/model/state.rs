@@ -163,6 +163,8 @@ pub(crate) struct Config {
     pub(crate) retains: Option<super::retention::Retains>,
     /// The upkeep also joins a rollback that is in the middle of a pass and holds the slot.
     pub(crate) eager_upkeep: bool,
+    /// The last member is down when the rollback begins. See [`super::absence`].
+    pub(crate) absence: bool,
     pub(crate) repairs: super::repair::Repairs,
 }
 

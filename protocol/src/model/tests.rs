@@ -3,7 +3,7 @@
 use super::configs::{self, soak};
 use super::explore::{Bounds, Explored, explore, memory_mib};
 use super::state::Config;
-use super::{repair_configs, retention};
+use super::{absence, repair_configs, retention};
 use crate::classify::Classification;
 use crate::phase::Phase;
 use std::collections::BTreeSet;
@@ -18,17 +18,18 @@ const PEAK_MIB_MAX: u64 = 6_000;
 const SOAK: Bounds = Bounds { states_max: 25_000_000, rss_mib_max: 6_000, progress: true };
 
 fn light() -> Vec<Config> {
-    [configs::light(), retention::light(), repair_configs::light()].concat()
+    [configs::light(), retention::light(), repair_configs::light(), absence::light()].concat()
 }
 
 fn heavy() -> Vec<Config> {
-    [configs::heavy(), retention::heavy(), repair_configs::heavy()].concat()
+    [configs::heavy(), retention::heavy(), repair_configs::heavy(), absence::heavy()].concat()
 }
 
 fn check(config: &Config) -> Explored {
     let found = look(config, BOUNDS);
     assert!(found.exhausted, "{} was not exhausted", found.name);
-    for end in retention::must_reach(config).iter().chain(&repair_configs::must_reach(config)) {
+    let ends = retention::must_reach(config).iter().chain(absence::must_reach(config));
+    for end in ends.chain(&repair_configs::must_reach(config)) {
         assert!(found.reached.contains(*end), "{}: {end} was not reached", found.name);
     }
     found

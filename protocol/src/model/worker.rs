@@ -24,7 +24,7 @@ pub(crate) fn steps(steps: &mut Steps<'_>, at: usize) {
     let state = steps.state;
     match &state.workers[at].stage {
         Stage::Idle(_) if super::retention::stands_back(steps, at) => {}
-        Stage::Idle(_) if steps.config.repairs.automatic && at > 0 => {
+        Stage::Idle(_) if super::repair::is_second_repairer(steps.config, at) => {
             let may = !super::repair::stands_back(steps, at);
             steps.fault(may, Label("joins the repair: worker", at, 0), |e, s| pass(e, s, at, false));
         }

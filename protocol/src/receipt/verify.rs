@@ -74,11 +74,13 @@ fn seals(document: &ExtendedDocument, flaws: &mut Flaws) {
 }
 
 /// B, A-8: what admission would not have bound.
-fn bound(document: &Document, flaws: &mut Flaws) {
+fn bound(document: &ExtendedDocument, flaws: &mut Flaws) {
     let account = &document.account;
     let names = &account.names;
     let valid = Names::of_either(&names.cluster, &names.database, &names.target, &names.candidate);
-    flaws.unless(valid.is_ok(), "NamesInvalid", || {
+    let is_retained = document.extension.restores_in_place()
+        && document.extension.retained.iter().any(|kept| kept.name == names.candidate);
+    flaws.unless(valid.is_ok() || is_retained, "NamesInvalid", || {
         valid.err().map(|e| format!("{e} (A-8)")).unwrap_or_default()
     });
     let inventory = Inventory { cluster: names.cluster.clone(), members: account.members.clone() };

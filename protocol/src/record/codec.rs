@@ -153,7 +153,7 @@ impl Record {
             epoch: row.dispatch_epoch,
             payload,
         };
-        record.check(row, extension.retention.moves.is_some() || extension.transition.is_some())?;
+        record.check(row, &extension)?;
         record.check_transition(&extension)?;
         record.check_retention(&extension)?;
         record.check_set(&extension)?;
@@ -166,14 +166,15 @@ impl Record {
         Ok((record, extension))
     }
 
-    fn check(&self, row: &RawRow, is_move: bool) -> Result<(), RecordError> {
+    fn check(&self, row: &RawRow, extension: &Extension) -> Result<(), RecordError> {
+        let is_move = extension.retention.moves.is_some() || extension.transition.is_some();
         let p = &self.payload;
         let names = &p.names;
         if self.key().to_string() != row.target_key {
             return Err(RecordError::Malformed("target_key"));
         }
         if !(is_candidate_name(names, &names.candidate)
-            || (is_move && is_generation_name(names, &names.candidate)))
+            || ((is_move || extension.restores_in_place()) && is_generation_name(names, &names.candidate)))
         {
             return Err(RecordError::Malformed("names"));
         }

@@ -56,6 +56,9 @@ pub struct Extension {
     /// T-1: which partitions the earlier operations replaced. See [`super::Record::spans`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub spans: Vec<super::Span>,
+    /// the replicas that this rollback started without.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) absent: Option<Box<super::Absent>>,
 }
 
 /// The two tables of an operation on one member.

@@ -1,5 +1,6 @@
 //! C: the record of one target in Keeper, as the protocol works with it. `codec` stores it in the format `v1` or `v2`.
 
+mod absent;
 pub(crate) mod account;
 mod checked;
 mod codec;
@@ -28,6 +29,7 @@ use crate::types::phase::Phase;
 use serde::{Deserialize, Serialize};
 
 pub use crate::observation::others::Others;
+pub(crate) use absent::Absent;
 pub use checked::{Approval, CheckKind, CheckOutcome, CheckResult, Checked};
 pub use codec::{RecordError, SCHEMA_VERSION};
 pub use extension::{Extension, MemberTables, Retained};

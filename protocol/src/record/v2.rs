@@ -84,6 +84,8 @@ pub(super) struct Stored {
     partial: Option<Box<super::Partial>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     spans: Vec<super::Span>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    absent: Option<Box<super::Absent>>,
     #[serde(flatten)]
     unknown: UnknownFields,
 }
@@ -189,6 +191,7 @@ impl Stored {
             references: extension.references.clone(),
             partial: extension.partial.clone(),
             spans: extension.spans.clone(),
+            absent: extension.absent.clone(),
             unknown: UnknownFields::new(),
         }
     }
@@ -238,6 +241,7 @@ impl TryFrom<Stored> for (Payload, Extension) {
             references: stored.references,
             partial: stored.partial,
             spans: stored.spans,
+            absent: stored.absent,
         };
         let payload = Payload {
             schema: stored.schema,

@@ -17,7 +17,7 @@ pub const TARGET_KIND: &str = "Create a new object (specs are immutable) whose t
 pub const TARGET_MISSING: &str = "Restore the target on that replica with the same UUID and Keeper path as on the others. First finish or revert any half-done swap (docs/operations/recovery.md). Do not drop the table on any replica: readers use it.";
 
 /// K27.
-pub const TARGET_DIFFERS: &str = "Make the target the same on every replica: finish or revert the half-done swap (`repair` in docs/operations/recovery.md), or undo the ALTER that ran on one replica. Do not drop the table on any replica: readers use it.";
+pub const TARGET_DIFFERS: &str = "If a replica missed a swap, run EXCHANGE TABLES on that replica alone, with the table that has the right Keeper path (docs/operations/replicas.md). If an ALTER ran on one replica, undo it. Do not drop the table on any replica: readers use it.";
 
 /// P-3: the UUIDs of target and candidate are crossed between shards.
 pub const TARGET_UUIDS: &str = "Finish or revert the swap on the shards that differ (`repair` in docs/operations/recovery.md). Do not drop the table on any replica: readers use it.";
@@ -156,3 +156,12 @@ pub const EXPIRY_FIRST: &str = "Wait. If this lasts, the ExpiryBlocked condition
 
 /// R-6.
 pub const FRESH_NAME: &str = "Create the rollback with another candidate name, and create no table under it. The operator renames the retained table to that name.";
+
+/// X-4: a verdict would let the rollback start.
+pub(crate) const ALLOW_UNREACHABLE: &str = "Bring that replica back. To restore the table on the other replicas now, somebody with the verdict role runs `rollback --allow-unreachable` (docs/guides/rollback.md).";
+
+/// X-4: no verdict would.
+pub(crate) const NEEDS_EVERY_REPLICA: &str = "Bring that replica back, or remove it from the cluster (docs/operations/replicas.md). The rollback then continues.";
+
+/// X-4: the other replicas serve the restored table.
+pub(crate) const ABSENT_REPLICA: &str = "Bring that replica back, and keep readers away from it until the rollback has succeeded. If it is gone for good, remove it and apply a `Rebound` verdict to this target (docs/operations/replicas.md).";

@@ -191,6 +191,8 @@ pub enum Rule {
     W4,
     #[strum(serialize = "R-8")]
     R8,
+    #[strum(serialize = "X-4")]
+    X4,
 }
 
 impl Rule {

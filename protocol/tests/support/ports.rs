@@ -271,9 +271,6 @@ fn read_preflight(inner: &mut Inner, ask: &PreflightAsk) -> PreflightAnswer {
     inner.counts.preflights += 1;
     let down = inner.members.iter().filter(|m| !m.up);
     let failures: Vec<_> = down.map(|m| (label(m.number), ReadFailure::Unavailable)).collect();
-    if !failures.is_empty() {
-        return unread_preflight(failures);
-    }
     let target = inner.members.iter().all(|m| m.tables.contains_key(&ask.target));
     let mut answer = facts::unobstructed(inner.members.len() as u32, target);
     for (member, facts) in inner.members.iter().zip(&mut answer.members) {
@@ -287,7 +284,9 @@ fn read_preflight(inner: &mut Inner, ask: &PreflightAsk) -> PreflightAnswer {
     if let Some(shape) = inner.shards {
         shards::spread_facts(shape, &mut answer);
     }
-    answer
+    let mut up = inner.members.iter().map(|m| m.up);
+    answer.members.retain(|_| up.next() == Some(true));
+    PreflightAnswer { failures: unread_preflight(failures).failures, ..answer }
 }
 
 impl Ddl for Worker {

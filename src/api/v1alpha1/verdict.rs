@@ -24,7 +24,7 @@ use super::rules;
     namespaced,
     status = "PublicationVerdictStatus",
     derive = "PartialEq",
-    doc = "A person's decision that resolves a blocked publication. The operator applies it only if the evidence is unchanged. Only Finish and Revert make it change a table.",
+    doc = "A person's decision that resolves a blocked publication. The operator applies it only if the evidence is unchanged. Only Finish, Revert and AllowUnreachable make it change a table.",
     printcolumn(name = "Decision", type_ = "string", json_path = ".spec.decision"),
     printcolumn(name = "Database", type_ = "string", json_path = ".spec.database"),
     printcolumn(name = "Target", type_ = "string", json_path = ".spec.target"),
@@ -75,7 +75,7 @@ pub struct PublicationVerdictSpec {
     /// `Committed`: the publication took place. `NotApplied`: it did not, and never will. `NameCleared`: no delayed statement
     /// can rename the fenced table any more. `Rebound`: the replicas changed permanently. `Rebaselined`: the tables are
     /// unchanged, but ClickHouse prints their definitions differently. `PlacementFinalized`: a former holder of a placed table
-    /// is gone for good.
+    /// is gone for good. `AllowUnreachable`: the rollback with this `operationId` may start without the replicas that do not respond.
     pub decision: Decision,
     /// The fenced table name to clear (NameCleared only).
     #[serde(default, skip_serializing_if = "Option::is_none")]

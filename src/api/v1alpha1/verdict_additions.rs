@@ -21,6 +21,8 @@ pub enum AddedDecision {
     Revert,
     /// Give up the former holders of a placed table that do not respond (V-2).
     PlacementFinalized,
+    /// Let a rollback start without the replicas that do not respond.
+    AllowUnreachable,
 }
 
 /// What a PublicationVerdict's `spec` has beyond the released struct.

@@ -4,6 +4,7 @@ mod gather;
 mod report;
 pub(super) mod rollback;
 mod set;
+mod unreachable;
 
 use super::access::Access;
 use super::output::{Format, tell};

@@ -1,5 +1,6 @@
 //! `rollback TARGET`: creates the ClusterPublication that restores a retained table, and follows it.
 
+use super::unreachable::Verdicts;
 use super::{Which, gather};
 use crate::cli::submit::{self, Options, Stop, Submission, duration, note};
 use clap::Args as ClapArgs;
@@ -19,6 +20,9 @@ pub(in crate::cli) struct Args {
     /// How long the table that the rollback replaces is kept, such as 7d. Defaults to the platform's default, or a day.
     #[arg(long, value_name = "DURATION", value_parser = retention)]
     pub(super) retain: Option<Duration>,
+    /// Restore the table on the replicas that respond, and exit with 0 once they serve it. Needs the verdict role.
+    #[arg(long)]
+    allow_unreachable: bool,
     /// Id of this run. A repeat with the same id resumes its rollback instead of undoing it.
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
     pub(super) invocation_id: Option<String>,
@@ -46,6 +50,10 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
     submit::run(async {
         let which = &args.which;
         if let Some(set) = crate::cli::named::set_name(&which.target).filter(|_| which.database.is_none()) {
+            if args.allow_unreachable {
+                let why = "the rollback of a set needs every replica; bring the replica back, or remove it (docs/operations/replicas.md)";
+                return Err(Stop::Refused(why.to_owned()));
+            }
             return super::set::rollback(args, set).await;
         }
         let history = gather::history(which).await?;
@@ -58,14 +66,22 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
         }
         let asked = ["rollback", args.to.as_deref().unwrap_or_default()];
         let submission = Submission::new(&options, &table.target, fields, &asked).await?;
-        if let Some(earlier) = submission.earlier().await? {
-            return submission.follow(&earlier).await;
+        let verdicts = match args.allow_unreachable {
+            true => Some(Verdicts::new(&submission, table).await?),
+            false => None,
+        };
+        let object = if let Some(earlier) = submission.earlier().await? {
+            earlier
+        } else {
+            let (operation, restored) = history.restorable(args.to.as_deref()).map_err(Stop::Refused)?;
+            let partitions = history.partitions_of(&operation).map_err(Stop::Refused)?;
+            note(&format!("Rolling {} back to {restored}.", table.name()));
+            submission.create(restore(&table.target, &operation, partitions)).await?
+        };
+        match verdicts {
+            Some(verdicts) => verdicts.follow(&object).await,
+            None => submission.follow(&object).await,
         }
-        let (operation, restored) = history.restorable(args.to.as_deref()).map_err(Stop::Refused)?;
-        let partitions = history.partitions_of(&operation).map_err(Stop::Refused)?;
-        note(&format!("Rolling {} back to {restored}.", table.name()));
-        let object = submission.create(restore(&table.target, &operation, partitions)).await?;
-        submission.follow(&object).await
     })
 }
 

@@ -4,6 +4,7 @@
 mod check_runs;
 mod context;
 mod events;
+mod excuses;
 pub(crate) mod expiry;
 mod gate;
 mod input;

@@ -100,6 +100,9 @@ fn operation(
         terms.checks.approvals = crate::controller::approval::of(object, &ctx.shared);
         terms.checks.approvals_unread = !ctx.shared.caches.approvals_ready.is_ready();
     }
+    if terms.retention.restores.is_some() {
+        terms.excuses = super::excuses::of(&intent, &cluster, &ctx.shared);
+    }
     // Stored references cause scans too, whatever the spec says.
     terms.checks.measured = ctx.check_runs.measured(&input.uid, terms.checks.sql_user.as_deref());
     Ok(Operation { cluster, intent: Intent { behind: turns::behind(ctx, object), denied, ..intent }, terms })

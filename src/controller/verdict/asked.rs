@@ -20,6 +20,8 @@ pub(super) enum Asked {
     Repair(Named, Direction),
     /// V-2.
     Finalize(Named),
+    ///
+    Excuse(Named),
 }
 
 /// The operation that a verdict is about, and the evidence that the person saw.
@@ -52,6 +54,7 @@ pub(super) fn asked(object: &ExtendedVerdict) -> Result<Asked, Finding> {
         Err(AddedDecision::Finish) => Ok(Asked::Repair(named()?, Direction::Finish)),
         Err(AddedDecision::Revert) => Ok(Asked::Repair(named()?, Direction::Revert)),
         Err(AddedDecision::PlacementFinalized) => Ok(Asked::Finalize(named()?)),
+        Err(AddedDecision::AllowUnreachable) => Ok(Asked::Excuse(named()?)),
         Ok(word) => match decision(word.into(), spec.name.as_deref(), inventory).ok_or_else(misplaced)? {
             Decision::Rebound(inventory)
                 if [&spec.database, &spec.target, &spec.operation_id] == [&None; 3] =>

@@ -31,6 +31,7 @@ use publication_protocol::finding::Finding;
 use publication_protocol::identity::RootId;
 use publication_protocol::record::Extension;
 use publication_protocol::repair::RepairVerdict;
+use publication_protocol::unstable::pass_excuse;
 use publication_protocol::verdict::Verdict;
 use std::sync::Arc;
 use std::time::Duration;
@@ -173,6 +174,16 @@ async fn judged(
         Asked::Repair(named, direction) => {
             let verdict = RepairVerdict::new(uid, named.operation, direction, named.evidence);
             pass_repair(&slot(&named), &verdict, deadlines(&cluster), memory, &ports).await
+        }
+        Asked::Excuse(named) => {
+            let mut rollbacks = ctx.shared.caches.publications.state();
+            rollbacks.retain(|it| {
+                it.status.as_ref().is_some_and(|it| it.operation_id == object.spec.operation_id)
+            });
+            // The rollback reads the verdict from the cache.
+            rollbacks.iter().for_each(|rollback| ctx.shared.wake.publication(rollback));
+            let has_ended = rollbacks.iter().any(|rollback| rollback.is_finished());
+            pass_excuse(&slot(&named), (&uid, has_ended), memory, &control).await
         }
         Asked::Binding { inventory, evidence } => {
             (pass_over_cluster(name, (inventory, evidence), memory, &ports).await, Extension::default())

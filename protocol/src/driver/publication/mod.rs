@@ -172,6 +172,7 @@ impl Driver {
     pub(crate) fn step(&mut self, mut reply: Reply, tick: &Tick) -> Next {
         let state = std::mem::replace(&mut self.state, State::Done);
         self.narrow(&state, &mut reply);
+        self.leave_out_absent(&state, &mut reply);
         let next = match (state, reply) {
             (State::Admitting(slot, facts), reply) => match self.facts_with(*facts, reply) {
                 Some(facts) => self.admit(slot, facts, tick),

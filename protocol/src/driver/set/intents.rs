@@ -54,6 +54,7 @@ pub(super) fn recorded_terms(extension: &Extension) -> Terms {
         copied_from: None,
         references: ReferenceTerms::default(),
         guests: Vec::new(),
+        excuses: Vec::new(),
     }
 }
 

@@ -2,6 +2,7 @@
 //! so it works when the publication object is gone; it can neither dispatch nor yield a permit.
 
 mod binding;
+pub(crate) mod excuse;
 pub(super) mod outcome;
 mod repair;
 mod set;

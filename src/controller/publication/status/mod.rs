@@ -114,6 +114,10 @@ fn projected(
                 report.class.map(|c| c.as_str().to_owned()).or_else(|| last_seen(old, report));
         }
     }
+    if new.dispatch_time.is_none() {
+        // before a dispatch, only a rollback that waits for a verdict has evidence.
+        new.evidence_digest = report.evidence.map(|evidence| evidence.to_string());
+    }
     if report.end == End::Succeeded {
         // The report's classification is the one that led to the last write.
         new.classification = Some(Word::Completed.as_str().to_owned());

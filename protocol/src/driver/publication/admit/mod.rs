@@ -1,5 +1,6 @@
 //! Runs [`admission`] for the driver, and turns its result into the next step or the end of the pass.
 
+mod absence;
 pub(super) mod activity;
 pub(super) mod first_look;
 pub(super) mod ownership;
@@ -37,6 +38,8 @@ pub(crate) struct Admission {
     pub(crate) guests: Vec<TableName>,
     /// The tables that the target will refer to.
     parents: Vec<TableName>,
+    /// The replicas that a rollback goes without.
+    excused: Option<Box<absence::Excused>>,
 }
 
 impl Driver {
@@ -56,7 +59,8 @@ impl Driver {
             terms: &self.terms,
             slot,
             extension: &self.extension,
-            control_tables: Some(&self.facades),
+            // X-4 has compared them with the whole cluster.
+            control_tables: self.admission.excused.is_none().then_some(&self.facades),
             in_set: self.is_in_set(),
             distribution_proved: self.retries.distribution_proved,
             purpose: Purpose::Publish,

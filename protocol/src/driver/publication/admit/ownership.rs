@@ -26,6 +26,7 @@ impl Driver {
         if let Some(next) = self.first_in_set(slot.as_ref(), missing.as_ref(), tick) {
             return next;
         }
+        let missing = self.unexcused(slot.as_ref(), read, missing);
         let own = slot.as_ref().is_some_and(|s| s.record.operation == self.intent.operation);
         match slot {
             Some(slot) if own => self.own_slot(slot, missing, tick),

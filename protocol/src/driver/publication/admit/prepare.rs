@@ -18,6 +18,9 @@ impl Driver {
         if let Some(next) = self.gate_before_taking(slot, &bound) {
             return next;
         }
+        if let Some((slot, excused)) = slot.zip(self.admission.excused.clone()) {
+            return self.prepare_excused(slot, *excused, bound, tick);
+        }
         if let Some(next) = self.stage(slot) {
             return next;
         }
@@ -47,6 +50,12 @@ impl Driver {
         }
         if let Some(over) = self.expired().or_else(|| self.intent.denied.clone()) {
             return self.release(&slot, Some(over), tick);
+        }
+        if self.absence_has_changed() {
+            return self.release(&slot, None, tick);
+        }
+        if self.extension.restores_in_place() {
+            self.look_under(&slot.record.payload.names.candidate);
         }
         if self.intent.suspended || tick.stopping {
             return self.held_back(tick);

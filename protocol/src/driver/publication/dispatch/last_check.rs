@@ -2,7 +2,7 @@
 
 use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
-use crate::driver::examination::{Facts, Objection, last_check};
+use crate::driver::examination::{Examination, Facts, Objection, last_check};
 use crate::driver::publication::{After, Driver, Next, State, Tick};
 use crate::record::Slot;
 use crate::strategy;
@@ -13,7 +13,14 @@ impl Driver {
     /// Asks for the next read, or acts on the result.
     pub(crate) fn check_last(&mut self, slot: Slot, facts: Facts, tick: &Tick) -> Next {
         let (examination, mut writers) = (self.examination(Some(&slot), &facts), Vec::new());
-        let result = last_check(&examination, &slot.record, self.is_committed_to_set(), &mut writers);
+        let seen = slot.record.without_absent(&self.extension);
+        let (record, extension) = seen.as_ref().map_or((&slot.record, &self.extension), |(r, e)| (r, e));
+        let result = last_check(
+            &Examination { extension, ..examination },
+            record,
+            self.is_committed_to_set(),
+            &mut writers,
+        );
         self.note_writers(writers);
         facts.members.iter().for_each(|members| self.note_versions(members));
         match result {
@@ -37,19 +44,22 @@ impl Driver {
             Ok(found) => found,
             Err(finding) => return self.end_with(finding, tick),
         };
-        if let Some(finding) = found.missing {
+        if let Some(finding) = self.unexcused(found.slot.as_ref(), read, found.missing) {
             return self.end_with(finding, tick);
         }
         // D-1, D-2: an endpoint that reaches a stranger would observe drift after the dispatch, or send it there.
         let bound = &self.extension.whole(&slot.record.payload.inventory);
         let stranger = read.rows.iter().any(|(server, _)| bound.by_uuid(server).is_none());
-        if stranger || read.rows.len() != bound.members.len() {
+        if stranger || read.rows.len() + read.failures.len() != bound.members.len() {
             let message = "members: the endpoints reach other servers than the cluster's replicas; list one URL for each replica";
             return self.end_with(Rule::D1.blocks(ErrorCode::IncompleteInventory, message), tick);
         }
         if found.slot.as_ref() != Some(slot) {
             let message = "another reconcile changed the Keeper record first; retrying";
             return self.end_with(Rule::D1.waits(ErrorCode::CasConflict, message), tick);
+        }
+        if self.absence_has_changed() {
+            return self.release(slot, None, tick);
         }
         if let Err(finding) = bound_to(bound, &self.facades) {
             return match finding.code {

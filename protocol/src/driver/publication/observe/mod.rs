@@ -191,6 +191,9 @@ impl Driver {
             Decision::Done if slot.record.is_move() => self.moved(),
             Decision::Done => self.final_phase(slot.record.phase),
             Decision::Wait => {
+                if let Some(next) = self.wait_for_absent(&slot.record, tick) {
+                    return next;
+                }
                 let ended = self.wait(decided.class, findings, allowance.visibility_over, tick);
                 self.end(ended, &slot, (answer, read), seen_for)
             }

@@ -1,0 +1,99 @@
+//! the last member is down when the rollback of [`super::retention`] begins, and a verdict excuses it.
+//!
+//! The member comes back at any point, so each configuration also has the ordinary rollback.
+
+use super::engine::Engine;
+use super::real;
+use super::repair::Repairs;
+use super::retention::{ROLLBACK, Retains};
+use super::state::{Config, Last, Stage, State};
+use crate::admission::absence::{Excuse, evidence};
+use crate::phase::Phase;
+use crate::record::{Others, Record};
+
+const RESTORED: &str = "restored without a member";
+const VERIFIED: &str = "verified after its absence";
+
+/// Stops the last member, and gives the verdict.
+pub(super) fn begin(engine: &mut Engine, state: &mut State) {
+    let last = state.members.len() - 1;
+    state.members[last].up = false;
+    let cluster = real::inventory(engine.shape(last + 1)).expect("an inventory");
+    let absent = Others::of(&cluster, |server| Some(server) != real::server(last).as_ref());
+    engine.excuses =
+        vec![Excuse::new("verdict".into(), evidence(engine.intents[ROLLBACK].operation, &absent))];
+}
+
+/// Other configurations race the upkeep with an ordinary rollback. Here it runs beside the rollback only if a table is due.
+pub(super) fn upkeep_waits(config: &Config, state: &State) -> bool {
+    let has_ended = matches!(state.workers[ROLLBACK].stage, Stage::Idle(Last::Succeeded | Last::Over));
+    config.absence && config.retains == Some(Retains::ForLong) && !has_ended
+}
+
+/// A row that Keeper is about to take. [`super::judge`] keeps the cleanup and the end waiting for every member.
+pub(super) fn judge_row(engine: &mut Engine, state: &State, row: u32) -> Result<(), String> {
+    if engine.excuses.is_empty() {
+        return Ok(());
+    }
+    let (record, extension) =
+        Record::decode_extended(&engine.rows.get(row).row).map_err(|e| e.to_string())?;
+    if record.payload.inventory.members.len() != state.members.len() {
+        return Err("X-4: the record does not bind every member".into());
+    }
+    let Some(absent) = extension.absent else { return Ok(()) };
+    let excused = real::server(state.members.len() - 1);
+    let is_excused = absent.members.members().iter().all(|it| Some(&it.server_uuid) == excused.as_ref());
+    if !is_excused || record.operation != engine.intents[ROLLBACK].operation {
+        return Err("X-4: an operation goes without a member that no verdict excuses".into());
+    }
+    if record.phase == Phase::Completed {
+        engine.reached.insert(VERIFIED.into());
+    }
+    Ok(())
+}
+
+/// Liveness: to report `Blocked` is an end only if a fault has cost a member its statement.
+pub(super) fn is_settled(engine: &mut Engine, config: &Config, state: &State) -> bool {
+    let Some(row) = state.row().filter(|_| config.absence) else { return true };
+    let restored = (real::TARGET.to_owned(), real::OLD);
+    let serves = |member: &super::state::Member| engine.tables.get(member.tables).contains(&restored);
+    // The excused member has not run anything, and the status says so.
+    if let [others @ .., last] = &state.members[..]
+        && others.iter().all(serves)
+        && !(last.up || serves(last))
+        && state.workers[ROLLBACK].stage == Stage::Idle(Last::Stalled)
+    {
+        engine.reached.insert(RESTORED.into());
+    }
+    let loses_statements = config.removal || config.refuse || config.crash || config.loss || config.twice;
+    engine.is_final(row) || (loses_statements && state.faults < config.faults)
+}
+
+pub(super) fn must_reach(config: &Config) -> &'static [&'static str] {
+    if config.absence { &[RESTORED, VERIFIED] } else { &[] }
+}
+
+fn config(name: &'static str) -> Config {
+    Config { absence: true, ..super::retention::config(name, Retains::ForLong) }
+}
+
+const AUTOMATIC: Repairs = Repairs { automatic: true, orders: 0, power_loss: false, may_stop: false };
+
+pub(super) fn light() -> Vec<Config> {
+    vec![
+        Config { faults: 0, members: 3, sharded: true, ..config("n3_absent_two_shards") },
+        Config { removal: true, ..config("n2_absent_entry_lost") },
+    ]
+}
+
+pub(super) fn heavy() -> Vec<Config> {
+    let ordered = Repairs { automatic: false, orders: 1, ..AUTOMATIC };
+    vec![
+        Config { removal: true, refuse: true, repairs: AUTOMATIC, ..config("n2_absent_repaired") },
+        Config { removal: true, repairs: ordered, ..config("n2_absent_repaired_by_verdict") },
+        Config { retains: Some(Retains::Briefly), faults: 0, ..config("n2_absent_and_expiry") },
+        Config { crash: true, loss: true, ..config("n2_absent_crash") },
+        Config { deletion: true, permit: true, ..config("n2_absent_gives_up") },
+        Config { members: 3, down: true, ..config("n3_absent_and_another") },
+    ]
+}

@@ -1,0 +1,25 @@
+//! the verdicts that let a rollback start without the replicas that do not respond.
+
+use crate::api::{AddedDecision, ExtendedCluster, ExtendedVerdict};
+use crate::controller::shared::Shared;
+use kube::ResourceExt;
+use publication_protocol::canonical::Digest;
+use publication_protocol::intent::Intent;
+use publication_protocol::unstable::Excuse;
+
+/// Only a verdict in the namespace of the PublicationCluster counts, because authors cannot create one there.
+pub(super) fn of(intent: &Intent, cluster: &ExtendedCluster, shared: &Shared) -> Vec<Excuse> {
+    let names_it = |verdict: &ExtendedVerdict| {
+        let spec = &verdict.spec;
+        verdict.decision() == Err(AddedDecision::AllowUnreachable)
+            && verdict.metadata.deletion_timestamp.is_none()
+            && (verdict.namespace(), &spec.cluster_ref.name) == (cluster.namespace(), &cluster.name_any())
+            && spec.database.as_ref() == Some(&intent.names.database)
+            && spec.target.as_ref() == Some(&intent.names.target)
+            && spec.operation_id == Some(intent.operation.to_string())
+    };
+    let excuse = |verdict: &ExtendedVerdict| {
+        Some(Excuse::new(verdict.uid()?, Digest::try_from(verdict.spec.evidence_digest.clone()).ok()?))
+    };
+    shared.caches.verdicts.state().iter().filter(|it| names_it(it)).filter_map(|it| excuse(it)).collect()
+}
