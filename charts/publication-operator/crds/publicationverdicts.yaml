@@ -42,7 +42,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: A person's decision that resolves a blocked publication. The operator applies it only if the evidence is unchanged. Only Finish and Revert make it change a table.
+        description: A person's decision that resolves a blocked publication. The operator applies it only if the evidence is unchanged. Only Finish, Revert and AllowUnreachable make it change a table.
         properties:
           spec:
             description: A decision on the slot of one target. It names the slot, not the publication object. Immutable.
@@ -70,7 +70,7 @@ spec:
                   `Committed`: the publication took place. `NotApplied`: it did not, and never will. `NameCleared`: no delayed statement
                   can rename the fenced table any more. `Rebound`: the replicas changed permanently. `Rebaselined`: the tables are
                   unchanged, but ClickHouse prints their definitions differently. `PlacementFinalized`: a former holder of a placed table
-                  is gone for good.
+                  is gone for good. `AllowUnreachable`: the rollback with this `operationId` may start without the replicas that do not respond.
                 enum:
                 - Committed
                 - NotApplied
@@ -80,6 +80,7 @@ spec:
                 - Finish
                 - Revert
                 - PlacementFinalized
+                - AllowUnreachable
                 type: string
               evidenceDigest:
                 description: Digest of the evidence that you reviewed. If the evidence has changed, the verdict is refused with VERDICT_STALE.

@@ -137,8 +137,9 @@ async fn loses_its_entry(s: &mut Stage) -> Result<()> {
 
     s.env.keeper().forget_entries().await?;
     s.env.restart_member(2).await?;
-    let status = until_code(s, &name, "OUTCOME_UNKNOWN").await?;
-    expect(&status.to_string(), &text(&status["error"]["remedy"]).contains("repair"), &true)?;
+    until_code(s, &name, "OUTCOME_UNKNOWN").await?;
+    let shown = printed(&run(s.env.control_plane.kubeconfig(), &["status", &name, "-n", SPACE], "").await?);
+    expect(&shown, &shown.contains("repair"), &true)?;
     expect("rows", &s.env.cluster.counts(&s.database, TARGET).await?, &vec![GOOD, GOOD, BAD])?;
     s.shell(&format!("publication-operator repair {name} -n {SPACE} --finish --yes")).await?;
     succeeded(s, &name).await?;

@@ -14,7 +14,9 @@ fn outage(shape: &'static [u32], down: &[usize]) -> (World, Repairer) {
     world.lock().watch = Some(Box::new(Unjudged { owners_gone: false }));
     assert_eq!(run(&world, &first, &for_a_day()).end, End::Succeeded);
     down.iter().for_each(|at| world.lock().members[*at].up = false);
+    // From here on the world judges the rollback as its one publication.
     world.lock().witnesses.clear();
+    world.lock().queue.clear();
     let mut rollback = Repairer::new(&world, false);
     (rollback.intent, rollback.terms.retention) = (intent(BACK), restoring(first.operation));
     (world, rollback)
@@ -48,7 +50,7 @@ fn the_record_is_held_and_nothing_expires_until_the_replica_is_back() {
     world.advance(2 * DAY_MS);
     keep_up(&world, &[]);
     assert_eq!(rollback.settle().report.end, End::Stalled);
-    assert_eq!((record(&world).0.phase, world.lock().queue.len()), (Phase::InProgress, 3));
+    assert_eq!((record(&world).0.phase, world.lock().queue.len()), (Phase::InProgress, 1));
     come_back(&world);
     assert_eq!(rollback.settle().report.end, End::Succeeded);
     assert_tables(&world, OLD, &[NEW]);
@@ -138,6 +140,7 @@ fn what_cannot_go_without_a_replica_asks_for_no_verdict() {
     rollback.terms.references.declared = Some(vec![Reference::new("fk".into(), parent, vec![], true)]);
     refused((world, rollback), "has references");
     let (world, rollback) = outage(&[3], &[2]);
+    world.lock().shards = None;
     world.lock().members[1].number = 9;
     refused((world, rollback), "the replicas have changed");
 }

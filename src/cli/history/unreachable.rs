@@ -89,7 +89,10 @@ impl<'a> Verdicts<'a> {
         };
         if !self.given.contains(evidence) {
             let verdict = self.create(operation, evidence, false).await?;
-            note(&format!("Created PublicationVerdict {verdict} to go on without {}", error.message));
+            note(&format!(
+                "{}\nCreated PublicationVerdict {verdict}, which lets the rollback start.",
+                error.message
+            ));
             self.given.push(evidence.clone());
         }
         Ok(status.outcome)
