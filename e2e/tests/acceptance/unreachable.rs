@@ -158,6 +158,7 @@ async fn list_replicas(s: &mut Stage, members: &[MemberSpec]) -> Result<()> {
 }
 
 /// The queue has forgotten the swap when the replica returns, so it has the bad table. The steps are those of replicas.md.
+// way out: TARGET_INVALID
 // proves: X-4, J-4, B-7
 async fn removed_and_returns(s: &mut Stage) -> Result<()> {
     s.spoilt = true;

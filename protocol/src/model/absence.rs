@@ -65,7 +65,7 @@ pub(super) fn is_settled(engine: &mut Engine, config: &Config, state: &State) ->
     {
         engine.reached.insert(RESTORED.into());
     }
-    let loses_statements = config.removal || config.refuse || config.crash || config.loss || config.twice;
+    let loses_statements = config.removal || config.refuse || config.crash || config.loss || config.down;
     engine.is_final(row) || (loses_statements && state.faults < config.faults)
 }
 

@@ -79,7 +79,10 @@ fn a_replica_that_has_lost_its_statement_is_repaired_in_either_direction() {
         [(Direction::Finish, End::Succeeded, OLD, NEW), (Direction::Revert, End::Failed, NEW, OLD)]
     {
         let (world, mut rollback) = restored();
-        world.lock().queue.clear();
+        // The entry is gone, and the member will never run it.
+        for entry in &mut world.lock().queue {
+            (entry.gone, entry.hosts) = (true, Vec::new());
+        }
         come_back(&world);
         assert_eq!(code(&rollback.settle().report), (End::Stalled, Some(ErrorCode::OutcomeUnknown)));
         rollback.order(direction);
