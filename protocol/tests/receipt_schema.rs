@@ -177,6 +177,7 @@ fn every_receipt_is_of_the_published_schema_and_uses_all_of_it() {
             crate::repair::receipt_of_a_repair(),
             crate::partitions::receipt(),
             crate::placed::receipt(),
+            crate::retention::absent::receipt(),
             sharded,
             replicated.sealed(),
             referring.sealed(),

@@ -3,6 +3,7 @@
 use super::*;
 use crate::support::repair::Repairer;
 use crate::support::shards::sharded_world;
+use publication_protocol::receipt::ExtendedDocument;
 use publication_protocol::record::Reference;
 use publication_protocol::repair::Direction;
 use publication_protocol::sqltext::TableName;
@@ -36,6 +37,10 @@ fn restored() -> (World, Repairer) {
     assert!(report.findings[0].message.starts_with("2 of 3 replicas serve"), "{:?}", report.findings);
     assert_eq!(world.at(TARGET), [Some(OLD), Some(OLD), Some(NEW)]);
     (world, rollback)
+}
+
+pub fn receipt() -> ExtendedDocument {
+    restored().1.receipt.expect("a receipt")
 }
 
 fn come_back(world: &World) {

@@ -1,6 +1,6 @@
 //! retained generations, their expiry and drift, over the real driver.
 
-mod absent;
+pub mod absent;
 mod prune;
 mod rollback;
 
