@@ -33,4 +33,7 @@ pub struct Terms {
     /// H-2: `invocationId`, from which the operation's id in another Kubernetes cluster follows.
     #[doc(hidden)]
     pub invocation: Option<String>,
+    /// the `AllowUnreachable` verdicts that name this rollback.
+    #[doc(hidden)]
+    pub excuses: Vec<super::absence::Excuse>,
 }

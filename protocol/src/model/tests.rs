@@ -3,7 +3,7 @@
 use super::configs::{self, soak};
 use super::explore::{Bounds, Explored, explore, memory_mib};
 use super::state::Config;
-use super::{membership, repair_configs, retention};
+use super::{absence, membership, repair_configs, retention};
 use crate::classify::Classification;
 use crate::phase::Phase;
 use std::collections::BTreeSet;
@@ -18,11 +18,11 @@ const PEAK_MIB_MAX: u64 = 6_000;
 const SOAK: Bounds = Bounds { states_max: 25_000_000, rss_mib_max: 6_000, progress: true };
 
 fn light() -> Vec<Config> {
-    [configs::light(), retention::light(), repair_configs::light(), membership::light()].concat()
+    [configs::light(), retention::light(), repair_configs::light(), membership::light(), absence::light()].concat()
 }
 
 fn heavy() -> Vec<Config> {
-    [configs::heavy(), retention::heavy(), repair_configs::heavy(), membership::heavy()].concat()
+    [configs::heavy(), retention::heavy(), repair_configs::heavy(), membership::heavy(), absence::heavy()].concat()
 }
 
 fn check(config: &Config) -> Explored {
@@ -32,6 +32,7 @@ fn check(config: &Config) -> Explored {
         .iter()
         .chain(&repair_configs::must_reach(config))
         .chain(&membership::must_reach(config))
+        .chain(absence::must_reach(config))
     {
         assert!(found.reached.contains(*end), "{}: {end} was not reached", found.name);
     }

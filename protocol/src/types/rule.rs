@@ -197,6 +197,8 @@ pub enum Rule {
     X2,
     #[strum(serialize = "X-3")]
     X3,
+    #[strum(serialize = "X-4")]
+    X4,
     #[strum(serialize = "X-5")]
     X5,
 }

@@ -56,6 +56,7 @@ pub(super) fn recorded_terms(extension: &Extension) -> Terms {
         invocation: None,
         references: ReferenceTerms::default(),
         guests: Vec::new(),
+        excuses: Vec::new(),
     }
 }
 

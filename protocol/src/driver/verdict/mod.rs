@@ -3,6 +3,7 @@
 
 mod binding;
 pub(crate) mod follow;
+pub(crate) mod excuse;
 pub(super) mod outcome;
 mod repair;
 mod set;
