@@ -401,7 +401,7 @@ fn every_member_that_failed_alike_is_named_within_a_bound() {
     assert_eq!((finding.code, finding.severity), (ErrorCode::AccessDenied, Severity::Block));
     assert_eq!(
         finding.message,
-        "h2:1: ClickHouse refused the user or password; check the Secret of auth.secretRef; members[].endpoint h1:1, h3:1: no usable response; check the endpoint, its TLS settings and the replica"
+        "h2:1: ClickHouse refused the user or password; check the Secret of auth.secretRef; endpoint h1:1, h3:1: no usable response; check the endpoint, its TLS settings and the replica"
     );
     let many: Vec<_> = (1..=64).map(|n| (format!("h{n}:1"), Unavailable)).collect();
     let message = read_failures(&many).unwrap().message;

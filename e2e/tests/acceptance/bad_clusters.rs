@@ -159,7 +159,7 @@ async fn endpoints(s: &Stage) -> Result<(Vec<Bad>, Vec<Misbehaving>, FaultProxy)
     let mut clusters = Vec::new();
     let mut servers = Vec::new();
     const CODE: &str = "ENDPOINT_UNAVAILABLE";
-    let at = |label: &str, words: &str| format!("members[].endpoint {label}: {words}");
+    let at = |label: &str, words: &str| format!("endpoint {label}: {words}");
     let manners = [
         ("hangs", Manner::Hangs, "the request timed out; check the replica and the network"),
         (

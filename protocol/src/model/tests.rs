@@ -18,11 +18,13 @@ const PEAK_MIB_MAX: u64 = 6_000;
 const SOAK: Bounds = Bounds { states_max: 25_000_000, rss_mib_max: 6_000, progress: true };
 
 fn light() -> Vec<Config> {
-    [configs::light(), retention::light(), repair_configs::light(), membership::light(), absence::light()].concat()
+    [configs::light(), retention::light(), repair_configs::light(), membership::light(), absence::light()]
+        .concat()
 }
 
 fn heavy() -> Vec<Config> {
-    [configs::heavy(), retention::heavy(), repair_configs::heavy(), membership::heavy(), absence::heavy()].concat()
+    [configs::heavy(), retention::heavy(), repair_configs::heavy(), membership::heavy(), absence::heavy()]
+        .concat()
 }
 
 fn check(config: &Config) -> Explored {

@@ -119,7 +119,7 @@ pub fn read_failure(endpoint: &str, failure: ReadFailure) -> Finding {
             format!("the endpoint reaches the same server as members[{at}].endpoint; list one URL per server, no load balancer"),
         ),
     };
-    let field = if failure.is_silence() { "members[].endpoint " } else { "" };
+    let field = if failure.is_silence() { "endpoint " } else { "" };
     let finding = Finding::new(severity, code, rule.id(), format!("{field}{endpoint}: {what}"));
     Finding { remedy: remedy(failure), ..finding }
 }

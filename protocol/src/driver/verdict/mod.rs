@@ -2,8 +2,8 @@
 //! so it works when the publication object is gone; it can neither dispatch nor yield a permit.
 
 mod binding;
-pub(crate) mod follow;
 pub(crate) mod excuse;
+pub(crate) mod follow;
 pub(super) mod outcome;
 mod repair;
 mod set;
