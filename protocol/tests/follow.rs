@@ -134,6 +134,6 @@ fn a_new_shard_keeps_its_target_only_after_the_others_have_swapped() {
     let ports = Ports { control: &w, catalog: &w, ddl: &w, processes: &w, environment: &w };
     let rebound = || block_on(follow_record(&slot_name(), &layout("12 3"), DEADLINES, &ports)).0;
     assert!(matches!(rebound(), Outcome::Refused(_)));
-    world.lock().execute(1, 1);
+    world.lock().execute(0, 2);
     assert!(matches!(rebound(), Outcome::Applied(_)));
 }

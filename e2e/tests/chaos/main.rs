@@ -12,6 +12,7 @@ mod work;
 
 use judge::Ledger;
 use libtest_mimic::{Arguments, Failed, Trial};
+use publication_e2e::cluster::PUBLISHER;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
 use publication_e2e::membership::Discovered;
@@ -98,6 +99,11 @@ async fn run(seed: u64) -> Result<()> {
 async fn rounds(env: &mut Environment, cluster: &Discovered, seed: u64) -> Result<()> {
     let (mut rng, mut ledger, mut done) = (StdRng::seed_from_u64(seed), Ledger::new(), Vec::new());
     env.cluster.create_database(DATABASE).await?;
+    for right in
+        [&format!("ALTER DELETE, SYSTEM SYNC REPLICA ON {DATABASE}.*"), "TABLE ENGINE ON ReplicatedMergeTree"]
+    {
+        env.cluster.sql_everywhere(&format!("GRANT {right} TO {PUBLISHER}")).await?;
+    }
     for target in (0..TARGETS).map(target) {
         Work::table(env, &target, 0, &[0, 1]).await?;
     }

@@ -1,5 +1,6 @@
 //! `doctor --print-fix`, the SQL that gives each server the user, databases and tables that it lacks. It runs nothing.
 
+use crate::api::ExtendedCluster;
 use crate::cli::grants;
 use crate::cli::init::create_user;
 use crate::cli::inspect::{At, Cluster, Failure};
@@ -62,12 +63,7 @@ async fn of_cluster(Cluster { client, object: cluster, connection }: &Cluster) -
             Err(ReadFailure::Credentials) => {
                 let (user, password) = login_as_caller(client, cluster).await?;
                 script.add(label, &create_user(&user, "", Some(&password)));
-                let following = cluster.follows_membership().then(|| grants::for_following(&user));
-                let grants = grants::report(String::new(), cluster, user).statements;
-                grants
-                    .iter()
-                    .chain(following.iter().flatten())
-                    .for_each(|grant| script.add(label, &grant.sql));
+                grants_of(connection, cluster, user).await.iter().for_each(|grant| script.add(label, grant));
             }
             Err(failure) => return Err(read_failure(label, failure)),
         }
@@ -99,6 +95,19 @@ async fn of_cluster(Cluster { client, object: cluster, connection }: &Cluster) -
         script.note("Every server has the operator's user, and the same databases and MergeTree tables.");
     }
     Ok(script.text)
+}
+
+/// The user's grants on another server, which include those of optional features. A role may be missing on the new one.
+async fn grants_of(connection: &Connection, cluster: &ExtendedCluster, user: String) -> Vec<String> {
+    for endpoint in connection.endpoints() {
+        let shown = (Surveyor { connection, endpoint }).grants(&user).await.unwrap_or_default();
+        if !shown.is_empty() && shown.iter().all(|grant| grant.contains(" ON ")) {
+            return shown;
+        }
+    }
+    let following = cluster.follows_membership().then(|| grants::for_following(&user));
+    let usual = grants::report(String::new(), cluster, user).statements;
+    usual.into_iter().chain(following.into_iter().flatten()).map(|grant| grant.sql).collect()
 }
 
 async fn add_tables(

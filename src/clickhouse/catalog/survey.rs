@@ -2,7 +2,7 @@
 //! load balancer.
 
 use crate::clickhouse::rows::{ClusterViewRow, KnownClusterRow, NameRow, SettingRow};
-use crate::clickhouse::sql::{Inner, Sql, cluster_rows, survey};
+use crate::clickhouse::sql::{Inner, Sql, cluster_rows, show_grants, survey};
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::inventory::ClusterRow;
@@ -83,6 +83,11 @@ impl Surveyor<'_> {
             databases.into_iter().collect(),
             self.pairs(survey::tables().here()).await?.into_iter().collect(),
         ))
+    }
+
+    /// the statements that give a user its grants.
+    pub(crate) async fn grants(self, user: &str) -> Result<Vec<String>, ReadFailure> {
+        self.connection.read_any(self.endpoint, &show_grants(&[user].into())).await
     }
 
     pub(crate) async fn marks(self) -> Result<Marks, ReadFailure> {
