@@ -2,11 +2,13 @@
 import json
 import secrets
 import subprocess
+from datetime import datetime
+from zoneinfo import ZoneInfo
 
-from beds import NEWER_FIELD, OPERATOR, SPACE
+from beds import NEWER_FIELD, OPERATOR, SPACE, Bed
 from holds import Hold, release_all
-from kube import OUTCOME_S, READY_S, TOOLS, check, until
-from members import PODS
+from kube import OUTCOME_S, READY_S, TOOLS, check, printed, run, until
+from members import PODS, host
 
 KIND = "clusterpublications.clickhouse.dpone.dev"
 WHOLE = ["EXCHANGE", "RENAME", "DROP"]
@@ -277,6 +279,70 @@ def namespace_deleted(bed):
     return [f"Terminating while it was held: {phase}", *publication.published()]
 
 
+def apply_schedule(bed: Bed, name: str, target: str, zone: str) -> None:
+    """A CronJob for every minute, as docs/guides/schedules.md says. Its user has only the documented grants."""
+    password = secrets.token_hex(16)
+    bed.members.everywhere(f"CREATE USER OR REPLACE author IDENTIFIED BY '{password}'")
+    for grant in printed("docs/guides/publish-command.md", "## Grants").splitlines():
+        if grant.startswith("GRANT"):
+            bed.members.everywhere(grant)
+    bed.secret(SPACE, "ch-author", password=password)
+    login = {"CLICKHOUSE_URL": f"http://{host('ch-0')}:8123", "CLICKHOUSE_CLUSTER": "main", "CLICKHOUSE_USER": "author"}
+    query = "SELECT toUnixTimestamp({scheduled_time:DateTime}) AS id, toString({scheduled_date:Date}) AS value"
+    objects = run("target/image/publication-operator", "publish", "-n", SPACE, "--cluster", "platform/analytics", "--database", "shop",
+                  "--target", target, "--query", query, "--unique", "id", "--schedule", "* * * * *", "--time-zone", zone, "--name", name,
+                  "--image", "publication-operator:e2e", "--password-secret", "ch-author", env=bed.env | login)
+    bed.kubectl("apply", "-f", "-", text=objects)
+
+
+def suspend(bed: Bed, namespace: str, what: str, suspended: bool = True) -> None:
+    bed.kubectl("-n", namespace, "patch", what, "--type=merge", "-p", json.dumps({"spec": {"suspend": suspended}}))
+
+
+def scheduled(bed: Bed) -> list[str]:
+    """The CronJob of publish --schedule: the next run waits, and a pod killed at the exchange is retried and resumes its publication"""
+    name = f"minutely-{secrets.token_hex(3)}"
+    target = name.replace("-", "_")
+    # A zone whose date is not that of UTC now.
+    zone = "Etc/GMT+12" if datetime.now(ZoneInfo("UTC")).hour < 11 else "Etc/GMT-14"
+    bed.members.table(target, 3, 0)
+
+    def publications() -> list[str]:
+        return [it["metadata"]["uid"] for it in bed.get(KIND, "-n", SPACE)["items"] if it["spec"]["target"] == target]
+
+    # A hold would also stop the pod's CREATE TABLE, so the operator waits until the candidate is loaded.
+    suspend(bed, "platform", "publicationcluster/analytics")
+    try:
+        apply_schedule(bed, name, target, zone)
+        first = until("the first run's publication", lambda: publications() or None)
+        candidate, = (uuid for table, uuid in bed.members.tables(target)[0].items() if table != target)
+        hold = Hold(bed.members)
+    finally:
+        suspend(bed, "platform", "publicationcluster/analytics", False)
+    until("EXCHANGE in the queue", lambda: "EXCHANGE" in bed.members.entries(target) or None)
+    waits = f"involvedObject.name={name},reason=JobAlreadyActive"
+    until("the next run waits", lambda: bed.get("events", "-n", SPACE, "--field-selector", waits)["items"] or None)
+    suspend(bed, SPACE, f"cronjob/{name}")
+    job, = (it["metadata"] for it in bed.get("jobs", "-n", SPACE)["items"] if it["metadata"]["name"].startswith(name))
+    selector = f"batch.kubernetes.io/job-name={job['name']}"
+    killed, = bed.pods(SPACE, selector)
+    send_signal(bed, SPACE, killed, "SIGKILL")
+    retry, = until("another pod", lambda: set(bed.pods(SPACE, selector)) - {killed} or None)
+    until(f"{retry} reports the held publication", lambda: bed.kubectl("-n", SPACE, "logs", retry) or None)
+    hold.release()
+    bed.kubectl("-n", SPACE, "wait", f"job/{job['name']}", "--for=condition=Complete", f"--timeout={OUTCOME_S}s")
+    due = datetime.fromisoformat(job["annotations"]["batch.kubernetes.io/cronjob-scheduled-timestamp"]).astimezone(ZoneInfo(zone))
+    bed.members.everywhere("SYSTEM FLUSH LOGS")
+    loads = ("SELECT count() FROM system.query_log WHERE type = 'QueryStart' AND user = 'author' AND query_kind = 'Insert' "
+             f"AND position(query, '{target}')")
+    return [
+        check("rows by pod", bed.members.everywhere(f"SELECT * FROM shop.{target}"), [f"{due.timestamp():.0f}\t{due.date()}"] * 2),
+        check("tables by pod", bed.members.tables(target), [{target: candidate}] * 2),
+        check("publications", publications(), first),
+        check("loads by pod", bed.members.everywhere(loads), ["1", "0"]),
+    ]
+
+
 def uninstalled(bed):
     """helm uninstall leaves every publication readable, and the tables as they are"""
     publication = Publication(bed, "last")
@@ -293,7 +359,7 @@ def uninstalled(bed):
 
 # In this order; the last one ends the operator.
 CASES = (rights, published, commands_in_pod, compare_and_swap, token_found, member_moved, leader_killed, drained, upgraded,
-         password_changed, namespace_deleted, uninstalled)
+         password_changed, namespace_deleted, scheduled, uninstalled)
 
 
 def play(bed, only):
