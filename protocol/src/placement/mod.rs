@@ -8,6 +8,8 @@ mod facts;
 mod grants;
 mod join;
 mod names;
+pub(crate) mod new_server;
+pub(crate) mod outdated;
 mod parts;
 mod pins;
 mod planned;

@@ -191,6 +191,12 @@ pub enum Rule {
     W4,
     #[strum(serialize = "R-8")]
     R8,
+    #[strum(serialize = "X-1")]
+    X1,
+    #[strum(serialize = "X-2")]
+    X2,
+    #[strum(serialize = "X-3")]
+    X3,
 }
 
 impl Rule {

@@ -1,0 +1,155 @@
+//! the reads and writes with which the operator follows a change of the cluster.
+
+use super::outcome::{store, undecided};
+use super::{Outcome, Ports, SlotName, agreed, agreed_row, binding, look_extended, wait};
+use crate::admission::read_failures;
+use crate::authority::control_table::{BINDING_KEY, unbound};
+use crate::authority::local::{LocalOrder, LocalOutcome};
+use crate::authority::{Mutation, MutationOutcome, PendingCas, Write};
+use crate::driver::Memory;
+use crate::driver::cas::{self, access_denied};
+use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
+use crate::observation::inventory::Inventory;
+use crate::placement::{CopiesAsk, outdated};
+use crate::record::{Extension, VersionedRow};
+use crate::sql::parse::TableName;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::{Action, CorrelationToken, RootId};
+use crate::types::limits::Deadlines;
+use crate::types::rule::Rule;
+use crate::types::server_error::server_error;
+use crate::verdict::follow::{Followed, MEMBERSHIP_KEY, next_write, rebound};
+
+/// Two writes, and the read that confirms them.
+const ROUNDS: usize = 3;
+
+/// Binds the control table to the inventory. No write is trusted until every server reads it.
+///
+/// # Errors
+/// The finding that stands against it. None if a write was sent twice, and the operator must halt.
+pub async fn follow_cluster(
+    root: RootId,
+    inventory: &Inventory,
+    control: &impl ControlTable,
+    environment: &impl Environment,
+) -> Result<Followed, Option<Finding>> {
+    let server = &inventory.members.first().ok_or_else(binding::unconfirmed)?.server_uuid;
+    for _ in 0..ROUNDS {
+        let noted = read_by_all(root, inventory, control, MEMBERSHIP_KEY).await?;
+        let binding = read_by_all(root, inventory, control, BINDING_KEY).await?.ok_or_else(unbound)?;
+        let next: Option<Mutation> = next_write(&binding, noted.as_ref(), inventory, environment.now())?;
+        let Some(write) = next else { return Ok(Followed::of(noted.as_ref())) };
+        let answer = control.mutate(server, &write).await;
+        match answer.outcome {
+            _ if answer.transport_calls != 1 => return Err(None),
+            MutationOutcome::Refused => return Err(Some(access_denied())),
+            _ => {}
+        }
+    }
+    Err(Some(binding::unconfirmed()))
+}
+
+async fn read_by_all(
+    root: RootId,
+    inventory: &Inventory,
+    control: &impl ControlTable,
+    key: &str,
+) -> Result<Option<VersionedRow>, Finding> {
+    let read = control.read_all(key).await;
+    let row = agreed_row(root, &read)?;
+    let has_read = |server| read.rows.iter().any(|(reader, _)| reader == server);
+    match inventory.members.iter().find(|member| !has_read(&member.server_uuid)) {
+        None => Ok(row.cloned()),
+        Some(gone) => {
+            let message = format!("{} is another server now; retrying", inventory.name_of(gone));
+            Err(Rule::X2.waits(ErrorCode::IncompleteInventory, message))
+        }
+    }
+}
+
+/// Binds one record to the inventory that the control table is bound to, if a `Rebound` verdict could.
+pub async fn follow_record<C, K, D, P, E>(
+    name: &SlotName,
+    bound: &Inventory,
+    deadlines: Deadlines,
+    ports: &Ports<'_, C, K, D, P, E>,
+) -> (Outcome, Extension)
+where
+    C: ControlTable,
+    K: Catalog,
+    D: Ddl,
+    P: Processes,
+    E: Environment,
+{
+    let memory = &mut Memory::default();
+    let (afresh, extension) = match look_extended(name, deadlines, memory, ports).await {
+        Ok(Some(found)) => found,
+        Ok(None) => return (super::no_record(), Extension::default()),
+        Err(finding) => return (wait(finding, memory), Extension::default()),
+    };
+    let now = ports.environment.now();
+    match rebound(&afresh, &extension, bound, now) {
+        Ok((record, next)) => (store(&afresh, record, next.clone(), now, memory, ports).await, next),
+        Err(finding) => (undecided(finding, memory), extension),
+    }
+}
+
+/// brings the target of each new replica up to date, while its record is free. Returns whether it sent anything.
+///
+/// # Errors
+/// As for [`follow_cluster`].
+pub async fn follow_target<C, K, D, P, E>(
+    name: &SlotName,
+    followed: &Followed,
+    ports: &Ports<'_, C, K, D, P, E>,
+) -> Result<bool, Option<Finding>>
+where
+    C: ControlTable,
+    K: Catalog,
+    D: Ddl,
+    E: Environment,
+{
+    let waits = |why: &str| {
+        Rule::X3.waits(ErrorCode::TargetInvalid, format!("a new replica has another table: {why}"))
+    };
+    let target = TableName { database: name.database.clone(), table: name.target.clone() };
+    for round in 0..ROUNDS {
+        let read = agreed(name.root, &ports.control.read_all(&name.key()).await)?;
+        let Some((slot, extension)) = read.filter(|(_, extension)| extension.placement.is_none()) else {
+            return Ok(round > 0);
+        };
+        let found = ports.catalog.copies(&CopiesAsk::beginning_with(&name.cluster, &target)).await;
+        read_failures(&found.failures).map_or(Ok(()), Err)?;
+        let now = ports.environment.now();
+        let Some((server, step)) = outdated::next(&slot, &found, |server| followed.joined_ms(server, now))
+        else {
+            return Ok(round > 0);
+        };
+        if !slot.record.phase.is_final() {
+            return Err(Some(waits("an operation holds the record")));
+        }
+        let order = |statement| {
+            let token = CorrelationToken::draw(
+                slot.record.operation,
+                Action::Bootstrap,
+                0,
+                &ports.environment.random(),
+            );
+            LocalOrder { server: server.clone(), statement, token }
+        };
+        let orders = step.map_err(waits)?.into_iter().map(order).collect();
+        let write = Write { record: slot.record.clone(), extension, orders };
+        let (pending, mutation) = PendingCas::new(Some(&slot), write, None, server, now);
+        let (result, permits) = cas::write(ports.control, pending, &mutation).await;
+        cas::written(result)?;
+        for outcome in ports.ddl.send_local(permits).await {
+            match outcome {
+                LocalOutcome::OneShotViolation => return Err(None),
+                LocalOutcome::Failed(code) => return Err(Some(waits(&server_error(code)))),
+                _ => {}
+            }
+        }
+    }
+    Err(Some(waits("the operator is replacing it")))
+}
