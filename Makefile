@@ -11,7 +11,7 @@ help:
 	  'make test-full   the same at full size, with acceptance on both server lines, plus planted bugs, mutants, the image, the upgrade, Airflow and dlt (PART=model runs one part)' \
 	  'make acceptance  every scenario and field case on both server lines; writes target/acceptance-report.json' \
 	  'make e2e-binary  make acceptance on your own server, CLICKHOUSE_BINARY=/path/to/clickhouse' \
-	  'make e2e-pods    the operator and a cluster as pods of a local node (root; Linux with namespaces)' \
+	  'make e2e-pods    the operator and a cluster as pods of a local node, then under the Altinity operator (root; Linux with namespaces)' \
 	  'make e2e-kind    the same on kind with the official images (untested: needs a registry)' \
 	  'make node        that node alone, for KUBECONFIG=target/node/kubeconfig; make node-down ends it' \
 	  'make chaos       publications while everything is killed and cut, on seeds 1 to 3 (CHAOS_SEEDS=1..40 runs more)' \
@@ -77,6 +77,8 @@ node-down:
 e2e-pods: build
 	@tools/setup node
 	@tools/e2e-pods
+	@tools/setup altinity
+	@tools/e2e-pods --on altinity
 
 chaos: tools build
 	@cargo test --locked -p publication-e2e --test chaos

@@ -4,6 +4,7 @@ import secrets
 import shutil
 import subprocess
 
+from holds import release_all
 from kube import READY_S, ROOT, Kubernetes, run, until
 from members import PODS, Members
 
@@ -16,17 +17,18 @@ VALUES = ["image.repository=publication-operator", "image.tag=e2e", "image.pullP
 
 class LocalNode:
     name, members = "pods", "kind/local"
+    images: tuple[str, ...] = ("member", "keeper")
     # Whether it was started here: nobody else's is taken down.
     ours = False
     kubeconfig = ROOT / "target/node/kubeconfig"
 
-    def up(self):
+    def up(self) -> None:
         run("tools/node", "up")
         self.ours = True
-        for image in ("member", "keeper"):
+        for image in self.images:
             self._image(image)
 
-    def operator_image(self):
+    def operator_image(self) -> None:
         self._image("operator")
 
     @staticmethod
@@ -72,17 +74,41 @@ class Kind:
         return subprocess.run(["kind", "delete", "cluster", "--name", self.cluster], cwd=ROOT, check=False).returncode
 
 
-BEDS = {bed.name: bed for bed in (LocalNode, Kind)}
+class Operated(Kubernetes):
+    """A Kubernetes cluster that gets the chart's operator."""
+
+    def __init__(self, where: LocalNode | Kind, again: bool) -> None:
+        super().__init__(where.kubeconfig)
+        self.where = where
+        where.ours = again
+
+    def before_case(self):
+        """Undoes what a failed case may have left."""
+
+    def install(self, *options: str) -> None:
+        values = [word for value in (*VALUES, *options) for word in ("--set", value)]
+        # Helm 4 refuses to install kinds over other ones that somebody else applied.
+        self.helm("upgrade", "--install", "publication-operator", "charts/publication-operator", "--namespace", OPERATOR,
+                  "--create-namespace", "--skip-crds", "--wait", "--timeout", f"{READY_S}s", *values)
+
+    def ready(self):
+        self.kubectl("-n", "platform", "wait", "publicationcluster/analytics", "--for=condition=Ready", f"--timeout={READY_S}s")
+
+    def rolled_out(self, namespace: str, workload: str) -> None:
+        self.kubectl("-n", namespace, "rollout", "status", workload, f"--timeout={READY_S}s")
+
+    def restart_operator(self) -> None:
+        """A new image has the tag of the old one, so nothing else would start it."""
+        self.kubectl("-n", OPERATOR, "rollout", "restart", "deployment/publication-operator")
+        self.rolled_out(OPERATOR, "deployment/publication-operator")
 
 
-class Bed(Kubernetes):
+class Bed(Operated):
     """A cluster with two members, one Keeper, and the operator as `helm install --wait` leaves it."""
 
     def __init__(self, where, again=False):
-        super().__init__(where.kubeconfig)
-        self.where = where
+        super().__init__(where, again)
         self.members = Members.left() if again else Members()
-        where.ours = again
         if not again:
             self._start()
         where.operator_image()
@@ -90,9 +116,7 @@ class Bed(Kubernetes):
         self._create_publisher()
         self.install()
         if again:
-            # The image has the tag of before: nothing else would start it.
-            self.kubectl("-n", OPERATOR, "rollout", "restart", "deployment/publication-operator")
-            self.rolled_out(OPERATOR, "deployment/publication-operator")
+            self.restart_operator()
         self.ready()
         self.engine = self.members.sql("ch-0", "SELECT version()")
         self.members.remember(self.engine)
@@ -111,6 +135,9 @@ class Bed(Kubernetes):
                 until(pod, lambda: self.members.sql(pod, create))  # pylint: disable=cell-var-from-loop
         self.kubectl("apply", "--server-side", "-k", "crds")
 
+    def before_case(self):
+        release_all(self.members)
+
     def _create_publisher(self):
         """The operator's ClickHouse user, with exactly the rights that `grants` prints."""
         self.members.everywhere(f"CREATE USER OR REPLACE publisher IDENTIFIED BY '{self.members.password}'")
@@ -128,15 +155,3 @@ class Bed(Kubernetes):
         schema = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
         del schema["properties"]["spec"]["properties"][NEWER_FIELD]
         self.apply(crd, options=("--server-side",))
-
-    def install(self, *options):
-        values = [word for value in (*VALUES, *options) for word in ("--set", value)]
-        # Helm 4 refuses to install kinds over other ones that somebody else applied.
-        self.helm("upgrade", "--install", "publication-operator", "charts/publication-operator", "--namespace", OPERATOR,
-                  "--create-namespace", "--skip-crds", "--wait", "--timeout", f"{READY_S}s", *values)
-
-    def ready(self):
-        self.kubectl("-n", "platform", "wait", "publicationcluster/analytics", "--for=condition=Ready", f"--timeout={READY_S}s")
-
-    def rolled_out(self, namespace, workload):
-        self.kubectl("-n", namespace, "rollout", "status", workload, f"--timeout={READY_S}s")

@@ -6,7 +6,7 @@ from datetime import datetime
 from zoneinfo import ZoneInfo
 
 from beds import NEWER_FIELD, OPERATOR, SPACE, Bed
-from holds import Hold, release_all
+from holds import Hold
 from kube import OUTCOME_S, READY_S, TOOLS, check, printed, run, until
 from members import PODS, host
 
@@ -360,17 +360,3 @@ def uninstalled(bed):
 # In this order; the last one ends the operator.
 CASES = (rights, published, commands_in_pod, compare_and_swap, token_found, member_moved, leader_killed, drained, upgraded,
          password_changed, namespace_deleted, scheduled, uninstalled)
-
-
-def play(bed, only):
-    """An entry of the report each."""
-    for case in CASES:
-        if only and case.__name__ not in only:
-            continue
-        try:
-            release_all(bed.members)
-            result, evidence = "pass", case(bed)
-        except (RuntimeError, AssertionError, LookupError, ValueError, OSError) as error:
-            result, evidence = "fail", [str(error)]
-        yield {"id": f"pods:{case.__name__}", "title": case.__doc__, "backend": bed.where.name, "engine": bed.engine, "result": result,
-               "evidence": evidence}

@@ -5,7 +5,7 @@ import subprocess
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
+from typing import Any, TypeVar
 
 ROOT = Path(__file__).resolve().parents[2]
 TOOLS = ROOT / ".tools/bin"
@@ -13,7 +13,7 @@ READY_S, OUTCOME_S = 300, 180
 T = TypeVar("T")
 
 
-def run(*command, text=None, env=None):
+def run(*command: str | Path, text: str | None = None, env: dict[str, str] | None = None) -> str:
     """Its output; a failure ends the case with what it said."""
     done = subprocess.run(command, input=text, capture_output=True, text=True, cwd=ROOT, check=False, env={**os.environ, **(env or {})})
     if done.returncode:
@@ -34,7 +34,7 @@ def until(what: str, found: Callable[[], T | None], within: float = OUTCOME_S) -
     raise AssertionError(f"{what}: not within {within} s; last error: {last}")
 
 
-def check(what, found, wanted):
+def check(what: str, found: object, wanted: object) -> str:
     if found != wanted:
         raise AssertionError(f"{what}: found {found!r}, expected {wanted!r}")
     return f"{what}: {found!r}"
@@ -54,22 +54,22 @@ class Kubernetes:
         self.env = {"KUBECONFIG": str(kubeconfig), "KUBECACHEDIR": str(home / "kube"),
                     **{f"HELM_{kind}_HOME": str(home / kind.lower()) for kind in ("CACHE", "CONFIG", "DATA")}}
 
-    def kubectl(self, *command, text=None):
+    def kubectl(self, *command: str, text: str | None = None) -> str:
         return run(TOOLS / "kubectl", *command, text=text, env=self.env)
 
-    def helm(self, *command):
+    def helm(self, *command: str | Path) -> str:
         return run(TOOLS / "helm", *command, env=self.env)
 
     def apply(self, *objects, options=()):
         self.kubectl("apply", "-f", "-", *options, text="\n---\n".join(json.dumps(o) for o in objects))
 
-    def get(self, *what):
+    def get(self, *what: str) -> Any:
         return json.loads(self.kubectl("get", "-o", "json", *what))
 
-    def namespace(self, name):
+    def namespace(self, name: str) -> None:
         self.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
 
-    def secret(self, namespace, name, **values):
+    def secret(self, namespace: str, name: str, **values: str) -> None:
         self.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name, "namespace": namespace}, "stringData": values})
 
     def pods(self, namespace, selector):

@@ -1,0 +1,145 @@
+"""Altinity changes the cluster while one table is published again and again. Each case starts where the one before ended."""
+
+import json
+import os
+import secrets
+import subprocess
+from collections.abc import Callable
+from contextlib import suppress
+
+from altinity import NAMESPACE, RECONCILED_S, Bed
+from beds import SPACE
+from kube import ROOT, check, until
+
+FIRST = "chi-db-main-0-0"
+REPEAT = (2, 3)
+
+
+def create_table(bed: Bed, prefix: str) -> str:
+    """With a Distributed table, whose key tells `publish` where rows go once there are two shards."""
+    name = f"{prefix}_{secrets.token_hex(3)}"
+    bed.sql(FIRST, f"CREATE TABLE shop.{name} ON CLUSTER main (id UInt64, value String) ENGINE = ReplicatedMergeTree ORDER BY id")
+    bed.sql(FIRST, f"CREATE TABLE shop.{name}_all ON CLUSTER main AS shop.{name} ENGINE = Distributed(main, shop, {name}, id)")
+    return name
+
+
+def publish(bed: Bed, target: str) -> list[str]:
+    """Publishes new rows as a scheduler would, through any ready server. Gives the rows that plain SQL returns for the query."""
+    run = secrets.token_hex(4)
+    query = f"SELECT number AS id, '{run}' AS value FROM numbers(20)"
+    command = ["target/image/publication-operator", "publish", "-n", SPACE, "--cluster", "platform/analytics", "--database", "shop",
+               "--target", target, "--query", query, "--unique", "id", "--invocation-id", run, "--timeout", "1m"]
+    login = {"CLICKHOUSE_URL": "http://127.0.0.1:30123", "CLICKHOUSE_USER": "harness", "CLICKHOUSE_PASSWORD": bed.admin}
+
+    def attempt() -> list[str]:
+        done = subprocess.run(command, cwd=ROOT, env=os.environ | bed.env | login, capture_output=True, text=True, check=False)
+        if done.returncode:
+            error = RuntimeError if done.returncode in REPEAT else AssertionError
+            raise error(f"publish {run} exits with {done.returncode}:\n{done.stdout}{done.stderr}")
+        return until("a server runs the query", lambda: sorted(bed.sql(FIRST, query).splitlines()))
+
+    return until(f"publication {run}", attempt, RECONCILED_S)
+
+
+def rows(bed: Bed, server: str, target: str) -> list[str]:
+    bed.sql(server, f"SYSTEM SYNC REPLICA shop.{target} LIGHTWEIGHT")
+    return sorted(bed.sql(server, f"SELECT * FROM shop.{target}").splitlines())
+
+
+def shard(server: str) -> str:
+    return server.rpartition("-")[0]
+
+
+def check_rows(found: dict[str, list[str]], expected: list[str]) -> str:
+    """The replicas of each shard agree, and the shards together have exactly these rows."""
+    shards: dict[str, list[str]] = {}
+    for server, own in found.items():
+        check(f"rows on {server}, against its shard's first replica", own, shards.setdefault(shard(server), own))
+    check(f"rows of {', '.join(found)}", sorted(row for own in shards.values() for row in own), expected)
+    return f"rows by server: { {server: len(own) for server, own in found.items()} }"
+
+
+def check_everywhere(bed: Bed, target: str, expected: list[str]) -> str:
+    return check_rows({server: rows(bed, server, target) for server in bed.servers()}, expected)
+
+
+def check_participants(bed: Bed, target: str, expected: list[str]) -> None:
+    """Reads the servers that the last publication ran on. One that Altinity has stopped or removed since then cannot be read."""
+    publications = [it for it in bed.get("cpub", "-n", SPACE)["items"] if it["spec"]["target"] == target]
+    last = max(publications, key=lambda it: it["metadata"]["creationTimestamp"])
+    servers, found = [replica["host"] for replica in last["status"]["replicas"]], {}
+    for server in servers:
+        with suppress(RuntimeError):
+            found[server] = rows(bed, server, target)
+    if {shard(server) for server in found} == {shard(server) for server in servers}:
+        check_rows(found, expected)
+
+
+def while_publishing(bed: Bed, change: Callable[[], None]) -> list[str]:
+    """Publishes one table until Altinity has made the change. Another table is published only before it."""
+    busy, idle = create_table(bed, "busy"), create_table(bed, "idle")
+    untouched, expected, count = publish(bed, idle), publish(bed, busy), 0
+    change()
+
+    def published_until_reconciled() -> bool | None:
+        nonlocal expected, count
+        expected, count = publish(bed, busy), count + 1
+        check_participants(bed, busy, expected)
+        return bed.reconciled() or None
+
+    def last_one_everywhere() -> str:
+        try:
+            return check_everywhere(bed, busy, expected)
+        except AssertionError as error:  # Altinity may have copied an older table, which the operator still has to replace.
+            raise RuntimeError(error) from error
+
+    until("Altinity has finished", published_until_reconciled, RECONCILED_S)
+    return [
+        f"{count} publications meanwhile; the last one has {until('every replica has the last publication', last_one_everywhere)}",
+        f"the table that was not published has {check_everywhere(bed, idle, untouched)}",
+        f"the next publication has {check_everywhere(bed, busy, publish(bed, busy))}",
+    ]
+
+
+def resize(bed: Bed, *replicas: int) -> None:
+    """To that many replicas in each shard."""
+    cluster, = bed.get("chi", "db", "-n", NAMESPACE)["spec"]["configuration"]["clusters"]
+    cluster["layout"] = {"shards": [{"replicasCount": count} for count in replicas]}
+    bed.change(json.dumps({"spec": {"configuration": {"clusters": [cluster]}}}))
+
+
+def replica_added(bed: Bed) -> list[str]:
+    """Altinity adds a replica while publications keep arriving"""
+    return while_publishing(bed, lambda: resize(bed, 2))
+
+
+def shard_added(bed: Bed) -> list[str]:
+    """Altinity adds a shard while publications keep arriving"""
+    return while_publishing(bed, lambda: resize(bed, 2, 1))
+
+
+def volume_lost(bed: Bed) -> list[str]:
+    """A replica loses its volume, and Altinity rebuilds it while publications keep arriving"""
+
+    def lose() -> None:
+        # Without the StatefulSet, Kubernetes does not replace the claim before Altinity has seen that it is gone.
+        bed.kubectl("-n", NAMESPACE, "delete", "statefulset/chi-db-main-0-1", "pvc/data-chi-db-main-0-1-0")
+        bed.change()
+
+    return while_publishing(bed, lose)
+
+
+def replica_removed(bed: Bed) -> list[str]:
+    """Altinity removes a replica while publications keep arriving"""
+    return while_publishing(bed, lambda: resize(bed, 1, 1))
+
+
+def servers_restarted(bed: Bed) -> list[str]:
+    """Altinity restarts every server while publications keep arriving"""
+    starts = "SELECT now() - uptime()"
+    before = bed.sql(FIRST, "SELECT now()")
+    seen = while_publishing(bed, lambda: bed.change('{"spec": {"restart": "RollingUpdate"}}'))
+    return [*seen, check("servers that were not restarted", [it for it in bed.servers() if bed.sql(it, starts) < before], [])]
+
+
+CASES = (replica_added, shard_added, volume_lost, replica_removed, servers_restarted)
