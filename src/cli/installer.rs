@@ -1,5 +1,5 @@
 //! The tools that install ClickHouse on Kubernetes: how each is recognized, and where it takes server settings.
-//! `docs/installers/` prints the same snippets, and the acceptance tests compare them.
+//! The installer guide prints the same snippets, and the acceptance tests compare them.
 
 use crate::clickhouse::catalog::survey::Marks;
 
@@ -59,15 +59,15 @@ impl Installer {
     pub(super) fn keeper_map(self) -> String {
         let (advice, snippet) = match self {
             Self::Altinity => (
-                "For the Altinity operator, add this to the ClickHouseInstallation (docs/installers/altinity.md):",
+                "For the Altinity operator, add this to the ClickHouseInstallation (docs/getting-started/installers.md):",
                 ALTINITY,
             ),
             Self::Official => (
-                "For the official ClickHouse operator, add this to the ClickHouseCluster (docs/installers/official.md):",
+                "For the official ClickHouse operator, add this to the ClickHouseCluster (docs/getting-started/installers.md):",
                 OFFICIAL,
             ),
             Self::Bitnami => (
-                "For the Bitnami chart, add this to its values (docs/installers/bitnami.md, also for charts before 9):",
+                "For the Bitnami chart, add this to its values (docs/getting-started/installers.md, also for charts before 9):",
                 BITNAMI,
             ),
             Self::Other => ("Save this as config.d/keeper-map.xml on every server, and restart them:", FILE),

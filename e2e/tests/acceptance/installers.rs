@@ -1,4 +1,4 @@
-//! docs/installers/, followed on servers that are configured as each installer configures them: what `init` prints is applied
+//! The installer guide, followed on servers that are configured as each installer configures them: what `init` prints is applied
 //! unchanged, `doctor` gives the guide's snippet, and with that snippet a publication succeeds.
 
 use crate::Case;
@@ -37,7 +37,7 @@ struct Site {
 impl Site {
     async fn start(s: &Stage, installer: Installer, shards: &[usize]) -> Result<Self> {
         let page = format!("{installer:?}").to_lowercase();
-        let guide = std::fs::read_to_string(paths::root().join(format!("docs/installers/{page}.md")))
+        let guide = std::fs::read_to_string(paths::root().join("docs/getting-started/installers.md"))
             .context("guide")?;
         let name = format!("{}-{page}", s.database);
         let keeper = ZooKeeper::start(&s.env.work.subdir(&format!("{name}-keeper"))?).await?;
@@ -47,11 +47,12 @@ impl Site {
         Ok(Self { servers, _keeper: keeper, name, guide, database })
     }
 
-    /// The block of the guide after `<!-- snippet: NAME -->`.
+    /// The block of the guide after `<!-- snippet: INSTALLER-NAME -->`.
     fn snippet(&self, name: &str) -> Result<String> {
+        let installer = format!("{:?}", self.servers.installer).to_lowercase();
         let (_, rest) = self
             .guide
-            .split_once(&format!("<!-- snippet: {name} -->\n```yaml\n"))
+            .split_once(&format!("<!-- snippet: {installer}-{name} -->\n```yaml\n"))
             .context(name.to_owned())?;
         Ok(rest.split_once("\n```").context(name.to_owned())?.0.to_owned())
     }
