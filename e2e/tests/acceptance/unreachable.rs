@@ -104,6 +104,9 @@ async fn catches_up(s: &mut Stage) -> Result<()> {
         expect(&told, &(told.contains("2 of 3 replicas serve") && told.contains(&s.member_name(0))), &true)?;
         expect_good(s, &[1, 2]).await?;
     }
+    let history =
+        s.shell(&format!("publication-operator history {}.{TARGET} -n {SPACE} 2>&1", s.database)).await?;
+    expect(&history, &history.contains("may have swapped the tables already"), &true)?;
     let verdict = verdicts(s).await?.into_iter().find(|name| !before.contains(name)).context("a verdict")?;
     expect("the verdict", &settled(s, &verdict).await?.0.as_str(), &"Applied")?;
     expect("the record", &s.slot().await?.phase.as_str(), &"IN_PROGRESS")?;

@@ -123,13 +123,28 @@ async fn add_tables(
         })
     };
     for name in missing.iter().filter(|name| !is_placed(name)) {
-        let ask = CopiesAsk::beginning_with(connection.cluster(), name);
+        // The target's other tables too: a server that missed a swap has this one under another name.
+        let target = name.table.split("__").next().unwrap_or_default().to_owned();
+        let ask =
+            CopiesAsk::beginning_with(connection.cluster(), &TableName { table: target, ..name.clone() });
         let found = MemberCatalog::new(Arc::clone(connection)).copies(&ask).await;
         read_failures(&found.failures).map_or(Ok(()), Err)?;
         let labels: BTreeMap<ServerUuid, String> =
             connection.servers().into_iter().map(|(label, server)| (server, label)).collect();
         let label = |server: &ServerUuid| labels.get(server).map_or("", String::as_str);
+        let copies = found.members.iter().filter_map(|its| its.tables.get(&name.table)?.fact.identity());
+        let copies = Vec::from_iter(copies);
         for (to, remedy) in lacking(name, &found) {
+            let mut own = to.tables.values().filter_map(|it| it.fact.identity());
+            let remedy = match remedy {
+                _ if own.any(|own| copies.iter().any(|it| it.uuid == own.uuid)) => {
+                    Err("it has another name there")
+                }
+                Err(_) if !copies.iter().any(|it| it.is_replicated()) => {
+                    Err("it is not replicated; publish a replicated candidate in its place")
+                }
+                other => other,
+            };
             match remedy {
                 Ok(all) => (all.iter().filter_map(|(at, it)| Some((at, sql::local::statement(it)?))))
                     .for_each(|(at, statement)| script.add(label(at), statement.text())),

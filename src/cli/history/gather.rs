@@ -6,7 +6,7 @@ use crate::api::{ClusterRef, ExtendedPublication};
 use crate::cli::Failure;
 use crate::cli::access::stated;
 use crate::cli::inspect::{At, Cluster, Found, find};
-use crate::cli::submit::Stop;
+use crate::cli::submit::{Stop, note};
 use crate::cli::target::{Table, qualified};
 use crate::cluster_access::retention::retained;
 use crate::environment::kube_now;
@@ -21,6 +21,14 @@ pub(super) async fn history(which: &Which) -> Result<History, Stop> {
     let mut objects = crate::cli::named::all(&client, Some(&namespace)).await?;
     objects.retain(|object| which.matches(&Table::of(object), &namespace));
     let table = which.table(&objects, &namespace)?;
+    let is_swapping = |it: &&ExtendedPublication| {
+        it.holds_slot() && it.status.as_ref().is_some_and(|status| status.dispatch_time.is_some())
+    };
+    if let Some(object) = objects.iter().find(is_swapping).map(|it| crate::cli::named::shown(it)) {
+        note(&format!(
+            "{object} is unfinished and may have swapped the tables already. The history is that from before it."
+        ));
+    }
     if which.live {
         return of_record(which, table, &objects).await;
     }

@@ -19,7 +19,7 @@ pub(super) const PLAIN_COLUMNS: &[(&str, &str)] =
 pub(super) struct Definition {
     pub server: String,
     pub engine_full: String,
-    uuid: String,
+    pub uuid: String,
     engine: String,
     create_table_query: String,
     /// Sorting, primary, partition and sampling key.

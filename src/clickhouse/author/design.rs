@@ -49,7 +49,9 @@ impl Design<'_> {
         target.columns = fields.iter().map(Column::new).collect();
         let mut engine = self.engine()?;
         let has_replicas = groups(&target.replicas).iter().any(|shard| shard.len() > 1);
-        if has_replicas || target.in_replicated_database {
+        const MACROS: &str = "SELECT concat(getMacro('shard'), getMacro('replica')) AS name";
+        let may_get_replicas = target.may_grow && session.names(MACROS).await.is_ok();
+        if has_replicas || may_get_replicas || target.in_replicated_database {
             engine.name.insert_str(0, REPLICATED);
             // A Replicated database chooses the path itself.
             if !target.in_replicated_database {

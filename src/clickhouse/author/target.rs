@@ -18,6 +18,8 @@ pub(crate) struct Target {
     pub(super) shards: usize,
     /// A Replicated database spreads each statement itself.
     pub(super) in_replicated_database: bool,
+    /// the cluster is expected to get more replicas.
+    pub(crate) may_grow: bool,
     pub(super) engine: Engine,
     pub(super) definition: Definition,
     /// What follows the candidate's name in CREATE TABLE, if it is not a copy of the target.
@@ -140,6 +142,7 @@ impl Target {
             cluster: cluster.to_owned(),
             shards: layout.shards,
             in_replicated_database,
+            may_grow: false,
             engine,
             definition: local,
             new_definition: None,
@@ -284,7 +287,7 @@ impl Target {
         for replica @ Replica { host, read_only, .. } in &self.replicas {
             if *read_only != 0 {
                 return Err(Error::Unavailable(format!(
-                    "{shown} is read-only on {host}. Check its Keeper session"
+                    "{shown} is read-only on {host}. Check its Keeper session. If its replica was dropped, run SYSTEM RESTORE REPLICA there"
                 )));
             }
             if local.as_ref() != Some(&engine(replica)) {
@@ -300,6 +303,11 @@ impl Target {
         }
         let groups = groups(&self.replicas).len();
         if groups != 1 && groups != layout.shards {
+            if self.engine.is_replicated() && self.replicas.iter().any(|it| it.uuid != self.definition.uuid) {
+                return Err(Error::Unavailable(format!(
+                    "{shown} is not the same table on all replicas. If one has just joined, try again. The PublicationCluster's status says what is missing"
+                )));
+            }
             return Err(Error::Refused(format!(
                 "{shown} has {groups} separate copies on the {} shard(s) of {}, so its replicas do not replicate each other. Build a replicated candidate yourself and pass --candidate",
                 layout.shards, self.cluster

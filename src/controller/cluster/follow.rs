@@ -158,7 +158,12 @@ impl Follower<'_> {
         SlotName { database, target, .. }: &SlotName,
         done: Result<bool, Finding>,
     ) -> Result<(), Finding> {
-        if !done.map_err(|why| Finding { message: format!("{database}.{target}: {}", why.message), ..why })? {
+        let named = |why: Finding| {
+            let is_denied = why.message.ends_with("(ACCESS_DENIED)");
+            let remedy = if is_denied { "; run what `publication-operator grants` prints there" } else { "" };
+            Finding { message: format!("{database}.{target}: {}{remedy}", why.message), ..why }
+        };
+        if !done.map_err(named)? {
             return Ok(());
         }
         let unfinished = self.cluster.publications.iter().filter(|it| !it.is_finished());
