@@ -1,7 +1,7 @@
 //! What the PublicationCluster says before a load. Reading it is optional, and its Secret is never read.
 
 use super::Args;
-use crate::api::{self, AccessRule, ConditionType, ExtendedCluster, TablePlacement};
+use crate::api::{self, AccessRule, ConditionType, PublicationCluster, TablePlacement};
 use crate::cli::access::stated;
 use crate::cli::submit::{Options, Stop, Submission, note};
 use crate::clickhouse::author::{Session, Target};
@@ -14,7 +14,6 @@ struct Platform {
     cluster_name: String,
     /// `serverUUID()` of each.
     servers: Vec<String>,
-    follows: bool,
 }
 
 /// Reads the target on the servers that the operator publishes on.
@@ -26,8 +25,7 @@ pub(super) async fn target(
     let platform = check(&args.options, submission).await?;
     let cluster = platform.as_ref().map(|platform| platform.cluster_name.clone());
     let cluster = cluster.or_else(|| stated(args.connection.clickhouse_cluster.as_ref()));
-    let mut target = Target::read(session, cluster.as_deref(), &args.options.database, &args.target).await?;
-    target.may_grow = platform.as_ref().is_some_and(|platform| platform.follows);
+    let target = Target::read(session, cluster.as_deref(), &args.options.database, &args.target).await?;
     let bound = platform.map(|platform| platform.servers).unwrap_or_default();
     let name = &args.options.cluster.name;
     match bound.iter().filter(|server| target.servers().any(|own| own == *server)).count() {
@@ -46,15 +44,17 @@ async fn check(options: &Options, submission: &Submission<'_>) -> Result<Option<
     let (client, namespace) = (submission.client(), submission.namespace());
     let home = options.cluster.namespace_or(namespace);
     let shown = format!("PublicationCluster {home}/{}", options.cluster.name);
-    let cluster =
-        match Api::<ExtendedCluster>::namespaced(client.clone(), home).get_opt(&options.cluster.name).await {
-            Ok(Some(cluster)) => cluster,
-            Ok(None) => {
-                return Err(Stop::Refused(format!("{shown} does not exist. Pass --cluster NAMESPACE/NAME")));
-            }
-            Err(kube::Error::Api(status)) if status.code == 403 => return Ok(None),
-            Err(error) => return Err(error.into()),
-        };
+    let cluster = match Api::<PublicationCluster>::namespaced(client.clone(), home)
+        .get_opt(&options.cluster.name)
+        .await
+    {
+        Ok(Some(cluster)) => cluster,
+        Ok(None) => {
+            return Err(Stop::Refused(format!("{shown} does not exist. Pass --cluster NAMESPACE/NAME")));
+        }
+        Err(kube::Error::Api(status)) if status.code == 403 => return Ok(None),
+        Err(error) => return Err(error.into()),
+    };
     let labels =
         Api::<Namespace>::all(client.clone()).get(namespace).await.ok().map(|found| found.labels().clone());
     let admits = |rule: &AccessRule| match &labels {
@@ -70,18 +70,14 @@ async fn check(options: &Options, submission: &Submission<'_>) -> Result<Option<
     if cluster.spec.suspend {
         return Err(Stop::Unknown(format!("{shown} is suspended. Try again when it is resumed")));
     }
-    let status = cluster.status.clone().unwrap_or_default();
+    let status = cluster.status.unwrap_or_default();
     if !api::is_true(&status.conditions, ConditionType::Ready) {
         let why =
             status.error.map(|error| format!(": {} ({})", error.message, error.code)).unwrap_or_default();
         return Err(Stop::Unknown(format!("{shown} is not ready{why}")));
     }
     let servers = status.members.into_iter().filter_map(|member| member.server_uuid).collect();
-    Ok(Some(Platform {
-        cluster_name: cluster.spec.cluster_name.clone(),
-        servers,
-        follows: cluster.follows_membership(),
-    }))
+    Ok(Some(Platform { cluster_name: cluster.spec.cluster_name, servers }))
 }
 
 /// Only a placed table may be missing on some servers. The operator has the last word if the author may not read placements.

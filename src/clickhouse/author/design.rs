@@ -50,7 +50,8 @@ impl Design<'_> {
         let mut engine = self.engine()?;
         let has_replicas = groups(&target.replicas).iter().any(|shard| shard.len() > 1);
         const MACROS: &str = "SELECT concat(getMacro('shard'), getMacro('replica')) AS name";
-        let may_get_replicas = target.may_grow && session.names(MACROS).await.is_ok();
+        // A plain table would not reach a replica that is added later.
+        let may_get_replicas = session.names(MACROS).await.is_ok();
         if has_replicas || may_get_replicas || target.in_replicated_database {
             engine.name.insert_str(0, REPLICATED);
             // A Replicated database chooses the path itself.

@@ -18,8 +18,6 @@ pub(crate) struct Target {
     pub(super) shards: usize,
     /// A Replicated database spreads each statement itself.
     pub(super) in_replicated_database: bool,
-    /// the cluster is expected to get more replicas.
-    pub(crate) may_grow: bool,
     pub(super) engine: Engine,
     pub(super) definition: Definition,
     /// What follows the candidate's name in CREATE TABLE, if it is not a copy of the target.
@@ -142,7 +140,6 @@ impl Target {
             cluster: cluster.to_owned(),
             shards: layout.shards,
             in_replicated_database,
-            may_grow: false,
             engine,
             definition: local,
             new_definition: None,

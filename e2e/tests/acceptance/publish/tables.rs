@@ -266,14 +266,11 @@ pub async fn on_one_server(s: &mut Stage) -> Result<()> {
         "add `n`",
     )
     .await?;
-    on_every_replica(s, "SELECT engine FROM system.tables WHERE database = currentDatabase()", "MergeTree")
-        .await?;
-    s.published(5).await?;
-
-    sql(s, &["DROP TABLE orders SYNC"]).await?;
-    s.platform(|cluster| cluster["spec"]["membership"] = "Follow".into()).await?;
-    s.env.wait_cluster_ready(crate::stage::SOON).await?;
-    desk.run(s, &["--query", &rows(5), "--order-by", "id"], 0, "Succeeded").await?;
-    let engines = "SELECT engine FROM system.tables WHERE database = currentDatabase()";
-    on_every_replica(s, engines, "ReplicatedMergeTree").await
+    on_every_replica(
+        s,
+        "SELECT engine FROM system.tables WHERE database = currentDatabase()",
+        "ReplicatedMergeTree",
+    )
+    .await?;
+    s.published(5).await
 }
