@@ -307,3 +307,13 @@ fn a_prune_never_gets_a_table_under_the_name_of_a_rollback() {
         });
     }
 }
+
+// proves: R-8
+#[test]
+fn nothing_is_pruned_while_a_publication_holds_the_record() {
+    let world = world();
+    put(&world, LEFT, LEFT_ID);
+    world.lock().execution = crate::support::world::Execution::Manual;
+    let _ = crate::support::run::one(&world, &build::intent(), Default::default());
+    assert_kept(&world, leftover(LEFT, LEFT_ID), &[], "held by");
+}
