@@ -94,8 +94,8 @@ pub(super) fn send(steps: &mut Steps<'_>, at: usize, busy: &Busy, all: &[u32]) {
         }
         if is_last { answer(engine, state, at, InputKey::SentLocal) } else { Ok(()) }
     };
-    let server = &steps.state.members[member];
-    if failed || !server.up || server.recovering {
+    // The member may have been removed for good.
+    if failed || steps.state.members.get(member).is_none_or(|server| !server.up || server.recovering) {
         return steps.fair(Label("sends nothing: worker, member", at, member), |e, s| go_on(e, s, false));
     }
     if config.replicated && current(steps.state, member).is_some() {
