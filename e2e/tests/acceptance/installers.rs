@@ -84,9 +84,9 @@ impl Site {
         s.env.apply_yaml(&manifest).await?;
         contains(&manifest, &indented("#     ", &self.snippet("keeper-map")?))?;
         let spec = spec_of(&manifest)?;
-        let urls = (0..self.servers.cluster.members.len())
-            .map(|member| Ok(json!({"endpoint": self.servers.url(member)?})));
-        expect("members", &spec["members"], &urls.collect::<Result<Value>>()?)?;
+        let url = self.servers.url(0)?;
+        let template = format!("http://{{host}}:{}", url.rsplit(':').next().unwrap_or_default());
+        expect("discovery", &spec["discovery"], &json!({"endpoint": url, "memberUrl": template}))?;
         expect("cluster", &spec["clusterName"], &json!(self.servers.cluster.spec.cluster))?;
         Ok(spec)
     }
@@ -175,13 +175,13 @@ async fn altinity(s: &mut Stage) -> Result<()> {
     site.set_up(s).await?;
     site.doctor_gives_the_snippet(s).await?;
     site.servers.cluster.member_mut(1)?.stop().await?;
-    contains(&site.init(&[], 2).await?, &format!("\"{}\" # not verified", site.servers.url(1)?))?;
+    contains(&site.init(&[], 2).await?, "(replica 2) is not verified")?;
     let ready = site.add_snippets(s, &["keeper-map", "keeper-map-chart"]).await?;
     contains(&ready, "warning: the replicas cannot query each other")?;
     contains(&site.doctor(s, 0).await?, "WARN ACCESS_DENIED (P-7)")?;
 
     // Every member must still answer on an endpoint of its own.
-    let members = |urls: &[String]| json!({"spec": {"members": urls.iter().map(|url| json!({"endpoint": url})).collect::<Value>()}});
+    let members = |urls: &[String]| json!({"spec": {"discovery": null, "members": urls.iter().map(|url| json!({"endpoint": url})).collect::<Value>()}});
     let (first, second) = (site.servers.url(0)?, site.servers.url(1)?);
     let first_again = format!("http://{}", site.servers.cluster.member(0)?.http());
     for (urls, reason) in [
