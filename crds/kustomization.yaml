@@ -10,3 +10,4 @@ resources:
   - publicationsets.yaml
   - publicationverdicts.yaml
   - tableplacements.yaml
+  - tablerebuilds.yaml

@@ -188,6 +188,24 @@ spec:
                       x-kubernetes-validations:
                       - message: 'namespaces: selector and from: Selector must be used together: set both, or omit both to allow only the namespace of this PublicationCluster'
                         rule: (self.from == 'Selector') == has(self.selector)
+                    rebuildUser:
+                      description: The ClickHouse user that copies and compares the rows of a TableRebuild, and so runs the authors' defaults. Without it, rebuilds are refused.
+                      properties:
+                        secretRef:
+                          description: Secret with the keys `username` and `password`, in the namespace of this PublicationCluster.
+                          properties:
+                            name:
+                              description: Name of the Secret.
+                              maxLength: 253
+                              minLength: 1
+                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                              type: string
+                          required:
+                          - name
+                          type: object
+                      required:
+                      - secretRef
+                      type: object
                     retain:
                       description: Default `retain` of the publications that this entry allows. If several entries allow one, the longest applies.
                       properties:

@@ -105,6 +105,7 @@ fn protocol_folders_import_only_earlier_ones() {
         "admission",
         "strategy",
         "placement",
+        "rebuild",
         "verdict",
         "receipt",
         "driver",
@@ -131,16 +132,18 @@ fn operator_folders_import_only_earlier_ones() {
 #[test]
 fn clickhouse_folders_import_only_earlier_ones() {
     let order = [
+        "engine",
+        "conversion",
         "sql",
         "rows",
         "nested",
-        "engine",
         "facade",
         "transport",
         "stack",
         "ddl",
         "authority",
         "catalog",
+        "rebuild",
         "records",
         "requests",
         "scratch",
@@ -172,6 +175,7 @@ fn controllers_import_only_earlier_ones() {
         "placement",
         "plan",
         "prune",
+        "rebuild",
         "verdict",
     ];
     assert_order("src/controller", "crate::controller::", &order);

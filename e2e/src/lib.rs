@@ -26,6 +26,7 @@ pub mod ports;
 pub mod proxy;
 pub mod relay;
 pub mod workdir;
+pub mod writers;
 pub mod zookeeper;
 
 pub use environment::{Environment, Options};

@@ -21,6 +21,8 @@ mod strategy;
 
 pub mod placement;
 
+mod rebuild;
+
 pub mod verdict;
 
 pub mod receipt;

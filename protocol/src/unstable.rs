@@ -15,3 +15,18 @@ pub use crate::driver::verdict::follow::{follow_cluster, follow_record, follow_t
 pub use crate::placement::new_server::{Remedy, candidate_copies, lacking};
 pub use crate::strategy::planned::{Planned, Situation, statements};
 pub use crate::verdict::follow::{Followed, MEMBERSHIP_KEY, is_behind};
+
+/// Y: rebuilding a live table.
+pub mod rebuild {
+    pub use crate::driver::rebuild::site::{
+        Comparison, Description, Difference, MISFIT, Order, QUERY_PREFIX, Site, Statement,
+    };
+    pub use crate::driver::rebuild::{Memory, Readiness, Report, Request, View, Wish, pass, plan, turn_key};
+    pub use crate::observation::rebuild::{Look, LookAsk, Part, Server, Table};
+    pub use crate::rebuild::Risk;
+    pub use crate::rebuild::ledger::{Ranges, Scope};
+    pub use crate::rebuild::method::{Column, Method, Rows, Side, Structure};
+    pub use crate::rebuild::writers::Writer;
+    pub use crate::record::rebuild::{Ending, REBUILD_PREFIX, Rebuild, Stage, rebuild_key};
+    pub use crate::sql::marks::Mark;
+}

@@ -162,6 +162,7 @@ impl Decode for super::PublicationApproval {}
 impl Decode for super::TablePlacement {}
 impl Decode for super::PublicationPlan {}
 impl Decode for super::PublicationPrune {}
+impl Decode for super::TableRebuild {}
 
 impl<K: Extensible> Decode for Extended<K> {
     fn decode(json: &Value) -> Result<Self, DecodeError> {

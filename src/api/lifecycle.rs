@@ -90,6 +90,11 @@ impl ClusterPublication {
 }
 
 impl super::ExtendedPublication {
+    /// Y-3: whether it belongs to a rebuild that is running, for which other changes of the target wait.
+    pub(crate) fn is_rebuilding(&self) -> bool {
+        self.additions().rebuild.is_some() && !self.is_finished() && !self.is_deleted()
+    }
+
     /// Whether it has failed and left its candidate unused. After a statement, and in a rollback, the candidate's name may hold
     /// a table that was live.
     pub(crate) fn has_left_its_candidate(&self) -> bool {

@@ -1,7 +1,7 @@
 //! The Kubernetes API. Its kinds are split by who writes them.
 //!
-//! `PublicationCluster` is the platform's, `ClusterPublication`, `PublicationSet`, `PublicationPlan` and `PublicationPrune` the
-//! author's, `PublicationVerdict` the adjudicator's, `PublicationApproval` the approver's.
+//! `PublicationCluster` is the platform's, `ClusterPublication`, `PublicationSet`, `TableRebuild`, `PublicationPlan` and
+//! `PublicationPrune` the author's, `PublicationVerdict` the adjudicator's, `PublicationApproval` the approver's.
 //! Doc comments here become the descriptions in the CRDs, so they speak to those people.
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
@@ -75,6 +75,7 @@ pub fn crds() -> Result<Vec<CustomResourceDefinition>, serde_json::Error> {
         TablePlacement::crd(),
         PublicationPlan::crd(),
         PublicationPrune::crd(),
+        TableRebuild::crd(),
     ]
     .into_iter()
     .map(without_nullable)

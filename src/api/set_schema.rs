@@ -37,7 +37,7 @@ pub(crate) fn set_spec_schema() -> serde_json::Result<Value> {
 
 /// A publication's spec without the fields that the set has itself, and without the rules that need them.
 fn table(mut schema: Value, of_set: &[String]) -> Value {
-    let is_of_set = |field: &str| of_set.iter().any(|own| own == field);
+    let is_of_set = |field: &str| field == "rebuild" || of_set.iter().any(|own| own == field);
     if let Some(fields) = schema["properties"].as_object_mut() {
         fields.retain(|field, _| !is_of_set(field));
     }

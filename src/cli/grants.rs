@@ -12,7 +12,7 @@ use clap::Args as ClapArgs;
 use kube::{Api, Client};
 use publication_protocol::facade::FACADE_TABLE;
 use publication_protocol::placement;
-use publication_protocol::preflight::rights::{Grantee, Right, statements};
+use publication_protocol::preflight::rights::{DatabaseScope, Grantee, Right, statements};
 use publication_protocol::quoting::identifier;
 use publication_protocol::rule::Rule;
 use publication_protocol::sqltext::TableName;
@@ -160,7 +160,7 @@ async fn gather(args: &Args) -> Result<Report, Failure> {
     if object.follows_membership() {
         report.statements.extend(for_following(&report.user));
     }
-    report.statements.extend(for_check_users(&client, &object).await);
+    report.statements.extend(for_other_users(&client, &object, &report.user).await);
     if args.placement {
         report.statements.extend(for_placement(&object, &report.user));
     }
@@ -203,14 +203,7 @@ pub(super) fn for_partitions(object: &PublicationCluster, user: &str) -> Vec<Sta
             why: "the operator waits until every replica has the new partitions",
         },
     ];
-    let facade = TableName { database: object.spec.control_database.clone(), table: FACADE_TABLE.to_owned() };
-    let to = Grantee { user: Some(user), databases: &scopes(object), facade: &facade };
-    let granted = rights.iter().map(|reason| reason.right).collect::<Vec<_>>().join(", ");
-    let on_each_database = statements(&[Right::Select], &to).into_iter().map(|select| Statement {
-        sql: select.sql.replacen(Right::Select.access(), &granted, 1),
-        rights: rights.to_vec(),
-        note: select.prefix.then_some(NO_PREFIXES),
-    });
+    let on_each_database = on_each(object, &scopes(object), Some(user), &rights).into_iter();
     let why = "old partitions are kept in a table with the target's engine";
     on_each_database.chain(engines(&["ReplicatedMergeTree", "MergeTree"], user, Rule::T5, why)).collect()
 }
@@ -234,21 +227,57 @@ fn engines(names: &[&str], user: &str, rule: Rule, why: &'static str) -> Vec<Sta
     names.iter().map(grant).collect()
 }
 
-/// each `checkUser` reads the databases of its access entry. A user whose Secret cannot be read is shown as `<user>`.
-async fn for_check_users(client: &Client, object: &ExtendedCluster) -> Vec<Statement> {
-    const WHY: &str = "the checkUser runs the authors' SQL checks; grant it nothing that they may not read";
-    let facade = TableName { database: object.spec.control_database.clone(), table: FACADE_TABLE.to_owned() };
+/// R-3, Y-1: what each `checkUser` and `rebuildUser` needs in the databases of its access entry, and what the operator needs there
+/// for a rebuild. A user whose Secret cannot be read is shown as `<user>`.
+async fn for_other_users(client: &Client, object: &ExtendedCluster, operator: &str) -> Vec<Statement> {
+    let reason = |right, rule: Rule, why| Reason { right, rule: rule.id(), why };
+    let checks = [reason(
+        "SELECT",
+        Rule::R3,
+        "the checkUser runs the authors' SQL checks; grant it nothing that they may not read",
+    )];
+    let copies = [
+        reason(
+            "SELECT",
+            Rule::Y1,
+            "the rebuildUser copies and compares rows, and runs the authors' defaults",
+        ),
+        reason("INSERT", Rule::Y2, "it fills the candidate"),
+        reason("ALTER DELETE", Rule::Y3, "it deletes the candidate's rows that have to be copied again"),
+    ];
+    let pauses = [
+        reason("ALTER SETTINGS", Rule::Y4, "a rebuild pauses inserts with a table setting"),
+        reason("SYSTEM SYNC REPLICA", Rule::Y2, "it waits until a replica has every block of a range"),
+    ];
     let mut all = Vec::new();
     for (entry, added) in object.spec.access.iter().zip(&object.additions().access) {
-        let Some(check_user) = &added.check_user else { continue };
-        let user = check_user_as_caller(client, object, &check_user.secret_ref.name).await.ok();
         let databases: Vec<_> = entry.databases.iter().filter_map(scope).collect();
-        let to = Grantee { user: user.as_deref(), databases: &databases, facade: &facade };
-        all.extend(statements(&[Right::Select], &to).into_iter().map(|statement| Statement {
-            sql: statement.sql,
-            rights: vec![Reason { right: Right::Select.access(), rule: Rule::R3.id(), why: WHY }],
-            note: statement.prefix.then_some(NO_PREFIXES),
-        }));
+        for (login, rights) in [(&added.check_user, &checks[..]), (&added.rebuild_user, &copies[..])] {
+            let Some(login) = login else { continue };
+            let user = check_user_as_caller(client, object, &login.secret_ref.name).await.ok();
+            all.extend(on_each(object, &databases, user.as_deref(), rights));
+        }
+        if added.rebuild_user.is_some() {
+            all.extend(on_each(object, &databases, Some(operator), &pauses));
+        }
     }
     all
+}
+
+/// One statement with these rights for each database.
+fn on_each(
+    object: &PublicationCluster,
+    databases: &[DatabaseScope],
+    user: Option<&str>,
+    rights: &[Reason],
+) -> Vec<Statement> {
+    let facade = TableName { database: object.spec.control_database.clone(), table: FACADE_TABLE.to_owned() };
+    let granted = rights.iter().map(|reason| reason.right).collect::<Vec<_>>().join(", ");
+    let selects = statements(&[Right::Select], &Grantee { user, databases, facade: &facade }).into_iter();
+    let grant = selects.map(|select| Statement {
+        sql: select.sql.replacen(Right::Select.access(), &granted, 1),
+        rights: rights.to_vec(),
+        note: select.prefix.then_some(NO_PREFIXES),
+    });
+    grant.collect()
 }

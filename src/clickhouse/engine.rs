@@ -2,6 +2,7 @@
 
 use publication_protocol::quoting::literal;
 use publication_protocol::sqltext::{Token, tokenize};
+use publication_protocol::unstable::rebuild::Mark;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Engine {
@@ -13,6 +14,8 @@ pub(super) struct Engine {
 
 impl Engine {
     pub(super) fn parse(text: &str) -> Self {
+        // A table that is made from this one must not inherit the pause of a rebuild.
+        let text = &Mark::strip(text);
         let (name, rest) = text.split_at(text.find(['(', ' ']).unwrap_or(text.len()));
         let (arguments, clauses) = split_arguments(rest).unwrap_or((Vec::new(), rest));
         Self { name: name.to_owned(), arguments, clauses: clauses.to_owned() }

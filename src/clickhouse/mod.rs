@@ -7,10 +7,12 @@
 pub(crate) mod author;
 mod authority;
 pub(crate) mod catalog;
+mod conversion;
 pub(crate) mod ddl;
 mod engine;
 mod facade;
 mod nested;
+pub(crate) mod rebuild;
 pub(crate) mod records;
 pub(crate) mod requests;
 pub mod rows;

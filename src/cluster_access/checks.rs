@@ -169,21 +169,21 @@ impl Runner {
     /// an author's SQL goes over a connection of its own, as the platform's `checkUser`.
     pub(crate) async fn measure(&self, job: &Job) -> Measurement {
         if job.kind != CheckKind::Sql {
-            return measure(&self.connection, &self.connection, job, self.limits()).await;
+            return measure(&self.connection, &self.connection, job, limits(&self.cluster)).await;
         }
         let secret = self.sql_user.as_deref().unwrap_or_default();
         let login = connect_check_user(&self.client, &self.cluster, secret, self.asker).await;
-        measure(&self.connection, &login.map_err(Unmeasured::User)?, job, self.limits()).await
+        measure(&self.connection, &login.map_err(Unmeasured::User)?, job, limits(&self.cluster)).await
     }
+}
 
-    fn limits(&self) -> QueryLimits {
-        let given = self.cluster.additions().checks.clone().unwrap_or_default();
-        // 0 would mean no limit.
-        let positive = |value: Option<i64>| u64::try_from(value?).ok().filter(|value| *value > 0);
-        QueryLimits {
-            time: Duration::from_secs(positive(given.timeout_seconds).unwrap_or(TIMEOUT_SECONDS)),
-            memory_bytes: positive(given.max_memory_bytes).unwrap_or(MEMORY_BYTES),
-        }
+pub(super) fn limits(cluster: &ExtendedCluster) -> QueryLimits {
+    let given = cluster.additions().checks.clone().unwrap_or_default();
+    // 0 would mean no limit.
+    let positive = |value: Option<i64>| u64::try_from(value?).ok().filter(|value| *value > 0);
+    QueryLimits {
+        time: Duration::from_secs(positive(given.timeout_seconds).unwrap_or(TIMEOUT_SECONDS)),
+        memory_bytes: positive(given.max_memory_bytes).unwrap_or(MEMORY_BYTES),
     }
 }
 

@@ -96,17 +96,37 @@ pub(crate) async fn connect_check_user(
     secret: &str,
     asker: Asker,
 ) -> Result<Connection, Finding> {
+    let why = "SQL checks need a user that can only read";
+    connect_other(client, cluster, (secret, asker), (Rule::R3, CHECK_USER, why)).await
+}
+
+/// Y-1: the same for the user that copies rows.
+pub(crate) async fn connect_rebuild_user(
+    client: &Client,
+    cluster: &ExtendedCluster,
+    secret: &str,
+    asker: Asker,
+) -> Result<Connection, Finding> {
+    let why = "an author's defaults must not run with its rights, so create another";
+    connect_other(client, cluster, (secret, asker), (Rule::Y1, "access.rebuildUser.secretRef", why)).await
+}
+
+async fn connect_other(
+    client: &Client,
+    cluster: &ExtendedCluster,
+    (secret, asker): (&str, Asker),
+    (rule, field, why): (Rule, &str, &str),
+) -> Result<Connection, Finding> {
     let namespace = cluster.namespace().unwrap_or_default();
     let denied = match asker {
         Asker::Operator => OPERATOR_DENIED,
         Asker::Caller => CALLER_DENIED,
     };
     let reader = Reader { client, namespace: &namespace, denied };
-    let login = reader.login(secret, CHECK_USER).await?;
+    let login = reader.login(secret, field).await?;
     if login.0 == reader.login(&cluster.spec.auth.secret_ref.name, "auth.secretRef").await?.0 {
-        let message =
-            format!("{CHECK_USER}: is the operator's own user; SQL checks need a user that can only read");
-        return Err(Rule::R3.blocks(ErrorCode::CredentialsInvalid, message));
+        let message = format!("{field}: is the operator's own user; {why}");
+        return Err(rule.blocks(ErrorCode::CredentialsInvalid, message));
     }
     Ok(connect_with(reader, cluster, login, discovery::known(cluster)).await?.0)
 }

@@ -7,6 +7,7 @@ pub(crate) mod discovery;
 pub(crate) mod examination;
 pub(crate) mod owner;
 pub(crate) mod placement;
+pub(crate) mod rebuild;
 mod references;
 #[cfg(test)]
 mod released_tests;
@@ -227,7 +228,10 @@ pub(crate) fn intent(
 ) -> Result<Intent, Finding> {
     let spec = &object.spec;
     let names = names(object, &cluster.spec.cluster_name)?;
-    let rows = rows(object)?;
+    let rows = match object.additions().rebuild {
+        Some(_) => RowExpectation::Between { min: 0, max: None },
+        None => rows(object)?,
+    };
     let plan = terms::with_additions(plan_digest(&spec.candidate, rows), object);
     let invocation = invocation(object)?;
     let namespace = object.namespace().unwrap_or_default();

@@ -35,6 +35,9 @@ pub(crate) fn terms(
     terms.references.declared = super::references::declared(object)?;
     terms.partitions = partitions(object);
     terms.checks.partitions.clone_from(&terms.partitions.list);
+    if let Some(rebuild) = &object.additions().rebuild {
+        terms.for_rebuild(rebuild.uid.clone());
+    }
     Ok(terms)
 }
 

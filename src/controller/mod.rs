@@ -14,6 +14,7 @@ mod plan;
 mod prune;
 mod publication;
 mod queues;
+mod rebuild;
 mod repairs;
 mod requests;
 mod running;
@@ -289,6 +290,7 @@ async fn work(parts: Parts, planner: Option<plan::Planner>, stop: future::Shared
     let for_placements = placement::run(Arc::clone(&shared), woken.placements, stop_clusters.clone());
     let for_plans = plan::run(Arc::clone(&shared), planner, stop_clusters.clone());
     let for_prunes = prune::run(Arc::clone(&shared), stop_clusters.clone());
+    let for_rebuilds = rebuild::run(Arc::clone(&shared), woken.paused, stop_clusters.clone());
     let for_requests = requests::run(Arc::clone(&shared), stop_clusters.clone());
     let config = Config::default().concurrency(CONCURRENCY);
     let for_clusters = Controller::for_stream(cluster_stream, clusters)
@@ -358,6 +360,7 @@ async fn work(parts: Parts, planner: Option<plan::Planner>, stop: future::Shared
         for_placements,
         for_plans,
         for_prunes,
+        for_rebuilds,
         for_requests,
         for_approvals,
         for_verdicts

@@ -122,6 +122,7 @@ pub(crate) struct Wakeups {
     approvals: UnboundedSender<ObjectRef<PublicationApproval>>,
     sets: UnboundedSender<WokenSet>,
     placements: UnboundedSender<ObjectRef<ExtendedCluster>>,
+    paused: UnboundedSender<ObjectRef<ExtendedCluster>>,
 }
 
 /// The receiving ends of [`Wakeups`].
@@ -131,6 +132,7 @@ pub(crate) struct Woken {
     pub(crate) clusters: UnboundedReceiver<ObjectRef<ExtendedCluster>>,
     pub(crate) approvals: UnboundedReceiver<ObjectRef<PublicationApproval>>,
     pub(crate) placements: UnboundedReceiver<ObjectRef<ExtendedCluster>>,
+    pub(crate) paused: UnboundedReceiver<ObjectRef<ExtendedCluster>>,
     pub(crate) sets: UnboundedReceiver<WokenSet>,
 }
 
@@ -146,7 +148,7 @@ impl Wakeups {
     pub(crate) fn channels() -> (Self, Woken) {
         let (publications, after_verdict, clusters) = (unbounded(), unbounded(), unbounded());
         let (approvals, sets) = (unbounded(), unbounded());
-        let placements = unbounded();
+        let (placements, paused) = (unbounded(), unbounded());
         (
             Self {
                 publications: publications.0,
@@ -155,6 +157,7 @@ impl Wakeups {
                 approvals: approvals.0,
                 sets: sets.0,
                 placements: placements.0,
+                paused: paused.0,
             },
             Woken {
                 publications: publications.1,
@@ -163,6 +166,7 @@ impl Wakeups {
                 approvals: approvals.1,
                 sets: sets.1,
                 placements: placements.1,
+                paused: paused.1,
             },
         )
     }
@@ -202,6 +206,11 @@ impl Wakeups {
     /// Every TablePlacement of this cluster.
     pub(crate) fn placements(&self, cluster: ObjectRef<ExtendedCluster>) {
         let _ = self.placements.unbounded_send(cluster);
+    }
+
+    /// Y-7: a rebuild has paused tables of this cluster at some time, and may have left them so.
+    pub(crate) fn paused(&self, cluster: ObjectRef<ExtendedCluster>) {
+        let _ = self.paused.unbounded_send(cluster);
     }
 
     /// A publication saw something else than the cluster's status says.

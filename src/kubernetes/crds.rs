@@ -73,7 +73,7 @@ fn missing_from(document: &Value) -> Vec<String> {
     for crd in crds.as_array().into_iter().flatten() {
         let kind = crd["spec"]["names"]["kind"].as_str().unwrap_or_default();
         // No publication depends on them.
-        if matches!(kind, "PublicationPlan" | "PublicationPrune") {
+        if matches!(kind, "PublicationPlan" | "PublicationPrune" | "TableRebuild") {
             continue;
         }
         let is_kind = |schema: &&Value| {

@@ -31,6 +31,7 @@ impl Pruned for ExtendedVerdict {}
 impl Pruned for crate::api::PublicationApproval {}
 impl Pruned for crate::api::TablePlacement {}
 impl Pruned for crate::api::PublicationPrune {}
+impl Pruned for crate::api::TableRebuild {}
 
 impl Pruned for crate::api::PublicationPlan {
     fn prune(&mut self) {

@@ -6,6 +6,7 @@
 use super::census::{Census, OTHER};
 use super::checks::CheckMetrics;
 use super::metered::{Cas, Dispatched};
+use super::rebuilds::RebuildMetrics;
 use super::repairs::RepairMetrics;
 use crate::api;
 use prometheus_client::encoding::{EncodeLabelSet, text::encode};
@@ -76,6 +77,7 @@ pub(crate) struct Metrics {
     expiries_blocked: Gauge,
     drifted: Gauge,
     pub(crate) repairs: RepairMetrics,
+    pub(crate) rebuilds: RebuildMetrics,
     pub(crate) checks: CheckMetrics,
     pub(crate) references: super::references::ReferenceMetrics,
     pub(crate) requests: super::requests::RequestMetrics,
@@ -99,6 +101,7 @@ impl Metrics {
             expiries_blocked: Gauge::default(),
             drifted: Gauge::default(),
             repairs: RepairMetrics::new(),
+            rebuilds: RebuildMetrics::new(),
             checks: CheckMetrics::new(),
             references: Default::default(),
             requests: Default::default(),
@@ -159,6 +162,7 @@ impl Metrics {
             self.drifted.clone(),
         );
         self.repairs.register(r);
+        self.rebuilds.register(r);
         self.checks.register(r);
         self.references.register(r);
         self.requests.register(r);

@@ -226,6 +226,23 @@ spec:
                 maxItems: 256
                 minItems: 1
                 type: array
+              rebuild:
+                description: Set by the operator, on the publication that ends a TableRebuild. The publication waits until that rebuild's Keeper record lets it go, and `rows` does not apply.
+                properties:
+                  name:
+                    description: Its name, in the same namespace.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  uid:
+                    description: Its UID.
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                - uid
+                type: object
               references:
                 description: Foreign keys from the target to other tables. They stay in force for later publications of both sides. Omit the field to keep the stored list, or give an empty list to remove it.
                 items:

@@ -31,6 +31,7 @@ pub enum Kind {
     Approval,
     Plan,
     Prune,
+    Rebuild,
     Set,
 }
 
@@ -44,6 +45,7 @@ impl Kind {
             Self::Approval => ("PublicationApproval", "publicationapprovals"),
             Self::Plan => ("PublicationPlan", "publicationplans"),
             Self::Prune => ("PublicationPrune", "publicationprunes"),
+            Self::Rebuild => ("TableRebuild", "tablerebuilds"),
             Self::Set => ("PublicationSet", "publicationsets"),
         };
         ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(GROUP, VERSION, kind), plural)
@@ -100,6 +102,7 @@ impl ControlPlane {
     /// Takes every publication away, whatever the operator holds it for: left standing, it would be looked at for ever.
     pub async fn forget_publications(&self) -> Result<()> {
         self.forget(Kind::Placement).await?;
+        self.forget(Kind::Rebuild).await?;
         self.forget(Kind::Publication).await?;
         self.forget(Kind::Set).await
     }

@@ -71,6 +71,11 @@ impl Leftover {
         if name.contains(REPAIR_INFIX) {
             return Err(kept("a repair set it aside, and it may have rows that were live; drop it yourself"));
         }
+        if ["outdated_", "joining_"].iter().any(|own| name.contains(&format!("{CANDIDATE_INFIX}{own}"))) {
+            return Err(kept(
+                "it may have rows that a new replica took before it was up to date; drop it yourself",
+            ));
+        }
         // An object that is older than the table was about an earlier table of this name.
         let mut ages = mentions().filter_map(|mention| mention.failed_age_seconds);
         let submitted = ages.any(|age| age <= self.age_seconds.saturating_add(AGE_SLACK_SECONDS));

@@ -12,6 +12,7 @@ pub(crate) mod new_table;
 pub mod partitions;
 pub mod placed;
 pub mod preflight;
+pub(crate) mod rebuild;
 pub mod references;
 pub(crate) mod retention;
 pub mod revalidation;
@@ -124,8 +125,11 @@ pub fn admit_with(
     let candidate = judge.candidate(target.as_ref());
     let groups = candidate.as_ref().map_or_else(|| inventory.shards(), Layout::groups);
     // Without a candidate nobody knows whether the shards' counts add up or are copies.
-    let row_count =
-        if candidate.is_some() || groups.len() == 1 { judge.convergence(rows, &groups) } else { None };
+    let row_count = match candidate.is_some() || groups.len() == 1 {
+        _ if terms.is_filling() => Some(0),
+        true => judge.convergence(rows, &groups),
+        false => None,
+    };
     let mut findings = judge.findings;
     findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
     let (Some(candidate), Some(row_count), true) = (candidate, row_count, findings.is_empty()) else {

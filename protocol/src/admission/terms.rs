@@ -36,4 +36,6 @@ pub struct Terms {
     /// the `AllowUnreachable` verdicts that name this rollback.
     #[doc(hidden)]
     pub excuses: Vec<super::absence::Excuse>,
+    /// Y-6: `rebuild`.
+    pub(crate) rebuild: Option<super::rebuild::Gate>,
 }

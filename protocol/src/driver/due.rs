@@ -45,7 +45,7 @@ impl Upkeep {
     /// whether this is a publication that goes on without its object.
     pub(crate) fn carries_on(&self, record: &Record, extension: &Extension) -> bool {
         let is_open = record.phase.keeps_evidence() && record.epoch > 0 && !record.is_move();
-        is_open && (self.automatic_repair || extension.repair.is_some())
+        is_open && (self.automatic_repair || extension.repair.is_some() || extension.rebuild.is_some())
     }
 
     pub(crate) fn next_task(

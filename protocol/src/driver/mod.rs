@@ -14,6 +14,7 @@ pub(crate) mod ports;
 pub(crate) mod prune;
 mod publication;
 pub mod publisher;
+pub(crate) mod rebuild;
 pub(crate) mod rebuilt;
 pub(crate) mod receipt;
 pub mod repair;

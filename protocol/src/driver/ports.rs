@@ -15,6 +15,7 @@ use crate::observation::database::{DatabaseAnswer, DatabaseAsk};
 use crate::observation::failure::ReadFailure;
 use crate::observation::members::{MembersAnswer, MembersAsk};
 use crate::observation::queue::QueueRow;
+use crate::observation::rebuild::{Look, LookAsk};
 use crate::placement::{CopiesAnswer, CopiesAsk};
 use crate::record::{Owner, VersionedRow};
 use crate::sql::parse::Statement;
@@ -119,6 +120,14 @@ pub trait Catalog {
     #[doc(hidden)]
     fn creations(&self, _database: &str, _tables: &[&str]) -> impl Future<Output = Creations> + Send {
         std::future::ready(Creations::default())
+    }
+    /// Y: the tables of a rebuild, each member at its own endpoint. With the default no rebuild is ever switched.
+    #[doc(hidden)]
+    fn look(&self, _ask: &LookAsk) -> impl Future<Output = Look> + Send {
+        std::future::ready(Look {
+            servers: Vec::new(),
+            failures: vec![(String::new(), ReadFailure::Unavailable)],
+        })
     }
 
     /// Syncs each replica, side by side, and answers in the same order. Only `Done` proves anything; the default sends nothing.

@@ -1,6 +1,7 @@
 //! which generation of a table a name points to.
 
 use crate::sql::distributed::Distributed;
+use crate::sql::marks::Mark;
 use crate::sql::parse::{Token, fingerprint, parenthesised, table_elements, tokenize};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::TableUuid;
@@ -189,11 +190,11 @@ fn generation(row: &TableRow) -> Result<TableFact, NotAGeneration> {
     }
     let replicated = row.engine.starts_with("Replicated");
     let uuid = TableUuid::parse(&row.uuid).ok_or(NotAGeneration::NoUuid)?;
+    // Y-6: a table stays the same one while a rebuild pauses it.
+    let engine_full = Mark::strip(&row.engine_full);
     let engine = match replicated {
-        true => EngineFull::parse(&row.engine_full, &uuid),
-        false => {
-            tokenize(&row.engine_full).map(|normalised| EngineFull { normalised, path_macros: Vec::new() })
-        }
+        true => EngineFull::parse(&engine_full, &uuid),
+        false => tokenize(&engine_full).map(|normalised| EngineFull { normalised, path_macros: Vec::new() }),
     };
     let (engine, elements) =
         engine.zip(table_elements(&row.create_query)).ok_or(NotAGeneration::Unparseable)?;

@@ -10,4 +10,5 @@ pub(crate) mod no_generation;
 pub(crate) mod others;
 pub(crate) mod partitions;
 pub mod queue;
+pub(crate) mod rebuild;
 pub(crate) mod unread;

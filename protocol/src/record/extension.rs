@@ -59,6 +59,9 @@ pub struct Extension {
     /// the replicas that this rollback started without.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) absent: Option<Box<super::Absent>>,
+    /// Y-6: the rebuild that this publication ends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) rebuild: Option<Box<super::rebuild::Rebuilt>>,
 }
 
 /// The two tables of an operation on one member.

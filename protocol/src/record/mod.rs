@@ -9,6 +9,7 @@ mod extension;
 mod partial;
 mod placed;
 mod placement;
+pub(crate) mod rebuild;
 mod references;
 pub(crate) mod repair;
 mod retention;

@@ -86,6 +86,8 @@ pub(super) struct Stored {
     spans: Vec<super::Span>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     absent: Option<Box<super::Absent>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    rebuild: Option<Box<super::rebuild::Rebuilt>>,
     #[serde(flatten)]
     unknown: UnknownFields,
 }
@@ -192,6 +194,7 @@ impl Stored {
             partial: extension.partial.clone(),
             spans: extension.spans.clone(),
             absent: extension.absent.clone(),
+            rebuild: extension.rebuild.clone(),
             unknown: UnknownFields::new(),
         }
     }
@@ -242,6 +245,7 @@ impl TryFrom<Stored> for (Payload, Extension) {
             partial: stored.partial,
             spans: stored.spans,
             absent: stored.absent,
+            rebuild: stored.rebuild,
         };
         let payload = Payload {
             schema: stored.schema,

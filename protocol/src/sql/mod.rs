@@ -2,6 +2,7 @@
 
 pub(crate) mod distributed;
 pub(crate) mod local;
+pub(crate) mod marks;
 pub(crate) mod parentheses;
 pub(crate) mod parse;
 pub mod quoting;

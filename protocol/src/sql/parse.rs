@@ -348,6 +348,27 @@ pub(crate) fn split_list(tokens: &[Token]) -> Vec<&[Token]> {
     items
 }
 
+/// The tokens as SQL again.
+pub(crate) fn render(tokens: &[Token]) -> String {
+    let mut text = String::new();
+    for (at, token) in tokens.iter().enumerate() {
+        let before = at.checked_sub(1).map(|before| &tokens[before]);
+        // The characters of an operator stay together, but two minus signs would begin a comment.
+        let joins = matches!(
+            (before, token),
+            (None, _) | (Some(Token::Symbol(_)), Token::Symbol('=' | '>' | '|' | ':'))
+        );
+        text.push_str(if joins { "" } else { " " });
+        text.push_str(&match token {
+            Token::Word(bare) | Token::Number(bare) => bare.clone(),
+            Token::Quoted(name) => super::quoting::identifier(name),
+            Token::Text(value) => super::quoting::literal(value),
+            Token::Symbol(symbol) => symbol.to_string(),
+        });
+    }
+    text
+}
+
 /// An unambiguous text for tokens, to be hashed: kind, length, value.
 pub fn fingerprint(tokens: &[Token]) -> String {
     tokens

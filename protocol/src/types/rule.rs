@@ -201,6 +201,24 @@ pub enum Rule {
     X4,
     #[strum(serialize = "X-5")]
     X5,
+    #[strum(serialize = "Y-1")]
+    Y1,
+    #[strum(serialize = "Y-2")]
+    Y2,
+    #[strum(serialize = "Y-3")]
+    Y3,
+    #[strum(serialize = "Y-4")]
+    Y4,
+    #[strum(serialize = "Y-5")]
+    Y5,
+    #[strum(serialize = "Y-6")]
+    Y6,
+    #[strum(serialize = "Y-7")]
+    Y7,
+    #[strum(serialize = "Y-8")]
+    Y8,
+    #[strum(serialize = "Y-9")]
+    Y9,
 }
 
 impl Rule {

@@ -109,6 +109,10 @@ fn a_table_that_somebody_may_want_is_kept() {
     assert_kept(&world, aged(100), &[failed(200)], "may still be submitted");
     assert_kept(&world, leftover("t__part_eu", LEFT_ID + 1), &[], "ordinary table");
     assert_kept(&world, leftover("t__pub_fix_0123456789abcdef", LEFT_ID + 2), &[], "a repair");
+    for (at, name) in (LEFT_ID + 4..).zip(["t__pub_outdated_11111111", "t__pub_joining_7"]) {
+        put(&world, name, at);
+        assert_kept(&world, leftover(name, at), &[], "a new replica");
+    }
     assert_eq!(prune(&world, aged(60), &[failed(9), mention("t__pub_other", None)]), Ok(()));
     assert_eq!(prune(&world, leftover(made, LEFT_ID + 3), &[]), Ok(()));
 }

@@ -59,6 +59,9 @@ pub struct PublicationAdditions {
     /// The schema has the description of the type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approval: Option<ApprovalPolicy>,
+    /// Set by the operator, on the publication that ends a TableRebuild. The publication waits until that rebuild's Keeper record lets it go, and `rows` does not apply.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) rebuild: Option<super::RebuildRef>,
 }
 
 /// Further fields of `spec.rows`.
@@ -148,6 +151,9 @@ pub struct AccessAdditions {
     /// The ClickHouse user that runs the `sql` checks of these publications. Without it they cannot have any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check_user: Option<CheckUser>,
+    /// The ClickHouse user that copies and compares the rows of a TableRebuild, and so runs the authors' defaults. Without it, rebuilds are refused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rebuild_user: Option<CheckUser>,
     /// The schema has the description of the type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approval: Option<ApprovalPolicy>,

@@ -14,6 +14,7 @@ mod plan;
 mod prune;
 mod publication;
 mod publication_status;
+mod rebuild;
 mod references;
 mod repair;
 mod requests;
@@ -56,6 +57,10 @@ pub use publication::{ClusterPublication, ClusterPublicationSpec, ClusterRef, Ro
 pub use publication_status::{
     AcceptedRetryStatus, ClusterPublicationStatus, GenerationStatus, Outcome, ReplicaStatementStatus,
     ReplicaStatus, StatementStatus, WaitedForStatus,
+};
+pub(crate) use rebuild::{
+    Cutover, REBUILD_FINALIZER, REBUILD_WRITERS_MAX, RebuildPhase, RebuildRef, RebuildRisk, TableRebuild,
+    TableRebuildStatus,
 };
 pub use references::Reference;
 pub use repair::{Recovery, RepairStatus};

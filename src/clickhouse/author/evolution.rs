@@ -2,10 +2,10 @@
 //!
 //! Only the candidate gets this definition, so the target changes when its rows do.
 
-use super::conversion::{Kind, Type, named};
 use super::distributed;
 use super::target::Column;
 use super::{Error, Field, Result, Session, Target};
+use crate::clickhouse::conversion::{Kind, Type, named};
 use crate::clickhouse::engine::Engine;
 use publication_protocol::quoting::identifier;
 

@@ -2,7 +2,6 @@
 
 mod candidate;
 mod content;
-mod conversion;
 mod definition;
 mod design;
 mod distributed;

@@ -1,10 +1,10 @@
 //! The author's SELECT, checked against the target before anything is created.
 
-use super::conversion::Conversion;
 use super::session::OWN_MESSAGE;
 use super::statement::Statement;
 use super::target::Column;
 use super::{Error, Field, Result, Session, Target, Upload};
+use crate::clickhouse::conversion::Conversion;
 use publication_protocol::quoting::{identifier, literal};
 use publication_protocol::sqltext::{Token, tokenize};
 

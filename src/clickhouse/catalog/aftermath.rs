@@ -63,6 +63,7 @@ struct SizeRow {
     whole_max: u64,
     largest: u64,
     largest_max: u64,
+    unaudited: u8,
 }
 
 impl Read for SizeRow {
@@ -181,7 +182,7 @@ pub(super) async fn retained_sizes(connection: &Connection, database: &str, targ
         match rows {
             Ok(rows) => sizes.tables.extend(rows.into_iter().map(|row| {
                 let mut size = RetainedSize::default();
-                (size.endpoint, size.table) = (label.clone(), row.table);
+                (size.endpoint, size.table, size.unaudited) = (label.clone(), row.table, row.unaudited != 0);
                 (size.whole, size.partition) = ((row.whole, row.whole_max), (row.largest, row.largest_max));
                 size
             })),

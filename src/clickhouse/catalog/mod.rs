@@ -14,6 +14,7 @@ mod prefixes;
 mod preflight;
 pub mod probe;
 pub(super) mod processes;
+mod rebuild;
 pub(crate) mod survey;
 
 use super::ddl::evidence::database_log;
@@ -38,6 +39,7 @@ use publication_protocol::ports::{
     AuthorityRead, Catalog, MemberAnswer, MembersAnswer, MembersAsk, ReadFailure, Scope,
 };
 use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
+use publication_protocol::unstable::rebuild::{Look, LookAsk};
 use publication_protocol::unstable::{Creations, RetainedSizes};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -243,6 +245,10 @@ impl Catalog for MemberCatalog {
 
     async fn retained_sizes(&self, database: &str, target: &str) -> RetainedSizes {
         aftermath::retained_sizes(self.connection(), database, target).await
+    }
+
+    async fn look(&self, ask: &LookAsk) -> Look {
+        rebuild::look(&self.connection, ask).await
     }
 
     async fn creations(&self, database: &str, tables: &[&str]) -> Creations {

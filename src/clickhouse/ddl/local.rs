@@ -87,7 +87,7 @@ pub(crate) async fn create_replica(
     }
 }
 
-fn outcome(sent: &OneShot) -> LocalOutcome {
+pub(in crate::clickhouse) fn outcome(sent: &OneShot) -> LocalOutcome {
     match (sent.calls, sent.answer) {
         (1, Answer::Done { .. }) => LocalOutcome::Done,
         (1, Answer::Exception(error)) => LocalOutcome::Failed(error.code),

@@ -19,16 +19,21 @@ pub(in crate::clickhouse) fn permissions() -> Inner {
     Inner(format!("SELECT {}", values.join(", ")))
 }
 
-/// The server's own lexer removes comments and literals, so row values stay on the server. A leading WITH may be of any
-/// length, and is skipped.
+/// A query's text. The server's own lexer removes comments and literals, so row values stay on the server. A leading WITH may be
+/// of any length, and is skipped.
+pub(super) const HEAD: &str = r"replaceRegexpOne(toValidUTF8(normalizeQueryKeepNames(query)), '(?is)^\\s*WITH\\b.*?\\bINSERT\\s+INTO', 'INSERT INTO')";
+
+/// The table function that a query inserts into.
+pub(super) fn called() -> String {
+    format!("extract(toValidUTF8(query), {})", literal(&format!(r"(?i)\bFUNCTION\s+{REMOTE_CALL}")))
+}
+
 pub(in crate::clickhouse) fn queries() -> Inner {
     Inner(format!(
         "SELECT toValidUTF8(query_id), toValidUTF8(user), toValidUTF8(current_database), \
-         toValidUTF8(substring(replaceRegexpOne(toValidUTF8(normalizeQueryKeepNames(query)), {}, 'INSERT INTO'), 1, 2048)) AS head, \
-         extract(toValidUTF8(query), {}) AS called \
+         toValidUTF8(substring({HEAD}, 1, 2048)) AS head, {} AS called \
          FROM system.processes WHERE query_kind IN ('Insert', 'AsyncInsertFlush', 'Create', 'Alter', 'Update', 'Delete')",
-        literal(r"(?is)^\s*WITH\b.*?\bINSERT\s+INTO"),
-        literal(&format!(r"(?i)\bFUNCTION\s+{REMOTE_CALL}")),
+        called(),
     ))
 }
 

@@ -2,6 +2,7 @@
 
 use super::{Inner, OWN_DATABASES, SERVER, Sql, literal, table};
 use publication_protocol::sqltext::TableName;
+use publication_protocol::unstable::rebuild::Mark;
 
 /// The dictionaries that hold rows, or are getting them. The others read their source when they are first used.
 pub(in crate::clickhouse) fn loaded_dictionaries() -> Inner {
@@ -54,13 +55,16 @@ pub(in crate::clickhouse) fn retained_sizes(database: &str, target: &str) -> Inn
         )
     };
     Inner(format!(
-        "SELECT {SERVER}, table, sum(size) AS whole, {} AS whole_max, max(size) AS largest, {} AS largest_max \
+        "SELECT {SERVER}, table, sum(size) AS whole, {} AS whole_max, max(size) AS largest, {} AS largest_max, \
+         toUInt8(table IN (SELECT name FROM system.tables WHERE database = {database} AND startsWith(name, {family}) \
+         AND position(engine_full, {}) > 0)) AS unaudited \
          FROM (SELECT table, sum(bytes_on_disk) AS size FROM system.parts \
-         WHERE database = {} AND startsWith(table, {}) AND active GROUP BY table, partition_id) GROUP BY table",
+         WHERE database = {database} AND startsWith(table, {family}) AND active GROUP BY table, partition_id) GROUP BY table",
         limit("max_table_size_to_drop"),
         limit("max_partition_size_to_drop"),
-        literal(database),
-        literal(&format!("{target}__"))
+        literal(&Mark::Numbering.text()),
+        database = literal(database),
+        family = literal(&format!("{target}__"))
     ))
 }
 

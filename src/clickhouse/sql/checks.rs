@@ -1,7 +1,7 @@
 //! SQL of R-1 and R-2: the content version, and each check as a query that returns one row.
 
 use super::{SERVER, Sql, identifier, literal, literals, table};
-use publication_protocol::admission::checks::{Column, ContentAsk, Scan, Source};
+use publication_protocol::admission::checks::{ContentAsk, Scan, Source};
 use std::collections::BTreeSet;
 
 /// An alias hides a column of the same name, so these are names that no table has.
@@ -85,7 +85,8 @@ pub(in crate::clickhouse) fn scan(scan: &Scan) -> Option<Sql> {
         }
         Scan::Rows(source) => over("0", &as_it_will_be(source, &[])),
         Scan::Checksum(source, columns) => {
-            let values: Vec<_> = columns.iter().map(hashable).collect();
+            let values: Vec<_> =
+                columns.iter().map(|it| super::hashable(&identifier(&it.name), &it.data_type)).collect();
             over(&format!("sum(cityHash64({}))", values.join(", ")), &from(source))
         }
         // As a subquery it can only be a SELECT, and none of its values leaves the server. A last comment ends with its line.
@@ -139,16 +140,4 @@ fn duplicates(source: &Source, columns: &[String], cluster: Option<&str>) -> Str
         "SELECT sum({COPIES}) AS {ROWS}, sum({COPIES}) - count() AS {FOUND} \
          FROM (SELECT count() AS {COPIES} FROM {rows} GROUP BY {key})"
     )
-}
-
-/// A NULL would make its whole row's hash NULL, and some types have no hash. Text works for all of them, but is slower.
-fn hashable(column: &Column) -> String {
-    const PLAIN: [&str; 8] =
-        ["Int", "UInt", "Float", "Date", "String", "FixedString", "UUID", "LowCardinality(String)"];
-    let name = identifier(&column.name);
-    if PLAIN.iter().any(|plain| column.data_type.starts_with(plain)) {
-        name
-    } else {
-        format!("toString(tuple({name}))")
-    }
 }

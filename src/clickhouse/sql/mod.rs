@@ -27,6 +27,7 @@ pub(crate) mod local;
 mod orphans;
 pub(super) mod partitions;
 mod preflight;
+pub(super) mod rebuild;
 mod records;
 pub(crate) mod requests;
 mod scratch;
@@ -76,6 +77,18 @@ fn facade(control_database: &str) -> String {
 
 fn literals<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     names.into_iter().map(literal).collect::<Vec<_>>().join(", ")
+}
+
+/// An argument for a hash function. A NULL would make its whole row's hash NULL, and some types have no hash. Text works for all
+/// of them, but is slower.
+fn hashable(value: &str, data_type: &str) -> String {
+    const PLAIN: [&str; 8] =
+        ["Int", "UInt", "Float", "Date", "String", "FixedString", "UUID", "LowCardinality(String)"];
+    if PLAIN.iter().any(|plain| data_type.starts_with(plain)) {
+        value.to_owned()
+    } else {
+        format!("toString(tuple({value}))")
+    }
 }
 
 /// `serverUUID()` as text: no byte order to get wrong, and every row says who gave it.

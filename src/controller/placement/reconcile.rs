@@ -132,6 +132,13 @@ async fn driven(
     let cluster = shared.caches.clusters.get(&reference).ok_or_else(missing)?;
     if object.metadata.deletion_timestamp.is_none() {
         is_first(object, &cluster, ctx)?;
+        let (spec, publications) = (&object.spec, shared.caches.publications.state());
+        let mut rebuilds = publications.iter().filter(|it| it.is_rebuilding() && it.is_of(&cluster));
+        if rebuilds.any(|it| (&it.spec.database, &it.spec.target) == (&spec.database, &spec.table)) {
+            return Err(
+                Rule::Y3.waits(ErrorCode::AuthorityConflict, "waiting for the end of the table's rebuild")
+            );
+        }
     }
     let mut request = request(object, &cluster, &shared.kube_uid)?;
     request.may_open = may_open;

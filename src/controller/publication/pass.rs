@@ -18,8 +18,10 @@ use kube::{Resource, ResourceExt};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::driver::{Conclusion, End, Held, Report};
 use publication_protocol::finding::Finding;
-use publication_protocol::ports::Environment;
+use publication_protocol::intent::Intent;
+use publication_protocol::ports::{ControlTable, Environment};
 use publication_protocol::publisher::{Ports, Request, reconcile};
+use publication_protocol::unstable::rebuild::rebuild_key;
 use std::sync::Arc;
 
 /// Runs one pass of the driver, and keeps what it leaves to the next one.
@@ -75,7 +77,13 @@ async fn attempt(
         return Ok(queued);
     }
     let connection = Arc::new(connect(&ctx.shared.client, &operation.cluster).await?.reusing_connections());
-    let mut conclusion = drive(input, ctx, operation, Arc::clone(&connection), remembered).await;
+    let mut request = request(input, operation);
+    if input.object.additions().rebuild.is_some() {
+        let Intent { root, owner, names, .. } = &operation.intent;
+        let read = Authority::new(Arc::clone(&connection)).read_all(&rebuild_key(*root, names)).await;
+        request.terms.read_rebuild(owner, names, &read)?;
+    }
+    let mut conclusion = drive(input, ctx, (operation, request), Arc::clone(&connection), remembered).await;
     settle(input, ctx, &connection, &mut conclusion).await;
     start_checks(input, ctx, operation, connection, &conclusion);
     Ok(conclusion)
@@ -130,7 +138,7 @@ pub(super) fn request<'a>(input: &'a Input, operation: &Operation) -> Request<'a
 async fn drive(
     input: &Input,
     ctx: &Context,
-    operation: &Operation,
+    (operation, request): (&Operation, Request<'_>),
     connection: Arc<Connection>,
     remembered: &mut Remembered,
 ) -> Conclusion {
@@ -145,7 +153,6 @@ async fn drive(
         owners: &owners(input, ctx, operation),
         environment: &System,
     };
-    let request = request(input, operation);
     let conclusion =
         reconcile(request, &mut remembered.tracker, &ports, || hold(input, ctx), log::phase).await;
 

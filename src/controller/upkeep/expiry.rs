@@ -27,6 +27,7 @@ use publication_protocol::ports::Owners;
 use publication_protocol::publisher::Ports;
 use publication_protocol::record::Owner;
 use publication_protocol::rule::Rule;
+use publication_protocol::unstable::rebuild::turn_key;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tracing::Instrument;
@@ -149,7 +150,11 @@ impl Schedule {
     ) -> Result<(), Finding> {
         let connection = Arc::new(connect(&shared.client, cluster).await?);
         if !self.listed {
-            self.list(&connection).await?;
+            let listed = records::list(&connection).await?;
+            if listed.contains_key(&turn_key()) {
+                shared.wake.paused(kube::runtime::reflector::ObjectRef::from_obj(cluster));
+            }
+            self.list(&connection, &listed).await?;
         }
         let due = self.targets.iter_mut().filter(|(target, due)| is_due(cluster, target, due));
         let passes: Vec<_> = due
@@ -160,8 +165,11 @@ impl Schedule {
         Ok(())
     }
 
-    async fn list(&mut self, connection: &Connection) -> Result<(), Finding> {
-        let listed = records::list(connection).await?;
+    async fn list(
+        &mut self,
+        connection: &Connection,
+        listed: &BTreeMap<String, records::Listed>,
+    ) -> Result<(), Finding> {
         let keys: Vec<&str> =
             listed.iter().filter(|(_, row)| row.retains || row.open).map(|(key, _)| key.as_str()).collect();
         let mut upkeep = Upkeep::new(Vec::new());

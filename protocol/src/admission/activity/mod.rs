@@ -6,11 +6,13 @@
 mod destination;
 mod facts;
 mod feeders;
+mod inlets;
 mod profile;
 mod writers;
 
 pub use facts::{ActivityAnswer, Forwarder, MemberActivity, QueuedInsert, RunningQuery};
 pub(crate) use feeders::feeders;
+pub(crate) use inlets::Inlets;
 pub use profile::{DDL_SETTINGS, ddl_forbidden};
 
 use crate::admission::read_failures;

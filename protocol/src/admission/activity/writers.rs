@@ -1,6 +1,6 @@
 //! N-2, N-3: follows every write in flight through forwarding tables and materialized views to the two names.
 
-use super::{MemberActivity, destination};
+use super::{Inlets, MemberActivity};
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -16,17 +16,13 @@ const ID_BYTES_MAX: usize = 80;
 const PAUSE_WRITERS: &str =
     "Pause the writers to the target until the publication has succeeded. The operator continues by itself.";
 
-/// Rows inserted into the first table reach the second.
-type Routes = BTreeSet<(TableName, TableName)>;
-
 /// Writers to the candidate are waited for, writers to the target are a warning. One finding for each name and replica.
 ///
 /// An insert that races an EXCHANGE can reach the target's materialized views twice or not at all, so then they are waited for too.
 pub(super) fn findings(names: &Names, members: &[(String, &MemberActivity)]) -> Vec<Finding> {
-    let routes = routes(members);
     let writing_to = |name: &String| -> Vec<String> {
         let table = TableName { database: names.database.clone(), table: name.clone() };
-        let inlets = inlets(&table, &routes);
+        let inlets = Inlets::of(table.clone(), members.iter().map(|(_, its)| *its));
         members.iter().filter_map(|(member, its)| summary(&writers(its, &table, &inlets), member)).collect()
     };
     let waits = writing_to(&names.candidate).into_iter().map(|who| {
@@ -49,46 +45,14 @@ pub(super) fn findings(names: &Names, members: &[(String, &MemberActivity)]) -> 
     waits.chain(warnings).collect()
 }
 
-/// Of all members together: a Distributed table on one replica can feed a view that only another replica has.
-fn routes(members: &[(String, &MemberActivity)]) -> Routes {
-    let mut routes = Routes::new();
-    for (_, its) in members {
-        routes.extend(its.triggers.iter().cloned());
-        routes.extend(
-            its.forwarders.iter().filter_map(|f| Some((f.name.clone(), destination::of_forwarder(f)?))),
-        );
-    }
-    routes
-}
-
-/// The table itself and every table whose inserts end up in it.
-fn inlets<'a>(table: &'a TableName, routes: &'a Routes) -> BTreeSet<&'a TableName> {
-    let (mut found, mut open) = (BTreeSet::new(), vec![table]);
-    while let Some(next) = open.pop() {
-        if found.insert(next) {
-            open.extend(routes.iter().filter(|(_, to)| may_be(to, next)).map(|(from, _)| from));
-        }
-    }
-    found
-}
-
-fn may_be(destination: &TableName, table: &TableName) -> bool {
-    destination.table == table.table
-        && (destination.database.is_empty() || destination.database == table.database)
-}
-
 /// Sorted, so that the same writers give the same message at each reconcile.
-fn writers(its: &MemberActivity, table: &TableName, inlets: &BTreeSet<&TableName>) -> BTreeSet<String> {
-    let way = |to: &TableName| {
-        let inlet = inlets.iter().find(|inlet| may_be(to, inlet))?;
-        Some(if *inlet == table {
-            String::new()
-        } else {
-            format!(" through {}.{}", inlet.database, inlet.table)
-        })
+fn writers(its: &MemberActivity, table: &TableName, inlets: &Inlets) -> BTreeSet<String> {
+    let way = |inlet: &TableName| match inlet == table {
+        true => String::new(),
+        false => format!(" through {}.{}", inlet.database, inlet.table),
     };
     let running = its.queries.iter().filter_map(|query| {
-        let way = destination::of_query(query).iter().find_map(way)?;
+        let way = way(inlets.entered_by(query)?);
         let user =
             if query.user.is_empty() { "the server".to_owned() } else { format!("user {}", query.user) };
         Some(format!("query {} of {user}{way}", printable(&query.id, ID_BYTES_MAX)))
@@ -97,10 +61,10 @@ fn writers(its: &MemberActivity, table: &TableName, inlets: &BTreeSet<&TableName
         Some(format!(
             "pending asynchronous insert {}{}",
             printable(&insert.id, ID_BYTES_MAX),
-            way(&insert.table)?
+            way(inlets.named(&insert.table)?)
         ))
     });
-    let holding = its.holding.iter().filter(|holder| inlets.contains(holder));
+    let holding = its.holding.iter().filter(|holder| inlets.has(holder));
     let holding = holding.map(|holder| format!("rows waiting in {}.{}", holder.database, holder.table));
     let recent = its.just_written.contains(table).then(|| "an insert a moment ago".to_owned());
     let writers: BTreeSet<String> = running.chain(queued).chain(holding).collect();

@@ -189,10 +189,16 @@ pub(super) struct Content<'a> {
     pub(super) groups: Vec<Group<'a>>,
     /// Every member has the same definitions (B-7), so the first one's count for all.
     pub(super) first: &'a MemberContent,
+    /// Y-5: a rebuild is adding rows, so two counts need not agree.
+    pub(super) grows: bool,
 }
 
 impl<'a> Content<'a> {
-    pub(super) fn of(subject: &Subject<'a>, answer: &'a ContentAnswer) -> Result<Self, Finding> {
+    pub(super) fn of(
+        subject: &Subject<'a>,
+        terms: &CheckTerms,
+        answer: &'a ContentAnswer,
+    ) -> Result<Self, Finding> {
         // V-4: the other members of the cluster do not have a placed table.
         let answered =
             |member: &Member| answer.members.iter().any(|(server, _)| *server == member.server_uuid);
@@ -211,20 +217,25 @@ impl<'a> Content<'a> {
             let message = format!("{who} returned no information about the candidate's parts");
             Rule::B2.waits(ErrorCode::EndpointUnavailable, message)
         };
-        let mut binding = Canonical::new("checks/v1")
-            .bytes(subject.operation.bytes())
-            .bytes(subject.inventory.digest().bytes())
-            .bytes(subject.desired.digest().bytes())
-            .maybe(subject.predecessor.map(|old| old.digest().to_string()).as_deref());
+        let (start, grows) =
+            (Canonical::new("checks/v1").bytes(subject.operation.bytes()), terms.rebuild.is_some());
+        let start = start.bytes(subject.inventory.digest().bytes());
+        let mut binding = match terms.rebuild {
+            Some(rebuild) => start.bytes(rebuild.bytes()),
+            None => start
+                .bytes(subject.desired.digest().bytes())
+                .maybe(subject.predecessor.map(|old| old.digest().to_string()).as_deref()),
+        };
         let mut own = binding.clone();
         let mut groups: Vec<Group<'a>> = Vec::new();
         for member in &subject.inventory.members {
             let found = answer.members.iter().find(|(server, _)| *server == member.server_uuid);
             let (_, content) = found.ok_or_else(|| unread(&subject.inventory.name_of(member)))?;
-            (binding, own) = (bind(binding, content).text(&content.other_tables), bind(own, content));
+            (binding, own) =
+                (bind(binding, content, grows).text(&content.other_tables), bind(own, content, grows));
             let shares = |group: &&mut Group<'_>| group.first.1.keeper_path == content.keeper_path;
             match groups.iter_mut().find(shares).filter(|_| !content.keeper_path.is_empty()) {
-                Some(group) if group.first.1.content_version() != content.content_version() => {
+                Some(group) if !grows && group.first.1.content_version() != content.content_version() => {
                     let (one, other) =
                         (subject.inventory.name_of(group.first.0), subject.inventory.name_of(member));
                     let message = format!("candidate: {one} and {other} do not have the same parts yet");
@@ -235,7 +246,14 @@ impl<'a> Content<'a> {
             }
         }
         let first = groups.first().ok_or_else(|| unread("the cluster"))?.first.1;
-        Ok(Self { binding: binding.digest(), own: own.digest(), inventory: subject.inventory, groups, first })
+        Ok(Self {
+            binding: binding.digest(),
+            own: own.digest(),
+            inventory: subject.inventory,
+            groups,
+            first,
+            grows,
+        })
     }
 
     /// The sum over the groups.
@@ -245,8 +263,8 @@ impl<'a> Content<'a> {
 }
 
 /// The target's rows are left out: a writer to the live table must not void a result (N-3).
-fn bind(binding: Canonical, content: &MemberContent) -> Canonical {
-    let (version, rows) = content.content_version();
+fn bind(binding: Canonical, content: &MemberContent, grows: bool) -> Canonical {
+    let (version, rows) = if grows { ("", 0) } else { content.content_version() };
     binding
         .text(&content.table.uuid)
         .text(version)

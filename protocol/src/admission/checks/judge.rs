@@ -49,7 +49,7 @@ impl Audit {
 /// # Errors
 /// Why the content version is not known.
 pub fn audit(subject: &Subject<'_>, terms: &CheckTerms, answer: &ContentAnswer) -> Result<Audit, Finding> {
-    let content = Content::of(subject, answer)?;
+    let content = Content::of(subject, terms, answer)?;
     let ask = ContentAsk::new(subject.names(), terms);
     let measured = terms.measured.as_ref().filter(|measured| measured.binding == content.binding);
     let mut audit = Audit {
@@ -191,7 +191,7 @@ pub fn recheck(
     terms: &CheckTerms,
     answer: &ContentAnswer,
 ) -> Revalidation {
-    let (binding, own) = match Content::of(&Subject::prepared(record), answer) {
+    let (binding, own) = match Content::of(&Subject::prepared(record), terms, answer) {
         Ok(content) => (content.binding, content.own),
         Err(finding) if finding.is_about(Rule::R2) => return Revalidation::Changed(finding),
         Err(finding) => return Revalidation::Unreadable(finding),

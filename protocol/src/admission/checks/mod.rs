@@ -114,6 +114,8 @@ pub struct CheckTerms {
     pub bound: bool,
     /// the partitions that the candidate replaces. Built-in checks then see the target's other partitions too.
     pub partitions: Vec<String>,
+    /// Y-5: the candidate of a rebuild keeps growing, so this takes the place of its content version.
+    pub(crate) rebuild: Option<crate::types::canonical::Digest>,
 }
 
 impl CheckTerms {

@@ -151,7 +151,7 @@ impl Planned<'_> {
     /// Whether the check would read a table of which the operator's user sees only a part.
     pub(super) fn is_filtered(&self) -> bool {
         let hides = |group: &Group<'_>| group.first.1.table.rows < group.first.1.rows_in_parts;
-        self.check.kind() != CheckKind::Schema && self.content.groups.iter().any(hides)
+        self.check.kind() != CheckKind::Schema && !self.content.grows && self.content.groups.iter().any(hides)
     }
 
     /// Empty if the catalog alone decides the check.
@@ -237,7 +237,7 @@ impl Planned<'_> {
             }
             _ => return None,
         };
-        missed.then_some((read, stored))
+        (missed && !self.content.grows).then_some((read, stored))
     }
 
     fn replicated(&self) -> impl Iterator<Item = &Group<'_>> {

@@ -5,6 +5,7 @@ use super::MemberFacts;
 use crate::observation::failure::ReadFailure;
 use crate::observation::unread::read_failures;
 use crate::record::Retained;
+use crate::sql::marks::Mark;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::Names;
@@ -46,12 +47,22 @@ pub struct RetainedSize {
     pub whole: (u64, u64),
     /// The bytes of its largest partition, and `max_partition_size_to_drop`.
     pub partition: (u64, u64),
+    /// Y-8: it has a rebuild's mark, so it has not passed its audit.
+    pub unaudited: bool,
 }
 
 impl RetainedSizes {
     /// Why a generation must not expire. A twin is our own table, so only the user's partitions in it have a limit.
     pub(crate) fn against(&self, kept: &Retained) -> Option<Finding> {
         let over = |its: &RetainedSize| {
+            if its.unaudited {
+                let message = format!(
+                    "{} is kept, because the audit of its rebuild has not passed; once you need none of its rows, reset its setting {} on every replica",
+                    kept.name,
+                    Mark::Numbering.setting()
+                );
+                return Some(Rule::Y8.blocks(ErrorCode::UnsafeCleanupIdentity, message));
+            }
             let ((bytes, limit), what, setting) = if kept.partitions.is_empty() {
                 (its.whole, "", "max_table_size_to_drop")
             } else {

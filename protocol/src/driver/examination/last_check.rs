@@ -7,10 +7,12 @@ use crate::admission::distribution::outdated;
 use crate::admission::placed::appeared;
 use crate::admission::references::{Standing, Survey};
 use crate::admission::revalidation::{Revalidation, revalidate_with};
-use crate::admission::{inventory, partitions};
+use crate::admission::{inventory, partitions, rebuild};
 use crate::driver::intent::invariant;
 use crate::observation::database::is_replicated;
+use crate::observation::rebuild::LookAsk;
 use crate::record::Record;
+use crate::record::rebuild::{Rebuild, rebuild_key};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -22,10 +24,12 @@ pub(crate) fn last_check(
     set_has_committed: bool,
     warnings: &mut Vec<Finding>,
 ) -> Result<(), Objection> {
+    let rebuild = sealed_rebuild(it)?;
     same_tables(it, record, warnings)?;
     same_partitions(it, record, set_has_committed)?;
     same_distribution(it, record)?;
     same_contents(it, record)?;
+    same_rebuild(it, rebuild)?;
     // Once a set has committed, its other tables change as they should.
     if set_has_committed { Ok(()) } else { same_references(it, record) }
 }
@@ -63,7 +67,7 @@ fn same_tables(it: &Examination<'_>, record: &Record, warnings: &mut Vec<Finding
     }
     let mut against = Vec::new();
     if let Ok(now) = inventory(&names.cluster, declared, members) {
-        (*warnings, against) = writers(names, &others.whole(&now), it.facts.activity.as_ref());
+        (*warnings, against) = writers(names, &others.whole(&now), it.activity());
     }
     // Without `ON CLUSTER`, an `Atomic` database would run the statement on one replica only.
     if is_replicated(members) != it.extension.database.is_some() {
@@ -72,6 +76,22 @@ fn same_tables(it: &Examination<'_>, record: &Record, warnings: &mut Vec<Finding
     }
     let tables = revalidate_with(record, it.extension, declared, it.terms, members);
     holds(tables.and(against.into_iter().next()), Objection::Changed)
+}
+
+/// Y-7: a replica that cannot say whether the pause still holds releases the record too, because writers are waiting.
+fn sealed_rebuild(it: &Examination<'_>) -> Result<Option<Rebuild>, Objection> {
+    if it.extension.rebuild.is_none() || it.facts.members.is_none() {
+        return Ok(None);
+    }
+    let read = it.facts.record(rebuild_key(it.intent.root, &it.intent.names)).map_err(Objection::Needs)?;
+    rebuild::still_sealed(it.extension, read).map(Some).map_err(Objection::Changed)
+}
+
+fn same_rebuild(it: &Examination<'_>, sealed: Option<Rebuild>) -> Result<(), Objection> {
+    let Some(sealed) = sealed else { return Ok(()) };
+    let look =
+        it.facts.look.as_ref().ok_or_else(|| Objection::Needs(Read::Look(LookAsk::of(&sealed.names))))?;
+    rebuild::unchanged(&sealed, look).map_err(Objection::Changed)
 }
 
 fn same_partitions(it: &Examination<'_>, record: &Record, set_has_committed: bool) -> Result<(), Objection> {

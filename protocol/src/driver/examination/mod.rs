@@ -37,7 +37,7 @@ use crate::types::identity::{Names, ServerUuid};
 
 /// The order of admission. The operator stops at the first stage that objects. `plan` goes on, to report everything at once.
 pub(crate) fn admission(publication: &Examination<'_>) -> Examined {
-    let order: [(Stage, Judge); 14] = [
+    let order: [(Stage, Judge); 16] = [
         (Stage::History, stages::history),
         (Stage::Replicas, stages::replicas),
         // A recovering replica seems to lack tables that it has, so its database is judged before them.
@@ -53,8 +53,10 @@ pub(crate) fn admission(publication: &Examination<'_>) -> Examined {
         (Stage::Distribution, stages::distribution),
         (Stage::Preflight, stages::preflight),
         (Stage::References, stages::references),
-        // Last, so that nobody is asked to approve a candidate that another stage refuses.
+        (Stage::Rebuild, stages::rebuild_proof),
+        // Late, so that nobody is asked to approve a candidate that another stage refuses.
         (Stage::Checks, stages::checks),
+        (Stage::Rebuild, stages::rebuild_pause),
     ];
     let mut found = Examined::of(publication.intent.names.clone());
     for (stage, judge) in order {
@@ -101,6 +103,8 @@ pub enum Stage {
     References,
     /// The author's checks, and the approval.
     Checks,
+    /// The rebuild has proved its copy, and then has paused the writers (Y-5, Y-6).
+    Rebuild,
 }
 
 /// A publication, its Keeper record, and what has been read for it so far.

@@ -8,6 +8,7 @@ use crate::admission::checks::{self, ContentAsk, audit};
 use crate::admission::distribution::{self, Distribution};
 use crate::admission::partitions::{self, PartitionAnswer, PartitionAsk, is_a_target};
 use crate::admission::placed::{in_force, locate};
+use crate::admission::rebuild::{self, Gate};
 use crate::admission::references::{self, Survey};
 use crate::admission::{Admitted, admit_with, age, inventory, preflight, retention};
 use crate::authority::control_table::bound_to;
@@ -33,9 +34,13 @@ pub(super) fn history(it: &Examination<'_>, found: &mut Examined) -> Result<(), 
     }
     // A superseded rollback has spent its name by moving the table back. That must not keep it from ending.
     let superseded = terms.retention.restores.and(slot).and_then(|slot| intent.check_newer(slot).err());
+    let ended = terms.rebuild.as_ref().and_then(Gate::ended);
     let used = intent.check_slot(slot).err().filter(|finding| Some(finding) != superseded.as_ref());
     pass_unless(
-        [superseded, restored.err(), partitions_in_history(it, kept), used].into_iter().flatten().collect(),
+        [ended, superseded, restored.err(), partitions_in_history(it, kept), used]
+            .into_iter()
+            .flatten()
+            .collect(),
     )
 }
 
@@ -111,7 +116,7 @@ pub(super) fn tables(it: &Examination<'_>, found: &mut Examined) -> Result<(), S
             let inventories = (&slot.record.payload.inventory, &now);
             against = retention::judge_candidate(names, &it.generations(), inventories, holders);
         }
-        let (warnings, writers) = writers(names, &located.others.whole(&now), it.facts.activity.as_ref());
+        let (warnings, writers) = writers(names, &located.others.whole(&now), it.activity());
         found.warnings.splice(..0, warnings);
         against.extend(writers);
     }
@@ -194,7 +199,8 @@ pub(super) fn distribution(it: &Examination<'_>, found: &mut Examined) -> Result
 pub(super) fn preflight(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
     let Some(subject) = &found.subject else { return Ok(()) };
     let facts = it.facts.preflight.as_ref().ok_or_else(|| Read::Preflight(subject.ask(&found.names)))?;
-    let findings = subject.judge(&found.names, &it.intent.accepted, facts);
+    let mut findings = subject.judge(&found.names, &it.intent.accepted, facts);
+    findings.splice(..0, rebuild::marked(&found.names, facts).filter(|_| it.terms.rebuild.is_none()));
     if findings.iter().any(|finding| finding.severity > Severity::Warn) {
         return Err(findings.into());
     }
@@ -211,6 +217,17 @@ pub(super) fn references(it: &Examination<'_>, found: &mut Examined) -> Result<(
     admitted.assessed = Some(Box::new(assessed.clone()));
     found.references = Some(assessed);
     Ok(())
+}
+
+pub(super) fn rebuild_proof(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
+    let Some(gate) = &it.terms.rebuild else { return Ok(()) };
+    let is_referenced =
+        found.references.as_ref().is_some_and(|it| !it.guests.is_empty() || !it.results.is_empty());
+    pass_unless(is_referenced.then(rebuild::referenced).or_else(|| gate.unproved()).into_iter().collect())
+}
+
+pub(super) fn rebuild_pause(it: &Examination<'_>, _: &mut Examined) -> Result<(), Stop> {
+    pass_unless(it.terms.rebuild.iter().filter_map(|gate| gate.sealed().err()).collect())
 }
 
 /// Judges the results that the terms have. The audit lists the queries that the caller still has to run.
@@ -231,6 +248,11 @@ pub(super) fn checks(it: &Examination<'_>, found: &mut Examined) -> Result<(), S
 
 /// The reads that admission and the last check share.
 impl<'a> Examination<'a> {
+    /// Y-6: a rebuild deals with the writers itself. Inserts that its pause refuses must not hold up the switch.
+    pub(super) fn activity(&self) -> Option<&'a ActivityAnswer> {
+        self.facts.activity.as_ref().filter(|_| self.terms.rebuild.is_none())
+    }
+
     fn generations(&self) -> Vec<Retained> {
         self.slot.map(|slot| slot.record.generations(self.extension)).unwrap_or_default()
     }

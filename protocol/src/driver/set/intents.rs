@@ -57,6 +57,7 @@ pub(super) fn recorded_terms(extension: &Extension) -> Terms {
         references: ReferenceTerms::default(),
         guests: Vec::new(),
         excuses: Vec::new(),
+        rebuild: None,
     }
 }
 

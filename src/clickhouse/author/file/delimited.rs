@@ -4,7 +4,7 @@ use super::lines::{Lines, ROW_BYTES_MAX};
 use super::upload::{Rows, Step};
 use super::values::{Field, Kind};
 use super::{Error, File, Header, Layout, Result, refused, unreadable};
-use crate::clickhouse::author::conversion::Type;
+use crate::clickhouse::conversion::Type;
 use publication_protocol::quoting::identifier;
 use std::io::Write;
 

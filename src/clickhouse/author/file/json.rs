@@ -4,7 +4,7 @@ use super::lines::Lines;
 use super::upload::{Rows, Step};
 use super::values::{Field, Kind, LINE};
 use super::{Column, Header, Layout, Result, refused, unreadable};
-use crate::clickhouse::author::conversion::Type;
+use crate::clickhouse::conversion::Type;
 use publication_protocol::quoting::identifier;
 use serde::de::IgnoredAny;
 use std::collections::BTreeMap;

@@ -2,9 +2,9 @@
 //! arrives as text, and is stored only if the parsed value says the same.
 
 use super::{Column, File, Layout};
-use crate::clickhouse::author::conversion::{self, Conversion, Type};
 use crate::clickhouse::author::session::OWN_MESSAGE;
 use crate::clickhouse::author::statement::Statement;
+use crate::clickhouse::conversion::{self, Conversion, Type};
 use publication_protocol::quoting::{identifier, literal};
 
 /// The column that the client puts before each row.

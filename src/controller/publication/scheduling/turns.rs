@@ -42,6 +42,13 @@ pub(crate) fn behind(ctx: &Context, object: &ExtendedPublication) -> Option<Stri
     let put_off_ms = |object: &ExtendedPublication| ctx.put_off_ms.get(&object.uid().unwrap_or_default());
     let line = Line { is_new: &is_new, put_off_ms: &put_off_ms, returns };
     let mut others = ctx.shared.caches.publications.state();
+    // Y-3: a rebuild goes first, whatever its age.
+    if object.additions().rebuild.is_some() {
+        return None;
+    }
+    if let Some(rebuild) = others.iter().find(|other| other.is_rebuilding() && other.has_target_of(object)) {
+        return Some(format!("{}/{}", rebuild.namespace().unwrap_or_default(), rebuild.name_any()));
+    }
     // A set that cannot go as a whole holds up no table.
     let sets = ctx.shared.caches.sets.all();
     let in_line = sets.iter().filter(|viewed| {

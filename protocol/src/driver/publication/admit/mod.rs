@@ -175,6 +175,6 @@ fn holds_up_others((stage, findings): &(Stage, Vec<Finding>)) -> Option<bool> {
         // A candidate that has to be loaded again must not hold up a newer one.
         Stage::Age | Stage::CandidateName | Stage::Partitions | Stage::Distribution => Some(false),
         Stage::Preflight => Some(!findings.iter().any(|finding| finding.is_about(Rule::P2))),
-        Stage::ControlTable | Stage::Turn | Stage::References | Stage::Checks => Some(true),
+        Stage::ControlTable | Stage::Turn | Stage::References | Stage::Checks | Stage::Rebuild => Some(true),
     }
 }

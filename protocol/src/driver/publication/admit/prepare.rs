@@ -7,7 +7,7 @@ use crate::driver::intent::release;
 use crate::driver::publication::{
     After, BACKOFF_DOUBLINGS_MAX, Call, Driver, End, Held, Next, Requeue, State, Tick,
 };
-use crate::record::Slot;
+use crate::record::{Extension, Slot};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -26,6 +26,9 @@ impl Driver {
         }
         let format = record_format(&self.facades);
         let prepared = self.intent.prepare(slot, &self.extension, bound, format, tick.now, &tick.random);
+        let rebuilt = self.terms.rebuild.as_ref().and_then(|gate| gate.sealed().ok()).map(Box::new);
+        let prepared =
+            prepared.map(|(record, extension)| (record, Extension { rebuild: rebuilt, ..extension }));
         match prepared.and_then(|prepared| self.enlisted(prepared)) {
             Ok(prepared) => self.take_slot(slot, prepared.into(), tick),
             Err(finding) => self.end_with(finding, tick),

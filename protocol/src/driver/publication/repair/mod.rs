@@ -59,7 +59,7 @@ impl Driver {
     }
 
     fn repairs(&self) -> bool {
-        self.terms.automatic_repair || self.extension.repair.is_some()
+        self.terms.automatic_repair || self.extension.repair.is_some() || self.extension.rebuild.is_some()
     }
 
     /// A half-swapped target must show as blocked meanwhile, not as waiting for the platform.
@@ -156,7 +156,9 @@ impl Driver {
             return self.repair_waits(Rule::Q1.blocks(ErrorCode::VerdictStale, message), tick);
         }
         let Some(orders) = orders(&record, &batch, tick) else { return self.halt() };
-        let checks = batch.publishes && repair.ordered_by != Orderer::Verdict;
+        // Y-6: the new table of a rebuild takes inserts as soon as one replica serves it.
+        let checks =
+            batch.publishes && repair.ordered_by != Orderer::Verdict && self.extension.rebuild.is_none();
         let extension = self.with_repair(Repair { nonce: Digest::of_bytes(&tick.random.0), ..batch.repair });
         let write = Write { record, extension, orders };
         if checks {

@@ -1,0 +1,149 @@
+//! Clients that keep inserting into a table, and remember which rows were acknowledged.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+
+use crate::cluster::{ClickHouseCluster, Client};
+use crate::error::{Error, Result};
+use crate::poll::{Seen, eventually};
+
+/// The columns that the writers fill.
+pub const EVENTS: &str = "id UInt64, user_id UInt32, at DateTime";
+/// Rows that were there before the writers have lower ids.
+pub const FIRST_ID: u64 = 1 << 40;
+const TOO_MANY_PARTS: i32 = 252;
+const WITHIN: Duration = Duration::from_secs(180);
+
+/// `count` rows with the ids from 0, in three months.
+pub fn events(count: u64) -> String {
+    format!(
+        "SELECT number, intHash32(number) % 100000, toDateTime('2026-01-01', 'UTC') + number * 7919 % 7776000 FROM numbers({count})"
+    )
+}
+
+/// One client: where it inserts, and with which settings.
+#[derive(Debug, Clone)]
+pub struct Writer {
+    pub client: Client,
+    /// With its database.
+    pub table: String,
+    pub settings: &'static [(&'static str, &'static str)],
+}
+
+/// What the writers have been told.
+#[derive(Debug, Default)]
+pub struct Written {
+    /// Each id with the table that it was sent to.
+    pub acknowledged: BTreeMap<u64, String>,
+    /// The insert broke off, or failed with another error than 252.
+    pub in_doubt: BTreeSet<u64>,
+    /// How often an insert got error 252, and was sent again.
+    pub refusals: u64,
+}
+
+/// Running writers. They end when this is dropped.
+#[derive(Debug)]
+pub struct Writers {
+    tasks: JoinSet<()>,
+    stop: Arc<AtomicBool>,
+    written: Arc<Mutex<Written>>,
+}
+
+impl Writers {
+    /// Each inserts one row, waits for `pace`, and so on.
+    pub fn start(writers: Vec<Writer>, pace: Duration) -> Self {
+        let mut running = Self { tasks: JoinSet::new(), stop: Arc::default(), written: Arc::default() };
+        let ids = Arc::new(AtomicU64::new(FIRST_ID));
+        for Writer { client, table, settings } in writers {
+            let (ids, stop, written) =
+                (Arc::clone(&ids), Arc::clone(&running.stop), Arc::clone(&running.written));
+            running.tasks.spawn(async move {
+                let mut refused = None;
+                while refused.is_some() || !stop.load(Ordering::SeqCst) {
+                    let id = refused.take().unwrap_or_else(|| ids.fetch_add(1, Ordering::SeqCst));
+                    let insert = format!(
+                        "INSERT INTO {table} (id, user_id, at) VALUES ({id}, {}, {})",
+                        id % 97,
+                        1_774_000_000 + id % 86_400
+                    );
+                    let answer = client.sql_with(&insert, settings).await;
+                    {
+                        let mut written = written.lock().unwrap_or_else(PoisonError::into_inner);
+                        match answer {
+                            Ok(_) => drop(written.acknowledged.insert(id, table.clone())),
+                            Err(Error::Sql { code: Some(TOO_MANY_PARTS), .. }) => {
+                                (refused, written.refusals) = (Some(id), written.refusals + 1)
+                            }
+                            Err(_) => drop(written.in_doubt.insert(id)),
+                        }
+                    }
+                    tokio::time::sleep(pace).await;
+                }
+            });
+        }
+        running
+    }
+
+    /// Waits until so many more inserts have been acknowledged.
+    pub async fn acknowledged(&self, more: usize) -> Result<()> {
+        let count = || self.written.lock().unwrap_or_else(PoisonError::into_inner).acknowledged.len();
+        let wanted = count() + more;
+        eventually(WITHIN, "the writers' inserts", || async { Ok(Seen::when(count() >= wanted, count())) })
+            .await
+    }
+
+    /// Lets each writer finish its insert, also one that is being refused.
+    pub async fn stop(mut self) -> Result<Written> {
+        self.stop.store(true, Ordering::SeqCst);
+        let ended =
+            tokio::time::timeout(WITHIN, async { while self.tasks.join_next().await.is_some() {} }).await;
+        ended.map_err(|_| Error::other("writers", "an insert is still being refused"))?;
+        Ok(std::mem::take(&mut *self.written.lock().unwrap_or_else(PoisonError::into_inner)))
+    }
+}
+
+impl Written {
+    /// The acknowledged ids that the table lacks, and the ids that it has more than once, on this replica of each shard.
+    pub async fn lost_and_doubled(
+        &self,
+        cluster: &ClickHouseCluster,
+        table: &str,
+        replica: usize,
+    ) -> Result<[Vec<u64>; 2]> {
+        let mut found: BTreeMap<u64, u32> = BTreeMap::new();
+        for shard in cluster.shards() {
+            let ids = format!("SELECT id FROM {table} WHERE id >= {FIRST_ID}");
+            for id in cluster
+                .sql(shard[replica % shard.len()], &ids)
+                .await?
+                .lines()
+                .filter_map(|id| id.parse().ok())
+            {
+                *found.entry(id).or_default() += 1;
+            }
+        }
+        let lost = self.acknowledged.keys().filter(|id| !found.contains_key(id)).copied().collect();
+        Ok([lost, found.into_iter().filter(|(_, times)| *times > 1).map(|(id, _)| id).collect()])
+    }
+
+    /// Waits for queues, buffers and replication, until every replica has each acknowledged row exactly once.
+    pub async fn exactly_once(&self, cluster: &ClickHouseCluster, table: &str) -> Result<()> {
+        for replica in 0..cluster.shards().iter().map(Vec::len).max().unwrap_or(1) {
+            eventually(WITHIN / 2, &format!("every row once in {table} on replica {replica}"), || async {
+                let [lost, doubled] = self.lost_and_doubled(cluster, table, replica).await?;
+                let [lost, doubled] = [lost, doubled]
+                    .map(|ids| Vec::from_iter(ids.into_iter().map(|id| (id, self.acknowledged.get(&id)))));
+                Ok(Seen::when(
+                    lost.is_empty() && doubled.is_empty(),
+                    format!("lost {lost:?}, doubled {doubled:?}"),
+                ))
+            })
+            .await?;
+        }
+        Ok(())
+    }
+}

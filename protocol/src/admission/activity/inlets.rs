@@ -1,0 +1,98 @@
+//! Follows inserts through forwarding tables and materialized views.
+
+use super::{MemberActivity, RunningQuery, destination};
+use crate::sql::parse::TableName;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// One table, and every table whose inserts end up in it.
+#[derive(Debug, Clone)]
+pub(crate) struct Inlets {
+    end: TableName,
+    /// Rows inserted into the first table reach the second.
+    routes: BTreeSet<(TableName, TableName)>,
+    tables: BTreeSet<TableName>,
+}
+
+impl Inlets {
+    /// Of all members together: a Distributed table on one replica can feed a view that only another replica has.
+    pub(crate) fn of<'a>(end: TableName, members: impl IntoIterator<Item = &'a MemberActivity>) -> Self {
+        let mut routes = BTreeSet::new();
+        for its in members {
+            routes.extend(its.triggers.iter().cloned());
+            routes.extend(
+                its.forwarders.iter().filter_map(|f| Some((f.name.clone(), destination::of_forwarder(f)?))),
+            );
+        }
+        let (mut tables, mut open) = (BTreeSet::new(), vec![&end]);
+        while let Some(next) = open.pop() {
+            if tables.insert(next.clone()) {
+                open.extend(routes.iter().filter(|(_, to)| may_be(to, next)).map(|(from, _)| from));
+            }
+        }
+        Self { end, routes, tables }
+    }
+
+    pub(crate) fn tables(&self) -> impl Iterator<Item = &TableName> {
+        self.tables.iter()
+    }
+
+    pub(crate) fn has(&self, table: &TableName) -> bool {
+        self.tables.contains(table)
+    }
+
+    pub(crate) fn is_end(&self, table: &TableName) -> bool {
+        self.end == *table
+    }
+
+    pub(super) fn named(&self, destination: &TableName) -> Option<&TableName> {
+        self.tables().find(|table| may_be(destination, table))
+    }
+
+    /// The inlet that a statement writes to.
+    pub(crate) fn entered_by(&self, query: &RunningQuery) -> Option<&TableName> {
+        destination::of_query(query).iter().find_map(|to| self.named(to))
+    }
+
+    pub(crate) fn views_of(&self, table: &TableName) -> usize {
+        self.routes.iter().filter(|(from, _)| from == table).count()
+    }
+
+    fn after<'a>(&'a self, table: &'a TableName) -> impl Iterator<Item = &'a TableName> {
+        let leaving = self.routes.iter().filter(move |(from, _)| from == table && !self.is_end(table));
+        leaving.filter_map(|(_, to)| self.named(to))
+    }
+
+    /// The inlets that rows pass on their way from one of them, up to those that `stop` them.
+    pub(crate) fn reached_from<'a>(
+        &'a self,
+        start: &'a TableName,
+        stops: impl Fn(&TableName) -> bool,
+    ) -> BTreeSet<&'a TableName> {
+        let (mut found, mut open) = (BTreeSet::new(), vec![start]);
+        while let Some(next) = open.pop() {
+            if found.insert(next) && !stops(next) {
+                open.extend(self.after(next));
+            }
+        }
+        found
+    }
+
+    /// The longest way from each inlet to the end.
+    pub(crate) fn distances(&self) -> BTreeMap<&TableName, usize> {
+        let mut all: BTreeMap<&TableName, usize> = self.tables().map(|table| (table, 0)).collect();
+        // A cycle would let the distances grow for ever.
+        for _ in 0..self.tables.len() {
+            let step = |table| self.after(table).map(|next| all[next] + 1).max().unwrap_or(0);
+            let next: BTreeMap<&TableName, usize> = self.tables().map(|table| (table, step(table))).collect();
+            if std::mem::replace(&mut all, next) == all {
+                break;
+            }
+        }
+        all
+    }
+}
+
+fn may_be(destination: &TableName, table: &TableName) -> bool {
+    destination.table == table.table
+        && (destination.database.is_empty() || destination.database == table.database)
+}

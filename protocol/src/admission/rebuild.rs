@@ -1,0 +1,142 @@
+//! Y-5, Y-6: what a rebuild adds to the admission and the last check of its publication.
+
+use crate::admission::preflight::PreflightAnswer;
+use crate::admission::{Terms, read_failures};
+use crate::authority::read::AuthorityRead;
+use crate::observation::rebuild::Look;
+use crate::record::rebuild::{Rebuild, Rebuilt, Stage};
+use crate::record::{Extension, Owner};
+use crate::sql::marks::Mark;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::Names;
+use crate::types::rule::Rule;
+
+/// The rebuild that a publication belongs to.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Gate {
+    uid: String,
+    /// None until it is read, and if it does not name this publication.
+    record: Option<Box<Rebuild>>,
+}
+
+impl Terms {
+    /// Makes these the terms of a rebuild's publication. It is refused until [`Self::read_rebuild`] has found the record.
+    #[doc(hidden)]
+    pub fn for_rebuild(&mut self, uid: String) {
+        const RETAIN_SECONDS: u64 = 86_400;
+        self.rebuild = Some(Gate { uid, record: None });
+        (self.automatic_repair, self.allow_empty_shards, self.refuses_stale) = (true, true, false);
+        self.retention.seconds.get_or_insert(RETAIN_SECONDS);
+    }
+
+    /// Takes the rebuild's record from the newest answer. An old one does no harm, because the last check reads it again.
+    ///
+    /// # Errors
+    /// No replica answered, or the record does not decode.
+    #[doc(hidden)]
+    pub fn read_rebuild(
+        &mut self,
+        owner: &Owner,
+        names: &Names,
+        read: &AuthorityRead,
+    ) -> Result<(), Finding> {
+        let Some(gate) = &mut self.rebuild else { return Ok(()) };
+        if let Some(unread) = read_failures(&read.failures).filter(|_| read.rows.is_empty()) {
+            return Err(unread);
+        }
+        let newest = read.rows.iter().filter_map(|(_, row)| row.as_ref()).max_by_key(|row| row.version);
+        let record = newest.map(|found| Rebuild::decode(&found.row)).transpose()?;
+        let is_own = |it: &Rebuild| {
+            (&it.owner.uid, &it.owner.namespace, &it.publication, &it.names)
+                == (&gate.uid, &owner.namespace, &owner.name, names)
+        };
+        gate.record = record.filter(is_own).map(Box::new);
+        self.checks.rebuild = gate.record.as_deref().map(Rebuild::binding);
+        Ok(())
+    }
+
+    /// The rebuild is still writing to the candidate, so its writers and its convergence say nothing yet.
+    pub(crate) fn is_filling(&self) -> bool {
+        self.rebuild.as_ref().is_some_and(|gate| gate.stage() != Some(Stage::Sealed))
+    }
+}
+
+impl Gate {
+    fn stage(&self) -> Option<Stage> {
+        self.record.as_ref().filter(|it| it.ending.is_none()).map(|it| it.stage)
+    }
+
+    pub(crate) fn ended(&self) -> Option<Finding> {
+        let message = "rebuild: the TableRebuild has ended without a switch, or this is not its publication";
+        self.stage().is_none().then(|| Rule::Y7.blocks(ErrorCode::Superseded, message))
+    }
+
+    /// Checks would judge a table that is only partly filled.
+    pub(crate) fn unproved(&self) -> Option<Finding> {
+        let copies = matches!(self.stage(), Some(Stage::Pending | Stage::Copying));
+        copies.then(|| Rule::Y2.waits(ErrorCode::CandidateNotConverged, "rebuild: waiting for the copy"))
+    }
+
+    pub(crate) fn sealed(&self) -> Result<Rebuilt, Finding> {
+        let sealed = self.record.as_deref().filter(|_| self.stage() == Some(Stage::Sealed));
+        sealed.map(Rebuild::rebuilt).ok_or_else(unpaused)
+    }
+}
+
+fn unpaused() -> Finding {
+    Rule::Y4
+        .waits(ErrorCode::CandidateNotConverged, "rebuild: ready, and waiting for the pause of the writers")
+}
+
+/// A rebuild switches one table, and a reference would make it a set.
+pub(crate) fn referenced() -> Finding {
+    let message = "target: it has references, or another table refers to it; remove them before a rebuild";
+    Rule::Y1.blocks(ErrorCode::UnsupportedTopology, message)
+}
+
+/// Y-6: outside of its rebuild, a marked table would refuse inserts, or may have only some of its rows.
+pub(crate) fn marked(names: &Names, facts: &PreflightAnswer) -> Option<Finding> {
+    let tables = facts.members.iter().flat_map(|its| &its.definitions);
+    let mut own = tables.filter(|it| it.name.database == names.database && it.name.table == names.candidate);
+    let mark = own.find_map(|it| Mark::ALL.into_iter().find(|mark| mark.is_in(&it.create_query)))?;
+    let message = format!(
+        "candidate: {} has {}, which a rebuild has set; let the rebuild end, or reset that setting on every replica",
+        names.candidate,
+        mark.text()
+    );
+    Some(Rule::Y6.blocks(ErrorCode::CandidateInvalid, message))
+}
+
+/// Y-7: the last check. Every replica must read the sealed record, because the one that wrote `Prepared` cannot miss an
+/// earlier end of the pause. A later one finds `Prepared`, and releases it.
+pub(crate) fn still_sealed(extension: &Extension, read: &AuthorityRead) -> Result<Rebuild, Finding> {
+    read_failures(&read.failures).map_or(Ok(()), Err)?;
+    let is_sealed =
+        |it: &Rebuild| it.stage == Stage::Sealed && Some(&it.rebuilt()) == extension.rebuild.as_deref();
+    let each = read.rows.iter().map(|(_, row)| Rebuild::decode(&row.as_ref()?.row).ok().filter(is_sealed));
+    each.collect::<Option<Vec<_>>>().and_then(|mut all| all.pop()).ok_or_else(unpaused)
+}
+
+/// Y-8: both tables are paused on every server, and are what the proof has compared.
+pub(crate) fn unchanged(record: &Rebuild, look: &Look) -> Result<(), Finding> {
+    read_failures(&look.failures).map_or(Ok(()), Err)?;
+    let names = &record.names;
+    for server in &look.servers {
+        for (side, name) in [&names.target, &names.candidate].into_iter().enumerate() {
+            let is_sealed = server.table(&names.database, name).is_some_and(|table| {
+                let group = record.groups.iter().find(|group| group.tables[side] == server.group_of(table));
+                let sealed = group.and_then(|group| group.sealed).map(|both| both[side]);
+                table.has(Mark::Pause)
+                    && !table.mutating
+                    && table.definition() == record.definitions[side]
+                    && sealed == Some(table.version(record.counted))
+            });
+            if !is_sealed {
+                let message = format!("rebuild: {name} changed on {} during the pause", server.label);
+                return Err(Rule::Y8.waits(ErrorCode::IdentityDrift, message));
+            }
+        }
+    }
+    Ok(())
+}

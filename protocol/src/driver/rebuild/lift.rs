@@ -1,0 +1,289 @@
+//! Y-6 to Y-8: ends a pause, audits the old table, and restores the settings. Each step follows from what the servers show.
+
+use super::copy::done;
+use super::pause::{Inserts, POLL_MS, inserts};
+use super::settings::{Change, alter, remembered};
+use super::site::{Site, Statement};
+use super::{Run, Step, Stop};
+use crate::authority::PendingCas;
+use crate::authority::local::SyncAsk;
+use crate::driver::cas;
+use crate::driver::intent::{invariant, release};
+use crate::observation::rebuild::{Look, LookAsk, Server, Table};
+use crate::observation::unread::read_failures;
+use crate::rebuild::ledger::left;
+use crate::record::rebuild::{Ending, Rebuild, Stage};
+use crate::record::{self, Extension, Record, Slot};
+use crate::sql::marks::Mark;
+use crate::sql::parse::TableName;
+use crate::types::code::ErrorCode;
+use crate::types::identity::target_key;
+use crate::types::phase::Phase;
+use crate::types::rule::Rule;
+
+/// One pass watches a switch for this long.
+const WATCH_MS: u64 = 3_000;
+const PAUSES_KEPT: usize = 16;
+
+/// What the target's record says of the rebuild's publication.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Fate {
+    /// It has dispatched nothing that can take effect.
+    Unchanged,
+    /// An EXCHANGE can still arrive, or the old table is not retired yet.
+    Dispatched,
+    Switched,
+    /// A verdict has ended it with the old table as the target.
+    Abandoned,
+}
+
+/// With the record, if the publication holds it as `Prepared`.
+pub(super) async fn publication<S: Site>(run: &Run<'_, S>) -> Step<(Fate, Option<(Slot, Extension)>)> {
+    let names = &run.record.names;
+    let key = target_key(run.request.root, &names.cluster, &names.database, &names.target);
+    let Some(found) = run.journal.read(&key.to_string()).await? else { return Ok((Fate::Unchanged, None)) };
+    let (record, extension) = Record::decode_extended(&found.row)
+        .map_err(|error| Rule::C9.blocks(ErrorCode::AuthorityMalformed, error.to_string()))?;
+    let is_own = extension.rebuild.as_ref().is_some_and(|it| it.uid == run.record.owner.uid);
+    if is_own && record.phase == Phase::Prepared {
+        return Ok((Fate::Unchanged, Some((Slot { record, version: found.version }, extension))));
+    }
+    if is_own && !record.phase.is_final() {
+        return Ok((Fate::Dispatched, None));
+    }
+    // Only a sealed rebuild can have been published.
+    let was_sealed = run.record.groups.iter().all(|group| group.sealed.is_some());
+    let history = record.recent_with_self(found.version);
+    let ended = history
+        .iter()
+        .rfind(|it| was_sealed && it.candidate == names.candidate && it.ending != record::Ending::Released);
+    let fate = |it: &record::Recent| {
+        if it.ending == record::Ending::Completed { Fate::Switched } else { Fate::Abandoned }
+    };
+    Ok((ended.map_or(Fate::Unchanged, fate), None))
+}
+
+/// Y-7: the record no longer says `Sealed`, so only a publication that is `Prepared` already could still dispatch.
+async fn fence<S: Site>(run: &Run<'_, S>) -> Step<Fate> {
+    let (fate, prepared) = publication(run).await?;
+    if let Some((slot, extension)) = prepared {
+        let now = run.site.now();
+        let released = release(&slot, now).ok_or_else(invariant)?;
+        let (write, mutation) =
+            PendingCas::new(Some(&slot), (released, extension), None, run.journal.server().clone(), now);
+        let (result, _) = cas::write(run.site.control(), write, &mutation).await;
+        cas::written(result).map_err(|why| why.map_or(Stop::Halt, Stop::Wait))?;
+    }
+    Ok(fate)
+}
+
+/// Returns when no table is paused, and when all settings are restored if the rebuild has an ending.
+/// `earlier` keeps the inserts that were running at the end of the switch.
+pub(super) async fn lift<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Inserts>) -> Step<()> {
+    if !matches!(run.record.stage, Stage::Lifting | Stage::Ended) {
+        run.record.stage = Stage::Lifting;
+        run.save().await?;
+        stop_copies(run).await?;
+    }
+    let until_ms = run.site.now().boot_ms + WATCH_MS;
+    loop {
+        let waits = match turn(run, earlier).await? {
+            Turn::Done => break,
+            Turn::Waits(why) => why,
+        };
+        if run.site.now().boot_ms > until_ms {
+            return Err(Rule::Y6.waits(ErrorCode::CandidateNotConverged, waits).into());
+        }
+        run.site.sleep(POLL_MS).await;
+    }
+    if run.record.stage == Stage::Ended {
+        return Ok(());
+    }
+    run.record.stage = if run.record.ending.is_some() { Stage::Ended } else { Stage::Proved };
+    run.save().await
+}
+
+async fn stop_copies<S: Site>(run: &Run<'_, S>) -> Step<()> {
+    let open = run
+        .record
+        .groups
+        .iter()
+        .filter_map(|group| group.open.as_ref())
+        .filter(|_| run.record.ending.is_some());
+    let kills =
+        open.map(|it| (it.server.clone(), run.journal.query_id(), Statement::Kill(it.query_id.clone())));
+    run.journal.send(kills.collect()).await.map(drop)
+}
+
+enum Turn {
+    Done,
+    Waits(&'static str),
+}
+
+async fn turn<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Inserts>) -> Step<Turn> {
+    let fate = fence(run).await?;
+    let feeders =
+        run.record.feeders.iter().flatten().cloned().map(|(database, table)| TableName { database, table });
+    let ask = LookAsk {
+        others: feeders.collect(),
+        parts_of: Vec::new(),
+        hurried: true,
+        ..LookAsk::of(&run.record.names)
+    };
+    let look = run.site.look(&ask).await;
+    if fate == Fate::Abandoned && run.record.ending.is_none() {
+        let message = "a verdict ended the rebuild's publication; rows that reached the new table meanwhile are still in it";
+        run.record.ending = Some(Ending::failed(&Rule::J2.blocks(ErrorCode::OutcomeUnknown, message)));
+    }
+    let mut steps = Restoring { record: &run.record, fate, look: &look }.steps();
+    let lifts = |change: &Change<'_>| change.2 == Mark::Pause;
+    if steps.iter().flatten().any(lifts) && run.journal.turn().await?.1.is_some() {
+        steps.iter_mut().for_each(|step| step.retain(|change| !lifts(change)));
+    }
+    if steps.iter().any(|step| !step.is_empty()) {
+        if !run.journal.is_fresh() {
+            // Only a write shows that nobody has gone on with the rebuild. All that was read before it is read again.
+            return run.save().await.map(|()| Turn::Waits("restoring the tables' settings"));
+        }
+        let mut result = Ok(());
+        for step in steps.into_iter().filter(|step| !step.is_empty()) {
+            // One server that fails must not keep the feeding tables of the others paused.
+            result = result.and(alter(run, step).await);
+        }
+        return result.map(|()| Turn::Waits("restoring the tables' settings"));
+    }
+    let is_paused =
+        |server: &Server| server.tables.iter().any(|it| it.name == ask.target && it.has(Mark::Pause));
+    if !(look.servers.is_empty() || look.servers.iter().any(is_paused))
+        && let Some(since_ms) = run.record.paused_ms.take()
+    {
+        run.record.pauses_ms.push(run.site.now().wall_ms.saturating_sub(since_ms));
+        run.record.pauses_ms.drain(..run.record.pauses_ms.len().saturating_sub(PAUSES_KEPT));
+        run.save().await?;
+    }
+    read_failures(&look.failures).map_or(Ok(()), Err)?;
+    match fate {
+        Fate::Dispatched => Ok(Turn::Waits("waiting for the publication to switch every replica")),
+        Fate::Switched if !matches!(run.record.ending, Some(Ending::Switched { .. })) => {
+            // An insert that found the old table by name may start on it as soon as that is no longer paused.
+            let running = inserts(run.site, &run.record.names).await?;
+            *earlier = Some(earlier.as_ref().map_or_else(|| running.clone(), |before| before & &running));
+            if earlier.as_ref().is_some_and(Inserts::is_empty) {
+                run.record.ending = Some(audit(run, &look).await?);
+                run.save().await?;
+            }
+            Ok(Turn::Waits("waiting for the inserts that began before the switch"))
+        }
+        _ => Ok(Turn::Done),
+    }
+}
+
+/// Y-8: whether the old table is still what the proof has compared, on every replica.
+async fn audit<S: Site>(run: &Run<'_, S>, before: &Look) -> Step<Ending> {
+    let record = &run.record;
+    let old = |look: &Look| -> Vec<(Server, Table)> {
+        let own =
+            |server: &Server| server.tables.iter().find(|it| record.uuids[0].contains(&it.uuid)).cloned();
+        look.servers.iter().filter_map(|server| Some((server.clone(), own(server)?))).collect()
+    };
+    let tables = old(before);
+    let replicated: Vec<_> = tables.iter().filter(|(_, table)| table.keeper_path.is_some()).collect();
+    let ask = |(server, table): &&(Server, Table)| SyncAsk {
+        server: server.uuid.clone(),
+        table: table.name.clone(),
+        wait_seconds: 10,
+    };
+    for ((server, _), outcome) in
+        replicated.iter().zip(run.site.sync(&Vec::from_iter(replicated.iter().map(ask))).await)
+    {
+        done("SYSTEM SYNC REPLICA of the old table", &server.label, outcome)?;
+    }
+    let parts_of: Vec<String> = tables.iter().map(|(_, table)| table.name.table.clone()).collect();
+    let old_table = parts_of.first().cloned().unwrap_or_else(|| "the old table, which is gone,".to_owned());
+    let look = run.site.look(&LookAsk { parts_of, ..LookAsk::of(&record.names) }).await;
+    read_failures(&look.failures).map_or(Ok(()), Err)?;
+    let (tables, mut late_rows) = (old(&look), None);
+    for group in &record.groups {
+        let own = || {
+            tables.iter().filter(|(server, table)| server.group_of(table) == group.tables[0]).map(|it| &it.1)
+        };
+        let is_sealed = |table: &Table| {
+            !table.mutating && group.sealed.is_some_and(|both| both[0] == table.version(record.counted))
+        };
+        if own().next().is_none() || !own().all(is_sealed) {
+            *late_rows.get_or_insert(0) += own().map(|table| left(table, &group.copied).0).max().unwrap_or(0);
+        }
+    }
+    Ok(Ending::Switched { old_table, late_rows })
+}
+
+/// Which settings may be restored now.
+struct Restoring<'r, 'l> {
+    record: &'r Rebuild,
+    fate: Fate,
+    look: &'l Look,
+}
+
+impl<'l> Restoring<'_, 'l> {
+    /// The target first, then each level of feeding tables from the nearest, and last the block numbers.
+    fn steps(&self) -> Vec<Vec<Change<'l>>> {
+        let Self { record, fate, .. } = *self;
+        let is_feeder = |level: &[(String, String)], table: &Table| {
+            level.iter().any(|(database, name)| (database, name) == (&table.name.database, &table.name.table))
+        };
+        let is_old = |table: &Table| record.uuids[0].contains(&table.uuid);
+        let audit = match &record.ending {
+            Some(Ending::Switched { late_rows, .. }) => Some(late_rows.is_none()),
+            _ => None,
+        };
+        let own = |table: &Table| match fate {
+            _ if is_feeder(&record.feeders.concat(), table) => false,
+            Fate::Dispatched => self.is_new_target(table),
+            Fate::Switched => !is_old(table) || audit.is_some(),
+            Fate::Unchanged | Fate::Abandoned => true,
+        };
+        let mut steps = vec![self.changes(Mark::Pause, own)];
+        steps.extend(
+            record
+                .feeders
+                .iter()
+                .rev()
+                .map(|level| self.changes(Mark::Pause, |table| is_feeder(level, table))),
+        );
+        if record.ending.is_some() && fate != Fate::Dispatched && (fate != Fate::Switched || audit.is_some())
+        {
+            let is_own = |table: &Table| record.uuids.iter().any(|side| side.contains(&table.uuid));
+            steps.push(
+                self.changes(Mark::Numbering, |table| {
+                    is_own(table) && !(is_old(table) && audit == Some(false))
+                }),
+            );
+        }
+        steps
+    }
+
+    fn is_new_target(&self, table: &Table) -> bool {
+        table.name.table == self.record.names.target && self.record.uuids[1].contains(&table.uuid)
+    }
+
+    fn changes(&self, mark: Mark, wanted: impl Fn(&Table) -> bool) -> Vec<Change<'l>> {
+        let is_dispatched = self.fate == Fate::Dispatched;
+        let is_clear =
+            |server: &&Server| !is_dispatched || server.tables.iter().any(|table| self.is_new_target(table));
+        let mut changes = Vec::new();
+        for server in self.look.servers.iter().filter(is_clear) {
+            for table in server.tables.iter().filter(|table| wanted(table)) {
+                // The publication knows the new table without either setting, so its own value has to wait.
+                let own = remembered(self.record, server, table, mark)
+                    .filter(|_| !(is_dispatched && self.is_new_target(table)));
+                let is_missing = own.is_some()
+                    && mark.value_in(&table.engine_full).is_none()
+                    && self.record.stage != Stage::Ended;
+                if table.has(mark) || is_missing {
+                    changes.push((server, table, mark, own));
+                }
+            }
+        }
+        changes
+    }
+}

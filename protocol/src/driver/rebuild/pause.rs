@@ -1,0 +1,185 @@
+//! Y-4 to Y-6: pauses the writers, copies the remainder, and lets the publication dispatch.
+
+use super::copy::{Copier, copiers, sync, uncommitted};
+use super::lift::{Fate, publication};
+use super::site::Site;
+use super::survey::{Pair, Survey};
+use super::{Run, Step, settings};
+use crate::admission::activity::Inlets;
+use crate::admission::rebuild::unchanged;
+use crate::observation::rebuild::{Look, LookAsk, Server, Table};
+use crate::observation::unread::read_failures;
+use crate::record::rebuild::Stage;
+use crate::sql::marks::Mark;
+use crate::sql::parse::TableName;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::{Names, ServerUuid};
+use crate::types::rule::Rule;
+use std::collections::BTreeSet;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::Poll;
+
+pub(super) const POLL_MS: u64 = 15;
+
+/// Running statements, by server and query id.
+pub(super) type Inserts = BTreeSet<(ServerUuid, String)>;
+
+pub(super) fn waits(message: impl Into<String>) -> Finding {
+    Rule::Y4.waits(ErrorCode::CandidateNotConverged, message)
+}
+
+/// The running statements that can add rows to the target.
+pub(super) async fn inserts(site: &impl Site, names: &Names) -> Result<Inserts, Finding> {
+    let activity = site.activity().await;
+    read_failures(&activity.failures).map_or(Ok(()), Err)?;
+    let inlets = Inlets::of(LookAsk::of(names).target, &activity.members);
+    let all = activity.members.iter().flat_map(|its| its.queries.iter().map(move |query| (its, query)));
+    let writing = all.filter(|(_, query)| inlets.entered_by(query).is_some());
+    Ok(writing.map(|(its, query)| (its.server_uuid.clone(), query.id.clone())).collect())
+}
+
+/// Waits for the inserts and Buffer flushes that are running now. ClickHouse checks the pause only when one starts.
+pub(super) async fn drain(site: &impl Site, names: &Names, has_buffer: bool) -> Step<()> {
+    let mut flushing = if has_buffer { site.flushing().await? } else { BTreeSet::new() };
+    let mut running = inserts(site, names).await?;
+    while !running.is_empty() {
+        site.sleep(POLL_MS).await;
+        running = &running & &inserts(site, names).await?;
+    }
+    while !flushing.is_empty() {
+        flushing = &flushing & &site.flushing().await?;
+    }
+    Ok(())
+}
+
+/// None if the time runs out first. The work is then dropped, which is as safe as a crash.
+pub(super) async fn within<T>(site: &impl Site, ms: u64, work: impl Future<Output = T>) -> Option<T> {
+    let (mut work, mut timer) = (pin!(work), pin!(site.sleep(ms)));
+    poll_fn(|context| match work.as_mut().poll(context) {
+        Poll::Ready(result) => Poll::Ready(Some(result)),
+        Poll::Pending => timer.as_mut().poll(context).map(|()| None),
+    })
+    .await
+}
+
+/// The levels of feeding tables, and last the target with the candidate.
+fn levels(names: &Names, feeders: &[Vec<(String, String)>]) -> Vec<Vec<TableName>> {
+    let own = [&names.target, &names.candidate].map(|table| (names.database.clone(), table.clone())).to_vec();
+    let named =
+        |(database, table): &(String, String)| TableName { database: database.clone(), table: table.clone() };
+    feeders.iter().chain([&own]).map(|level| level.iter().map(named).collect()).collect()
+}
+
+fn among<'a>(look: &'a Look, names: &'a [TableName]) -> impl Iterator<Item = (&'a Server, &'a Table)> {
+    let all = look.servers.iter().flat_map(|server| server.tables.iter().map(move |table| (server, table)));
+    all.filter(|(_, table)| names.contains(&table.name))
+}
+
+/// Records the pause. From here on the caller must lift it.
+pub(super) async fn begin<S: Site>(run: &mut Run<'_, S>, survey: &Survey) -> Step<()> {
+    let (turn, other) = run.journal.turn().await?;
+    if let Some(other) = other {
+        let message =
+            format!("waiting for the pause of rebuild {}/{}", other.owner.namespace, other.owner.name);
+        return Err(waits(message).into());
+    }
+    let all = levels(&run.record.names, &survey.feeders).concat();
+    for (server, table) in among(&survey.look, &all) {
+        settings::remember(&mut run.record, server, table, Mark::Pause);
+    }
+    let record = &mut run.record;
+    for pair in Pair::all(&record.names, &survey.look)? {
+        record
+            .uuids
+            .iter_mut()
+            .zip(pair.tables)
+            .for_each(|(known, table)| _ = known.insert(table.uuid.clone()));
+    }
+    record.feeders.clone_from(&survey.feeders);
+    (record.stage, record.paused_ms) = (Stage::Paused, Some(run.site.now().wall_ms));
+    record.attempts.1 += 1;
+    run.save().await?;
+    run.journal.take_turn(turn.as_ref()).await
+}
+
+/// Returns when the publication has dispatched. `doing` names the present step, for when the time runs out.
+pub(super) async fn switch<S: Site>(
+    run: &mut Run<'_, S>,
+    copier: &mut Copier,
+    survey: &Survey,
+    doing: &mut &'static str,
+) -> Step<()> {
+    let (site, names) = (run.site, run.record.names.clone());
+    let mut look = Look::default();
+    for level in levels(&names, &survey.feeders) {
+        *doing = "pausing the tables";
+        if !run.journal.is_fresh() {
+            run.save().await?;
+        }
+        let paused = |(server, table)| (server, table, Mark::Pause, Some(Mark::Pause.value().to_owned()));
+        settings::alter(run, among(&survey.look, &level).map(paused).collect()).await?;
+        let ask = LookAsk { others: level.clone(), parts_of: Vec::new(), ..LookAsk::of(&names) };
+        // In a `Replicated` database the other replicas follow the log.
+        loop {
+            look = site.look(&ask).await;
+            read_failures(&look.failures).map_or(Ok(()), Err)?;
+            if among(&look, &level).all(|(_, table)| table.has(Mark::Pause)) {
+                break;
+            }
+        }
+        *doing = "waiting for running inserts";
+        drain(site, &names, survey.has_buffer).await?;
+    }
+    *doing = "copying and comparing the remainder";
+    let (everywhere, groups) = (Pair::all(&names, &look)?, copiers(&run.record, &look)?);
+    sync(site, &groups, &[0]).await?;
+    while !seal(run, copier, survey, (&everywhere, &groups)).await? {
+        stay(site)?;
+    }
+    *doing = "waiting for the publication";
+    while publication(run).await?.0 == Fate::Unchanged {
+        stay(site)?;
+        site.sleep(POLL_MS * 2).await;
+    }
+    Ok(())
+}
+
+fn stay(site: &impl Site) -> Result<(), Finding> {
+    if site.is_interrupted() {
+        Err(waits("the operator is stopping, or the object has changed"))
+    } else {
+        Ok(())
+    }
+}
+
+/// Copies what is left. True if nothing more has arrived, and the record allows the publication to dispatch.
+async fn seal<S: Site>(
+    run: &mut Run<'_, S>,
+    copier: &mut Copier,
+    survey: &Survey,
+    (everywhere, groups): (&[Pair<'_>], &[Pair<'_>]),
+) -> Step<bool> {
+    copier.round(run, &survey.method).await?;
+    if uncommitted(run.site, groups).await?.iter().any(|blocks| !blocks.is_empty()) {
+        return Ok(false);
+    }
+    sync(run.site, everywhere, &[0, 1]).await?;
+    let look = run.site.look(&LookAsk::of(&run.record.names)).await;
+    let pairs = copiers(&run.record, &look)?;
+    copier.notice(run, &pairs)?;
+    if !copier.is_complete(&run.record, &survey.method, &pairs) {
+        return Ok(false);
+    }
+    let counted = run.record.counted;
+    for (group, pair) in run.record.groups.iter_mut().zip(&pairs) {
+        group.sealed = Some(pair.tables.map(|table| table.version(counted)));
+    }
+    // One replica may have done a merge that another has not.
+    if unchanged(&run.record, &look).is_err() {
+        return Ok(false);
+    }
+    run.record.stage = Stage::Sealed;
+    run.save().await.map(|()| true)
+}

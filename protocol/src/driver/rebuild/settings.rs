@@ -1,0 +1,79 @@
+//! Y-2, Y-4, Y-7: sets the marks, and gives the tables their own settings back.
+
+use super::copy::done;
+use super::site::{Site, Statement};
+use super::survey::Pair;
+use super::{Run, Step};
+use crate::authority::local::LocalOutcome;
+use crate::observation::rebuild::{Look, Server, Table};
+use crate::record::rebuild::{Rebuild, Replaced};
+use crate::sql::marks::Mark;
+use crate::types::limits::DISPATCH_PERMIT_MS_MAX;
+
+/// How long an ALTER without an answer is expected to arrive.
+pub(super) const LATE_MS: u64 = DISPATCH_PERMIT_MS_MAX + 2_000;
+
+/// A table on a server, and the value that one of its settings is to get.
+pub(super) type Change<'a> = (&'a Server, &'a Table, Mark, Option<String>);
+
+/// Keeps the table's own value of the setting, before a mark replaces it.
+pub(super) fn remember(record: &mut Rebuild, server: &Server, table: &Table, mark: Mark) {
+    if !table.has(mark) {
+        record.replaced.retain(|it| (&it.server, &it.uuid, it.mark) != (&server.uuid, &table.uuid, mark));
+        let replaced =
+            |value| Replaced { server: server.uuid.clone(), uuid: table.uuid.clone(), mark, value };
+        record.replaced.extend(mark.value_in(&table.engine_full).map(replaced));
+    }
+}
+
+pub(super) fn remembered(record: &Rebuild, server: &Server, table: &Table, mark: Mark) -> Option<String> {
+    let is_it = |it: &&Replaced| (&it.server, &it.uuid, it.mark) == (&server.uuid, &table.uuid, mark);
+    record.replaced.iter().find(is_it).map(|it| it.value.clone())
+}
+
+/// Has merges keep the block numbers in both tables. True if they did not.
+pub(super) async fn number<S: Site>(run: &mut Run<'_, S>, look: &Look) -> Step<bool> {
+    let (mark, mut changes) = (Mark::Numbering, Vec::new());
+    for Pair { server, tables: [old, new] } in Pair::all(&run.record.names, look)? {
+        // The target always gets the mark, which later keeps it from expiring before its audit.
+        let is_on = mark.value_in(&new.engine_full).is_some_and(|own| own == "1" || own == "true");
+        for table in
+            [Some(old), (!is_on).then_some(new)].into_iter().flatten().filter(|table| !table.has(mark))
+        {
+            remember(&mut run.record, server, table, mark);
+            changes.push((server, table, mark, Some(mark.value().to_owned())));
+        }
+    }
+    if changes.is_empty() {
+        return Ok(false);
+    }
+    run.save().await?;
+    alter(run, changes).await.map(|()| true)
+}
+
+/// Sends the changes side by side. In a `Replicated` database only the first for each name is sent, and the log does the rest.
+pub(super) async fn alter<S: Site>(run: &mut Run<'_, S>, changes: Vec<Change<'_>>) -> Step<()> {
+    let mut sent: Vec<Change<'_>> = Vec::new();
+    for change in changes {
+        let (_, table, mark, _) = &change;
+        if !(table.in_replicated_database
+            && sent.iter().any(|other| other.1.name == table.name && other.2 == *mark))
+        {
+            sent.push(change);
+        }
+    }
+    let statements = sent.iter().map(|(server, table, mark, value)| {
+        let set = Statement::Set { table: table.name.clone(), mark: *mark, value: value.clone() };
+        (server.uuid.clone(), run.journal.query_id(), set)
+    });
+    // If this future is dropped, the statements count as unanswered.
+    let before = std::mem::replace(run.late_until_ms, run.site.now().boot_ms + LATE_MS);
+    let outcomes = run.journal.send(statements.collect()).await?;
+    if !outcomes.contains(&LocalOutcome::Unknown) {
+        *run.late_until_ms = before;
+    }
+    for ((server, table, ..), outcome) in sent.iter().zip(outcomes) {
+        done(&format!("ALTER TABLE {} MODIFY SETTING", table.name.table), &server.label, outcome)?;
+    }
+    Ok(())
+}

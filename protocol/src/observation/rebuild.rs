@@ -1,0 +1,143 @@
+//! Y: what a rebuild reads of its tables on every server.
+#![allow(missing_docs)]
+
+use super::failure::ReadFailure;
+use crate::sql::marks::Mark;
+use crate::sql::parse::{TableName, fingerprint, table_elements, tokenize};
+use crate::types::canonical::{Canonical, Digest};
+use crate::types::identity::{Names, ServerUuid};
+use std::collections::BTreeMap;
+
+/// Asks for the target, for every table whose name begins with `<target>__`, and for `others`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LookAsk {
+    pub target: TableName,
+    pub others: Vec<TableName>,
+    /// Tables of the target's database whose parts are read too.
+    pub parts_of: Vec<String>,
+    /// A server that hangs must not delay the others by a whole read timeout.
+    pub hurried: bool,
+}
+
+impl LookAsk {
+    /// With the parts of the target and of the candidate.
+    pub fn of(names: &Names) -> Self {
+        let target = TableName { database: names.database.clone(), table: names.target.clone() };
+        let parts_of = vec![names.target.clone(), names.candidate.clone()];
+        Self { target, others: Vec::new(), parts_of, hurried: false }
+    }
+}
+
+/// The servers that answered, in the order of the endpoints, and those that did not.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub struct Look {
+    pub servers: Vec<Server>,
+    pub failures: Vec<(String, ReadFailure)>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Server {
+    pub uuid: ServerUuid,
+    /// Host and port.
+    pub label: String,
+    /// Its own clock, read before `running`.
+    pub now_seconds: u64,
+    pub tables: Vec<Table>,
+    /// The statements of rebuilds that it runs, by query id, with the rows that each has written.
+    pub running: BTreeMap<String, u64>,
+}
+
+impl Server {
+    pub(crate) fn table(&self, database: &str, name: &str) -> Option<&Table> {
+        self.tables.iter().find(|it| it.name.database == database && it.name.table == name)
+    }
+
+    /// What the replicas of a table have in common: the Keeper path, or else the table on this server.
+    pub(crate) fn group_of(&self, table: &Table) -> String {
+        table.keeper_path.clone().unwrap_or_else(|| format!("{}/{}", self.uuid, table.uuid))
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Table {
+    pub name: TableName,
+    pub uuid: String,
+    pub engine: String,
+    pub engine_full: String,
+    pub create_query: String,
+    /// With the name of an auxiliary Keeper and a colon before it. None if the table is not replicated.
+    pub keeper_path: Option<String>,
+    /// An ALTER of it goes through its database's log, to every server.
+    pub in_replicated_database: bool,
+    /// It has an unfinished mutation.
+    pub mutating: bool,
+    /// Active parts with rows.
+    pub parts: Vec<Part>,
+    /// The highest mutation or patch version in each partition that has one.
+    pub mutations: BTreeMap<String, u64>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Part {
+    pub partition: String,
+    pub min_block: u64,
+    pub max_block: u64,
+    pub rows: u64,
+    /// Uncompressed.
+    pub bytes: u64,
+}
+
+/// The parts of one partition, added up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Partition {
+    pub(crate) min_block: u64,
+    /// One more than the highest block number.
+    pub(crate) end: u64,
+    pub(crate) rows: u64,
+    pub(crate) bytes: u64,
+}
+
+impl Table {
+    pub(crate) fn has(&self, mark: Mark) -> bool {
+        mark.is_in(&self.engine_full)
+    }
+
+    pub(crate) fn rows(&self) -> u64 {
+        self.parts.iter().map(|part| part.rows).sum()
+    }
+
+    pub(crate) fn partitions(&self) -> BTreeMap<&str, Partition> {
+        let mut all = BTreeMap::new();
+        for part in &self.parts {
+            let empty = Partition { min_block: part.min_block, end: 0, rows: 0, bytes: 0 };
+            let sum = all.entry(part.partition.as_str()).or_insert(empty);
+            (sum.min_block, sum.end) = (sum.min_block.min(part.min_block), sum.end.max(part.max_block + 1));
+            (sum.rows, sum.bytes) = (sum.rows + part.rows, sum.bytes + part.bytes);
+        }
+        all
+    }
+
+    /// Changes with every insert, mutation and dropped partition, and with no merge. `counted`: merges keep the row count.
+    pub(crate) fn version(&self, counted: bool) -> Digest {
+        let add = |all: Canonical, (id, it): (&str, Partition)| {
+            let mutation = self.mutations.get(id).copied().unwrap_or(0);
+            all.text(id)
+                .number(it.min_block)
+                .number(it.end)
+                .number(mutation)
+                .number(it.rows * u64::from(counted))
+        };
+        self.partitions().into_iter().fold(Canonical::new("rebuild-parts/v1"), add).digest()
+    }
+
+    /// Columns, engine, keys and TTL, without comments, settings and the replica's name.
+    pub(crate) fn definition(&self) -> Digest {
+        let mut engine = tokenize(&self.engine_full).unwrap_or_default();
+        engine.truncate(engine.iter().rposition(|it| it.is_word("SETTINGS")).unwrap_or(engine.len()));
+        if self.keeper_path.is_some() && engine.len() > 4 {
+            engine.drain(2..5);
+        }
+        let elements = table_elements(&self.create_query).unwrap_or_default();
+        Canonical::new("rebuild-table/v1").text(&fingerprint(&engine)).text(&fingerprint(&elements)).digest()
+    }
+}

@@ -1,0 +1,201 @@
+//! Y: the row of the control table in which a target's rebuild keeps its progress and its pause.
+#![allow(missing_docs)]
+
+use super::{Owner, RawRow};
+use crate::sql::marks::Mark;
+use crate::types::canonical::{Canonical, Digest};
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::{Names, RootId, ServerUuid, target_key};
+use crate::types::rule::Rule;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How the keys of these rows begin.
+pub const REBUILD_PREFIX: &str = "rebuild:";
+
+/// The key of a target's row.
+pub fn rebuild_key(root: RootId, names: &Names) -> String {
+    format!("{REBUILD_PREFIX}{}", target_key(root, &names.cluster, &names.database, &names.target))
+}
+
+/// The last rebuild of one target.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Rebuild {
+    /// The TableRebuild.
+    pub owner: Owner,
+    pub names: Names,
+    /// The name of its ClusterPublication, in the owner's namespace.
+    pub publication: String,
+    pub stage: Stage,
+    /// Of the target and the candidate.
+    pub(crate) definitions: [Digest; 2],
+    /// Their UUIDs on all servers, by which they are found after the switch.
+    pub(crate) uuids: [BTreeSet<String>; 2],
+    /// No merge changes the row count of either table.
+    pub(crate) counted: bool,
+    pub(crate) groups: Vec<Group>,
+    /// How often the proof has found rows that had to be copied again.
+    pub(crate) corrections: u64,
+    /// The tables' own values of the settings that a mark has replaced.
+    pub(crate) replaced: Vec<Replaced>,
+    /// Database and name of the tables that are paused before the target, level by level.
+    pub(crate) feeders: Vec<Vec<(String, String)>>,
+    /// When the present pause began, by the wall clock.
+    pub paused_ms: Option<u64>,
+    /// The lengths of the last pauses.
+    pub pauses_ms: Vec<u64>,
+    /// A generation of the object, and the pauses that were begun under it.
+    pub(crate) attempts: (i64, u32),
+    /// Decided before the settings are restored. It is final in [`Stage::Ended`].
+    pub ending: Option<Ending>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, strum::IntoStaticStr)]
+#[strum(serialize_all = "SCREAMING_SNAKE_CASE", prefix = "REBUILD_")]
+pub enum Stage {
+    /// The target has not been touched.
+    Pending,
+    Copying,
+    /// The proof has passed, so checks and approval may begin.
+    Proved,
+    /// Tables may be paused from here to the end of `Lifting`.
+    Paused,
+    /// The publication may dispatch.
+    Sealed,
+    /// It may not any more, and the settings are being restored.
+    Lifting,
+    Ended,
+}
+
+impl Stage {
+    pub fn may_pause(self) -> bool {
+        matches!(self, Self::Paused | Self::Sealed | Self::Lifting)
+    }
+}
+
+/// The replicas that share their rows.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Group {
+    /// What identifies the group's target and its candidate.
+    pub(crate) tables: [String; 2],
+    pub(crate) copied: BTreeMap<String, Copied>,
+    /// A statement whose result is not known yet.
+    pub(crate) open: Option<Open>,
+    /// The versions of both tables at the end of the last pause.
+    pub(crate) sealed: Option<[Digest; 2]>,
+}
+
+/// The first block of a partition that is not copied, and the rows that were in the blocks before it.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Copied(pub(crate) u64, pub(crate) u64);
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Open {
+    pub(crate) server: ServerUuid,
+    pub(crate) query_id: String,
+    /// By that server's clock. The statement does nothing if it starts later.
+    pub(crate) until_seconds: u64,
+    pub(crate) work: Work,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) enum Work {
+    /// `before` is the candidate's version.
+    Copy { to: BTreeMap<String, Copied>, before: Digest },
+    /// Deletes the candidate's rows of these partitions of the target, or all rows.
+    Wipe(Option<BTreeSet<String>>),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Replaced {
+    pub(crate) server: ServerUuid,
+    pub(crate) uuid: String,
+    pub(crate) mark: Mark,
+    pub(crate) value: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", rename_all_fields = "camelCase", deny_unknown_fields)]
+pub enum Ending {
+    /// The new table is the target. `late_rows` is set if the audit has failed (Y-8).
+    Switched {
+        old_table: String,
+        late_rows: Option<u64>,
+    },
+    Failed {
+        code: String,
+        rule: String,
+        message: String,
+    },
+    Cancelled,
+}
+
+impl Ending {
+    pub(crate) fn failed(why: &Finding) -> Self {
+        Self::Failed {
+            code: why.code.as_str().to_owned(),
+            rule: why.rule.to_owned(),
+            message: why.message.clone(),
+        }
+    }
+
+    /// Why the rebuild has not succeeded.
+    pub fn finding(&self) -> Option<Finding> {
+        Some(match self {
+            Self::Switched { late_rows: None, .. } => return None,
+            Self::Switched { old_table, late_rows: Some(rows) } => {
+                let message = format!(
+                    "the table was switched, but the old one changed after the proof: {old_table} has {rows} rows that were not copied, or got a DELETE or lost a partition"
+                );
+                Rule::Y8.blocks(ErrorCode::IdentityDrift, message).remedied(
+                    "Repeat the change on the new table. The old one is kept until you run ALTER TABLE … RESET SETTING enable_block_number_column on it, on every replica.",
+                )
+            }
+            Self::Failed { code, rule, message } => {
+                let code = ErrorCode::ALL.iter().copied().find(|known| known.as_str() == code);
+                rule.parse().unwrap_or(Rule::Y3).blocks(code.unwrap_or(ErrorCode::InternalInvariant), message)
+            }
+            Self::Cancelled => Rule::Y7.blocks(ErrorCode::Superseded, "the rebuild was cancelled"),
+        })
+    }
+}
+
+/// What the record of a rebuild's publication, and its audit receipt, keep of the rebuild.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Rebuilt {
+    /// UID of the TableRebuild.
+    pub(crate) uid: String,
+    /// Of the definitions, the copied ranges and both tables' versions.
+    pub(crate) proof: Digest,
+}
+
+impl Rebuild {
+    /// Y-5: what checks and approval are bound to. Rows that are copied after the proof do not change it.
+    pub(crate) fn binding(&self) -> Digest {
+        let start = Canonical::new("rebuild/v1").text(&self.owner.uid).number(self.corrections);
+        self.definitions.iter().fold(start, |all, table| all.bytes(table.bytes())).digest()
+    }
+
+    pub(crate) fn rebuilt(&self) -> Rebuilt {
+        let groups = serde_json::to_string(&self.groups).unwrap_or_default();
+        let proof = Canonical::new("rebuild-proof/v1").bytes(self.binding().bytes()).text(&groups).digest();
+        Rebuilt { uid: self.owner.uid.clone(), proof }
+    }
+
+    /// # Errors
+    /// The row is damaged, or a newer operator has written it.
+    pub fn decode(row: &RawRow) -> Result<Self, Finding> {
+        let is_whole = Digest::of_bytes(row.payload.as_bytes()).to_string() == row.payload_sha256;
+        serde_json::from_str(&row.payload).ok().filter(|_| is_whole).ok_or_else(|| {
+            let message = "the rebuild's Keeper record is damaged, or was written by a newer operator";
+            Rule::C9.blocks(ErrorCode::AuthorityMalformed, message)
+        })
+    }
+}

@@ -1,0 +1,81 @@
+//! Y-2, Y-4: the two table settings that a rebuild sets for a while.
+//!
+//! Their values are written as strings, which ClickHouse accepts and prints unchanged. That tells them from a user's own.
+
+use super::parse::{Token, render, split_list, tokenize};
+use serde::{Deserialize, Serialize};
+
+/// A setting of a rebuild.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Mark {
+    /// New inserts fail with error 252.
+    Pause,
+    /// Merges keep each row's block number.
+    Numbering,
+}
+
+impl Mark {
+    pub(crate) const ALL: [Self; 2] = [Self::Pause, Self::Numbering];
+
+    /// The name of the setting.
+    pub fn setting(self) -> &'static str {
+        match self {
+            Self::Pause => "max_parts_in_total",
+            Self::Numbering => "enable_block_number_column",
+        }
+    }
+
+    /// Its value, as SQL.
+    pub fn value(self) -> &'static str {
+        match self {
+            Self::Pause => "'0'",
+            Self::Numbering => "'1'",
+        }
+    }
+
+    /// As a table's definition has it.
+    pub fn text(self) -> String {
+        format!("{} = {}", self.setting(), self.value())
+    }
+
+    /// Inside a string literal the quotes would be escaped, so no name or comment can match.
+    pub(crate) fn is_in(self, definition: &str) -> bool {
+        definition.contains(&self.text())
+    }
+
+    /// The value that a table has for this setting, as SQL.
+    pub(crate) fn value_in(self, engine_full: &str) -> Option<String> {
+        let tokens = tokenize(engine_full)?;
+        let start = tokens.iter().rposition(|token| token.is_word("SETTINGS"))?;
+        split_list(&tokens[start + 1..]).into_iter().find_map(|item| match item {
+            [name, Token::Symbol('='), value @ ..] if name.is_word(self.setting()) => Some(render(value)),
+            _ => None,
+        })
+    }
+
+    /// A definition without the marks. `index_granularity` is always there, so a mark is never the only setting.
+    pub fn strip(definition: &str) -> String {
+        Self::ALL.iter().fold(definition.to_owned(), |rest, mark| {
+            rest.replace(&format!(", {}", mark.text()), "").replace(&format!("{}, ", mark.text()), "")
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // proves: Y-6
+    #[test]
+    fn only_a_rebuilds_own_spelling_is_a_mark() {
+        let table = |settings: &str| format!("MergeTree ORDER BY a SETTINGS {settings}");
+        let marked =
+            table("max_parts_in_total = '0', index_granularity = 8, enable_block_number_column = '1'");
+        assert_eq!(Mark::strip(&marked), table("index_granularity = 8"));
+        let own = table("index_granularity = 8, max_parts_in_total = 0, enable_block_number_column = 1");
+        assert_eq!(Mark::strip(&own), own);
+        assert_eq!(Mark::ALL.map(|mark| (mark.is_in(&marked), mark.is_in(&own))), [(true, false); 2]);
+        assert_eq!(Mark::Pause.value_in(&own).as_deref(), Some("0"));
+    }
+}

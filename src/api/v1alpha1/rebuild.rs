@@ -1,0 +1,203 @@
+//! `TableRebuild`: copies a table that takes inserts into a new definition, and switches to it (Y).
+
+// Clippy compares the arguments of all printcolumn(...) lists with each other.
+#![allow(clippy::duplicated_attributes)]
+
+use super::{Check, ClusterRef, ErrorStatus, Outcome, Retain};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use kube::{CustomResource, KubeSchema};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The object stays until the tables have their settings back.
+pub(crate) const REBUILD_FINALIZER: &str = "clickhouse.dpone.dev/rebuild";
+pub(crate) const REBUILD_WRITERS_MAX: usize = 16;
+
+/// One rebuild. `suspend`, `cutover`, `maxPauseSeconds`, `maxBytesPerSecond` and `accept` can be changed while it runs. Delete the object to cancel it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, CustomResource, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+#[kube(
+    group = "clickhouse.dpone.dev",
+    version = "v1alpha1",
+    kind = "TableRebuild",
+    plural = "tablerebuilds",
+    shortname = "trebuild",
+    category = "publication",
+    namespaced,
+    status = "TableRebuildStatus",
+    doc = "Copies a table that takes inserts into an empty table with another definition, pauses the inserts briefly, and publishes the new table. Runs once, like a Job.",
+    printcolumn(name = "Target", type_ = "string", json_path = ".spec.target"),
+    printcolumn(name = "Phase", type_ = "string", json_path = ".status.phase"),
+    printcolumn(name = "Outcome", type_ = "string", json_path = ".status.outcome"),
+    printcolumn(name = "Left", type_ = "integer", json_path = ".status.rowsLeft"),
+    printcolumn(
+        name = "Reason",
+        type_ = "string",
+        json_path = r#".status.conditions[?(@.type=="Ready")].reason"#
+    ),
+    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
+)]
+#[x_kube(validation = Rule::new(
+    "self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && \
+     self.candidate == oldSelf.candidate && self.?dropColumns == oldSelf.?dropColumns && self.?checks == oldSelf.?checks && \
+     self.?retain == oldSelf.?retain"
+).message(
+    "spec: only suspend, cutover, maxPauseSeconds, maxBytesPerSecond and accept can change: create a new TableRebuild for the rest"
+))]
+#[x_kube(validation = Rule::new("self.candidate.startsWith(self.target + '__pub_')").field_path(".candidate").message(
+    "candidate: must begin with the target's name followed by '__pub_' (A-8): create the empty table as TARGET__pub_SUFFIX"
+))]
+#[x_kube(validation = Rule::new("!has(self.retain) || self.retain.seconds > 0").field_path(".retain").message(
+    "retain: a rebuild keeps the table that it replaces (Y-8): give at least 1 second, or omit retain"
+))]
+pub(crate) struct TableRebuildSpec {
+    /// The PublicationCluster. The access entry of this namespace and database must have a `rebuildUser`.
+    pub cluster_ref: ClusterRef,
+    /// Database of both tables.
+    #[schemars(length(min = 1, max = 200))]
+    pub database: String,
+    /// The table that takes the inserts. On shards, the local table.
+    #[schemars(length(min = 1, max = 200))]
+    pub target: String,
+    /// An empty table with the new definition, named `<target>__pub_<suffix>`. Columns are matched by name.
+    #[schemars(length(min = 1, max = 200))]
+    pub candidate: String,
+    /// The columns of the target that the candidate lacks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 256), inner(length(min = 1, max = 200)))]
+    pub drop_columns: Vec<String>,
+    /// If the switch has not begun this long after inserts were paused, the operator lets them in again and tries later. Defaults to 10.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 600))]
+    pub max_pause_seconds: Option<i64>,
+    /// Limits the uncompressed bytes that the copy reads on each shard, such as `100Mi`. A change applies from the next statement.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(validation = Rule::new(
+        "type(self) == int ? self > 0 : self.matches('^[1-9][0-9]{0,8}([kMG]|[KMG]i)?$')"
+    ).message("maxBytesPerSecond: must be a positive number of bytes: write it as 1000000, 100M or 100Mi"))]
+    pub max_bytes_per_second: Option<IntOrString>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cutover: Option<Cutover>,
+    /// Sends no further statement. A rebuild that is created suspended is checked, and does not touch the target.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub suspend: bool,
+    /// Risks that would otherwise block the rebuild.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 3))]
+    pub accept: Vec<RebuildRisk>,
+    /// Tests that the candidate must pass when it has caught up, before inserts are paused.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32))]
+    pub checks: Vec<Check>,
+    /// How long the old table is kept. Defaults to `retain` of the access entry, or else to a day.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retain: Option<Retain>,
+}
+
+/// `Automatic` (the default) switches as soon as the copy has caught up. `Manual` stays caught up until you change it to `Automatic`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) enum Cutover {
+    Automatic,
+    Manual,
+}
+
+/// `LostInserts`: writers that get no error lose the rows of the pause. `RepeatedInserts`: a writer's retry may double rows.
+/// `Deduplication`: a ReplacingMergeTree keeps one of the rows that a MergeTree had for each key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) enum RebuildRisk {
+    LostInserts,
+    RepeatedInserts,
+    Deduplication,
+}
+
+/// `Pending`: the target has not been touched. `Verifying`: the operator compares all rows. `CaughtUp`: it copies new rows as they
+/// arrive. `Switching`: inserts may be paused. `Completed`: see `outcome`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::Display)]
+pub(crate) enum RebuildPhase {
+    #[default]
+    Pending,
+    Copying,
+    Verifying,
+    CaughtUp,
+    Switching,
+    Completed,
+}
+
+/// Progress and result. Bytes are uncompressed, and are summed over the shards.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct TableRebuildStatus {
+    /// The `metadata.generation` that this status describes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observed_generation: Option<i64>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub phase: Option<RebuildPhase>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outcome: Option<Outcome>,
+    /// What the rebuild waits for, or why it has failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<ErrorStatus>,
+    /// The ClusterPublication that switches the table. It has the checks, the approval and the receipt.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    pub publication: Option<String>,
+    /// Rows that are in the candidate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rows_copied: Option<i64>,
+    /// Rows of the target that are not copied yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rows_left: Option<i64>,
+    /// Bytes that are copied.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bytes_copied: Option<i64>,
+    /// Bytes that are not copied yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bytes_left: Option<i64>,
+    /// Estimated time until the end of the copy, without the comparison that follows it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seconds_left: Option<i64>,
+    /// The candidate has every row that the target had this long ago.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lag_seconds: Option<i64>,
+    /// The writers of the last hour, each with what it will notice.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = REBUILD_WRITERS_MAX), inner(length(max = 256)))]
+    pub writers: Vec<String>,
+    /// Set while inserts are paused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paused_since: Option<Time>,
+    /// The length of each pause, in milliseconds.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    pub pause_milliseconds: Vec<i64>,
+    /// The name of the old table. It is set once the new table is the target.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 256))]
+    pub retained_table: Option<String>,
+    /// Set if the audit after the switch has failed: the rows that only the old table has. With 0 it was changed in another way.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub late_rows: Option<i64>,
+    /// When the rebuild ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub completion_time: Option<Time>,
+    /// `Ready`, and `Reconciling` or `Stalled` while it is false.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
+    pub conditions: Vec<Condition>,
+}
+
+/// The TableRebuild that a publication belongs to.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct RebuildRef {
+    /// Its name, in the same namespace.
+    #[schemars(length(min = 1, max = 253))]
+    pub name: String,
+    /// Its UID.
+    #[schemars(length(min = 1, max = 64))]
+    pub uid: String,
+}

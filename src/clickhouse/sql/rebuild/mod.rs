@@ -1,0 +1,141 @@
+//! Y: what a rebuild reads of the system tables, and its statements that touch no row.
+
+pub(in crate::clickhouse) mod rows;
+
+use super::activity::{HEAD, called};
+use super::{Inner, Sql, literal, literals, table};
+use publication_protocol::identity::Names;
+use publication_protocol::sqltext::TableName;
+use publication_protocol::unstable::rebuild::{LookAsk, Mark, QUERY_PREFIX};
+
+/// The clock, the tables, their databases' engines and the running statements. With `parts_of`, also paths, parts and mutations.
+pub(in crate::clickhouse) fn look(ask: &LookAsk) -> Vec<Inner> {
+    let (database, target) = (literal(&ask.target.database), &ask.target.table);
+    let all = || ask.others.iter().chain([&ask.target]);
+    let databases = literals(all().map(|name| name.database.as_str()));
+    let pairs =
+        Vec::from_iter(all().map(|name| format!("({}, {})", literal(&name.database), literal(&name.table))));
+    let family =
+        |column: &str| format!("database = {database} AND startsWith({column}, {})", literal(target));
+    let mut reads = vec![
+        "SELECT toUInt64(now())".to_owned(),
+        format!(
+            "SELECT query_id, written_rows FROM system.processes WHERE startsWith(query_id, '{QUERY_PREFIX}')"
+        ),
+        format!(
+            "SELECT database, name, toString(uuid), engine, engine_full, create_table_query FROM system.tables \
+             WHERE database IN ({databases}) AND ((database, name) IN ({}) OR ({}))",
+            pairs.join(", "),
+            format_args!("database = {database} AND startsWith(name, {})", literal(&format!("{target}__"))),
+        ),
+        format!("SELECT name FROM system.databases WHERE name IN ({databases}) AND engine = 'Replicated'"),
+        format!(
+            "SELECT table, if(zookeeper_name = 'default', '', concat(zookeeper_name, ':')) || zookeeper_path \
+             FROM system.replicas WHERE {}",
+            family("table")
+        ),
+    ];
+    if !ask.parts_of.is_empty() {
+        let these = format!(
+            "database = {database} AND table IN ({})",
+            literals(ask.parts_of.iter().map(String::as_str))
+        );
+        reads.push(format!(
+            "SELECT table, partition_id, min_block_number, max_block_number, data_version, rows, data_uncompressed_bytes \
+             FROM system.parts WHERE {these} AND active AND rows > 0"
+        ));
+        reads.push(format!("SELECT table FROM system.mutations WHERE {these} AND NOT is_done"));
+    }
+    reads.into_iter().map(Inner).collect()
+}
+
+/// Columns, keys and sizes of both tables, the candidate's free space, and the row policies that could apply.
+pub(in crate::clickhouse) fn describe(names: &Names) -> [Inner; 4] {
+    let (database, candidate) = (literal(&names.database), literal(&names.candidate));
+    let both = literals([names.target.as_str(), names.candidate.as_str()]);
+    [
+        format!(
+            "SELECT table, position, name, type, default_kind, is_in_partition_key FROM system.columns \
+             WHERE database = {database} AND table IN ({both})"
+        ),
+        format!(
+            "SELECT name, sorting_key, partition_key, ifNull(total_bytes, 0) FROM system.tables \
+             WHERE database = {database} AND name IN ({both})"
+        ),
+        format!(
+            "SELECT unreserved_space FROM system.disks WHERE name IN (SELECT arrayJoin(disks) FROM system.storage_policies \
+             WHERE policy_name IN (SELECT storage_policy FROM system.tables WHERE database = {database} AND name = {candidate}))"
+        ),
+        format!(
+            "SELECT table FROM system.row_policies WHERE database = {database} AND table IN ('', {})",
+            literal(&names.target)
+        ),
+    ]
+    .map(Inner)
+}
+
+/// As the user that copies: a row if it sees fewer rows than the parts have. A merge during the query can cause one too.
+pub(in crate::clickhouse) fn hidden_rows(target: &TableName) -> Sql {
+    Sql(format!(
+        "SELECT '' AS partition, toUInt64(ifNull((SELECT sum(rows) FROM system.parts WHERE database = {} AND table = {} \
+         AND active AND NOT startsWith(partition_id, 'patch-')), 0)) AS old_rows, \
+         toUInt64(ifNull((SELECT count() FROM {}), 0)) AS new_rows WHERE new_rows < old_rows",
+        literal(&target.database),
+        literal(&target.table),
+        table(target)
+    ))
+}
+
+pub(in crate::clickhouse) fn has_query_log() -> Inner {
+    Inner("SELECT name FROM system.tables WHERE database = 'system' AND name = 'query_log'".to_owned())
+}
+
+/// Y-9: the inserts of the last hour whose text has one of these names, without their values.
+pub(in crate::clickhouse) fn writers(tables: &[TableName]) -> Inner {
+    let on = |setting: &str| format!("Settings['{setting}'] IN ('1', 'true')");
+    let off = |setting: &str| format!("Settings['{setting}'] IN ('0', 'false')");
+    // A name with a quote is escaped in the text.
+    let plain = |name: &TableName| name.table.split(['`', '"', '\\']).next().unwrap_or_default().to_owned();
+    let names: Vec<String> =
+        tables.iter().map(|name| format!("position(query, {}) > 0", literal(&plain(name)))).collect();
+    Inner(format!(
+        "SELECT who, place, head, called, unwaited, ignores, queues FROM (SELECT DISTINCT toValidUTF8(user) AS who, \
+         toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 512)) AS head, {} AS called, \
+         toUInt8({} AND ({} OR query_kind = 'AsyncInsertFlush')) AS unwaited, toUInt8({}) AS ignores, \
+         toUInt8({} AND NOT {} AND NOT {}) AS queues \
+         FROM system.query_log WHERE event_date >= yesterday() AND event_time > now() - 3600 AND is_initial_query \
+         AND query_kind IN ('Insert', 'AsyncInsertFlush') AND ({}) ORDER BY unwaited DESC, ignores DESC, queues LIMIT 2000)",
+        called(),
+        off("wait_for_async_insert"),
+        on("async_insert"),
+        on("materialized_views_ignore_errors"),
+        off("prefer_localhost_replica"),
+        on("distributed_foreground_insert"),
+        on("insert_distributed_sync"),
+        names.join(" OR "),
+    ))
+}
+
+pub(in crate::clickhouse) fn flushing() -> Inner {
+    Inner(
+        "SELECT value FROM system.metrics WHERE metric = 'BackgroundBufferFlushSchedulePoolTask'".to_owned(),
+    )
+}
+
+/// Y-2: an insert holds an ephemeral node for its block until it commits.
+pub(in crate::clickhouse) fn uncommitted(keeper_path: &str) -> Inner {
+    let blocks = literal(&format!("{}/block_numbers", keeper_path.trim_end_matches('/')));
+    Inner(format!(
+        "SELECT path, name FROM system.zookeeper WHERE path IN \
+         (SELECT concat(path, '/', name) FROM system.zookeeper WHERE path = {blocks} AND numChildren > 0)"
+    ))
+}
+
+/// `value` is SQL. Without one, the setting is reset.
+pub(in crate::clickhouse) fn set(name: &TableName, mark: Mark, value: Option<&str>) -> Sql {
+    let (name, setting) = (table(name), mark.setting());
+    Sql(match value {
+        Some(value) => format!("ALTER TABLE {name} MODIFY SETTING {setting} = {value}"),
+        None => format!("ALTER TABLE {name} RESET SETTING {setting}"),
+    })
+}

@@ -1,0 +1,182 @@
+//! Y: from a TableRebuild to what the protocol asks for, to its publication, and to the user that copies the rows.
+
+use super::credentials::{Asker, connect_rebuild_user};
+use super::{checks, not_admitted, scope, selected_labels};
+use crate::api::{
+    ClusterPublication, ClusterPublicationSpec, Cutover, ExtendedCluster, ExtendedPublication,
+    PublicationAdditions, RebuildRef, RebuildRisk, RowExpectation, TableRebuild,
+};
+use crate::clickhouse::Authority;
+use crate::clickhouse::rebuild::Servers;
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use kube::runtime::reflector::ObjectRef;
+use kube::{Client, ResourceExt};
+use publication_protocol::code::ErrorCode;
+use publication_protocol::finding::Finding;
+use publication_protocol::identity::{RootId, ServerUuid};
+use publication_protocol::ports::ControlTable;
+use publication_protocol::record::Owner;
+use publication_protocol::rule::Rule;
+use publication_protocol::unstable::rebuild::{Readiness, Rebuild, Request, Risk, Wish};
+
+const PAUSE_SECONDS: u64 = 10;
+
+pub(crate) fn cluster_of(object: &TableRebuild) -> ObjectRef<ExtendedCluster> {
+    let reference = &object.spec.cluster_ref;
+    ObjectRef::new(&reference.name).within(reference.namespace_or(&object.namespace().unwrap_or_default()))
+}
+
+/// The publication that switches the table.
+pub(crate) fn publication(object: &TableRebuild) -> ExtendedPublication {
+    let (spec, name, uid) = (object.spec.clone(), object.name_any(), object.uid().unwrap_or_default());
+    let own = format!("{}-{uid:.8}", format!("{name:.200}").trim_end_matches(['.', '-']));
+    let mut publication = ClusterPublication::new(
+        &own,
+        ClusterPublicationSpec {
+            cluster_ref: spec.cluster_ref,
+            database: spec.database,
+            target: spec.target,
+            candidate: spec.candidate,
+            // An operator that does not know rebuilds must not publish a candidate that is half filled.
+            rows: RowExpectation { min: Some(1 << 53), ..RowExpectation::default() },
+            invocation_id: Some(format!("rebuild:{uid}")),
+            admission_deadline_seconds: None,
+        },
+    );
+    publication.metadata.namespace = object.namespace();
+    let rebuild = Some(RebuildRef { name, uid });
+    let additions =
+        PublicationAdditions { rebuild, checks: spec.checks, retain: spec.retain, ..Default::default() };
+    ExtendedPublication::new(publication, additions)
+}
+
+/// A pause must be lifted also while the cluster is not ready.
+pub(crate) fn last_root(cluster: &ExtendedCluster) -> Result<RootId, Finding> {
+    let shown = cluster.status.as_ref().and_then(|status| RootId::try_from(status.facade_root.clone()?).ok());
+    shown.map_or_else(|| super::root(cluster), Ok)
+}
+
+/// The request as far as the object says it. It only lifts a pause until [`permit`] has passed.
+pub(crate) fn request(
+    object: &TableRebuild,
+    cluster: &ExtendedCluster,
+    kube_uid: &str,
+) -> Result<Request, Finding> {
+    let (spec, publication) = (&object.spec, publication(object));
+    let risk = |risk: &RebuildRisk| match risk {
+        RebuildRisk::LostInserts => Risk::LostInserts,
+        RebuildRisk::RepeatedInserts => Risk::RepeatedInserts,
+        RebuildRisk::Deduplication => Risk::Deduplication,
+    };
+    let created = object.creation_timestamp().map_or(0, |at| at.0.as_millisecond());
+    Ok(Request {
+        root: last_root(cluster)?,
+        names: super::names(&publication, &cluster.spec.cluster_name)?,
+        owner: Owner {
+            kube_uid: kube_uid.to_owned(),
+            namespace: object.namespace().unwrap_or_default(),
+            name: object.name_any(),
+            uid: object.uid().unwrap_or_default(),
+            created_ms: created.try_into().unwrap_or(0),
+        },
+        generation: object.metadata.generation.unwrap_or(0),
+        wish: Wish::Lift,
+        publication: (publication.name_any(), Readiness::of(None)),
+        databases: Vec::new(),
+        dropped_columns: spec.drop_columns.clone(),
+        accepted: spec.accept.iter().map(risk).collect(),
+        max_pause_ms: 1_000
+            * spec.max_pause_seconds.and_then(|it| it.try_into().ok()).unwrap_or(PAUSE_SECONDS),
+        bytes_per_second: spec.max_bytes_per_second.as_ref().and_then(bytes),
+        manual: spec.cutover == Some(Cutover::Manual),
+    })
+}
+
+fn bytes(quantity: &IntOrString) -> Option<u64> {
+    let text = match quantity {
+        IntOrString::Int(bytes) => return u64::try_from(*bytes).ok(),
+        IntOrString::String(text) => text,
+    };
+    let (digits, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
+    let power = ["", "k", "M", "G", "", "Ki", "Mi", "Gi"].iter().position(|known| *known == unit)?;
+    let base: u64 = if power < 4 { 1_000 } else { 1_024 };
+    digits.parse::<u64>().ok()?.checked_mul(base.pow(u32::try_from(power % 4).ok()?))
+}
+
+/// The platform lets this rebuild run. Gives the request its databases, and the servers their `rebuildUser`.
+pub(crate) async fn permit(
+    (client, asker): (&Client, Asker),
+    (object, cluster): (&TableRebuild, &ExtendedCluster),
+    request: &mut Request,
+    servers: &mut Servers<'_>,
+) -> Result<(), Finding> {
+    let (own, database) = (&request.owner.namespace, &request.names.database);
+    let (namespace, labels) =
+        (cluster.namespace().unwrap_or_default(), selected_labels(client, cluster, own).await?);
+    let rules = cluster
+        .spec
+        .access
+        .iter()
+        .enumerate()
+        .filter(|(_, it)| it.namespaces.matches(&namespace, own, &labels));
+    let admitting: Vec<_> =
+        rules.clone().filter(|(_, it)| it.admits(&namespace, own, &labels, database)).collect();
+    if admitting.is_empty() {
+        return Err(not_admitted(cluster, own, database));
+    }
+    let user =
+        admitting.iter().find_map(|(at, _)| cluster.additions().access.get(*at)?.rebuild_user.as_ref());
+    let user = user.ok_or_else(|| {
+        let message = format!("clusterRef: the access entry for database {database} has no rebuildUser; ask the platform to add one");
+        Rule::Y1.blocks(ErrorCode::ReferenceDenied, message)
+    })?;
+    servers.user = Some(connect_rebuild_user(client, cluster, &user.secret_ref.name, asker).await?);
+    servers.memory_bytes = checks::limits(cluster).memory_bytes;
+    request.databases = rules.flat_map(|(_, it)| &it.databases).filter_map(scope).collect();
+    checks::list(&object.spec.checks).map(drop)
+}
+
+/// The request for a rebuild that is known only from its record.
+pub(crate) fn from_record(record: &Rebuild, root: RootId, wish: Wish) -> Request {
+    Request {
+        root,
+        names: record.names.clone(),
+        owner: record.owner.clone(),
+        generation: 0,
+        wish,
+        publication: (record.publication.clone(), Readiness::of(None)),
+        databases: Vec::new(),
+        dropped_columns: Vec::new(),
+        accepted: [].into(),
+        max_pause_ms: 0,
+        bytes_per_second: None,
+        manual: true,
+    }
+}
+
+/// The payload of a rebuild's row in its newest version.
+pub(crate) async fn stored(
+    control: &Authority,
+    key: &str,
+) -> Result<Option<publication_protocol::record::RawRow>, Finding> {
+    let read = control.read_all(key).await;
+    if let Some((endpoint, failure)) = read.failures.first().filter(|_| read.rows.is_empty()) {
+        return Err(publication_protocol::admission::read_failure(endpoint, *failure));
+    }
+    let rows = read.rows.into_iter().filter_map(|(_, row): (ServerUuid, _)| row);
+    Ok(rows.max_by_key(|found| found.version).map(|found| found.row))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rate_has_the_units_of_a_quantity() {
+        let of = |text: &str| bytes(&IntOrString::String(text.to_owned()));
+        assert_eq!(
+            [of("7"), of("2k"), of("100Mi"), of("1G"), of("1X")],
+            [Some(7), Some(2_000), Some(100 << 20), Some(1_000_000_000), None]
+        );
+    }
+}

@@ -1,0 +1,61 @@
+//! The controller of `TableRebuild` (Y). It has its own watch, so a missing CRD or right stops nothing else.
+
+mod orphan;
+mod reconcile;
+mod report;
+mod status;
+
+use super::per_object::PerObject;
+use super::running::{caught, retry, told};
+use super::shared::Shared;
+use crate::api::{ExtendedCluster, TableRebuild, TableRebuildStatus};
+use crate::kubernetes::undecodable::Undecodable;
+use crate::kubernetes::watch::{changes, intent_hash};
+use futures::{Stream, StreamExt};
+use kube::runtime::controller::Config;
+use kube::runtime::reflector::{ObjectRef, Store};
+use kube::runtime::{Controller, reflector};
+use publication_protocol::unstable::rebuild::Memory;
+use std::sync::Arc;
+
+/// A reconcile lasts as long as its statement, and a pause must not wait for a free place.
+const CONCURRENCY: u16 = 256;
+
+struct Context {
+    shared: Arc<Shared>,
+    rebuilds: Store<TableRebuild>,
+    memory: PerObject<Memory>,
+    /// The status that this process has written last. The cache may be older.
+    shown: PerObject<Option<TableRebuildStatus>>,
+}
+
+/// Runs until `stop`, and until no pass has writers paused. `paused` gives the clusters whose control table has seen a pause.
+pub(super) async fn run(
+    shared: Arc<Shared>,
+    paused: impl Stream<Item = ObjectRef<ExtendedCluster>>,
+    stop: impl Future<Output = ()> + Send + Sync + 'static,
+) {
+    let (rebuilds, writer) = reflector::store();
+    let (at, undecodable) = ((&shared.client, &shared.scope), Undecodable::new(&shared.client));
+    let stream = changes(at, writer, undecodable, || {}, |object: &TableRebuild| intent_hash(object, None));
+    let ctx = Arc::new(Context {
+        shared,
+        rebuilds: rebuilds.clone(),
+        memory: PerObject::default(),
+        shown: PerObject::default(),
+    });
+    let reconciling = Controller::for_stream(stream, rebuilds)
+        .with_config(Config::default().concurrency(CONCURRENCY))
+        .graceful_shutdown_on(stop)
+        .run(
+            |object, ctx| caught(reconcile::reconcile(object, ctx)),
+            |object, error, ctx| retry(object.as_ref(), error, &ctx.shared),
+            Arc::clone(&ctx),
+        )
+        .for_each(told);
+    let adopting = paused.for_each_concurrent(None, |cluster| orphan::adopt(&ctx.shared, cluster));
+    tokio::select! {
+        () = reconciling => {}
+        () = adopting => {}
+    }
+}

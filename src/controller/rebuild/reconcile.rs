@@ -1,0 +1,223 @@
+//! One reconcile of a TableRebuild: resolve, run the protocol's pass, and report.
+
+use super::report::Reporter;
+use super::{Context, orphan};
+use crate::api::{ConditionType, ExtendedPublication, Outcome, REBUILD_FINALIZER, TableRebuild};
+use crate::clickhouse::rebuild::Servers;
+use crate::cluster_access::credentials::{Asker, connect};
+use crate::cluster_access::{no_cluster, rebuild};
+use crate::controller::log;
+use crate::kubernetes::writes::{
+    Finalizer, Guarded, MANAGER, Version, has_finalizer, set_finalizer, strict_post,
+};
+use kube::runtime::controller::Action;
+use kube::runtime::reflector::ObjectRef;
+use kube::{Resource, ResourceExt};
+use publication_protocol::code::ErrorCode;
+use publication_protocol::finding::{Finding, Severity};
+use publication_protocol::rule::Rule;
+use publication_protocol::unstable::rebuild::{Memory, Readiness, Report, Stage, View, Wish, pass};
+use std::sync::Arc;
+use std::time::Duration;
+use tracing::Instrument;
+
+const UNRESOLVED_MS: u64 = 2_000;
+
+impl Guarded for TableRebuild {
+    const FINALIZER: &'static str = REBUILD_FINALIZER;
+}
+
+pub(super) async fn reconcile(object: Arc<TableRebuild>, ctx: Arc<Context>) -> kube::Result<Action> {
+    let span = tracing::error_span!(parent: None, "rebuild", namespace = object.namespace(), object = object.name_any());
+    let done = reconciled(&object, &ctx).instrument(span).await;
+    let is_gone =
+        ctx.rebuilds.get(&ObjectRef::from_obj(object.as_ref())).is_none_or(|now| now.uid() != object.uid());
+    if is_gone {
+        forget(&object, &ctx);
+    }
+    done.inspect_err(log::failed)
+}
+
+async fn reconciled(object: &TableRebuild, ctx: &Context) -> kube::Result<Action> {
+    let (shared, uid) = (&ctx.shared, object.uid().unwrap_or_default());
+    if !shared.caches.ready.is_ready() || shared.stop.is_set() {
+        return Ok(shared.caches.retry());
+    }
+    let reporter = Reporter::new(object, ctx);
+    if !has_finalizer(object) {
+        if !reporter.has_ended() && object.metadata.deletion_timestamp.is_none() {
+            set_finalizer(
+                &shared.client,
+                object,
+                Finalizer::Add,
+                &Version::of(object, &shared.caches.written),
+            )
+            .await?;
+        }
+        return Ok(Action::await_change());
+    }
+    let mut memory = ctx.memory.remove(&uid);
+    // A pause is followed to its end even if somebody removes the object by force.
+    let report = loop {
+        let report = run(object, ctx, &reporter, &mut memory)
+            .await
+            .unwrap_or_else(|why| Report::Again(UNRESOLVED_MS, Some(why)));
+        let is_paused = memory.view.record.as_ref().is_some_and(|record| record.stage.may_pause());
+        match &report {
+            Report::Again(ms, _) if is_paused && !shared.stop.is_set() => {
+                let _ = futures::join!(
+                    reporter.show(&memory.view, &report),
+                    tokio::time::sleep(Duration::from_millis(*ms))
+                );
+            }
+            _ => break report,
+        }
+    };
+    let view = memory.view.clone();
+    ctx.memory.set(&uid, memory);
+    if report == Report::Halted {
+        shared.halt();
+    }
+    reporter.show(&view, &report).await?;
+    let no_cluster = shared.caches.clusters.get(&rebuild::cluster_of(object)).is_none();
+    match report {
+        Report::Again(ms, _) if !(no_cluster && object.metadata.deletion_timestamp.is_some()) => {
+            ensure_publication(object, ctx, &view).await?;
+            Ok(Action::requeue(Duration::from_millis(ms)))
+        }
+        Report::Halted => Ok(Action::await_change()),
+        _ => {
+            let api: kube::Api<TableRebuild> =
+                kube::Api::namespaced(shared.client.clone(), &object.namespace().unwrap_or_default());
+            if let Some(latest) = api.get_opt(&object.name_any()).await?.filter(|it| it.uid() == object.uid())
+            {
+                set_finalizer(
+                    &shared.client,
+                    &latest,
+                    Finalizer::Remove,
+                    &Version::of(&latest, &shared.caches.written),
+                )
+                .await?;
+            }
+            forget(object, ctx);
+            Ok(Action::await_change())
+        }
+    }
+}
+
+fn forget(object: &TableRebuild, ctx: &Context) {
+    let uid = object.uid().unwrap_or_default();
+    ctx.memory.remove(&uid);
+    ctx.shared.metrics.rebuilds.changed(ctx.shown.remove(&uid).as_ref(), None);
+}
+
+/// One pass. It fails if no server can be asked.
+async fn run(
+    object: &TableRebuild,
+    ctx: &Context,
+    reporter: &Reporter<'_>,
+    memory: &mut Memory,
+) -> Result<Report, Finding> {
+    let (shared, reference) = (&ctx.shared, rebuild::cluster_of(object));
+    let namespace = reference.namespace.as_deref().unwrap_or_default();
+    let is_over = reporter.has_ended() || object.metadata.deletion_timestamp.is_some();
+    shared.scope.covers(namespace, &reference.name)?;
+    let cluster =
+        shared.caches.clusters.get(&reference).ok_or_else(|| no_cluster(namespace, &reference.name))?;
+    let mut request = match rebuild::request(object, &cluster, &shared.kube_uid) {
+        // With invalid names, or without a control table, it cannot have begun.
+        Err(_) if is_over => return Ok(Report::Over),
+        request => request?,
+    };
+    let publication = ObjectRef::new(&request.publication.0).within(&request.owner.namespace);
+    request.publication.1 = readiness(shared.caches.publications.get(&publication).as_deref());
+
+    let now = || ctx.rebuilds.get(&ObjectRef::from_obj(object)).filter(|now| now.uid() == object.uid());
+    let is_suspended = || shared.caches.clusters.get(&reference).is_none_or(|cluster| cluster.spec.suspend);
+    let is_interrupted = || {
+        shared.stop.is_set()
+            || is_suspended()
+            || now().is_none_or(|now| now.metadata.generation != object.metadata.generation)
+    };
+    let announce = |view: &View| {
+        if reporter.note(view) {
+            shared.wake.publication_named(publication.clone());
+        }
+    };
+    let mut servers = Servers::new(Arc::new(connect(&shared.client, &cluster).await?.reusing_connections()));
+    (servers.announce, servers.is_interrupted) = (&announce, &is_interrupted);
+    let permitted =
+        rebuild::permit((&shared.client, Asker::Operator), (object, &cluster), &mut request, &mut servers)
+            .await;
+    let held = permitted.err().or_else(|| {
+        is_suspended()
+            .then(|| Rule::Y7.waits(ErrorCode::ReferenceDenied, "the PublicationCluster is suspended"))
+    });
+    request.wish = match (is_over, &held, object.spec.suspend) {
+        (true, ..) => Wish::Cancel,
+        (false, Some(_), _) => Wish::Lift,
+        (false, None, true) => Wish::Suspend,
+        (false, None, false) => Wish::Run,
+    };
+    reporter.note(&memory.view);
+    // A statement may run for hours. Without its answer, the next pass decides from the data.
+    let is_called_off = || {
+        shared.stop.is_set()
+            || (!is_over && now().is_none_or(|now| now.metadata.deletion_timestamp.is_some()))
+    };
+    let report =
+        reporter.during((&servers, &request.names), is_called_off, pass(&servers, &request, memory)).await;
+    Ok(match report {
+        Some(Report::Again(ms, why)) => Report::Again(ms, why.or(held)),
+        Some(Report::Taken(other)) if orphan::is_gone(shared, &other.owner).await == Some(true) => {
+            match pass(
+                &servers,
+                &rebuild::from_record(&other, request.root, Wish::Cancel),
+                &mut Memory::default(),
+            )
+            .await
+            {
+                Report::Again(ms, why) => Report::Again(ms, why),
+                _ => Report::Again(0, None),
+            }
+        }
+        Some(report) => report,
+        None => Report::Again(0, None),
+    })
+}
+
+fn readiness(publication: Option<&ExtendedPublication>) -> Readiness {
+    let Some(status) = publication.and_then(|it| it.status.as_ref()) else { return Readiness::of(None) };
+    let ready = status.conditions.iter().find(|it| it.type_ == ConditionType::Ready.as_str());
+    let error = status.error.as_ref().and_then(|error| {
+        let code = ErrorCode::ALL.iter().copied().find(|code| code.as_str() == error.code)?;
+        let rule: Rule = error.rule.as_ref()?.parse().ok()?;
+        let severity = if status.outcome.is_some() { Severity::Block } else { Severity::Wait };
+        Some(Finding::new(severity, code, rule.id(), ready.map_or(&error.message, |it| &it.message)))
+    });
+    match error {
+        Some(why)
+            if status.outcome == Some(Outcome::Failed) && !publication.is_some_and(|it| it.is_deleted()) =>
+        {
+            Readiness::Failed(why)
+        }
+        error => Readiness::of(error),
+    }
+}
+
+/// Creates the publication as soon as the record names it, and again if somebody has deleted it.
+async fn ensure_publication(object: &TableRebuild, ctx: &Context, view: &View) -> kube::Result<()> {
+    let (shared, publication) = (&ctx.shared, rebuild::publication(object));
+    let is_open = view.record.as_ref().is_some_and(|it| it.ending.is_none() && it.stage != Stage::Ended);
+    if !is_open || shared.caches.publications.get(&ObjectRef::from_obj(&publication)).is_some() {
+        return Ok(());
+    }
+    let path = ExtendedPublication::url_path(&(), publication.namespace().as_deref());
+    let body = serde_json::to_value(&publication).map_err(kube::Error::SerdeError)?;
+    let post =
+        strict_post(&path, &format!("&fieldManager={MANAGER}"), &body).map_err(kube::Error::HttpError)?;
+    match shared.client.request::<serde_json::Value>(post).await {
+        Err(kube::Error::Api(status)) if status.code == 409 => Ok(()),
+        created => created.map(drop),
+    }
+}

@@ -1,0 +1,107 @@
+//! Writes a rebuild's status, also while a pass runs.
+
+use super::{Context, status};
+use crate::api::{TableRebuild, TableRebuildStatus};
+use crate::clickhouse::rebuild::Servers;
+use crate::controller::log;
+use crate::environment::kube_now;
+use crate::kubernetes::writes::write_status;
+use kube::ResourceExt;
+use publication_protocol::identity::Names;
+use publication_protocol::unstable::rebuild::{LookAsk, Report, Site, View};
+use std::time::Duration;
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, timeout};
+
+const TICK: Duration = Duration::from_secs(1);
+/// A pass that shows no progress for this long, while no server runs its statement, has lost a connection.
+const STANDSTILL: Duration = Duration::from_secs(90);
+
+pub(super) struct Reporter<'a> {
+    object: &'a TableRebuild,
+    ctx: &'a Context,
+    /// The last view of the running pass, and when it came.
+    latest: watch::Sender<(View, Instant)>,
+}
+
+impl<'a> Reporter<'a> {
+    pub(super) fn new(object: &'a TableRebuild, ctx: &'a Context) -> Self {
+        Self { object, ctx, latest: watch::Sender::new((View::default(), Instant::now())) }
+    }
+
+    fn shown(&self) -> Option<TableRebuildStatus> {
+        self.ctx.shown.get(&self.object.uid().unwrap_or_default())
+    }
+
+    pub(super) fn has_ended(&self) -> bool {
+        self.shown().as_ref().or(self.object.status.as_ref()).is_some_and(|it| it.completion_time.is_some())
+    }
+
+    /// True if the record has reached another stage.
+    pub(super) fn note(&self, view: &View) -> bool {
+        let stage = |view: &View| view.record.as_ref().map(|record| record.stage);
+        let (before, _) = self.latest.send_replace((view.clone(), Instant::now()));
+        before.record.is_some() && stage(&before) != stage(view)
+    }
+
+    pub(super) async fn show(&self, view: &View, report: &Report) -> kube::Result<()> {
+        let (shared, shown) = (&self.ctx.shared, self.shown());
+        let old = shown.as_ref().or(self.object.status.as_ref());
+        let new = status::project(self.object, old, (view, report), kube_now());
+        if old != Some(&new) {
+            if old.is_none_or(|old| (old.phase, &old.error) != (new.phase, &new.error)) {
+                log::settled(
+                    status::finding(view, report).as_ref(),
+                    &format!("the rebuild is in phase {}", new.phase.unwrap_or_default()),
+                );
+            }
+            write_status(&shared.client, self.object, &new, None).await?;
+        }
+        shared.metrics.rebuilds.changed(shown.as_ref(), Some(&new));
+        self.ctx.shown.set(&self.object.uid().unwrap_or_default(), Some(new));
+        Ok(())
+    }
+
+    /// Shows the progress while the pass runs. None if the pass was dropped, which never happens while writers are paused.
+    pub(super) async fn during(
+        &self,
+        (servers, names): (&Servers<'_>, &Names),
+        is_called_off: impl Fn() -> bool,
+        pass: impl Future<Output = Report>,
+    ) -> Option<Report> {
+        let (ended, dropped) = (Notify::new(), Notify::new());
+        let working = async {
+            let report = tokio::select! {
+                report = pass => Some(report),
+                () = dropped.notified() => None,
+            };
+            ended.notify_one();
+            report
+        };
+        // It finishes its write, so that an older status never lands on a newer one.
+        let showing = async {
+            let mut alive = Instant::now();
+            while timeout(TICK, ended.notified()).await.is_err() {
+                let is_paused =
+                    || self.latest.borrow().0.record.as_ref().is_some_and(|it| it.stage.may_pause());
+                let (mut view, since) = self.latest.borrow().clone();
+                alive = alive.max(since);
+                if !is_paused() && (is_called_off() || alive.elapsed() > STANDSTILL) {
+                    dropped.notify_one();
+                } else if !is_paused() && since.elapsed() > TICK / 2 {
+                    let look = servers
+                        .look(&LookAsk { parts_of: Vec::new(), hurried: true, ..LookAsk::of(names) })
+                        .await;
+                    if look.servers.iter().any(|server| !server.running.is_empty()) {
+                        alive = Instant::now();
+                    }
+                    view.add_running(&look, since.elapsed());
+                }
+                if view.record.is_some() {
+                    let _ = self.show(&view, &Report::Again(0, None)).await;
+                }
+            }
+        };
+        futures::join!(working, showing).0
+    }
+}

@@ -1,0 +1,119 @@
+//! The status of a TableRebuild, as a pure function of the old one and a pass.
+
+use crate::api::{
+    ConditionType, Cutover, ErrorStatus, MESSAGE_BYTES_MAX, Outcome, REBUILD_WRITERS_MAX, Reason,
+    RebuildPhase, TableRebuild, TableRebuildStatus, Word,
+};
+use crate::kubernetes::conditions::{Conditions, cut};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::jiff::Timestamp;
+use publication_protocol::code::ErrorCode;
+use publication_protocol::finding::{Finding, Severity};
+use publication_protocol::rule::Rule;
+use publication_protocol::unstable::rebuild::{Ending, Report, Stage, View};
+
+fn ending(view: &View) -> Option<&Ending> {
+    view.record.as_ref().filter(|record| record.stage == Stage::Ended)?.ending.as_ref()
+}
+
+/// What the rebuild waits for, or why it has failed.
+pub(super) fn finding(view: &View, report: &Report) -> Option<Finding> {
+    match (ending(view), report) {
+        (Some(ending), _) => ending.finding(),
+        (None, Report::Again(_, why)) => why.clone(),
+        (None, Report::Over) => Ending::Cancelled.finding(),
+        (None, Report::Taken(other)) => {
+            let message = format!(
+                "target: TableRebuild {}/{} is rebuilding it; wait for its end or cancel it, and then create this object again",
+                other.owner.namespace, other.owner.name
+            );
+            Some(Rule::Y3.blocks(ErrorCode::AuthorityConflict, message))
+        }
+        (None, Report::Halted) => {
+            Some(Rule::C4.blocks(ErrorCode::InternalInvariant, "the operator has halted"))
+        }
+    }
+}
+
+pub(super) fn project(
+    object: &TableRebuild,
+    old: Option<&TableRebuildStatus>,
+    (view, report): (&View, &Report),
+    now: Time,
+) -> TableRebuildStatus {
+    let (generation, old) = (object.metadata.generation, old.cloned().unwrap_or_default());
+    if old.completion_time.is_some() {
+        let mut conditions = old.conditions.clone();
+        conditions.iter_mut().for_each(|it| it.observed_generation = generation);
+        return TableRebuildStatus { observed_generation: generation, conditions, ..old };
+    }
+    let (record, why) = (view.record.as_ref(), finding(view, report));
+    let has_ended = ending(view).is_some() || matches!(report, Report::Over | Report::Taken(_));
+    let phase = match record.map(|record| record.stage) {
+        _ if has_ended => RebuildPhase::Completed,
+        // The record could not be read.
+        None => old.phase.unwrap_or_default(),
+        Some(Stage::Pending) => RebuildPhase::Pending,
+        Some(stage) if stage.may_pause() => RebuildPhase::Switching,
+        Some(_) if view.is_proving => RebuildPhase::Verifying,
+        Some(Stage::Proved) => RebuildPhase::CaughtUp,
+        Some(_) => RebuildPhase::Copying,
+    };
+    let number = |value: u64| i64::try_from(value).ok();
+    let mut status =
+        TableRebuildStatus { observed_generation: generation, phase: Some(phase), ..old.clone() };
+    // A new process has no figures until it has looked at the parts.
+    if view.bytes > 0 || old.rows_copied.is_none() {
+        (status.rows_copied, status.rows_left) = (number(view.rows_copied), number(view.rows_left));
+        (status.bytes_copied, status.bytes_left) =
+            (number(view.bytes.saturating_sub(view.bytes_left)), number(view.bytes_left));
+        let shown = view.writers.iter().take(REBUILD_WRITERS_MAX);
+        status.writers = shown.map(|writer| cut(writer, MESSAGE_BYTES_MAX)).collect();
+    }
+    let rate = view.bytes_per_second.filter(|_| phase == RebuildPhase::Copying);
+    status.seconds_left = rate.and_then(|rate| number(view.bytes_left.checked_div(rate)?));
+    let lag = |since_ms: u64| Some((now.0.as_millisecond() - number(since_ms)?).max(0) / 1_000);
+    status.lag_seconds = view.caught_up_ms.filter(|_| !has_ended).and_then(lag);
+    if let Some(record) = record {
+        status.publication = Some(record.publication.clone());
+        status.paused_since =
+            record.paused_ms.and_then(|ms| Timestamp::from_second(number(ms / 1_000)?).ok()).map(Time);
+        status.pause_milliseconds = record.pauses_ms.iter().copied().filter_map(number).collect();
+        if let Some(Ending::Switched { old_table, late_rows }) = &record.ending {
+            (status.retained_table, status.late_rows) = (Some(old_table.clone()), late_rows.and_then(number));
+        }
+    }
+    status.completion_time = has_ended.then(|| now.clone());
+    status.outcome = match &why {
+        None => has_ended.then_some(Outcome::Succeeded),
+        Some(_) if has_ended => Some(Outcome::Failed),
+        Some(why) => (why.severity == Severity::Block).then_some(Outcome::Blocked),
+    };
+    status.error = why.as_ref().map(|why| ErrorStatus {
+        code: why.code.as_str().to_owned(),
+        rule: Some(why.rule.to_owned()),
+        message: cut(&why.message, MESSAGE_BYTES_MAX),
+        remedy: why.remedy.map(|remedy| cut(remedy, MESSAGE_BYTES_MAX)),
+    });
+    let is_manual = phase == RebuildPhase::CaughtUp && object.spec.cutover == Some(Cutover::Manual);
+    let (reason, message): (Reason, &str) = match &why {
+        Some(why) => (why.code.into(), &why.message),
+        None if has_ended => {
+            (Word::Published.into(), "every replica serves the new table, with every row of the old one")
+        }
+        None if view.is_suspended => (Word::Suspended.into(), "the rebuild is suspended"),
+        None if is_manual => {
+            (Word::Waiting.into(), "the copy has caught up; set spec.cutover to Automatic to switch")
+        }
+        None => (Word::Progressing.into(), "the rebuild is running"),
+    };
+    let mut conditions = Conditions::new(&old.conditions, generation, now);
+    let is_ready = status.outcome == Some(Outcome::Succeeded);
+    conditions.set(ConditionType::Ready, is_ready, reason, message);
+    if !is_ready {
+        let kind = if status.outcome.is_some() { ConditionType::Stalled } else { ConditionType::Reconciling };
+        conditions.set(kind, true, reason, message);
+    }
+    status.conditions = conditions.finish();
+    status
+}
