@@ -25,6 +25,7 @@ pub mod plan;
 mod proxy;
 mod prune;
 mod publish;
+mod rebuild;
 pub mod receipt;
 mod repair;
 mod request_grants;
@@ -85,7 +86,10 @@ enum Command {
     History(history::Args),
     /// Restore the table that the last publication replaced, and wait for the outcome. Copies no data.
     #[command(after_help = submit::EXIT_CODES)]
-    Rollback(history::rollback::Args),
+    Rollback(Box<history::rollback::Args>),
+    /// Give a table that takes inserts another sorting key, partition key, engine or columns.
+    #[command(after_help = rebuild::EXIT_CODES)]
+    Rebuild(Box<rebuild::Args>),
     /// Check whether a publication would be admitted, and show the statements that would run. Read-only.
     #[command(after_help = "Exit code: 0 admissible, 1 blocked, 2 waiting, 3 could not tell.")]
     Plan(plan::Args),
@@ -182,6 +186,7 @@ pub fn main(cli: Cli) -> ExitCode {
         Command::Tables(args) => return tables::main(&args),
         Command::History(args) => return history::main(&args),
         Command::Rollback(args) => return history::rollback::main(&args),
+        Command::Rebuild(args) => return rebuild::main(&args),
         Command::Plan(args) => return plan::main(&args),
         Command::Status(args) => return status::main(&args),
         Command::Approve(args) => return approve::main(&args),

@@ -193,7 +193,7 @@ impl Report<'_> {
 }
 
 /// In the largest unit of which it has at least ten.
-fn size(bytes: i64) -> String {
+pub(super) fn size(bytes: i64) -> String {
     let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
     let (shift, unit) = units.into_iter().find(|(shift, _)| bytes >> shift >= 10).unwrap_or((0, "B"));
     format!("{} {unit}", bytes >> shift)

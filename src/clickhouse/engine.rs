@@ -25,6 +25,28 @@ impl Engine {
         self.name.starts_with("Replicated")
     }
 
+    /// The Keeper path and the replica's name, if the arguments have them.
+    fn replication(&self) -> &[String] {
+        let is_named = self.is_replicated() && self.arguments.first().is_some_and(|it| it.starts_with('\''));
+        self.arguments.get(..2).filter(|_| is_named).unwrap_or_default()
+    }
+
+    /// The name and the arguments that say how rows are merged.
+    pub(super) fn without_replication(&self) -> String {
+        let (name, own) =
+            (self.name.trim_start_matches("Replicated"), &self.arguments[self.replication().len()..]);
+        if own.is_empty() { name.to_owned() } else { format!("{name}({})", own.join(", ")) }
+    }
+
+    /// This engine, which has no replication, with that of the other.
+    pub(super) fn replicated_like(mut self, other: &Self) -> Self {
+        if other.is_replicated() {
+            self.name.insert_str(0, "Replicated");
+            self.arguments = [other.replication(), &self.arguments].concat();
+        }
+        self
+    }
+
     /// The value of an argument that is one string or one name.
     pub(super) fn text(&self, argument: usize) -> Option<String> {
         match tokenize(self.arguments.get(argument)?)?.as_slice() {

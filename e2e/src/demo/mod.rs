@@ -4,6 +4,7 @@ mod audit;
 mod plugin;
 mod pods;
 mod proof;
+mod rebuild;
 mod rollback;
 mod samples;
 mod setup;
@@ -179,7 +180,12 @@ async fn play(ui: &Terminal, slot: &mut Option<Environment>) -> Result<(), Failu
         story::paused_replica(ui, env).await?;
         audit::play(ui, env).await?;
         rollback::play(ui, env).await?;
-        story::summary(ui, env).await
+        // The scene creates a ClickHouse user and a Secret, which it does only on the demo's own servers.
+        let rebuilds = External::from_env()?.is_none();
+        if rebuilds {
+            rebuild::play(ui, env).await?;
+        }
+        story::summary(ui, env, 9 + u8::from(rebuilds)).await
     };
     told.await.map_err(|error| match env.operators.first() {
         Some(operator) => Failure::with_log(error, operator.log_path(), TAIL_LINES),

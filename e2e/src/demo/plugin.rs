@@ -77,8 +77,46 @@ impl<'a> Plugin<'a> {
 /// Any command of the plugin, shown as typed and as answered.
 pub async fn run(ui: &Terminal, env: &Environment, args: &[&str]) -> Result<()> {
     ui.command(&format!("kubectl publication {}", args.join(" ")));
+    ui.quote(&answer(env, args).await?);
+    Ok(())
+}
+
+/// The same with these environment variables, and with what it says on standard error while it runs.
+pub async fn run_with(
+    ui: &Terminal,
+    env: &Environment,
+    args: &[&str],
+    variables: &[(&str, &str)],
+) -> Result<()> {
+    ui.command(&format!("kubectl publication {}", args.join(" ")));
+    let mut command = plugin(env, args, variables)?;
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.kill_on_drop(true).spawn().context("kubectl publication")?;
+    let mut lines = BufReader::new(child.stderr.take().context("kubectl publication")?).lines();
+    let shown = async {
+        while let Some(line) = lines.next_line().await? {
+            ui.quote(&line);
+        }
+        child.wait_with_output().await
+    };
+    let output =
+        tokio::time::timeout(WITHIN, shown).await.context(args.join(" "))?.context(args.join(" "))?;
+    ui.quote(&String::from_utf8_lossy(&output.stdout));
+    if output.status.success() {
+        Ok(())
+    } else {
+        Err(Error::other(args.join(" "), output.status.to_string()))
+    }
+}
+
+/// The standard output of a command that is not shown.
+pub async fn answer(env: &Environment, args: &[&str]) -> Result<String> {
+    paths::output(&mut plugin(env, args, &[])?, None).await
+}
+
+fn plugin(env: &Environment, args: &[&str], variables: &[(&str, &str)]) -> Result<Command> {
     let mut command = Command::new(paths::operator()?);
     command.arg0("kubectl-publication").args(args).env("KUBECONFIG", env.control_plane.kubeconfig());
-    ui.quote(&paths::output(&mut command, None).await?);
-    Ok(())
+    command.envs(variables.iter().copied());
+    Ok(command)
 }

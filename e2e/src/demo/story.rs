@@ -191,8 +191,8 @@ fn expect_partial(tables: &Tables, sample: &Sample, (old, new): (uuid::Uuid, uui
     expect("tables served by replicas 1 and 2", &served, &vec![Some(new), Some(old)])
 }
 
-pub async fn summary(ui: &Terminal, env: &Environment) -> Result<()> {
-    ui.title("9  What happened");
+pub async fn summary(ui: &Terminal, env: &Environment, chapter: u8) -> Result<()> {
+    ui.title(&format!("{chapter}  What happened"));
     kubectl(ui, env, &["-n", NAMESPACE, "get", "cpub"]).await?;
     ui.line("");
     let entries = env.ddl_entries().await?;

@@ -49,6 +49,7 @@ mod profiles;
 mod prune;
 mod publish;
 mod reader;
+mod rebuild_command;
 mod rebuilt;
 mod receipts;
 mod references;
@@ -142,6 +143,7 @@ fn main() {
         receipts::CASES,
         repair_automatic::CASES,
         repair_command::CASES,
+        rebuild_command::CASES,
         verdicts::CASES,
         verdicts_beside::CASES,
         ways_out::CASES,

@@ -166,6 +166,7 @@ const FULL_ONLY: &[&str] = &[
     "publish_table_on_one_server",
     "publish_table_that_is_created_meanwhile",
     "publish_table_with_a_bad_design",
+    "rebuild_command_cancels_and_lifts",
     "rebuilt_in_the_middle_of_a_swap",
     "receipt_of_a_verdict",
     "receipts_are_bounded",

@@ -60,7 +60,7 @@ pub use publication_status::{
 };
 pub(crate) use rebuild::{
     Cutover, REBUILD_FINALIZER, REBUILD_WRITERS_MAX, RebuildPhase, RebuildRef, RebuildRisk, TableRebuild,
-    TableRebuildStatus,
+    TableRebuildSpec, TableRebuildStatus,
 };
 pub use references::Reference;
 pub use repair::{Recovery, RepairStatus};

@@ -38,6 +38,9 @@ pub(super) struct Generation {
     published_at: Option<Time>,
     /// Whether that publication was a rollback.
     rollback: bool,
+    /// Whether a rebuild has published it or, if it is not live, replaced it.
+    #[serde(skip)]
+    by_rebuild: bool,
     /// As of that publication.
     rows: Option<i64>,
     /// What a rollback names in `restore.operationId`.
@@ -129,6 +132,11 @@ impl History {
         now: &Time,
     ) -> Self {
         let published = published(objects);
+        let is_rebuild = |operation: Option<&String>| {
+            published
+                .iter()
+                .any(|(it, its)| it.additions().rebuild.is_some() && its.operation_id.as_ref() == operation)
+        };
         let generation = |state, table: &str, is: &dyn Fn(&ClusterPublicationStatus) -> bool| {
             let until_then = published.iter().rposition(|(_, status)| is(status)).map(|at| &published[..=at]);
             let found = until_then.and_then(<[_]>::last);
@@ -138,6 +146,7 @@ impl History {
                 published_by: found.map(|(object, _)| named::shown(object)),
                 published_at: found.and_then(|(_, status)| status.dispatch_time.clone()),
                 rollback: found.is_some_and(|(object, _)| object.additions().restore.is_some()),
+                by_rebuild: is_rebuild(last.as_ref()),
                 rows: until_then.and_then(rows),
                 replaced_by: None,
                 until: None,
@@ -155,6 +164,7 @@ impl History {
         };
         let old = retained.iter().rev().map(|kept| Generation {
             replaced_by: Some(kept.operation_id.clone()),
+            by_rebuild: is_rebuild(Some(&kept.operation_id)),
             until: Some(kept.until.clone()),
             partition_count: kept.partition_count,
             partitions: listed(kept),
@@ -166,6 +176,13 @@ impl History {
         });
         let generations = std::iter::once(live).chain(old).collect();
         Self { table, source, last, generations }
+    }
+
+    /// Y-10: the table that this operation has replaced, if restoring it goes back past a rebuild.
+    pub(super) fn before_a_rebuild(&self, operation: &str) -> Option<&str> {
+        let at = self.generations.iter().position(|kept| kept.replaced_by.as_deref() == Some(operation))?;
+        let (kept, since) = (&self.generations[at], &self.generations[..=at]);
+        (kept.partition_count.is_none() && since.iter().any(|it| it.by_rebuild)).then_some(&kept.table)
     }
 
     /// T-5: the partitions that a rollback of this operation lists; none for a whole table.

@@ -2,7 +2,9 @@
 
 use super::unreachable::Verdicts;
 use super::{Which, gather};
+use crate::cli::publish::{Connection, Place};
 use crate::cli::submit::{self, Options, Stop, Submission, duration, note};
+use crate::cli::target::Table;
 use clap::Args as ClapArgs;
 use clap::builder::NonEmptyStringValueParser;
 use publication_protocol::identity::{CANDIDATE_INFIX, PARTITION_INFIX};
@@ -11,6 +13,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 #[derive(Debug, ClapArgs)]
+#[command(mut_args = Connection::always)]
 pub(in crate::cli) struct Args {
     #[command(flatten)]
     pub(super) which: Which,
@@ -23,6 +26,9 @@ pub(in crate::cli) struct Args {
     /// Restore the table on the replicas that respond, and exit with 0 once they serve it. Needs the verdict role.
     #[arg(long)]
     allow_unreachable: bool,
+    /// Restore a table that a rebuild has replaced, although it lacks the rows that were inserted since.
+    #[arg(long)]
+    hide_new_rows: bool,
     /// Id of this run. A repeat with the same id resumes its rollback instead of undoing it.
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
     pub(super) invocation_id: Option<String>,
@@ -35,6 +41,8 @@ pub(in crate::cli) struct Args {
     /// On a terminal, show every step and the whole status instead of a summary.
     #[arg(short, long)]
     verbose: bool,
+    #[command(flatten)]
+    connection: Connection,
 }
 
 fn operation(text: &str) -> Result<String, String> {
@@ -75,6 +83,19 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
         } else {
             let (operation, restored) = history.restorable(args.to.as_deref()).map_err(Stop::Refused)?;
             let partitions = history.partitions_of(&operation).map_err(Stop::Refused)?;
+            if let Some(old) = history.before_a_rebuild(&operation) {
+                let hidden = submission
+                    .unless_interrupted(async { Ok(hidden(args, &submission, table, old).await) })
+                    .await?;
+                if !args.hide_new_rows {
+                    return Err(Stop::Refused(format!(
+                        "{hidden}.\nTo keep them, run `publication-operator rebuild {} -n {} --undo`. To roll back without them, pass --hide-new-rows",
+                        table.name(),
+                        submission.namespace()
+                    )));
+                }
+                note(&format!("warning: {hidden}."));
+            }
             note(&format!("Rolling {} back to {restored}.", table.name()));
             submission.create(restore(&table.target, &operation, partitions)).await?
         };
@@ -83,6 +104,31 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
             None => submission.follow(&object).await,
         }
     })
+}
+
+/// Y-10: what restoring the table from before a rebuild would hide.
+async fn hidden(args: &Args, submission: &Submission<'_>, table: &Table, old: &str) -> String {
+    let counted = async {
+        let (session, cluster) = (args.connection.session_for("they are counted")?, &table.cluster_ref());
+        let (client, namespace) = (submission.client(), submission.namespace());
+        let place = Place { client, namespace, cluster, database: &table.database };
+        let live = place.read(&args.connection, &session, &table.target).await?;
+        let kept = place.read(&args.connection, &session, old).await?;
+        if live.is_missing() || kept.is_missing() {
+            return Err(Stop::Refused("your user does not see both tables".to_owned()));
+        }
+        Ok((live.rows(), kept.rows()))
+    };
+    let count = match counted.await {
+        Ok((live, kept)) if live >= kept => {
+            format!("about {} rows ({live} now, {kept} in {old})", live - kept)
+        }
+        Ok((live, kept)) => {
+            format!("their number is unknown, because rows were also removed ({live} now, {kept} in {old})")
+        }
+        Err(Stop::Refused(why) | Stop::Unknown(why)) => format!("their number is unknown ({why})"),
+    };
+    format!("{} was rebuilt, and a rollback hides the rows that were inserted since: {count}", table.name())
 }
 
 impl Args {

@@ -45,12 +45,14 @@ pub fn parse_extended(text: &str) -> Result<ExtendedPublication, Vec<Finding>> {
     publication(value)
 }
 
-/// The publications and sets of a text or, if it has none, its placements.
+/// The publications, sets and rebuilds of a text or, if it has none, its placements.
 pub(super) fn to_plan(text: &str) -> Result<Vec<Value>, Finding> {
-    let publishes = |document: &Value| document["kind"] == KIND || document["kind"] == super::set::KIND;
+    let publishes = |document: &Value| {
+        [KIND, super::set::KIND, super::rebuild::KIND].iter().any(|kind| document["kind"] == *kind)
+    };
     let (publishing, mut others): (Vec<_>, Vec<_>) = documents(text)?.into_iter().partition(publishes);
     others.retain(|document| document["kind"] == placement::plan::KIND);
-    let none = || invalid(format!("the file has no {KIND}, PublicationSet or TablePlacement"));
+    let none = || invalid(format!("the file has no {KIND}, PublicationSet, TableRebuild or TablePlacement"));
     [publishing, others].into_iter().find(|found| !found.is_empty()).ok_or_else(none)
 }
 

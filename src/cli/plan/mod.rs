@@ -6,6 +6,7 @@ mod checks;
 mod examine;
 mod gather;
 pub mod manifest;
+mod rebuild;
 pub(super) mod remote;
 pub mod report;
 pub mod screen;
@@ -37,7 +38,7 @@ const UNWRAPPED: usize = 8_000;
 /// Arguments.
 #[derive(Debug, ClapArgs)]
 pub struct Args {
-    /// File with ClusterPublications, PublicationSets or TablePlacements; `-` reads standard input.
+    /// File with ClusterPublications, PublicationSets, TableRebuilds or TablePlacements; `-` reads standard input.
     #[arg(short, long, value_hint = ValueHint::FilePath)]
     filename: PathBuf,
     /// Namespace to use if the manifest has none. Defaults to the namespace of the kubeconfig context.
@@ -161,10 +162,13 @@ async fn each(args: &Args, file: &str, documents: &[Value]) -> Result<Vec<Answer
     Ok(answers)
 }
 
-/// The plan of a publication or a set in this namespace.
+/// The plan of a publication, a set or a rebuild in this namespace.
 async fn answer(look: Look<'_>, file: &str, document: &Value, namespace: Option<String>) -> Answer {
     if document["kind"] == set::KIND {
         return set::answer(look, file, document, namespace).await;
+    }
+    if document["kind"] == rebuild::KIND {
+        return rebuild::answer(look, document, namespace).await;
     }
     let mut object = match manifest::publication(document) {
         Ok(object) => object,

@@ -81,7 +81,9 @@ pub(super) async fn build_and_create(
             note("Another run with this id was first. Following its publication.");
             discard(&candidate).await;
         }
-        Err(Stop::Refused(_)) => discard(&candidate).await,
+        Err(Stop::Refused(_)) => {
+            discard(&candidate).await;
+        }
         Err(Stop::Unknown(_)) => {
             note(&format!("Keeping {}, because the operator may be publishing it.", candidate.shown()));
         }
@@ -116,7 +118,8 @@ async fn check(
     let fields = async |target: &Target| Ok(Query::describe(session, target, query).await?);
     args.table.define(session, &mut target, fields).await?;
     args.terms.check_partitions(&target, args.table.partition_by.is_some())?;
-    if let Some((option, column)) = args.terms.columns().find(|(_, column)| !target.has_column(column)) {
+    if let Some((option, column)) = args.terms.checks.columns().find(|(_, column)| !target.has_column(column))
+    {
         return Err(Stop::Refused(format!("{option}: {} has no column {column:?}", args.target)));
     }
     let route = Route::find(
@@ -202,11 +205,14 @@ async fn load(
     Ok((args.terms.rows_of(&loaded)?, partitions))
 }
 
-async fn discard(candidate: &Candidate<'_>) {
-    match candidate.discard().await {
+/// False if the table may remain.
+pub(in crate::cli) async fn discard(candidate: &Candidate<'_>) -> bool {
+    let dropped = candidate.discard().await;
+    match &dropped {
         Ok(()) => note(&format!("Dropped {}.", candidate.shown())),
         Err(Error::Refused(why) | Error::Unavailable(why)) => {
             note(&format!("warning: {why}. It will never be published, so drop it yourself if it remains."));
         }
     }
+    dropped.is_ok()
 }

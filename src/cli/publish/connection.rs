@@ -1,8 +1,8 @@
-//! How `publish` reaches ClickHouse as the author. The password is never an argument, which other users could see.
+//! How a command reaches ClickHouse as the author. The password is never an argument, which other users could see.
 
 use crate::cli::submit::Stop;
 use crate::clickhouse::author::{Login, Session};
-use clap::{Args, ValueHint};
+use clap::{Arg, Args, ValueHint};
 use std::path::{Path, PathBuf};
 
 const HEADING: &str = "ClickHouse (only with a query or a file)";
@@ -10,7 +10,7 @@ pub(super) const PASSWORD_VARIABLE: &str = "CLICKHOUSE_PASSWORD";
 
 #[derive(Debug, Args)]
 #[group(skip)]
-pub(super) struct Connection {
+pub(in crate::cli) struct Connection {
     /// HTTP interface of one server of the cluster, as http(s)://HOST:PORT.
     #[arg(long, env = "CLICKHOUSE_URL", hide_env_values = true, help_heading = HEADING)]
     url: Option<String>,
@@ -29,11 +29,20 @@ pub(super) struct Connection {
 }
 
 impl Connection {
+    /// Gives these options their heading in a command that has no query.
+    pub(in crate::cli) fn always(arg: Arg) -> Arg {
+        if arg.get_help_heading() == Some(HEADING) { arg.help_heading("Your ClickHouse login") } else { arg }
+    }
+
     pub(super) fn session(&self) -> Result<Session, Stop> {
+        self.session_for("the load runs")
+    }
+
+    /// `work` says what needs the login, in case it is missing.
+    pub(in crate::cli) fn session_for(&self, work: &str) -> Result<Session, Stop> {
         let required = |value: &Option<String>, how: &str| {
             let value = value.clone().filter(|value| !value.is_empty());
-            value
-                .ok_or_else(|| Stop::Refused(format!("the load runs under your own ClickHouse login: {how}")))
+            value.ok_or_else(|| Stop::Refused(format!("{work} under your own ClickHouse login: {how}")))
         };
         let password = match &self.password_file {
             Some(file) => read("--password-file", file)?.trim_end_matches(['\r', '\n']).to_owned(),

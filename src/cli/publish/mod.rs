@@ -1,6 +1,7 @@
 //! `publication-operator publish`: creates a ClusterPublication and follows it. With a query, it first builds the candidate.
 
 mod build;
+mod checks;
 mod connection;
 mod file;
 mod platform;
@@ -8,6 +9,12 @@ mod progress;
 mod schedule;
 mod table;
 mod terms;
+
+pub(super) use build::discard;
+pub(super) use checks::{CHECKS, Checks};
+pub(super) use connection::Connection;
+pub(super) use platform::Place;
+pub(super) use progress::{Line, draw};
 
 use super::offenders;
 use super::submit::{self, BLOCKED, Options, Stop, Submission, note};
@@ -59,7 +66,7 @@ pub(super) struct Args {
     #[command(flatten)]
     terms: terms::Terms,
     #[command(flatten)]
-    connection: connection::Connection,
+    connection: Connection,
     #[command(flatten)]
     schedule: schedule::Schedule,
 }
@@ -132,7 +139,7 @@ fn has_succeeded(object: &ClusterPublication) -> bool {
 }
 
 /// The text of a file, or of standard input for `-`.
-fn read(option: &str, file: &Path) -> Result<String, Stop> {
+pub(super) fn read(option: &str, file: &Path) -> Result<String, Stop> {
     super::text::read(file)
         .map_err(|error| Stop::Refused(format!("{option}: cannot read {}: {error}", file.display())))
 }
@@ -150,7 +157,7 @@ fn parameter(text: &str) -> Result<(String, String), &'static str> {
 }
 
 /// ClickHouse takes 0 for no limit, so it is refused.
-fn bytes(text: &str) -> Result<u64, String> {
+pub(super) fn bytes(text: &str) -> Result<u64, String> {
     let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
     let unit = unit.strip_suffix('B').unwrap_or(unit);
     let (unit, base) = unit.strip_suffix('i').map_or((unit, 1000_u64), |unit| (unit, 1024));

@@ -1,13 +1,13 @@
 //! What the PublicationCluster says before a load. Reading it is optional, and its Secret is never read.
 
-use super::Args;
-use crate::api::{self, AccessRule, ConditionType, PublicationCluster, TablePlacement};
+use super::{Args, Connection};
+use crate::api::{self, AccessRule, ClusterRef, ConditionType, PublicationCluster, TablePlacement};
 use crate::cli::access::stated;
 use crate::cli::submit::{Options, Stop, Submission, note};
 use crate::clickhouse::author::{Session, Target};
 use k8s_openapi::api::core::v1::Namespace;
 use kube::api::ListParams;
-use kube::{Api, ResourceExt};
+use kube::{Api, Client, ResourceExt};
 
 /// The servers that the operator publishes on.
 struct Platform {
@@ -16,36 +16,57 @@ struct Platform {
     servers: Vec<String>,
 }
 
-/// Reads the target on the servers that the operator publishes on.
 pub(super) async fn target(
     args: &Args,
     submission: &Submission<'_>,
     session: &Session,
 ) -> Result<Target, Stop> {
-    let platform = check(&args.options, submission).await?;
-    let cluster = platform.as_ref().map(|platform| platform.cluster_name.clone());
-    let cluster = cluster.or_else(|| stated(args.connection.clickhouse_cluster.as_ref()));
-    let target = Target::read(session, cluster.as_deref(), &args.options.database, &args.target).await?;
-    let bound = platform.map(|platform| platform.servers).unwrap_or_default();
-    let name = &args.options.cluster.name;
-    match bound.iter().filter(|server| target.servers().any(|own| own == *server)).count() {
-        all if all == bound.len() => Ok(target),
-        0 => Err(Stop::Refused(format!(
-            "the ClickHouse URL leads to other servers than those of PublicationCluster {name}"
-        ))),
-        _ => Err(Stop::Unknown(format!(
-            "a server of PublicationCluster {name} was replaced or removed. Try again when its status has the new list, which may need a change of spec.members or a verdict"
-        ))),
+    let (client, namespace) = (submission.client(), submission.namespace());
+    let place = Place { client, namespace, cluster: &args.options.cluster, database: &args.options.database };
+    place.read(&args.connection, session, &args.target).await
+}
+
+/// A database of a PublicationCluster, and the namespace that publishes there.
+pub(in crate::cli) struct Place<'a> {
+    pub client: &'a Client,
+    pub namespace: &'a str,
+    pub cluster: &'a ClusterRef,
+    pub database: &'a str,
+}
+
+impl Place<'_> {
+    /// Reads a table on the servers that the operator publishes on.
+    pub(in crate::cli) async fn read(
+        &self,
+        connection: &Connection,
+        session: &Session,
+        table: &str,
+    ) -> Result<Target, Stop> {
+        let platform = check(self).await?;
+        let cluster = platform.as_ref().map(|platform| platform.cluster_name.clone());
+        let cluster = cluster.or_else(|| stated(connection.clickhouse_cluster.as_ref()));
+        let target = Target::read(session, cluster.as_deref(), self.database, table).await?;
+        let bound = platform.map(|platform| platform.servers).unwrap_or_default();
+        let name = &self.cluster.name;
+        match bound.iter().filter(|server| target.servers().any(|own| own == *server)).count() {
+            all if all == bound.len() => Ok(target),
+            0 => Err(Stop::Refused(format!(
+                "the ClickHouse URL leads to other servers than those of PublicationCluster {name}"
+            ))),
+            _ => Err(Stop::Unknown(format!(
+                "a server of PublicationCluster {name} was replaced or removed. Try again when its status has the new list, which may need a change of spec.members or a verdict"
+            ))),
+        }
     }
 }
 
 /// Stops if the operator would not take the publication now. None if the author may not read the PublicationCluster.
-async fn check(options: &Options, submission: &Submission<'_>) -> Result<Option<Platform>, Stop> {
-    let (client, namespace) = (submission.client(), submission.namespace());
-    let home = options.cluster.namespace_or(namespace);
-    let shown = format!("PublicationCluster {home}/{}", options.cluster.name);
+async fn check(place: &Place<'_>) -> Result<Option<Platform>, Stop> {
+    let (client, namespace) = (place.client, place.namespace);
+    let home = place.cluster.namespace_or(namespace);
+    let shown = format!("PublicationCluster {home}/{}", place.cluster.name);
     let cluster = match Api::<PublicationCluster>::namespaced(client.clone(), home)
-        .get_opt(&options.cluster.name)
+        .get_opt(&place.cluster.name)
         .await
     {
         Ok(Some(cluster)) => cluster,
@@ -58,13 +79,13 @@ async fn check(options: &Options, submission: &Submission<'_>) -> Result<Option<
     let labels =
         Api::<Namespace>::all(client.clone()).get(namespace).await.ok().map(|found| found.labels().clone());
     let admits = |rule: &AccessRule| match &labels {
-        None if rule.namespaces.needs_labels() => rule.databases.iter().any(|d| d.matches(&options.database)),
-        _ => rule.admits(home, namespace, &labels.clone().unwrap_or_default(), &options.database),
+        None if rule.namespaces.needs_labels() => rule.databases.iter().any(|d| d.matches(place.database)),
+        _ => rule.admits(home, namespace, &labels.clone().unwrap_or_default(), place.database),
     };
     if !cluster.spec.access.iter().any(admits) {
         return Err(Stop::Refused(format!(
             "{shown} does not allow the namespace {namespace} to publish to the database {}. Ask the platform team to add it to spec.access",
-            options.database
+            place.database
         )));
     }
     if cluster.spec.suspend {

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 const TICK: Duration = Duration::from_millis(500);
 
 /// Removes the line, however the load ends.
-struct Line;
+pub(in crate::cli) struct Line;
 
 impl Drop for Line {
     fn drop(&mut self) {
@@ -47,6 +47,6 @@ fn bar((read, size): (u64, Option<u64>)) -> String {
     format!(" [{done:.<20}] {percent}% of {} MiB", size >> 20)
 }
 
-fn draw(text: &str) {
+pub(in crate::cli) fn draw(text: &str) {
     let _ = write!(std::io::stderr(), "{CLEAR_LINE}{text}");
 }

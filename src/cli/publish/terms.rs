@@ -1,17 +1,16 @@
 //! The options of `publish` that become spec fields: rows, checks, approval and retention.
 
+use super::{CHECKS, Checks};
 use crate::cli::submit::{Stop, duration, note};
 use crate::clickhouse::author::{Candidate, Held, Loaded, Target};
-use clap::{ArgGroup, Args, ValueHint};
+use clap::{ArgGroup, Args};
 use publication_protocol::admission::partitions::shown;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use std::path::PathBuf;
 use std::time::Duration;
 
 const ROWS: &str = "Rows";
 const PARTITIONS: &str = "Partitions";
-const CHECKS: &str = "Checks, approval and retention";
 /// A month of days.
 const MAX_PARTITIONS: u16 = 31;
 /// Stands in `spec.partitions` while the request is checked, until the load shows the real ids.
@@ -48,24 +47,8 @@ pub(super) struct Terms {
     /// With --partitions-from-data, refuse a load with more partitions than this. Defaults to 31.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256), requires = "partitions_from_data", conflicts_with_all = ["candidate", "partition", "empty_partition"], help_heading = PARTITIONS)]
     max_partitions: Option<u16>,
-    /// Check that these comma-separated columns are a unique key. Repeat it for another key.
-    #[arg(long, value_name = "COLUMNS", help_heading = CHECKS)]
-    unique: Vec<String>,
-    /// Check that these comma-separated columns have no NULL.
-    #[arg(long, value_name = "COLUMNS", value_delimiter = ',', help_heading = CHECKS)]
-    not_null: Vec<String>,
-    /// Check that the table loses at most this share of its rows.
-    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(..=100), help_heading = CHECKS)]
-    max_shrink_percent: Option<u8>,
-    /// Check the columns against those of the live table.
-    #[arg(long, value_parser = ["Compatible", "Identical"], help_heading = CHECKS)]
-    schema: Option<String>,
-    /// Check that the replicas of each shard have the same content.
-    #[arg(long, help_heading = CHECKS)]
-    replicas_agree: bool,
-    /// YAML or JSON file with a list of further checks, written as in spec.checks.
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = CHECKS)]
-    checks_file: Option<PathBuf>,
+    #[command(flatten)]
+    pub checks: Checks,
     /// When a person must approve the publication.
     #[arg(long, value_name = "WHEN", value_parser = ["None", "Required", "OnWarning"], help_heading = CHECKS)]
     approval: Option<String>,
@@ -77,7 +60,7 @@ pub(super) struct Terms {
 impl Terms {
     /// Only what was asked for, so that a request without new features fits an older CRD.
     pub(super) fn fields(&self) -> Result<Value, Stop> {
-        let (checks, mut partitions) = (self.checks()?, self.partitions());
+        let (checks, mut partitions) = (self.checks.list()?, self.partitions());
         partitions.extend(self.partitions_from_data.then_some(FROM_DATA));
         Ok(present([
             ("rows", Some(self.rows(json!({})))),
@@ -208,37 +191,6 @@ impl Terms {
             _ => return Ok(self.rows(json!({"min": 1, "max": count}))),
         };
         Err(Stop::Refused(refusal))
-    }
-
-    /// The columns that checks name, each with its option.
-    pub(super) fn columns(&self) -> impl Iterator<Item = (&'static str, &str)> {
-        let unique = self.unique.iter().flat_map(|key| key.split(',')).map(|column| ("--unique", column));
-        unique.chain(self.not_null.iter().map(|column| ("--not-null", column.as_str())))
-    }
-
-    fn checks(&self) -> Result<Vec<Value>, Stop> {
-        let unique = self.unique.iter().enumerate().map(|(at, key)| {
-            let name = if at == 0 { "unique".to_owned() } else { format!("unique-{}", at + 1) };
-            json!({"name": name, "unique": key.split(',').collect::<Vec<_>>()})
-        });
-        let others = [
-            (!self.not_null.is_empty()).then(|| json!({"name": "not-null", "notNull": self.not_null})),
-            self.max_shrink_percent.map(|percent| json!({"name": "max-shrink", "maxShrinkPercent": percent})),
-            self.schema.as_ref().map(|schema| json!({"name": "schema", "schema": schema})),
-            self.replicas_agree.then(|| json!({"name": "replicas-agree", "replicasAgree": true})),
-        ];
-        let mut checks: Vec<Value> = unique.chain(others.into_iter().flatten()).collect();
-        if let Some(file) = &self.checks_file {
-            let listed: Vec<Value> =
-                serde_yaml::from_str(&super::read("--checks-file", file)?).map_err(|error| {
-                    Stop::Refused(format!("--checks-file: it must be a list of checks: {error}"))
-                })?;
-            if listed.is_empty() {
-                return Err(Stop::Refused("--checks-file: the file lists no check".to_owned()));
-            }
-            checks.extend(listed);
-        }
-        Ok(checks)
     }
 }
 

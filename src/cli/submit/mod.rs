@@ -27,7 +27,7 @@ use tokio::signal::unix::{SignalKind, signal};
 /// For `after_help`.
 pub(super) const EXIT_CODES: &str = "Exit code: 0 Succeeded, 1 Failed or refused, 2 not finished yet, 3 could not tell or interrupted, 4 Blocked.";
 pub(super) const REFUSED: u8 = 1;
-const NOT_FINISHED: u8 = 2;
+pub(super) const NOT_FINISHED: u8 = 2;
 pub(super) const BLOCKED: u8 = 4;
 
 /// Digest of what the command asked for. A repeat resumes only an object with the same one.
@@ -311,7 +311,7 @@ fn is_taken(error: &kube::Error) -> bool {
     matches!(error, kube::Error::Api(status) if status.code == 409)
 }
 
-fn interrupt() -> std::io::Result<BoxFuture<'static, ()>> {
+pub(super) fn interrupt() -> std::io::Result<BoxFuture<'static, ()>> {
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     Ok(Box::pin(async move {
         tokio::select! {

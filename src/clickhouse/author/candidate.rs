@@ -119,6 +119,13 @@ impl<'a> Candidate<'a> {
         }
     }
 
+    /// An empty table with other columns or keys, which replicates between the same servers as the target.
+    pub(crate) async fn create_as(&self, definition: &str) -> Result<()> {
+        let mut settings = settings_of_a_copy(self.session, self.target).await?;
+        self.create_table(self.name, definition, &mut settings).await?;
+        self.count().await.map(drop)
+    }
+
     /// `with_values` allows error messages that may quote rows.
     pub(crate) async fn load(
         &self,
@@ -198,10 +205,7 @@ impl<'a> Candidate<'a> {
             shards.iter().find(|shard| rows(shard) == 0 && shard.iter().any(|at| live[*at].row_count > 0));
         Ok(Loaded {
             rows: shards.iter().map(|shard| rows(shard)).sum(),
-            previous_rows: shards
-                .iter()
-                .filter_map(|shard| shard.iter().map(|at| live[*at].row_count).max())
-                .sum(),
+            previous_rows: self.target.rows(),
             exact: engine.keeps_rows(),
             emptied: emptied.map(|shard| loaded[shard[0]].host.clone()),
         })

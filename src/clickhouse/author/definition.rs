@@ -1,5 +1,6 @@
 //! The target's definition, and how to create a true copy of it.
 
+use super::shape::Shape;
 use super::statement::from_first_bracket;
 use super::{Error, Result, Session, Target};
 use crate::clickhouse::engine::Engine;
@@ -46,6 +47,12 @@ impl Definition {
     /// The declarations of the columns, in their order, and then of indexes, projections and constraints.
     pub(super) fn elements(&self) -> Vec<String> {
         Engine::parse(from_first_bracket(&self.create_table_query).unwrap_or_default()).arguments
+    }
+
+    pub(super) fn shape(&self) -> Result<Shape> {
+        Shape::parse(&self.create_table_query).ok_or_else(|| {
+            Error::Refused("cannot split the table's definition into its clauses. Create the candidate and the TableRebuild yourself".into())
+        })
     }
 
     pub(super) fn has_secret(&self) -> bool {

@@ -146,22 +146,25 @@ impl Design<'_> {
 
     /// Without replication.
     fn engine(&self) -> Result<Engine> {
-        let text = self.engine.unwrap_or("MergeTree").trim();
-        let mut engine = Engine::parse(&text.replacen(" (", "(", 1));
-        let arguments = text[engine.name.len()..].trim_start();
-        let is_one_bracket = arguments.strip_prefix('(').and_then(|it| bracketed(it.strip_suffix(')')?));
-        let has_path =
-            engine.is_replicated() && engine.arguments.first().is_some_and(|it| it.starts_with('\''));
-        let is_named =
-            engine.name.ends_with("MergeTree") && engine.name.bytes().all(|b| b.is_ascii_alphabetic());
-        if !is_named || has_path || !(arguments.is_empty() || is_one_bracket.is_some()) {
-            return Err(Error::Refused(
+        plain_engine(self.engine.unwrap_or("MergeTree"))
+    }
+}
+
+/// The value of `--engine`, without replication.
+pub(super) fn plain_engine(text: &str) -> Result<Engine> {
+    let text = text.trim();
+    let mut engine = Engine::parse(&text.replacen(" (", "(", 1));
+    let arguments = text[engine.name.len()..].trim_start();
+    let is_one_bracket = arguments.strip_prefix('(').and_then(|it| bracketed(it.strip_suffix(')')?));
+    let has_path = engine.is_replicated() && engine.arguments.first().is_some_and(|it| it.starts_with('\''));
+    let is_named = engine.name.ends_with("MergeTree") && engine.name.bytes().all(|b| b.is_ascii_alphabetic());
+    if !is_named || has_path || !(arguments.is_empty() || is_one_bracket.is_some()) {
+        return Err(Error::Refused(
                 "--engine: name an engine of the MergeTree family without a Keeper path or clauses, such as 'ReplacingMergeTree(version)'. It is replicated as the cluster needs".into(),
             ));
-        }
-        engine.name = engine.name.trim_start_matches(REPLICATED).to_owned();
-        Ok(engine)
     }
+    engine.name = engine.name.trim_start_matches(REPLICATED).to_owned();
+    Ok(engine)
 }
 
 fn or_empty_tuple(key: &str) -> &str {

@@ -1,4 +1,4 @@
-//! Builds a candidate for `publish`, as the author's own user. The operator never runs this code.
+//! Builds a candidate for `publish` and `rebuild`, as the author's own user. The operator never runs this code.
 
 mod candidate;
 mod content;
@@ -9,8 +9,10 @@ mod evolution;
 mod file;
 mod parameters;
 mod query;
+mod redesign;
 mod route;
 mod session;
+mod shape;
 mod sources;
 mod statement;
 mod target;
@@ -23,6 +25,7 @@ pub(crate) use evolution::evolve;
 pub(crate) use file::{File, Upload};
 pub(crate) use parameters::{check_values, parameters, placeholders};
 pub(crate) use query::Query;
+pub(crate) use redesign::{Redesign, locate};
 pub(crate) use route::Route;
 pub(crate) use session::{Login, Session};
 pub(crate) use sources::Sources;

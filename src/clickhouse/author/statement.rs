@@ -84,7 +84,7 @@ fn is_set_operator(word: &str) -> bool {
 }
 
 /// Where the words, literals and symbols outside of comments are. A bracket and its content are one part.
-fn outer_parts(text: &str) -> Vec<Range<usize>> {
+pub(super) fn outer_parts(text: &str) -> Vec<Range<usize>> {
     let (mut parts, mut at, mut depth) = (Vec::<Range<usize>>::new(), 0, 0_usize);
     while let Some(c) = text[at..].chars().next() {
         let rest = &text[at..];

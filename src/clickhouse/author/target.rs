@@ -5,6 +5,7 @@ use super::{Error, Result, Session};
 use crate::clickhouse::engine::Engine;
 use publication_protocol::quoting::{identifier, literal};
 use serde::Deserialize;
+use std::collections::BTreeSet;
 
 /// What stands for the structure of a missing target. No table has this digest, so the operator blocks the publication if
 /// another run or a person has created the target meanwhile.
@@ -208,6 +209,17 @@ impl Target {
     /// `serverUUID()` of each replica.
     pub(crate) fn servers(&self) -> impl Iterator<Item = &str> {
         self.replicas.iter().chain(&self.others).map(|replica| replica.server.as_str())
+    }
+
+    /// The table's UUIDs on all servers.
+    pub(crate) fn uuids(&self) -> BTreeSet<&str> {
+        self.replicas.iter().map(|replica| replica.uuid.as_str()).collect()
+    }
+
+    /// Each shard counts with its fullest replica.
+    pub(crate) fn rows(&self) -> u64 {
+        let fullest = |shard: &Vec<usize>| shard.iter().map(|at| self.replicas[*at].row_count).max();
+        groups(&self.replicas).iter().filter_map(fullest).sum()
     }
 
     /// The servers that do not have the table.

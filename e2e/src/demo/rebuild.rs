@@ -1,0 +1,107 @@
+//! The chapter in which a table gets another sorting key while clients insert into it.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::plugin::{answer, run_with};
+use super::proof::{called, expect};
+use super::terminal::{Terminal, grouped};
+use crate::environment::Environment;
+use crate::error::Result;
+use crate::kubernetes::Kind;
+use crate::manifests::{CLUSTER_OBJECT, PLATFORM, condition};
+use crate::writers::{EVENTS, FIRST_ID, Writer, Writers, events};
+
+const TABLE: &str = "shop.events";
+const ROWS: u64 = 200_000;
+const USER: &str = "rebuilder";
+
+pub async fn play(ui: &Terminal, env: &Environment) -> Result<()> {
+    ui.title("9  A table gets another sorting key while clients insert into it");
+    let cluster = &env.cluster;
+    ui.step("allow rebuilds", allow(env), |()| {
+        "a rebuildUser, with the rights that `grants` prints".to_owned()
+    })
+    .await?;
+    let start = async {
+        let engine = "ReplicatedMergeTree('/clickhouse/tables/{uuid}/{shard}', '{replica}')";
+        cluster.create_table("shop", "events", &format!("({EVENTS}) ENGINE = {engine} ORDER BY id")).await?;
+        cluster.sql(0, &format!("INSERT INTO {TABLE} {}", events(ROWS))).await?;
+        let each = cluster.members.iter().map(|it| Writer {
+            client: it.client(),
+            table: TABLE.to_owned(),
+            settings: &[],
+        });
+        let writers = Writers::start(each.collect(), Duration::from_millis(100));
+        writers.acknowledged(4).await?;
+        cluster.sql_everywhere("SYSTEM FLUSH LOGS").await?;
+        Ok(writers)
+    };
+    let said = format!("{} events, and a client on each replica that keeps inserting", grouped(ROWS));
+    let writers = ui.step("create and fill", start, |_| said).await?;
+
+    let first = cluster.member(0)?;
+    let (url, (user, password)) = (format!("http://{}", first.http()), first.login());
+    let login =
+        [("CLICKHOUSE_URL", url.as_str()), ("CLICKHOUSE_USER", user), ("CLICKHOUSE_PASSWORD", password)];
+    run_with(ui, env, &["rebuild", "events", "-n", "shop", "--order-by", "user_id,at", "--yes"], &login)
+        .await?;
+
+    writers.acknowledged(4).await?;
+    let written = writers.stop().await?;
+    written.exactly_once(cluster, TABLE).await?;
+    let facts = format!(
+        "SELECT (SELECT sorting_key FROM system.tables WHERE database = 'shop' AND name = 'events'), \
+         countIf(id < {FIRST_ID}), countIf(id >= {FIRST_ID}) FROM {TABLE}"
+    );
+    ui.line("");
+    for member in &cluster.members {
+        let found = member.rows(&facts).await?.concat();
+        expect(
+            "sorting key and earlier rows",
+            &found.get(..2),
+            &Some(&["user_id, at".to_owned(), ROWS.to_string()][..]),
+        )?;
+        ui.text(&format!(
+            "{}: ORDER BY ({}), {} rows from the clients",
+            called(&member.spec),
+            found[0],
+            found[2]
+        ));
+    }
+    ui.text(&format!("{} inserts got error 252 during the pause, and were sent again.", written.refusals));
+    ui.proved(&format!(
+        "every replica has the {} earlier rows, and each of the {} acknowledged inserts exactly once",
+        grouped(ROWS),
+        written.acknowledged.len()
+    ));
+    Ok(())
+}
+
+/// The platform team's part.
+async fn allow(env: &Environment) -> Result<()> {
+    let password = env.cluster.publisher_password();
+    env.cluster.sql_everywhere(&format!("CREATE USER {USER} IDENTIFIED BY '{password}'")).await?;
+    env.apply(&json!({
+        "apiVersion": "v1", "kind": "Secret", "metadata": {"name": USER, "namespace": PLATFORM},
+        "stringData": {"username": USER, "password": password},
+    }))
+    .await?;
+    let patch =
+        json!([{"op": "add", "path": "/spec/access/0/rebuildUser", "value": {"secretRef": {"name": USER}}}])
+            .to_string();
+    env.control_plane
+        .kubectl(["patch", "publicationcluster", CLUSTER_OBJECT, "-n", PLATFORM, "--type=json", "-p", &patch])
+        .await?;
+    let grants = answer(env, &["grants", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM]).await?;
+    for grant in grants.lines().filter(|line| line.starts_with("GRANT") && line.contains("shop")) {
+        env.cluster.sql_everywhere(grant).await?;
+    }
+    let is_examined = |cluster: &serde_json::Value| {
+        (condition(cluster, "Ready")?["observedGeneration"] == cluster["metadata"]["generation"])
+            .then_some(())
+    };
+    env.wait_for(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, Duration::from_secs(60), "examined", is_examined)
+        .await
+}

@@ -1,0 +1,190 @@
+//! Shows a rebuild until it ends or needs a person.
+
+use super::find::Scene;
+use crate::api::{ConditionType, Outcome, RebuildPhase, TableRebuild, TableRebuildStatus, Word};
+use crate::cli::output::{Format, screen, tell};
+use crate::cli::prune::size;
+use crate::cli::publish::{Line, draw};
+use crate::cli::status::changes::seconds;
+use crate::cli::submit::{BLOCKED, NOT_FINISHED, REFUSED, Stop, note};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use kube::ResourceExt;
+use publication_protocol::code::ErrorCode;
+use serde_json::json;
+use std::io::IsTerminal;
+use std::time::{Duration, Instant};
+
+pub(super) const POLL: Duration = Duration::from_millis(300);
+/// How often a log gets a line of progress.
+const LOG_EVERY: Duration = Duration::from_secs(30);
+/// How long the API server may stay away.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+pub(super) async fn follow(scene: &Scene<'_>, mut object: TableRebuild) -> Result<u8, Stop> {
+    let (command, name) = (scene.command(), scene.table.name());
+    let timeout = async {
+        match scene.args.timeout {
+            Some(timeout) => tokio::time::sleep(timeout).await,
+            None => std::future::pending().await,
+        }
+    };
+    tokio::select! {
+        biased;
+        watched = watch(scene, &mut object) => watched?,
+        () = scene.interrupt.clone() => {}
+        () = timeout => {}
+    }
+    let status = current(&object).cloned().unwrap_or_default();
+    let (code, text) = match (status.outcome, &status.retained_table) {
+        (Some(Outcome::Succeeded), _) => (0, switched(scene, &status)),
+        (Some(Outcome::Failed), Some(_)) => {
+            (REFUSED, format!("{}\nFailed: {}", switched(scene, &status), problem(&status)))
+        }
+        (Some(Outcome::Failed), None) => (
+            REFUSED,
+            format!(
+                "The rebuild of {name} failed: {}\nTo drop its candidate: {command} --cancel",
+                problem(&status)
+            ),
+        ),
+        (Some(Outcome::Blocked), _) => (
+            BLOCKED,
+            format!(
+                "The rebuild is blocked: {}\nIt continues when the cause is fixed: {command}",
+                problem(&status)
+            ),
+        ),
+        _ if is_suspended(&status) => {
+            (NOT_FINISHED, format!("The rebuild is suspended. To continue: {command} --resume"))
+        }
+        _ if awaits_switch(&status) => {
+            (NOT_FINISHED, format!("The copy has caught up, and stays so. To switch: {command} --switch"))
+        }
+        _ => (
+            NOT_FINISHED,
+            format!("The rebuild has not finished, and continues without this command: {command}"),
+        ),
+    };
+    if scene.args.output == Format::Table {
+        tell(&(), Format::Table, |()| screen(&text))?;
+    } else {
+        note(&text);
+    }
+    tell_object(scene, &object).map(|()| code)
+}
+
+/// The one document of `-o json` and `-o yaml`.
+pub(super) fn tell_object(scene: &Scene<'_>, object: &TableRebuild) -> Result<(), Stop> {
+    let document = json!({"namespace": scene.namespace, "name": object.name_any(), "spec": object.spec, "status": object.status});
+    Ok(tell(&document, scene.args.output, |_| String::new())?)
+}
+
+async fn watch(scene: &Scene<'_>, object: &mut TableRebuild) -> Result<(), Stop> {
+    let line = std::io::stderr().is_terminal().then(|| Line);
+    let (begun, mut said, mut logged, mut answered) =
+        (Instant::now(), String::new(), Instant::now(), Instant::now());
+    loop {
+        if let Some(status) = current(object) {
+            if status.outcome.is_some() || is_suspended(status) || awaits_switch(status) {
+                return Ok(());
+            }
+            let (step, figures) = (step(scene, status), figures(status));
+            if line.is_some() {
+                draw("");
+            }
+            if step != said || (line.is_none() && logged.elapsed() > LOG_EVERY) {
+                let figures = if line.is_none() && status.error.is_none() { figures.as_str() } else { "" };
+                note(format!("{:>9}  {step}  {figures}", seconds(begun.elapsed())).trim_end());
+                (said, logged) = (step, Instant::now());
+            }
+            if line.is_some() {
+                draw(&format!("{:>9}  {figures}", seconds(begun.elapsed())));
+            }
+        }
+        tokio::time::sleep(POLL).await;
+        match scene.again(object).await {
+            Ok(Some(now)) => (*object, answered) = (now, Instant::now()),
+            Ok(None) => return Err(Stop::Refused(format!("TableRebuild {} was deleted", object.name_any()))),
+            Err(Stop::Unknown(_)) if answered.elapsed() < PATIENCE => {}
+            Err(stop) => return Err(stop),
+        }
+    }
+}
+
+/// The status, if it describes the present spec or is final.
+pub(super) fn current(object: &TableRebuild) -> Option<&TableRebuildStatus> {
+    let status = object.status.as_ref();
+    status.filter(|it| it.observed_generation == object.metadata.generation || it.completion_time.is_some())
+}
+
+fn ready(status: &TableRebuildStatus) -> Option<&Condition> {
+    status.conditions.iter().find(|it| it.type_ == ConditionType::Ready.as_str())
+}
+
+fn has_reason(status: &TableRebuildStatus, word: Word) -> bool {
+    ready(status).is_some_and(|it| it.reason == crate::api::Reason::from(word).as_str())
+}
+
+pub(super) fn is_suspended(status: &TableRebuildStatus) -> bool {
+    has_reason(status, Word::Suspended)
+}
+
+fn awaits_switch(status: &TableRebuildStatus) -> bool {
+    has_reason(status, Word::Waiting)
+}
+
+/// The error with its remedy. The condition has the message at full length.
+pub(super) fn problem(status: &TableRebuildStatus) -> String {
+    let message = ready(status).map(|it| it.message.as_str()).unwrap_or_default();
+    let Some(error) = &status.error else { return message.to_owned() };
+    let remedy = error.remedy.as_ref().map(|remedy| format!("\n{remedy}")).unwrap_or_default();
+    let options =
+        [("accept", "--accept"), ("maxPauseSeconds", "--max-pause"), ("dropColumns", "--drop-column")];
+    let named = options.iter().filter(|(field, _)| message.contains(field) || remedy.contains(field));
+    let options: String =
+        named.map(|(field, option)| format!("\nThe option for spec.{field} is {option}.")).collect();
+    format!("{message} ({}){remedy}{options}", error.code)
+}
+
+fn step(scene: &Scene<'_>, status: &TableRebuildStatus) -> String {
+    let phase = status.phase.unwrap_or_default();
+    match (&status.error, &status.publication) {
+        (Some(error), Some(name)) if error.code == ErrorCode::ApprovalRequired.as_str() => {
+            format!(
+                "{phase}: waiting for approval: publication-operator approve {name} -n {}",
+                scene.namespace
+            )
+        }
+        (Some(error), _) => format!("{phase}: {}", error.message),
+        (None, _) => phase.to_string(),
+    }
+}
+
+fn figures(status: &TableRebuildStatus) -> String {
+    if status.phase != Some(RebuildPhase::Copying) {
+        return format!("{} rows copied", status.rows_copied.unwrap_or(0));
+    }
+    let (done, all) =
+        (status.bytes_copied.unwrap_or(0), status.bytes_copied.unwrap_or(0) + status.bytes_left.unwrap_or(0));
+    let left = status
+        .seconds_left
+        .map(|left| format!(", about {} left", seconds(Duration::from_secs(left.unsigned_abs()))));
+    format!(
+        "{}% of {}{}",
+        done.saturating_mul(100).checked_div(all).unwrap_or(0),
+        size(all),
+        left.unwrap_or_default()
+    )
+}
+
+fn switched(scene: &Scene<'_>, status: &TableRebuildStatus) -> String {
+    let pauses = status.pause_milliseconds.iter().map(|ms| seconds(Duration::from_millis(ms.unsigned_abs())));
+    format!(
+        "{} has its new definition on every replica. Inserts were paused for {}.\n\
+         The old table is retained as {}. To go back and keep all rows: {} --undo",
+        scene.table.name(),
+        pauses.collect::<Vec<_>>().join(" and "),
+        status.retained_table.as_deref().unwrap_or_default(),
+        scene.command()
+    )
+}

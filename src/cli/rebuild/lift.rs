@@ -1,0 +1,187 @@
+//! Y-7: `rebuild --lift` ends a pause by the operator's own rules, from the Keeper record alone.
+
+use super::find::Scene;
+use super::follow::POLL;
+use crate::api::TableRebuild;
+use crate::cli::Failure;
+use crate::cli::inspect::Cluster;
+use crate::cli::output::{screen, tell};
+use crate::cli::submit::{NOT_FINISHED, Stop, note};
+use crate::clickhouse::rebuild::Servers;
+use crate::clickhouse::{Authority, DistributedDdl};
+use crate::cluster_access::credentials::deadlines;
+use crate::cluster_access::rebuild::{from_record, stored};
+use crate::environment::{System, now};
+use k8s_openapi::api::core::v1::Namespace;
+use kube::{Api, ResourceExt};
+use publication_protocol::adjudicate::SlotName;
+use publication_protocol::driver::End;
+use publication_protocol::driver::upkeep::{self, Remembered, Upkeep};
+use publication_protocol::finding::Finding;
+use publication_protocol::identity::{CANDIDATE_INFIX, Names, RootId};
+use publication_protocol::ports::Owners;
+use publication_protocol::publisher::Ports;
+use publication_protocol::record::Owner;
+use publication_protocol::unstable::rebuild::{
+    Ending, LookAsk, Mark, Memory, Rebuild, Report, Site, Stage, Wish, pass, rebuild_key,
+};
+use serde_json::json;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+const PATIENCE: Duration = Duration::from_secs(300);
+
+pub(super) async fn lift(scene: &Scene<'_>) -> Result<u8, Stop> {
+    let (table, reference) = (&scene.table, scene.table.cluster_ref());
+    let cluster = Cluster::connect(scene.client.clone(), reference.namespace_or(""), &reference.name).await?;
+    let slot = cluster.slot(&table.database, &table.target)?;
+    // The key does not depend on the candidate.
+    let names = Names::of_either(
+        &slot.cluster,
+        &slot.database,
+        &slot.target,
+        &format!("{}{CANDIDATE_INFIX}0", slot.target),
+    );
+    let key = rebuild_key(slot.root, &names.map_err(|why| Stop::Refused(why.to_string()))?);
+    let unread = |why: Finding| Stop::Unknown(why.message);
+    let row = stored(&Authority::new(Arc::clone(&cluster.connection)), &key).await.map_err(unread)?;
+    let row = row.ok_or_else(|| {
+        Stop::Refused(format!("{} has never been rebuilt on {}", table.name(), table.cluster))
+    })?;
+    let record = Rebuild::decode(&row).map_err(unread)?;
+    let wish = if is_called_off(scene, &record.owner).await { Wish::Cancel } else { Wish::Lift };
+    let (servers, request) =
+        (Servers::new(Arc::clone(&cluster.connection)), from_record(&record, slot.root, wish));
+    let (mut memory, mut remembered) = (Memory::default(), Remembered::default());
+    let (begun, mut said) = (Instant::now(), String::new());
+    loop {
+        let report = pass(&servers, &request, &mut memory).await;
+        let stage = memory.view.record.as_ref().map(|record| record.stage);
+        let why = match report {
+            Report::Halted => return Err(halted()),
+            Report::Again(_, Some(why)) => {
+                finish(&cluster, &slot, &record, &mut remembered).await?.unwrap_or(why).message
+            }
+            Report::Again(..) if stage.is_some_and(|it| it.may_pause() || it == Stage::Ended) => {
+                "watching for an ALTER that arrives late".to_owned()
+            }
+            _ => break,
+        };
+        if why != said {
+            note(&format!("  {why}"));
+            said = why;
+        }
+        if begun.elapsed() > scene.args.timeout.unwrap_or(PATIENCE) {
+            note(
+                "Inserts may still be paused on some replica. Remove the cause above, and run the command again.",
+            );
+            return Ok(NOT_FINISHED);
+        }
+        tokio::time::sleep(POLL).await;
+    }
+    let ask = LookAsk { parts_of: Vec::new(), ..LookAsk::of(&record.names) };
+    let look = servers.look(&ask).await;
+    if let Some((endpoint, _)) = look.failures.first() {
+        return Err(Stop::Unknown(format!(
+            "{endpoint} does not answer, so it may still refuse inserts. Run the command again"
+        )));
+    }
+    for server in &look.servers {
+        if server
+            .tables
+            .iter()
+            .any(|it| it.name == ask.target && it.engine_full.contains(&Mark::Pause.text()))
+        {
+            return Err(Stop::Unknown(format!(
+                "{} is paused on {}. If an operator runs, it ends the pause. Otherwise add --cancel instead, and then lift again",
+                table.name(),
+                server.label
+            )));
+        }
+    }
+    let ending = memory.view.record.and_then(|record| record.ending);
+    let state = match &ending {
+        Some(Ending::Switched { old_table, .. }) => {
+            format!("It has its new definition, and the old table is {old_table}.")
+        }
+        Some(_) => "Its rebuild has ended.".to_owned(),
+        None => "Its rebuild continues when an operator runs.".to_owned(),
+    };
+    if let Some(why) = ending.as_ref().and_then(Ending::finding) {
+        note(&format!("warning: {}", why.message));
+    }
+    let document =
+        json!({"database": table.database, "target": table.target, "paused": false, "ending": ending});
+    tell(&document, scene.args.output, |_| {
+        screen(&format!("{} takes inserts on every replica. {state}", table.name()))
+    })?;
+    Ok(0)
+}
+
+/// Whether the object is certainly gone or being deleted. That of another Kubernetes cluster cannot be seen.
+async fn is_called_off(scene: &Scene<'_>, owner: &Owner) -> bool {
+    let api = Api::<TableRebuild>::namespaced(scene.client.clone(), &owner.namespace);
+    let Ok(found) = api.get_opt(&owner.name).await else { return false };
+    match found.filter(|object| object.uid().as_ref() == Some(&owner.uid)) {
+        Some(object) => object.metadata.deletion_timestamp.is_some(),
+        None => {
+            let system = Api::<Namespace>::all(scene.client.clone()).get_metadata("kube-system").await;
+            system.is_ok_and(|system| system.uid().as_ref() == Some(&owner.kube_uid))
+        }
+    }
+}
+
+/// One pass over the rebuild's publication, if that holds the target's record. Gives what it waits for.
+async fn finish(
+    cluster: &Cluster,
+    slot: &SlotName,
+    rebuild: &Rebuild,
+    remembered: &mut Remembered,
+) -> Result<Option<Finding>, Stop> {
+    let owners = Unattended(rebuild);
+    let held = cluster.record(slot).await.ok().map(|(slot, _)| slot.record);
+    if held.is_none_or(|record| record.phase.is_final() || !owners.has(&record.payload.owner)) {
+        return Ok(None);
+    }
+    let ports = Ports {
+        control: &Authority::new(Arc::clone(&cluster.connection)),
+        catalog: &cluster.catalog(),
+        ddl: &DistributedDdl::new(Arc::clone(&cluster.connection), Arc::new(now)),
+        owners: &owners,
+        environment: &System,
+    };
+    let owner = Owner {
+        kube_uid: rebuild.owner.kube_uid.clone(),
+        namespace: cluster.namespace(),
+        name: cluster.object.name_any(),
+        uid: cluster.object.uid().unwrap_or_default(),
+        created_ms: 0,
+    };
+    let (slot, deadlines, upkeep) = (slot.clone(), deadlines(&cluster.object), Upkeep::new(Vec::new()));
+    let request = upkeep::Request { slot, owner, deadlines, retry: false, upkeep };
+    let report = upkeep::pass(request, remembered, &ports, || false).await.report;
+    if report.end == End::Halted { Err(halted()) } else { Ok(report.findings.into_iter().next()) }
+}
+
+fn halted() -> Stop {
+    Failure::from("a write may have been sent twice (C-4), so nothing more was sent. Check for a proxy that repeats requests").into()
+}
+
+/// No operator works on the rebuild's publication, so it is carried on like one whose object is gone.
+struct Unattended<'a>(&'a Rebuild);
+
+impl Unattended<'_> {
+    fn has(&self, owner: &Owner) -> bool {
+        owner.namespace == self.0.owner.namespace && owner.name == self.0.publication
+    }
+}
+
+impl Owners for Unattended<'_> {
+    async fn witness(&self, _: RootId, _: u64) -> bool {
+        false
+    }
+
+    async fn owner_gone(&self, owner: &Owner) -> Option<bool> {
+        Some(self.has(owner))
+    }
+}

@@ -1,0 +1,220 @@
+//! `rebuild TABLE`: starts, follows and controls the TableRebuild of a table (Y).
+
+mod cancel;
+mod find;
+mod follow;
+mod lift;
+mod start;
+
+use super::access::Access;
+use super::output::Format;
+use super::publish::{self, Checks, Connection};
+use super::submit::{self, Stop, duration, note};
+use crate::api::{ClusterRef, TableRebuild};
+use clap::builder::NonEmptyStringValueParser as Text;
+use clap::{ArgGroup, ValueHint};
+use find::Scene;
+use kube::ResourceExt;
+use kube::api::{Patch, PatchParams};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
+
+pub(super) const EXIT_CODES: &str = "Exit code: 0 Succeeded or done as asked, 1 Failed, refused or not confirmed, 2 not finished yet, 3 could not tell or interrupted, 4 Blocked. See docs/guides/rebuild.md.";
+
+const CHANGE: &str = "The new definition";
+const PACE: &str = "For a new or a running rebuild";
+const CONTROL: &str = "For a running rebuild";
+
+#[derive(Debug, clap::Args)]
+#[command(
+    group = ArgGroup::new("change").multiple(true).args(["order_by", "partition_by", "engine", "definition", "drop_column", "undo"]),
+    group = ArgGroup::new("control").multiple(true).args(["suspend", "resume", "switch", "cancel", "lift"]).conflicts_with("change"),
+    group = ArgGroup::new("pace").multiple(true).args(["accept", "max_pause", "max_bytes_per_second", "manual", "suspend", "resume", "switch"]),
+    mut_args = Connection::always,
+)]
+pub(super) struct Args {
+    /// The table, as TABLE or DATABASE.TABLE. A Distributed table stands for its local table.
+    target: String,
+    /// Database of the table. Needed only if several have a table of this name.
+    #[arg(long, value_name = "NAME")]
+    database: Option<String>,
+    /// The PublicationCluster. Needed only if the namespace's publications do not tell.
+    #[arg(long, value_name = "[NAMESPACE/]NAME", value_parser = submit::cluster)]
+    cluster: Option<ClusterRef>,
+    /// Namespace of the TableRebuild. Defaults to the namespace of the kubeconfig context.
+    #[arg(short, long)]
+    namespace: Option<String>,
+    /// Output format. json and yaml never prompt, so a new rebuild needs --yes.
+    #[arg(short, long, value_enum, default_value_t)]
+    output: Format,
+    /// Skip the confirmation.
+    #[arg(long)]
+    yes: bool,
+    /// Exit once the rebuild runs, instead of following it.
+    #[arg(long, conflicts_with_all = ["timeout", "cancel", "lift"])]
+    no_wait: bool,
+    /// Stop waiting after this long, with exit code 2. The rebuild continues.
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    timeout: Option<Duration>,
+    /// The new sorting key, such as '(user_id, at)'.
+    #[arg(long, value_name = "SQL", value_parser = Text::new(), help_heading = CHANGE)]
+    order_by: Option<String>,
+    /// The new partition key, such as 'toYYYYMM(at)'. 'tuple()' stands for none.
+    #[arg(long, value_name = "SQL", value_parser = Text::new(), help_heading = CHANGE)]
+    partition_by: Option<String>,
+    /// The new engine, such as 'ReplacingMergeTree(version)'. It is replicated if the table is.
+    #[arg(long, value_name = "SQL", value_parser = Text::new(), help_heading = CHANGE)]
+    engine: Option<String>,
+    /// A file with the whole new CREATE TABLE; `-` reads standard input. Its table name and Keeper path are ignored.
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with_all = ["order_by", "partition_by", "engine"], help_heading = CHANGE)]
+    definition: Option<PathBuf>,
+    /// Go back to the definition from before the last rebuild. The rows that arrived since are kept.
+    #[arg(long, conflicts_with_all = ["order_by", "partition_by", "engine", "definition"], help_heading = CHANGE)]
+    undo: bool,
+    /// A column that the new table does not have. Repeatable.
+    #[arg(long, value_name = "NAME", help_heading = CHANGE)]
+    drop_column: Vec<String>,
+    /// A risk that would otherwise block the rebuild. Repeat it, or separate risks with commas.
+    #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = ["LostInserts", "RepeatedInserts", "Deduplication"], help_heading = PACE)]
+    accept: Vec<String>,
+    /// Let inserts in again and try later, if the switch has not begun this long after they were paused. Defaults to 10s.
+    #[arg(long, value_name = "DURATION", value_parser = pause, help_heading = PACE)]
+    max_pause: Option<u64>,
+    /// Limit the uncompressed bytes that the copy reads on each shard, such as 100Mi. `none` removes the limit.
+    #[arg(long, value_name = "BYTES", value_parser = rate, help_heading = PACE)]
+    max_bytes_per_second: Option<u64>,
+    /// Stay caught up, and switch only after --switch.
+    #[arg(long, conflicts_with = "switch", help_heading = PACE)]
+    manual: bool,
+    /// Send no further statement until --resume.
+    #[arg(long, conflicts_with = "resume", help_heading = CONTROL)]
+    suspend: bool,
+    /// Continue a suspended rebuild, and follow it.
+    #[arg(long, help_heading = CONTROL)]
+    resume: bool,
+    /// Let a rebuild with --manual switch, and follow it.
+    #[arg(long, help_heading = CONTROL)]
+    switch: bool,
+    /// End the rebuild, and drop its candidate unless the tables were switched.
+    #[arg(long, conflicts_with_all = ["pace", "lift"], help_heading = CONTROL)]
+    cancel: bool,
+    /// Let inserts in again while no operator runs. Needs the PublicationCluster's Secret.
+    #[arg(long, conflicts_with = "pace", help_heading = CONTROL)]
+    lift: bool,
+    #[command(flatten)]
+    checks: Checks,
+    /// Keep the old table this long, such as 7d. Defaults to the platform's default, or a day.
+    #[arg(long, value_name = "DURATION", value_parser = duration, requires = "change", help_heading = publish::CHECKS)]
+    retain: Option<Duration>,
+    #[command(flatten)]
+    connection: Connection,
+    #[command(flatten)]
+    access: Access,
+}
+
+pub(super) fn main(args: &Args) -> ExitCode {
+    submit::run(rebuild(args))
+}
+
+async fn rebuild(args: &Args) -> Result<u8, Stop> {
+    let checks = args.checks.list()?;
+    if !checks.is_empty() && !args.has_change() {
+        return Err(Stop::Refused(
+            "checks can be given only with a new definition, when a rebuild starts".to_owned(),
+        ));
+    }
+    let scene = Scene::find(args).await?;
+    if args.lift {
+        return scene.unless_interrupted(lift::lift(&scene)).await;
+    }
+    let (name, command) = (scene.table.name(), scene.command());
+    let mut object = match (&scene.latest, args.has_change()) {
+        (Some(running), true) if !has_ended(running) => {
+            return Err(Stop::Refused(format!(
+                "TableRebuild {} is rebuilding {name} already. Follow it with `{command}`, or add --cancel to that",
+                running.name_any()
+            )));
+        }
+        (_, true) => start::start(&scene, checks).await?,
+        (Some(object), false) => object.clone(),
+        (None, false) => {
+            return Err(Stop::Refused(format!(
+                "namespace {} has no rebuild of {name}. To start one, pass --order-by, --partition-by, --engine or --definition",
+                scene.namespace
+            )));
+        }
+    };
+    if args.cancel {
+        let code = cancel::cancel(&scene, &object).await?;
+        return follow::tell_object(&scene, &object).map(|()| code);
+    }
+    let (fields, mut follows) = (args.controls(&object), !args.no_wait);
+    if !args.has_change() && fields != json!({}) {
+        if has_ended(&object) {
+            return Err(Stop::Refused(format!("the rebuild of {name} has ended. `{command}` shows how")));
+        }
+        object = patch(&scene, &object, &fields).await?;
+        note(&format!("Changed TableRebuild {}: {fields}", object.name_any()));
+        follows &= args.resume || args.switch;
+    }
+    if follows || has_ended(&object) {
+        return follow::follow(&scene, object).await;
+    }
+    note(&format!("To follow the rebuild: {command}"));
+    follow::tell_object(&scene, &object).map(|()| 0)
+}
+
+impl Args {
+    fn has_change(&self) -> bool {
+        let parts = [&self.order_by, &self.partition_by, &self.engine];
+        parts.iter().any(|part| part.is_some())
+            || self.definition.is_some()
+            || self.undo
+            || !self.drop_column.is_empty()
+    }
+
+    /// The spec fields that can change, as a merge patch of this object.
+    fn controls(&self, object: &TableRebuild) -> Value {
+        let earlier = object.spec.accept.iter().map(|risk| format!("{risk:?}"));
+        let accepted: BTreeSet<String> = earlier.chain(self.accept.iter().cloned()).collect();
+        // The API takes a number of 32 bits, or a quantity.
+        let quantity = |bytes: u64| match i32::try_from(bytes) {
+            Ok(0) => Value::Null,
+            Ok(bytes) => json!(bytes),
+            Err(_) => json!(format!("{}Mi", bytes >> 20)),
+        };
+        let fields = [
+            ("accept", (!self.accept.is_empty()).then(|| json!(accepted))),
+            ("maxPauseSeconds", self.max_pause.map(Value::from)),
+            ("maxBytesPerSecond", self.max_bytes_per_second.map(quantity)),
+            (
+                "cutover",
+                (self.manual || self.switch).then(|| json!(if self.manual { "Manual" } else { "Automatic" })),
+            ),
+            ("suspend", (self.suspend || self.resume).then_some(Value::Bool(self.suspend))),
+        ];
+        fields.into_iter().filter_map(|(field, value)| Some((field, value?))).collect()
+    }
+}
+
+fn has_ended(object: &TableRebuild) -> bool {
+    object.status.as_ref().is_some_and(|status| status.completion_time.is_some())
+}
+
+async fn patch(scene: &Scene<'_>, object: &TableRebuild, spec: &Value) -> Result<TableRebuild, Stop> {
+    let patch = Patch::Merge(json!({"metadata": {"uid": object.uid()}, "spec": spec}));
+    Ok(scene.api().patch(&object.name_any(), &PatchParams::default(), &patch).await?)
+}
+
+fn pause(text: &str) -> Result<u64, String> {
+    let seconds = duration(text)?.as_secs();
+    (1..=600).contains(&seconds).then_some(seconds).ok_or_else(|| "give 1s to 10m".to_owned())
+}
+
+/// 0 stands for no limit.
+fn rate(text: &str) -> Result<u64, String> {
+    if text == "none" { Ok(0) } else { publish::bytes(text) }
+}

@@ -1,0 +1,253 @@
+//! A new rebuild: creates the candidate and a suspended TableRebuild, shows what the operator has found, and asks.
+
+use super::cancel::{UUIDS_ANNOTATION, cancel};
+use super::find::Scene;
+use super::follow::{POLL, current, is_suspended, problem};
+use crate::api::{self, TableRebuild, TableRebuildStatus};
+use crate::cli::output::Format;
+use crate::cli::prune::size;
+use crate::cli::publish::{self, discard};
+use crate::cli::submit::{Stop, labelled, note};
+use crate::cli::target::{published, uuid};
+use crate::clickhouse::author::{Candidate, Redesign, Route, Session, Target};
+use crate::kubernetes::writes::strict_post;
+use k8s_openapi::jiff::Timestamp;
+use kube::Resource;
+use publication_protocol::identity::{CANDIDATE_INFIX, Names};
+use serde_json::{Value, json};
+use std::io::{IsTerminal, Write};
+use std::time::{Duration, Instant};
+
+/// How long the operator may take to begin, and to finish its checks.
+const PATIENCE: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(120));
+
+/// Returns the running rebuild. Whatever stops it earlier removes the object and the candidate.
+pub(super) async fn start(scene: &Scene<'_>, checks: Vec<Value>) -> Result<TableRebuild, Stop> {
+    let (args, table) = (scene.args, &scene.table);
+    let session = &args.connection.session_for("the candidate is created")?;
+    let random = format!("{:016x}", rand::random::<u64>());
+    let name = format!("{}{CANDIDATE_INFIX}{}_{random}", table.target, Timestamp::now().strftime("%Y%m%d"));
+    Names::of_either("cluster", &table.database, &table.target, &name)
+        .map_err(|why| Stop::Refused(why.to_string()))?;
+    let mut manifest = manifest(scene, &name, &random[..8], checks);
+    let text = args.definition.as_deref().map(|file| publish::read("--definition", file)).transpose()?;
+    let (target, definition) = scene
+        .unless_interrupted(async {
+            post(scene, &manifest, "&dryRun=All").await?;
+            design(scene, session, text.as_deref()).await
+        })
+        .await?;
+    let candidate = Candidate::new(session, &target, &Route::Local, &name);
+    let made = async {
+        // Not interrupted: the CREATE could otherwise reach the servers after the DROP.
+        candidate.create_as(&definition).await?;
+        let new = scene.unless_interrupted(scene.read(session, &name)).await?;
+        let difference = compare(scene, &target, &new)?;
+        manifest["metadata"]["annotations"] =
+            json!({UUIDS_ANNOTATION: Vec::from_iter(new.uuids()).join(",")});
+        // Even if its answer is lost, a suspended rebuild does not use the candidate.
+        let object = post(scene, &manifest, "").await.inspect_err(|stop| {
+            if matches!(stop, Stop::Unknown(_)) {
+                note(&format!(
+                    "If the TableRebuild was created, remove it with `{} --cancel`.",
+                    scene.command()
+                ));
+            }
+        })?;
+        Ok::<_, Stop>((object, difference))
+    };
+    let (object, difference) = match made.await {
+        Ok(made) => made,
+        Err(stop) => {
+            discard(&candidate).await;
+            return Err(stop);
+        }
+    };
+    note(&format!("Rebuilding {} changes its definition:\n  {}", table.name(), difference.join("\n  ")));
+    let agreed = async {
+        note(&survey(&checked(scene, &object).await?, &object));
+        consent(scene).await
+    };
+    if let Err(stop) = scene.unless_interrupted(agreed).await {
+        if let Err(Stop::Refused(why) | Stop::Unknown(why)) = cancel(scene, &object).await {
+            note(&format!(
+                "warning: {why}. Remove the suspended rebuild with `{} --cancel`.",
+                scene.command()
+            ));
+        }
+        return Err(stop);
+    }
+    let running = super::patch(scene, &object, &json!({"suspend": false})).await;
+    running
+        .inspect_err(|_| note(&format!("The rebuild may still be suspended: {} --resume", scene.command())))
+}
+
+fn manifest(scene: &Scene<'_>, candidate: &str, suffix: &str, checks: Vec<Value>) -> Value {
+    let (args, table) = (scene.args, &scene.table);
+    let mut spec = args.controls(&TableRebuild::new("", api::TableRebuildSpec::default()));
+    let fixed = [
+        ("clusterRef", json!(table.cluster_ref())),
+        ("database", json!(table.database)),
+        ("target", json!(table.target)),
+        ("candidate", json!(candidate)),
+        ("suspend", json!(true)),
+        ("dropColumns", json!(args.drop_column)),
+        ("checks", Value::Array(checks)),
+        ("retain", json!(args.retain.map(|retain| json!({"seconds": retain.as_secs()})))),
+    ];
+    if let Some(spec) = spec.as_object_mut() {
+        spec.extend(fixed.map(|(field, value)| (field.to_owned(), value)));
+        // The operator writes no empty list, and the API server would take that for a change.
+        spec.retain(|_, value| !value.is_null() && *value != json!([]));
+    }
+    json!({
+        "apiVersion": TableRebuild::api_version(&()),
+        "kind": TableRebuild::kind(&()),
+        "metadata": {"name": labelled(&table.target, &format!("rebuild-{suffix}"))},
+        "spec": spec,
+    })
+}
+
+async fn post(scene: &Scene<'_>, manifest: &Value, parameters: &str) -> Result<TableRebuild, Stop> {
+    let request = strict_post(&TableRebuild::url_path(&(), Some(&scene.namespace)), parameters, manifest)
+        .map_err(|_| Stop::Refused(format!("{:?} is not the name of a namespace", scene.namespace)))?;
+    Ok(scene.client.request(request).await?)
+}
+
+/// The target, and the definition of its candidate.
+async fn design(
+    scene: &Scene<'_>,
+    session: &Session,
+    definition: Option<&str>,
+) -> Result<(Target, String), Stop> {
+    let (args, shown) = (scene.args, scene.table.name());
+    let target = scene.read(session, &scene.table.target).await?;
+    if target.is_missing() {
+        return Err(Stop::Refused(format!("{shown} does not exist, or your user has no grant on it")));
+    }
+    if !target.lacking().is_empty() {
+        let lacking = target.lacking().join(", ");
+        return Err(Stop::Refused(format!(
+            "{shown} is not on {lacking}, and a rebuild needs it on every replica"
+        )));
+    }
+    let redesign = Redesign {
+        order_by: args.order_by.as_deref(),
+        partition_by: args.partition_by.as_deref(),
+        engine: args.engine.as_deref(),
+        definition,
+        like: args.undo.then(|| replaced_table(scene)).transpose()?,
+        dropped: &args.drop_column,
+    };
+    let sql = redesign.sql(session, &target).await?;
+    Ok((target, sql))
+}
+
+/// Y-10: the table that the live one has replaced in a rebuild.
+fn replaced_table<'a>(scene: &'a Scene<'_>) -> Result<&'a str, Stop> {
+    let all = published(&scene.publications);
+    let found = all.last().and_then(|(_, last)| {
+        let (_, rebuild) =
+            all.iter().rfind(|(it, its)| it.additions().rebuild.is_some() && uuid(its) == uuid(last))?;
+        last.retained.iter().find(|kept| Some(&kept.operation_id) == rebuild.operation_id.as_ref())
+    });
+    found.map(|kept| kept.table.as_str()).ok_or_else(|| {
+        Stop::Refused(format!(
+            "--undo: no rebuild in namespace {} made the present {} and still retains its old table. Pass the old definition as --definition",
+            scene.namespace,
+            scene.table.name()
+        ))
+    })
+}
+
+/// How the candidate differs, unless it cannot be what was meant.
+fn compare(scene: &Scene<'_>, old: &Target, new: &Target) -> Result<Vec<String>, Stop> {
+    let (args, mut difference) = (scene.args, old.difference(new)?);
+    if difference.is_empty() {
+        return Err(Stop::Refused(format!("{} has this definition already", old.shown())));
+    }
+    let lost = old.columns_lost_in(new);
+    if let Some(column) = lost.iter().find(|lost| !args.drop_column.iter().any(|it| it == *lost)) {
+        return Err(Stop::Refused(format!(
+            "the new definition does not store the column {column:?}. If its values may be lost, name it with --drop-column"
+        )));
+    }
+    if let Some(column) = args.drop_column.iter().find(|it| !lost.contains(&it.as_str())) {
+        return Err(Stop::Refused(format!(
+            "--drop-column: the new definition still has the column {column:?}"
+        )));
+    }
+    if let Some((option, column)) = args.checks.columns().find(|(_, column)| !new.has_column(column)) {
+        return Err(Stop::Refused(format!("{option}: the new definition has no column {column:?}")));
+    }
+    let back = new.columns_lost_in(old);
+    if args.undo && !back.is_empty() {
+        difference.push(format!(
+            "These columns come back with defaults only, not their old values: {}",
+            back.join(", ")
+        ));
+    }
+    Ok(difference)
+}
+
+/// The status once the operator has found nothing against the rebuild.
+async fn checked(scene: &Scene<'_>, object: &TableRebuild) -> Result<TableRebuildStatus, Stop> {
+    let begun = Instant::now();
+    loop {
+        let now = scene
+            .again(object)
+            .await?
+            .ok_or_else(|| Stop::Refused("the TableRebuild was deleted".to_owned()))?;
+        match current(&now) {
+            Some(status) if is_suspended(status) => return Ok(status.clone()),
+            Some(status) if status.outcome.is_some() => {
+                let writers: String =
+                    status.writers.iter().map(|writer| format!("\nWriter: {writer}")).collect();
+                return Err(Stop::Refused(format!(
+                    "the operator refuses this rebuild: {}{writers}",
+                    problem(status)
+                )));
+            }
+            Some(status) if begun.elapsed() > PATIENCE.1 => {
+                return Err(Stop::Unknown(format!(
+                    "the operator could not check the rebuild: {}",
+                    problem(status)
+                )));
+            }
+            None if begun.elapsed() > PATIENCE.0 => {
+                let why = "the operator is stopped, busy or too old, or may not watch TableRebuilds";
+                return Err(Stop::Unknown(why.to_owned()));
+            }
+            _ => tokio::time::sleep(POLL).await,
+        }
+    }
+}
+
+fn survey(status: &TableRebuildStatus, object: &TableRebuild) -> String {
+    let (rows, bytes) = (status.rows_left.unwrap_or(0), size(status.bytes_left.unwrap_or(0)));
+    let writers = if status.writers.is_empty() { "none".to_owned() } else { status.writers.join("\n  ") };
+    format!(
+        "To copy: {rows} rows, {bytes} uncompressed.\nWriters of the last hour:\n  {writers}\n\
+         Inserts are paused for the switch. If it has not begun after {} s, they are let in again.",
+        object.spec.max_pause_seconds.unwrap_or(10)
+    )
+}
+
+async fn consent(scene: &Scene<'_>) -> Result<(), Stop> {
+    if scene.args.yes {
+        return Ok(());
+    }
+    if scene.args.output != Format::Table || !std::io::stdin().is_terminal() {
+        return Err(Stop::Refused(
+            "there is no terminal to confirm on. Pass --yes to start the rebuild".to_owned(),
+        ));
+    }
+    let _ = write!(std::io::stderr(), "Type yes to start the rebuild: ");
+    // A thread of its own, which neither a signal nor the end of the program waits for.
+    let (sender, typed) = tokio::sync::oneshot::channel();
+    std::thread::spawn(move || sender.send(std::io::stdin().lines().next()));
+    match typed.await {
+        Ok(Some(Ok(line))) if line.trim() == "yes" => Ok(()),
+        _ => Err(Stop::Refused("you did not type yes, so nothing was rebuilt".to_owned())),
+    }
+}

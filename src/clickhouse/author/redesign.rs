@@ -1,0 +1,164 @@
+//! The definition of a rebuild's candidate: the target's with changes, one from a file, or that of another table.
+
+use super::definition::Definition;
+use super::design::{expression, plain_engine};
+use super::shape::{Shape, inside};
+use super::statement::from_first_bracket;
+use super::{Error, Result, Session, Target};
+use crate::clickhouse::engine::Engine;
+use publication_protocol::quoting::{identifier, literal};
+use publication_protocol::sqltext::{Token, tokenize};
+
+/// The author's SQL for each change.
+pub(crate) struct Redesign<'a> {
+    pub order_by: Option<&'a str>,
+    pub partition_by: Option<&'a str>,
+    pub engine: Option<&'a str>,
+    /// A CREATE TABLE, or what follows its name.
+    pub definition: Option<&'a str>,
+    /// A table of the target's database whose definition is taken.
+    pub like: Option<&'a str>,
+    pub dropped: &'a [String],
+}
+
+impl Redesign<'_> {
+    /// What follows the candidate's name in CREATE TABLE. It replicates as the target does. Creates nothing.
+    pub(crate) async fn sql(&self, session: &Session, target: &Target) -> Result<String> {
+        if let Some(name) = self.dropped.iter().find(|name| !target.has_column(name)) {
+            let (shown, name) = (target.shown(), identifier(name));
+            return Err(Error::Refused(format!("--drop-column: {shown} has no column {name}")));
+        }
+        let mut shape = match (self.definition, self.like) {
+            (Some(text), _) => formatted(session, from_first_bracket(text).unwrap_or_default())
+                .await
+                .map_err(|error| error.within("--definition"))?,
+            (None, Some(table)) => {
+                let gone =
+                    format!("{}.{table} is gone. Pass its definition as --definition", target.database);
+                Definition::read(session, &target.database, table)
+                    .await?
+                    .ok_or(Error::Refused(gone))?
+                    .shape()?
+            }
+            (None, None) => self.changed(session, target).await?,
+        };
+        if shape.sql().contains("'[HIDDEN]'") {
+            return Err(Error::Refused(
+                "the definition has a secret, which ClickHouse hides. Write it out in a file for --definition".into(),
+            ));
+        }
+        let own = Engine::parse(&target.definition.engine_full.replace(&target.definition.uuid, "{uuid}"));
+        shape.set("ENGINE =", Engine::parse(shape.get("ENGINE =")).replicated_like(&own).with_fresh_path());
+        Ok(shape.sql())
+    }
+
+    async fn changed(&self, session: &Session, target: &Target) -> Result<Shape> {
+        let mut shape = target.definition.shape()?;
+        // The columns come first, in their order.
+        let mut columns = target.columns.iter();
+        shape.elements.retain(|_| columns.next().is_none_or(|column| !self.dropped.contains(&column.name)));
+        for (option, clause, key) in
+            [("--partition-by", "PARTITION BY", self.partition_by), ("--order-by", "ORDER BY", self.order_by)]
+        {
+            let Some(key) = key else { continue };
+            shape.set(clause, expression(option, inside(key).unwrap_or(key))?);
+            shape = formatted(session, &shape.sql()).await.map_err(|error| error.within(option))?;
+            let words = tokenize(key).unwrap_or_default();
+            let is_used = |name: &String| {
+                words.iter().any(|word| matches!(word, Token::Word(it) | Token::Quoted(it) if it == name))
+            };
+            if target.columns.iter().any(|it| it.r#type.contains("Nullable(") && is_used(&it.name)) {
+                shape.add_setting("allow_nullable_key", "1");
+            }
+        }
+        if let Some(engine) = self.engine {
+            let engine = plain_engine(engine)?;
+            if engine.name != "MergeTree" && shape.elements.iter().any(|it| it.starts_with("PROJECTION ")) {
+                shape.add_setting("deduplicate_merge_projection_mode", "'rebuild'");
+            }
+            shape.set("ENGINE =", engine.without_replication());
+        }
+        let order = shape.key("ORDER BY");
+        if self.order_by.is_some() {
+            // Without the clause, the primary key is the sorting key.
+            if !order.starts_with(&shape.key("PRIMARY KEY")) {
+                shape.set("PRIMARY KEY", String::new());
+            }
+            if let Some(sample) = shape.key("SAMPLE BY").iter().find(|it| !order.contains(it)) {
+                return Err(Error::Refused(format!(
+                    "--order-by: {} has SAMPLE BY {sample}, which must be part of the key. Add it, or remove the clause with --definition",
+                    target.shown()
+                )));
+            }
+        }
+        Ok(shape)
+    }
+}
+
+/// The server parses the text as one statement, and runs nothing.
+async fn formatted(session: &Session, definition: &str) -> Result<Shape> {
+    let create = literal(&format!("CREATE TABLE t {definition}"));
+    let printed = session.names(&format!("SELECT formatQuerySingleLine({create}) AS name")).await?;
+    printed.first().and_then(|create| Shape::parse(create)).ok_or_else(|| {
+        Error::Refused(
+            "write one CREATE TABLE with its columns and an engine of the MergeTree family, as SHOW CREATE TABLE prints it".into(),
+        )
+    })
+}
+
+impl Target {
+    /// The lines that only this table has, after `-`, and those that only the other has, after `+`.
+    pub(crate) fn difference(&self, other: &Self) -> Result<Vec<String>> {
+        let (old, new) = (self.definition.shape()?.lines(), other.definition.shape()?.lines());
+        let only = |sign: char, these: &[String], those: &[String]| -> Vec<String> {
+            these.iter().filter(|line| !those.contains(line)).map(|line| format!("{sign} {line}")).collect()
+        };
+        let lines = [only('-', &old, &new), only('+', &new, &old)].concat();
+        Ok(if lines.is_empty() && old != new {
+            vec!["the columns are in another order".to_owned()]
+        } else {
+            lines
+        })
+    }
+
+    /// The columns that the other table lacks, or computes where this one stores them.
+    pub(crate) fn columns_lost_in(&self, other: &Self) -> Vec<&str> {
+        let lost = self.columns.iter().filter(|own| {
+            other
+                .columns
+                .iter()
+                .find(|it| it.name == own.name)
+                .is_none_or(|it| own.is_stored() && !it.is_stored())
+        });
+        lost.map(|column| column.name.as_str()).collect()
+    }
+}
+
+/// Database and name of each table that TABLE or DATABASE.TABLE can mean. A Distributed table stands for its local table.
+pub(crate) async fn locate(
+    session: &Session,
+    database: Option<&str>,
+    name: &str,
+) -> Result<Vec<(String, String)>> {
+    #[derive(serde::Deserialize)]
+    struct Row {
+        database: String,
+        name: String,
+        engine_full: String,
+    }
+    let within = database.map_or("!= 'system'".to_owned(), |database| format!("= {}", literal(database)));
+    let sql = format!(
+        "SELECT database, name, engine_full FROM system.tables \
+         WHERE database {within} AND (name = {0} OR concat(database, '.', name) = {0}) ORDER BY database",
+        literal(name)
+    );
+    let local = |Row { database, name, engine_full }| {
+        let engine = Engine::parse(&engine_full);
+        engine
+            .text(1)
+            .zip(engine.text(2))
+            .filter(|_| engine.name == "Distributed")
+            .unwrap_or((database, name))
+    };
+    Ok(session.rows(&sql, &[]).await?.into_iter().map(local).collect())
+}
