@@ -169,7 +169,8 @@ impl Environment {
             let rows = keeper.keeper_map_rows(&root).await?;
             let rows = rows
                 .iter()
-                .filter(|row| ![FACADE_KEY, SELF_TEST_KEY, "membership"].contains(&row.key.as_str()));
+                .filter(|row| ![FACADE_KEY, SELF_TEST_KEY, "membership"].contains(&row.key.as_str()))
+                .filter(|row| !row.key.starts_with("rebuild:"));
             slots.extend(rows.map(Slot::decode).collect::<Result<Vec<_>>>()?);
         }
         Ok(slots)

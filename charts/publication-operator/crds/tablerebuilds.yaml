@@ -131,6 +131,10 @@ spec:
                     rule: '[has(self.unique), has(self.notNull), has(self.maxShrinkPercent), has(self.schema), has(self.replicasAgree), has(self.sql)].exists_one(set, set)'
                 maxItems: 32
                 type: array
+                x-kubernetes-validations:
+                - message: 'checks is immutable: create a new TableRebuild'
+                  reason: FieldValueForbidden
+                  rule: self == oldSelf
               clusterRef:
                 description: The PublicationCluster. The access entry of this namespace and database must have a `rebuildUser`.
                 properties:
@@ -209,7 +213,7 @@ spec:
             type: object
             x-kubernetes-validations:
             - message: 'spec: only suspend, cutover, maxPauseSeconds, maxBytesPerSecond and accept can change: create a new TableRebuild for the rest'
-              rule: self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && self.candidate == oldSelf.candidate && self.?dropColumns == oldSelf.?dropColumns && self.?checks == oldSelf.?checks && self.?retain == oldSelf.?retain
+              rule: self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && self.candidate == oldSelf.candidate && self.?dropColumns == oldSelf.?dropColumns && self.?retain == oldSelf.?retain && has(self.checks) == has(oldSelf.checks)
             - fieldPath: .candidate
               message: 'candidate: must begin with the target''s name followed by ''__pub_'' (A-8): create the empty table as TARGET__pub_SUFFIX'
               rule: self.candidate.startsWith(self.target + '__pub_')

@@ -49,6 +49,7 @@ mod profiles;
 mod prune;
 mod publish;
 mod reader;
+mod rebuild;
 mod rebuild_command;
 mod rebuilt;
 mod receipts;
@@ -131,6 +132,7 @@ fn main() {
         rollback::CASES,
         unreachable::CASES,
         prune::CASES,
+        rebuild::CASES,
         placed::CASES,
         partitions::CASES,
         cluster_edits::CASES,

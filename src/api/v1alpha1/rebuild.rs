@@ -3,7 +3,7 @@
 // Clippy compares the arguments of all printcolumn(...) lists with each other.
 #![allow(clippy::duplicated_attributes)]
 
-use super::{Check, ClusterRef, ErrorStatus, Outcome, Retain};
+use super::{Check, ClusterRef, ErrorStatus, Outcome, Retain, rules};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::{CustomResource, KubeSchema};
@@ -40,8 +40,8 @@ pub(crate) const REBUILD_WRITERS_MAX: usize = 16;
 )]
 #[x_kube(validation = Rule::new(
     "self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && \
-     self.candidate == oldSelf.candidate && self.?dropColumns == oldSelf.?dropColumns && self.?checks == oldSelf.?checks && \
-     self.?retain == oldSelf.?retain"
+     self.candidate == oldSelf.candidate && self.?dropColumns == oldSelf.?dropColumns && self.?retain == oldSelf.?retain && \
+     has(self.checks) == has(oldSelf.checks)"
 ).message(
     "spec: only suspend, cutover, maxPauseSeconds, maxBytesPerSecond and accept can change: create a new TableRebuild for the rest"
 ))]
@@ -90,6 +90,7 @@ pub(crate) struct TableRebuildSpec {
     /// Tests that the candidate must pass when it has caught up, before inserts are paused.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
+    #[x_kube(validation = rules::immutable("checks", "create a new TableRebuild"))]
     pub checks: Vec<Check>,
     /// How long the old table is kept. Defaults to `retain` of the access entry, or else to a day.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -64,12 +64,12 @@ pub(super) async fn within<T>(site: &impl Site, ms: u64, work: impl Future<Outpu
     .await
 }
 
-/// The levels of feeding tables, and last the target with the candidate.
+/// The levels of feeding tables, then the target, and last the candidate.
 fn levels(names: &Names, feeders: &[Vec<(String, String)>]) -> Vec<Vec<TableName>> {
-    let own = [&names.target, &names.candidate].map(|table| (names.database.clone(), table.clone())).to_vec();
+    let own = [&names.target, &names.candidate].map(|table| vec![(names.database.clone(), table.clone())]);
     let named =
         |(database, table): &(String, String)| TableName { database: database.clone(), table: table.clone() };
-    feeders.iter().chain([&own]).map(|level| level.iter().map(named).collect()).collect()
+    feeders.iter().chain(&own).map(|level| level.iter().map(named).collect()).collect()
 }
 
 fn among<'a>(look: &'a Look, names: &'a [TableName]) -> impl Iterator<Item = (&'a Server, &'a Table)> {
@@ -112,38 +112,53 @@ pub(super) async fn switch<S: Site>(
     doing: &mut &'static str,
 ) -> Step<()> {
     let (site, names) = (run.site, run.record.names.clone());
-    let mut look = Look::default();
-    for level in levels(&names, &survey.feeders) {
+    let mut levels = levels(&names, &survey.feeders);
+    let candidate = levels.pop().unwrap_or_default();
+    for level in levels {
         *doing = "pausing the tables";
-        if !run.journal.is_fresh() {
-            run.save().await?;
-        }
-        let paused = |(server, table)| (server, table, Mark::Pause, Some(Mark::Pause.value().to_owned()));
-        settings::alter(run, among(&survey.look, &level).map(paused).collect()).await?;
-        let ask = LookAsk { others: level.clone(), parts_of: Vec::new(), ..LookAsk::of(&names) };
-        // In a `Replicated` database the other replicas follow the log.
-        loop {
-            look = site.look(&ask).await;
-            read_failures(&look.failures).map_or(Ok(()), Err)?;
-            if among(&look, &level).all(|(_, table)| table.has(Mark::Pause)) {
-                break;
-            }
-        }
+        pause(run, survey, level).await?;
         *doing = "waiting for running inserts";
         drain(site, &names, survey.has_buffer).await?;
     }
     *doing = "copying and comparing the remainder";
-    let (everywhere, groups) = (Pair::all(&names, &look)?, copiers(&run.record, &look)?);
+    let (everywhere, groups) = (Pair::all(&names, &survey.look)?, copiers(&run.record, &survey.look)?);
     sync(site, &groups, &[0]).await?;
-    while !seal(run, copier, survey, (&everywhere, &groups)).await? {
+    while !complete(run, copier, survey, (&everywhere, &groups)).await? {
         stay(site)?;
     }
+    *doing = "waiting for the replicas to show the same parts";
+    pause(run, survey, candidate).await?;
+    // One replica may have done a merge that another has not.
+    while unchanged(&run.record, &site.look(&LookAsk::of(&names)).await).is_err() {
+        stay(site)?;
+        complete(run, copier, survey, (&everywhere, &groups)).await?;
+    }
+    run.record.stage = Stage::Sealed;
+    run.save().await?;
     *doing = "waiting for the publication";
     while publication(run).await?.0 == Fate::Unchanged {
         stay(site)?;
         site.sleep(POLL_MS * 2).await;
     }
     Ok(())
+}
+
+/// Returns when every replica shows the tables as paused.
+async fn pause<S: Site>(run: &mut Run<'_, S>, survey: &Survey, level: Vec<TableName>) -> Step<()> {
+    if !run.journal.is_fresh() {
+        run.save().await?;
+    }
+    let paused = |(server, table)| (server, table, Mark::Pause, Some(Mark::Pause.value().to_owned()));
+    settings::alter(run, among(&survey.look, &level).map(paused).collect()).await?;
+    let ask = LookAsk { others: level, parts_of: Vec::new(), ..LookAsk::of(&run.record.names) };
+    // In a `Replicated` database the other replicas follow the log.
+    loop {
+        let look = run.site.look(&ask).await;
+        read_failures(&look.failures).map_or(Ok(()), Err)?;
+        if among(&look, &ask.others).all(|(_, table)| table.has(Mark::Pause)) {
+            return Ok(());
+        }
+    }
 }
 
 fn stay(site: &impl Site) -> Result<(), Finding> {
@@ -154,8 +169,8 @@ fn stay(site: &impl Site) -> Result<(), Finding> {
     }
 }
 
-/// Copies what is left. True if nothing more has arrived, and the record allows the publication to dispatch.
-async fn seal<S: Site>(
+/// Copies what is left. True if nothing more has arrived, and the record has the versions that the proof has compared.
+async fn complete<S: Site>(
     run: &mut Run<'_, S>,
     copier: &mut Copier,
     survey: &Survey,
@@ -176,10 +191,5 @@ async fn seal<S: Site>(
     for (group, pair) in run.record.groups.iter_mut().zip(&pairs) {
         group.sealed = Some(pair.tables.map(|table| table.version(counted)));
     }
-    // One replica may have done a merge that another has not.
-    if unchanged(&run.record, &look).is_err() {
-        return Ok(false);
-    }
-    run.record.stage = Stage::Sealed;
-    run.save().await.map(|()| true)
+    Ok(true)
 }

@@ -1,0 +1,148 @@
+//! Y-5: engines whose merges change rows. A twin of the target gets the same inserts, and is never rebuilt.
+
+use crate::stage::Stage;
+use publication_e2e::Result;
+use serde_json::json;
+
+/// A target and its candidate.
+struct Shape {
+    columns: &'static str,
+    engines: [&'static str; 2],
+    keys: [&'static str; 2],
+    /// The values of row `number` in the insert `{n}`.
+    values: &'static str,
+    /// What a reader sees. `{final}` depends on the table's engine.
+    read: &'static str,
+    accept: &'static [&'static str],
+}
+
+const VERSIONS: &str = "a UInt32, b UInt32, v UInt32, text String, gone UInt8";
+const UPDATES: &str = "number, number % 7, {n}, 'text {n}', number % 5 = {n}";
+const ALL: &str = "SELECT count(), sum(cityHash64(*)) FROM {table} {final}";
+const REORDERED: [&str; 2] = ["PARTITION BY a % 2 ORDER BY (a, b)", "PARTITION BY a % 2 ORDER BY (b, a)"];
+const PLAIN: Shape =
+    Shape { columns: VERSIONS, engines: ["", ""], keys: REORDERED, values: UPDATES, read: ALL, accept: &[] };
+
+const SHAPES: [Shape; 9] = [
+    Shape { engines: ["Replacing"; 2], ..PLAIN },
+    Shape {
+        engines: ["Replacing(v, gone)"; 2],
+        keys: ["ORDER BY (a, b)", "PARTITION BY b ORDER BY (b, a)"],
+        ..PLAIN
+    },
+    Shape { engines: ["", "Replacing(v)"], accept: &["Deduplication"], ..PLAIN },
+    Shape { engines: ["Replacing(v)", ""], ..PLAIN },
+    Shape {
+        columns: "a UInt32, b UInt32, total UInt64, part Float64",
+        engines: ["Summing"; 2],
+        values: "number, number % 7, {n} + 1, 0.25",
+        ..PLAIN
+    },
+    Shape {
+        columns: "a UInt32, b UInt32, users AggregateFunction(uniq, UInt8)",
+        engines: ["Aggregating"; 2],
+        values: "number, number % 7, initializeAggregation('uniqState', toUInt8({n}))",
+        read: "SELECT count(), sum(finalizeAggregation(users)) FROM {table} FINAL",
+        ..PLAIN
+    },
+    Shape {
+        columns: "a UInt32, b UInt32, sign Int8",
+        engines: ["Collapsing(sign)"; 2],
+        values: "number, number % 7, if({n} % 2, -1, 1)",
+        ..PLAIN
+    },
+    Shape {
+        columns: "a UInt32, b UInt32, sign Int8, v UInt8",
+        engines: ["VersionedCollapsing(sign, v)"; 2],
+        values: "number, number % 7, if({n} % 2, -1, 1), intDiv({n}, 2)",
+        ..PLAIN
+    },
+    Shape {
+        columns: "a UInt32, b UInt32, day Date",
+        keys: [
+            "ORDER BY a TTL day + INTERVAL 1 YEAR WHERE b > 0",
+            "PARTITION BY b ORDER BY a TTL day + INTERVAL 1 YEAR WHERE b > 0",
+        ],
+        values: "number, number % 7, today() - 1000 * (number % 2)",
+        read: "SELECT count(), sum(cityHash64(*)) FROM {table} WHERE b = 0 OR day > today() - 9",
+        ..PLAIN
+    },
+];
+
+async fn create(s: &mut Stage, shape: &Shape) -> Result<()> {
+    s.fresh_database().await?;
+    s.allow_rebuilds(|_| {}).await?;
+    s.merge_tree("events", shape.columns, shape.engines[0], shape.keys[0]).await?;
+    s.merge_tree("events__pub_new", shape.columns, shape.engines[1], shape.keys[1]).await
+}
+
+/// Each insert has fewer rows, so it changes some of the keys of the one before.
+async fn insert(s: &Stage, shape: &Shape, tables: &[&str], n: u32) -> Result<()> {
+    let values = shape.values.replace("{n}", &n.to_string());
+    for table in tables {
+        s.on_first(&format!("INSERT INTO {{db}}.{table} SELECT {values} FROM numbers({})", 1_000 - 100 * n))
+            .await?;
+    }
+    Ok(())
+}
+
+// proves: Y-3, Y-5
+pub async fn merging(s: &mut Stage) -> Result<()> {
+    for shape in &SHAPES {
+        create(s, shape).await?;
+        let twin = if shape.engines[0].is_empty() { shape.engines[1] } else { shape.engines[0] };
+        s.merge_tree("twin", shape.columns, twin, shape.keys[0]).await?;
+        let both = ["events", "twin"];
+        insert(s, shape, &both, 0).await?;
+        insert(s, shape, &both, 1).await?;
+        s.rebuild(json!({"cutover": "Manual", "accept": shape.accept})).await?;
+        s.rebuild_says("", "set spec.cutover to Automatic").await?;
+        // This merge combines copied rows with others.
+        insert(s, shape, &both, 2).await?;
+        s.on_first("OPTIMIZE TABLE {db}.events FINAL").await?;
+        insert(s, shape, &both, 3).await?;
+        s.change_rebuild(json!({"cutover": "Automatic"})).await?;
+        s.rebuild_is("outcome", "Succeeded").await?;
+        let read = |table: &str, engine: &str| {
+            shape
+                .read
+                .replace("{table}", table)
+                .replace("{final}", if engine.is_empty() { "" } else { "FINAL" })
+        };
+        let wanted = s.on_first(&read("{db}.twin", twin)).await?;
+        s.everywhere_gives(&read("{db}.events", shape.engines[1]), &wanted).await?;
+        s.unmarked().await?;
+    }
+    Ok(())
+}
+
+// proves: Y-1, Y-3, Y-5
+pub async fn would_change_rows(s: &mut Stage) -> Result<()> {
+    let narrower = Shape { engines: ["Replacing(v)"; 2], keys: ["ORDER BY (a, b)", "ORDER BY b"], ..PLAIN };
+    let cases = [
+        (narrower, "", "keep every column of the old sorting key"),
+        (Shape { engines: ["", "Replacing(v)"], ..PLAIN }, "", "add Deduplication to spec.accept"),
+        (
+            Shape { engines: ["", "Replacing"], accept: &["Deduplication"], ..PLAIN },
+            "",
+            "add a version column",
+        ),
+        (Shape { keys: ["ORDER BY b"; 2], ..PLAIN }, "MODIFY COLUMN a UInt8", "column a has a value"),
+        (PLAIN, "MODIFY COLUMN text UInt64", "does not fit its types"),
+    ];
+    for (shape, change, words) in &cases {
+        create(s, shape).await?;
+        if !change.is_empty() {
+            s.on_first(&format!("ALTER TABLE {{db}}.events__pub_new {change}")).await?;
+        }
+        insert(s, shape, &["events"], 0).await?;
+        insert(s, shape, &["events"], 1).await?;
+        let target =
+            "SELECT uuid, create_table_query FROM system.tables WHERE database = '{db}' AND name = 'events'";
+        let before = s.on_first(target).await?;
+        s.rebuild(json!({"accept": shape.accept})).await?;
+        s.rebuild_says("Failed", words).await?;
+        s.everywhere_gives(target, &before).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,120 @@
+//! Y-7, Y-8: a rebuild whose statements are late, or whose operator or servers die.
+
+use super::bed::{LONG, OLD};
+use super::{ALL_WAYS, NEW_KEY, on};
+use crate::stage::{SOON, SPACE, Stage, expect};
+use publication_e2e::kubernetes::Kind;
+use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, condition};
+use publication_e2e::proxy::{Fault, StatementKind};
+use publication_e2e::writers::EVENTS;
+use publication_e2e::{Error, Result};
+use serde_json::{Value, json};
+
+const DISPATCH: &str = "phase = 'DISPATCHING', ";
+
+/// The statements of a rebuild that have an effect, in their order.
+const STEPS: [(StatementKind, &str); 12] = [
+    (StatementKind::Alter, "MODIFY SETTING enable_block_number_column"),
+    (StatementKind::Insert, "throwIf"),
+    (StatementKind::Update, "phase = 'REBUILD_PAUSED', "),
+    (StatementKind::Alter, "`stored` MODIFY SETTING max_parts_in_total"),
+    (StatementKind::Alter, "`events` MODIFY SETTING max_parts_in_total"),
+    (StatementKind::Update, "phase = 'REBUILD_SEALED', "),
+    (StatementKind::Update, DISPATCH),
+    (StatementKind::Exchange, ""),
+    (StatementKind::Alter, "`events` RESET SETTING max_parts_in_total"),
+    (StatementKind::Alter, "`stored` RESET SETTING max_parts_in_total"),
+    (StatementKind::Rename, ""),
+    (StatementKind::Alter, "RESET SETTING enable_block_number_column"),
+];
+
+/// Kills the operator, or this server, while each statement is on its way. The statement then arrives if it can.
+// proves: Y-2, Y-6, Y-7
+pub async fn killed_at_every_step(s: &mut Stage, server: Option<usize>) -> Result<()> {
+    for (kind, text) in STEPS {
+        let step = async {
+            s.fresh_database().await?;
+            s.allow_rebuilds(|_| {}).await?;
+            s.events().await?;
+            s.inlets().await?;
+            // A killed server loses what its Buffer table holds.
+            let ways =
+                Vec::from_iter(ALL_WAYS.iter().copied().filter(|way| server.is_none() || *way != "buffered"));
+            let writers = s.writers(&ways).await?;
+            let held = s.env.rule(on(s, Fault::HoldRequest, kind, text))?;
+            s.rebuild(json!({})).await?;
+            held.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
+            match server {
+                None => s.env.operator(0)?.kill9().await?,
+                Some(member) => s.env.kill_member(member).await?,
+            }
+            held.release();
+            match server {
+                None => s.env.operator(0)?.restart().await?,
+                Some(member) => s.env.restart_member(member).await?,
+            }
+            s.rebuild_is("outcome", "Succeeded").await?;
+            s.has_every_row(writers, (NEW_KEY, "1")).await
+        };
+        step.await.map_err(|error| Error::other(format!("killed at {kind:?} {text}"), error))?;
+    }
+    Ok(())
+}
+
+// proves: Y-7
+pub async fn backs_out(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    s.events().await?;
+    let writers = s.writers(&[]).await?;
+    // The publication has passed its last check, and its dispatch arrives after the pause has been lifted.
+    let late = s.env.rule(on(s, Fault::HoldRequest, StatementKind::Update, DISPATCH))?;
+    s.rebuild(json!({"maxPauseSeconds": 12})).await?;
+    late.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
+    s.rebuild_says("", "ran out while waiting for the publication").await?;
+    s.change_rebuild(json!({"cutover": "Manual"})).await?;
+    writers.acknowledged(10).await?;
+    late.release();
+    s.rebuild_says("", "set spec.cutover to Automatic").await?;
+    expect("EXCHANGE entries", &s.entries("EXCHANGE").await?, &0)?;
+
+    // The next pause loses its operator and its object.
+    let sealed =
+        s.env.rule(on(s, Fault::HoldRequest, StatementKind::Update, "phase = 'REBUILD_SEALED', "))?;
+    s.change_rebuild(json!({"cutover": "Automatic", "maxPauseSeconds": 60})).await?;
+    sealed.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
+    s.env.operator(0)?.kill9().await?;
+    s.env.control_plane.forget_publications().await?;
+    s.env.operator(0)?.restart().await?;
+    writers.acknowledged(10).await?;
+    sealed.release();
+    s.has_every_row(writers, ("id", "1")).await
+}
+
+// proves: Y-8
+pub async fn audit(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    s.events().await?;
+    s.merge_tree("loaded", EVENTS, "", OLD).await?;
+    s.on_first("INSERT INTO {db}.loaded SELECT number, 1, toDateTime('2020-01-15') FROM numbers(7)").await?;
+    let exchange = s.env.rule(on(s, Fault::HoldRequest, StatementKind::Exchange, ""))?;
+    s.rebuild(json!({"retain": {"seconds": 1}})).await?;
+    exchange.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
+    s.on_first("ALTER TABLE {db}.events ATTACH PARTITION 202001 FROM {db}.loaded").await?;
+    exchange.release();
+    let status = s.rebuild_says("Failed", "has 7 rows that were not copied").await?;
+    let old = format!("{}.{}", s.database, status["retainedTable"].as_str().unwrap());
+
+    let is_kept = |cluster: &Value| {
+        condition(cluster, "ExpiryBlocked")?["message"].as_str()?.contains("audit").then_some(())
+    };
+    s.env.wait_for(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, SOON, "the old table is kept", is_kept).await?;
+    s.everywhere_gives(&format!("SELECT count() FROM {old} WHERE toYear(at) = 2020"), "7").await?;
+    s.env
+        .cluster
+        .sql_everywhere(&format!("ALTER TABLE {old} RESET SETTING enable_block_number_column"))
+        .await?;
+    let again = json!({"metadata": {"annotations": {"clickhouse.dpone.dev/requestedAt": s.database}}});
+    s.env.control_plane.merge_patch(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, &again).await?;
+    s.everywhere_gives(&format!("EXISTS {old}"), "0").await?;
+    s.env.control_plane.delete(Kind::Rebuild, SPACE, &s.database).await
+}

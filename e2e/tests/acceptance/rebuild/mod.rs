@@ -1,0 +1,145 @@
+//! Y: a table is rebuilt while clients insert into it.
+
+mod bed;
+mod engines;
+mod faults;
+mod refusals;
+
+use crate::Case;
+use crate::shapes::{ONE_SERVER, TWO_BY_TWO};
+use crate::stage::{SOON, SPACE, Stage, expect};
+use publication_e2e::Result;
+use publication_e2e::kubernetes::Kind;
+use publication_e2e::manifests::Publication;
+use publication_e2e::proxy::{Fault, Rule, StatementKind};
+use publication_e2e::writers::{EVENTS, events};
+use serde_json::{Value, json};
+
+pub const CASES: &[(&str, usize, Case)] = &[
+    ("rebuild_under_writers", 2, |s| Box::pin(under_writers(s))),
+    ("rebuild_on_shards", TWO_BY_TWO, |s| Box::pin(under_writers(s))),
+    ("rebuild_in_a_replicated_database", TWO_BY_TWO, |s| Box::pin(in_a_replicated_database(s))),
+    ("rebuild_with_other_columns", ONE_SERVER, |s| Box::pin(with_other_columns(s))),
+    ("rebuild_with_checks_and_approval", 2, |s| Box::pin(with_checks_and_approval(s))),
+    ("rebuild_of_merging_engines", ONE_SERVER, |s| Box::pin(engines::merging(s))),
+    ("rebuild_of_replicated_merging_engines", 2, |s| Box::pin(engines::merging(s))),
+    ("rebuild_that_would_change_rows", ONE_SERVER, |s| Box::pin(engines::would_change_rows(s))),
+    ("rebuild_refusals", ONE_SERVER, |s| Box::pin(refusals::before_the_start(s))),
+    ("rebuild_backs_out", 2, |s| Box::pin(faults::backs_out(s))),
+    ("rebuild_audit", 2, |s| Box::pin(faults::audit(s))),
+    ("rebuild_operator_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, None))),
+    ("rebuild_copier_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, Some(0)))),
+    ("rebuild_replica_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, Some(1)))),
+];
+
+const ALL_WAYS: &[&str] = &["spread", "buffered", "stored", "nothing"];
+const NEW_KEY: &str = "user_id, at";
+
+/// The fault for a statement of the present database that has this text.
+fn on(s: &Stage, fault: Fault, kind: StatementKind, text: &str) -> Rule {
+    Rule::new(fault).kind(kind).containing(&s.database).containing(text)
+}
+
+// proves: Y-2, Y-3, Y-4, Y-5, Y-6
+async fn under_writers(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    s.events().await?;
+    s.inlets().await?;
+    let writers = s.writers(ALL_WAYS).await?;
+    s.env.cluster.sql_everywhere("SYSTEM FLUSH LOGS").await?;
+    let copied = s.env.rule(on(s, Fault::HoldAnswer, StatementKind::Insert, "throwIf"))?;
+    s.rebuild(json!({})).await?;
+    copied.reached(1, SOON).await.map_err(|error| s.env.explain(&error))?;
+    let cluster = s.env.cluster.on_cluster(&s.database).await?;
+    s.on_first(&format!("DELETE FROM {{db}}.events {cluster} WHERE id < 1000")).await?;
+    copied.release();
+    let status = s.rebuild_is("outcome", "Succeeded").await?;
+    expect("kinds of writer", &status["writers"].as_array().map(Vec::len), &Some(5))?;
+    s.has_every_row(writers, (NEW_KEY, "id >= 1000")).await?;
+    eprintln!("pauses: {}", status["pauseMilliseconds"]);
+    let retained = status["retainedTable"].as_str().unwrap();
+    s.everywhere_gives(
+        &format!("SELECT sorting_key FROM system.tables WHERE database = '{{db}}' AND name = '{retained}'"),
+        "id",
+    )
+    .await
+}
+
+// proves: Y-4, P-6
+async fn in_a_replicated_database(s: &mut Stage) -> Result<()> {
+    s.replicated_database().await?;
+    under_writers(s).await
+}
+
+// proves: Y-1, Y-6
+async fn with_other_columns(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    let old =
+        "id UInt32, `it's` Nullable(String), gone UInt8, drawn UInt32 MATERIALIZED rand(), next ALIAS id + 1";
+    s.merge_tree("events", old, "", "ORDER BY id SETTINGS max_parts_in_total = 5000").await?;
+    let new = "added UInt64 DEFAULT id * 2, `it's` Nullable(String), id UInt64, drawn UInt32 MATERIALIZED rand(), next ALIAS id + 1";
+    s.merge_tree(
+        "events__pub_new",
+        new,
+        "",
+        "PARTITION BY id % 3 ORDER BY drawn SETTINGS max_parts_in_total = 7000",
+    )
+    .await?;
+    s.on_first(
+        "INSERT INTO {db}.events SELECT number, if(number % 2, NULL, toString(number)), 1 FROM numbers(1000)",
+    )
+    .await?;
+    let rows = "SELECT count(), sum(cityHash64(toString((id, `it's`, drawn, next)))) FROM {db}.events";
+    let before = s.on_first(rows).await?;
+    s.rebuild(json!({"dropColumns": ["gone"], "maxBytesPerSecond": "100Mi"})).await?;
+    s.rebuild_is("outcome", "Succeeded").await?;
+    s.everywhere_gives(rows, &before).await?;
+    s.everywhere_gives("SELECT countIf(added = id * 2) FROM {db}.events", "1000").await?;
+    let settings =
+        "SELECT extract(engine_full, 'max_parts.*') FROM system.tables WHERE database = '{db}' ORDER BY name";
+    s.everywhere_gives(settings, "max_parts_in_total = 7000\nmax_parts_in_total = 5000").await?;
+    s.unmarked().await
+}
+
+// proves: Y-3, Y-5
+async fn with_checks_and_approval(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|cluster| cluster["spec"]["access"][0]["approval"] = "Required".into()).await?;
+    s.events().await?;
+    let writers = s.writers(&[]).await?;
+    s.rebuild(json!({"checks": [{"name": "key", "unique": ["id"]}], "cutover": "Manual"})).await?;
+    let status = s.rebuild_says("", "waiting for a person to approve").await?;
+    let name = status["publication"].as_str().unwrap();
+    let digest = s
+        .wait(name, "a digest", |object| object["status"]["approvalDigest"].as_str().map(str::to_owned))
+        .await?;
+
+    // Neither another publication nor a second rebuild goes first.
+    s.merge_tree("events__pub_other", EVENTS, "", "ORDER BY at").await?;
+    s.rebuild_as("second", json!({"candidate": "events__pub_other"})).await?;
+    let is_refused =
+        |status: &Value| status["outcome"] == "Failed" && status["error"]["code"] == "AUTHORITY_CONFLICT";
+    s.rebuild_status("second", "a second rebuild fails", is_refused).await?;
+    s.on_first(&format!("INSERT INTO {{db}}.events__pub_other {}", events(3))).await?;
+    let other = Publication::new(SPACE, "other", &s.database, "events", 3)
+        .with(json!({"candidate": "events__pub_other"}));
+    s.env.publish(&other).await?;
+    s.wait("other", "waiting for the rebuild", |object| {
+        object["status"].to_string().contains(name).then_some(())
+    })
+    .await?;
+    s.env.control_plane.delete(Kind::Publication, SPACE, "other").await?;
+
+    // The digest is from before these rows were copied.
+    let copied = status["rowsCopied"].as_u64();
+    s.rebuild_status(&s.database, "more rows", |status| status["rowsCopied"].as_u64() > copied).await?;
+    let approval = json!({
+        "apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "PublicationApproval", "metadata": {"name": name, "namespace": SPACE},
+        "spec": {"publicationRef": {"name": name}, "approvalDigest": digest},
+    });
+    s.env.apply(&approval).await?;
+    let waiting = s.rebuild_says("", "set spec.cutover to Automatic").await?;
+    expect("pauses before the approval and the cutover", &waiting["pauseMilliseconds"], &Value::Null)?;
+    s.change_rebuild(json!({"cutover": "Automatic"})).await?;
+    s.rebuild_is("outcome", "Succeeded").await?;
+    s.has_every_row(writers, (NEW_KEY, "1")).await
+}
