@@ -173,6 +173,10 @@ spec:
                   type: string
                 maxItems: 256
                 type: array
+                x-kubernetes-validations:
+                - message: 'dropColumns is immutable: create a new TableRebuild'
+                  reason: FieldValueForbidden
+                  rule: self == oldSelf
               maxBytesPerSecond:
                 description: Limits the uncompressed bytes that the copy reads on each shard, such as `100Mi`. A change applies from the next statement.
                 x-kubernetes-int-or-string: true
@@ -197,6 +201,10 @@ spec:
                 required:
                 - seconds
                 type: object
+                x-kubernetes-validations:
+                - message: 'retain is immutable: create a new TableRebuild'
+                  reason: FieldValueForbidden
+                  rule: self == oldSelf
               suspend:
                 description: Sends no further statement. A rebuild that is created suspended is checked, and does not touch the target.
                 type: boolean
@@ -213,7 +221,7 @@ spec:
             type: object
             x-kubernetes-validations:
             - message: 'spec: only suspend, cutover, maxPauseSeconds, maxBytesPerSecond and accept can change: create a new TableRebuild for the rest'
-              rule: self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && self.candidate == oldSelf.candidate && self.?dropColumns == oldSelf.?dropColumns && self.?retain == oldSelf.?retain && has(self.checks) == has(oldSelf.checks)
+              rule: self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && self.candidate == oldSelf.candidate && [has(self.dropColumns), has(self.checks), has(self.retain)] == [has(oldSelf.dropColumns), has(oldSelf.checks), has(oldSelf.retain)]
             - fieldPath: .candidate
               message: 'candidate: must begin with the target''s name followed by ''__pub_'' (A-8): create the empty table as TARGET__pub_SUFFIX'
               rule: self.candidate.startsWith(self.target + '__pub_')

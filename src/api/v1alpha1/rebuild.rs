@@ -40,8 +40,8 @@ pub(crate) const REBUILD_WRITERS_MAX: usize = 16;
 )]
 #[x_kube(validation = Rule::new(
     "self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && \
-     self.candidate == oldSelf.candidate && self.?dropColumns == oldSelf.?dropColumns && self.?retain == oldSelf.?retain && \
-     has(self.checks) == has(oldSelf.checks)"
+     self.candidate == oldSelf.candidate && [has(self.dropColumns), has(self.checks), has(self.retain)] == \
+     [has(oldSelf.dropColumns), has(oldSelf.checks), has(oldSelf.retain)]"
 ).message(
     "spec: only suspend, cutover, maxPauseSeconds, maxBytesPerSecond and accept can change: create a new TableRebuild for the rest"
 ))]
@@ -66,6 +66,7 @@ pub(crate) struct TableRebuildSpec {
     /// The columns of the target that the candidate lacks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 256), inner(length(min = 1, max = 200)))]
+    #[x_kube(validation = rules::immutable("dropColumns", "create a new TableRebuild"))]
     pub drop_columns: Vec<String>,
     /// If the switch has not begun this long after inserts were paused, the operator lets them in again and tries later. Defaults to 10.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -94,6 +95,7 @@ pub(crate) struct TableRebuildSpec {
     pub checks: Vec<Check>,
     /// How long the old table is kept. Defaults to `retain` of the access entry, or else to a day.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(validation = rules::immutable("retain", "create a new TableRebuild"))]
     pub retain: Option<Retain>,
 }
 
