@@ -33,9 +33,12 @@ fn type_of(schema: &Value) -> String {
     if let Some(words) = schema["enum"].as_array() {
         return words
             .iter()
-            .map(|word| format!("`{}`", word.as_str().unwrap()))
+            .filter_map(|word| Some(format!("`{}`", word.as_str()?)))
             .collect::<Vec<_>>()
             .join(", ");
+    }
+    if schema["x-kubernetes-int-or-string"] == true {
+        return "integer or string".to_owned();
     }
     match schema["type"].as_str().unwrap() {
         "string" if schema["format"] == "date-time" => "time".to_owned(),
