@@ -77,6 +77,7 @@ fn names_scope_and_subresources() {
         ("TablePlacement", "tpl"),
         ("PublicationPlan", "pubp"),
         ("PublicationPrune", "pubprune"),
+        ("TableRebuild", "trebuild"),
     ];
     assert_eq!(names, expected.map(|(kind, short)| (kind.to_owned(), short.to_owned())));
 }
@@ -173,6 +174,7 @@ fn conditions_are_maps_by_type_and_members_by_endpoint() {
             "PublicationSet.status.tables[].conditions by type",
             "PublicationVerdict.status.conditions by type",
             "TablePlacement.status.conditions by type",
+            "TableRebuild.status.conditions by type",
         ]
     );
 }
@@ -216,6 +218,7 @@ fn printer_columns() {
             "Database, Table, Ready, Status, Transition, To fetch, Age, Holders (wide), Surplus (wide)",
             "Verdict, Age",
             "Database, Completed, Age",
+            "Target, Phase, Outcome, Left, Reason, Age",
         ]
     );
 }

@@ -112,6 +112,8 @@ fn the_types_keep_every_field_of_every_good_object() {
             Some("PublicationSet") => round_trip::<api::ExtendedSet>(&object),
             Some("PublicationVerdict") => round_trip::<api::ExtendedVerdict>(&object),
             Some("TablePlacement") => round_trip::<api::TablePlacement>(&object),
+            // Its type is private, so only the API server judges it.
+            Some("TableRebuild") => continue,
             other => panic!("{}: kind {other:?}", fixture.name),
         };
         contains(&fixture.name, &again, &object);

@@ -313,3 +313,41 @@ tests:
       - eval_time: 28h
         alertname: PublicationTableStale
         exp_alerts: []
+  - name: a short pause, a long one, and one that outlasts its operator until the next lifts it
+    interval: 1m
+    input_series:
+      - series: 'publication_rebuilds_open{job="publication-operator-metrics", namespace="publication-system", pod="p", state="paused"}'
+        values: 0x4 1 0x3 1x4 0x4 1 stale
+      - series: 'publication_rebuilds_open{job="publication-operator-metrics", namespace="publication-system", pod="p", state="running"}'
+        values: 1x20 stale
+      - series: 'publication_rebuilds_open{job="publication-operator-metrics", namespace="publication-system", pod="q", state="paused"}'
+        values: _x40 0x10
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: PublicationRebuildPaused
+        exp_alerts: []
+      - eval_time: 7m
+        alertname: PublicationRebuildPaused
+        exp_alerts: []
+      - eval_time: 13m
+        alertname: PublicationRebuildPaused
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: publication-system}
+            exp_annotations:
+              summary: A table rebuild has been refusing inserts for 2 minutes.
+              description: Writers get error 252. Run kubectl get trebuild -A to find it. If no operator runs, run kubectl publication rebuild with --lift.
+              runbook: docs/alerts.md#publicationrebuildpaused
+      - eval_time: 16m
+        alertname: PublicationRebuildPaused
+        exp_alerts: []
+      - eval_time: 35m
+        alertname: PublicationRebuildPaused
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: publication-system}
+            exp_annotations:
+              summary: A table rebuild has been refusing inserts for 2 minutes.
+              description: Writers get error 252. Run kubectl get trebuild -A to find it. If no operator runs, run kubectl publication rebuild with --lift.
+              runbook: docs/alerts.md#publicationrebuildpaused
+      - eval_time: 41m
+        alertname: PublicationRebuildPaused
+        exp_alerts: []

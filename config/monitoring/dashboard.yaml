@@ -464,6 +464,42 @@ data:
             {"refId": "A", "expr": "topk(20, time() - max by (publication_cluster, table) (publication_table_last_success_timestamp_seconds{namespace=~\"$namespace\", job=~\"$job\"}))", "legendFormat": "{{table}} on {{publication_cluster}}"},
             {"refId": "B", "expr": "max(publication_tables_omitted{namespace=~\"$namespace\", job=~\"$job\"}) > 0", "legendFormat": "tables beyond the limit"}
           ]
+        },
+        {
+          "id": 45,
+          "type": "timeseries",
+          "title": "Open rebuilds",
+          "description": "TableRebuilds that have not ended. A paused one refuses inserts.",
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "gridPos": {"h": 8, "w": 8, "x": 0, "y": 68},
+          "fieldConfig": {"defaults": {"unit": "short"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "expr": "max by (state) (publication_rebuilds_open{namespace=~\"$namespace\", job=~\"$job\"})", "legendFormat": "{{state}}"}
+          ]
+        },
+        {
+          "id": 46,
+          "type": "timeseries",
+          "title": "Ended rebuilds",
+          "description": "By outcome.",
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "gridPos": {"h": 8, "w": 8, "x": 8, "y": 68},
+          "fieldConfig": {"defaults": {"unit": "short"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "expr": "sum by (outcome) (increase(publication_rebuilds_total{namespace=~\"$namespace\", job=~\"$job\"}[$__rate_interval]))", "legendFormat": "{{outcome}}"}
+          ]
+        },
+        {
+          "id": 47,
+          "type": "timeseries",
+          "title": "Pauses of rebuilds",
+          "description": "How long inserts were refused, 95th percentile.",
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "gridPos": {"h": 8, "w": 8, "x": 16, "y": 68},
+          "fieldConfig": {"defaults": {"unit": "s"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "expr": "histogram_quantile(0.95, sum by (le) (rate(publication_rebuild_pause_seconds_bucket{namespace=~\"$namespace\", job=~\"$job\"}[$__rate_interval])))", "legendFormat": "pause"}
+          ]
         }
       ]
     }

@@ -69,6 +69,16 @@ spec:
             summary: The operator cannot determine the result of a publication's statement.
             description: The operator keeps the old and the new table and will not retry. Follow the OUTCOME_UNKNOWN runbook.
             runbook: docs/errors/OUTCOME_UNKNOWN.md
+        - alert: PublicationRebuildPaused
+          expr: (max(publication_rebuilds_open{job="publication-operator-metrics", namespace="publication-system", state="paused"}) or max(last_over_time(publication_rebuilds_open{job="publication-operator-metrics", namespace="publication-system", state="paused"}[1h]))) > 0
+          for: 2m
+          labels:
+            namespace: "publication-system"
+            severity: critical
+          annotations:
+            summary: A table rebuild has been refusing inserts for 2 minutes.
+            description: Writers get error 252. Run kubectl get trebuild -A to find it. If no operator runs, run kubectl publication rebuild with --lift.
+            runbook: docs/alerts.md#publicationrebuildpaused
         - alert: PublicationStalled
           expr: time() - min by (cause) (publication_stalled_oldest_timestamp_seconds{job="publication-operator-metrics", namespace="publication-system"}) > 1200
           labels:

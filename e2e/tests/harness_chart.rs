@@ -159,6 +159,7 @@ async fn rights(control_plane: &ControlPlane) -> Vec<String> {
             "publicationsets",
             "publicationverdicts",
             "tableplacements",
+            "tablerebuilds",
         ] {
             for verb in ["get", "create", "patch", "delete"] {
                 if control_plane.may(user, verb, kind, "team").await.unwrap() {
@@ -188,12 +189,15 @@ async fn personas_are_part_of_kubernetes_roles_and_verdicts_of_none() {
             "publicationsets",
             "publicationverdicts",
             "tableplacements",
+            "tablerebuilds",
         ];
         kinds.map(|kind| format!("{user}: get {kind}")).to_vec()
     };
     let publish = |user: &str| {
         let both = |kind| ["create", "delete"].map(|verb| format!("{user}: {verb} {kind}"));
-        [both("clusterpublications"), both("publicationsets")].concat()
+        let mut all = [both("clusterpublications"), both("publicationsets"), both("tablerebuilds")].concat();
+        all.push(format!("{user}: patch tablerebuilds"));
+        all
     };
     let write = |kind: &str| ["create", "patch", "delete"].map(|verb| format!("admin: {verb} {kind}"));
     let own = [write("publicationclusters"), write("tableplacements")].concat();

@@ -38,6 +38,7 @@ impl Bed {
             "publicationsets",
             "publicationverdicts",
             "tableplacements",
+            "tablerebuilds",
         ];
         for name in kinds.map(|kind| format!("crd/{kind}.{GROUP}")) {
             control_plane

@@ -82,6 +82,7 @@ async fn it_holds_this_version_and_runs_as_nobody() {
         "publicationsets",
         "publicationverdicts",
         "tableplacements",
+        "tablerebuilds",
     ] {
         let file = std::fs::read_to_string(paths::root().join(format!("crds/{name}.yaml"))).unwrap();
         let text = file.splitn(3, '\n').last().unwrap();

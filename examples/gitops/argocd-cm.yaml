@@ -67,6 +67,22 @@ data:
       end
     end
     return hs
+  resource.customizations.health.clickhouse.dpone.dev_TableRebuild: |
+    hs = {status = "Progressing", message = "waits for the operator"}
+    if obj.status == nil or obj.status.observedGeneration ~= obj.metadata.generation then
+      return hs
+    end
+    -- It waits for a person: spec.suspend, cutover: Manual, or an approval.
+    local held = {Suspended = true, Waiting = true, ApprovalRequired = true}
+    for _, condition in ipairs(obj.status.conditions or {}) do
+      if condition.type == "Ready" then
+        hs.message = condition.reason .. ": " .. condition.message
+        hs.status = held[condition.reason] and "Suspended" or hs.status
+      end
+    end
+    local health = {Succeeded = "Healthy", Failed = "Degraded", Blocked = "Degraded"}
+    hs.status = health[obj.status.outcome] or hs.status
+    return hs
   resource.customizations.health.clickhouse.dpone.dev_PublicationVerdict: |
     hs = {status = "Progressing", message = "waits for the operator"}
     if obj.status == nil or obj.status.observedGeneration ~= obj.metadata.generation then

@@ -23,6 +23,10 @@ spec:
       failed: has(status.outcome) && status.outcome in ['Failed', 'Blocked']
       current: has(status.outcome) && status.outcome == 'Succeeded'
     - apiVersion: clickhouse.dpone.dev/v1alpha1
+      kind: TableRebuild
+      failed: has(status.outcome) && status.outcome in ['Failed', 'Blocked']
+      current: has(status.outcome) && status.outcome == 'Succeeded'
+    - apiVersion: clickhouse.dpone.dev/v1alpha1
       kind: PublicationCluster
       failed: status.conditions.exists(c, c.type == 'Stalled' && c.status == 'True')
       current: status.conditions.exists(c, c.type == 'Ready' && c.status == 'True')

@@ -15,10 +15,10 @@ rules:
     resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals, publicationsets]
     verbs: [get, list, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [tableplacements]
+    resources: [tableplacements, tablerebuilds]
     verbs: [get, list, watch]
 ---
-# Bind it in the namespaces that publish. An object's spec is immutable, so there is nothing to update.
+# Bind it in the namespaces that publish. Only a TableRebuild has spec fields that can change.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -32,6 +32,9 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [clusterpublications, publicationsets, publicationplans, publicationprunes]
     verbs: [create, delete, get, list, watch]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [tablerebuilds]
+    verbs: [create, delete, get, list, patch, watch]
 ---
 # Bind it in the namespaces of PublicationClusters.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -48,7 +51,7 @@ rules:
     resources: [publicationclusters, tableplacements]
     verbs: [create, delete, get, list, patch, update, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets]
+    resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets, tablerebuilds]
     verbs: [get, list, watch]
 ---
 # A verdict ends a fail-closed publication: give it to few, in the namespaces of PublicationClusters. So it is part of no
@@ -79,6 +82,6 @@ rules:
     resources: [publicationapprovals]
     verbs: [create, delete, get, list, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationsets]
+    resources: [clusterpublications, publicationsets, tablerebuilds]
     verbs: [get, list, watch]
 {{- end }}

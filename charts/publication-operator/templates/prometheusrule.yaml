@@ -70,6 +70,17 @@ spec:
             summary: The operator cannot determine the result of a publication's statement.
             description: The operator keeps the old and the new table and will not retry. Follow the OUTCOME_UNKNOWN runbook.
             {{- include "publication-operator.runbook" (list $docs "errors/OUTCOME_UNKNOWN.md") | nindent 12 }}
+        - alert: PublicationRebuildPaused
+          {{- /* A pause outlasts the operator, so the last value counts while no pod is scraped. */}}
+          expr: (max(publication_rebuilds_open{ {{- $selector }}, state="paused"}) or max(last_over_time(publication_rebuilds_open{ {{- $selector }}, state="paused"}[1h]))) > 0
+          for: 2m
+          labels:
+            namespace: {{ include "publication-operator.namespace" . | quote }}
+            severity: critical
+          annotations:
+            summary: A table rebuild has been refusing inserts for 2 minutes.
+            description: Writers get error 252. Run kubectl get trebuild -A to find it. If no operator runs, run kubectl publication rebuild with --lift.
+            {{- include "publication-operator.runbook" (list $docs "alerts.md#publicationrebuildpaused") | nindent 12 }}
         - alert: PublicationStalled
           {{- /* By cause: one that nobody deletes does not hide the next. */}}
           expr: time() - min by (cause) (publication_stalled_oldest_timestamp_seconds{ {{- $selector -}} }) > 1200

@@ -32,12 +32,12 @@ rules:
     resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals, publicationsets]
     verbs: [get, list, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [tableplacements]
+    resources: [tableplacements, tablerebuilds]
     verbs: [get, list, watch]
 
 ---
 # Source: publication-operator/templates/personas.yaml
-# Bind it in the namespaces that publish. An object's spec is immutable, so there is nothing to update.
+# Bind it in the namespaces that publish. Only a TableRebuild has spec fields that can change.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -53,6 +53,9 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [clusterpublications, publicationsets, publicationplans, publicationprunes]
     verbs: [create, delete, get, list, watch]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [tablerebuilds]
+    verbs: [create, delete, get, list, patch, watch]
 
 ---
 # Source: publication-operator/templates/personas.yaml
@@ -73,7 +76,7 @@ rules:
     resources: [publicationclusters, tableplacements]
     verbs: [create, delete, get, list, patch, update, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets]
+    resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets, tablerebuilds]
     verbs: [get, list, watch]
 
 ---
@@ -116,7 +119,7 @@ rules:
     resources: [publicationapprovals]
     verbs: [create, delete, get, list, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationsets]
+    resources: [clusterpublications, publicationsets, tablerebuilds]
     verbs: [get, list, watch]
 
 ---

@@ -74,12 +74,12 @@ rules:
     resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals, publicationsets]
     verbs: [get, list, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [tableplacements]
+    resources: [tableplacements, tablerebuilds]
     verbs: [get, list, watch]
 
 ---
 # Source: publication-operator/templates/personas.yaml
-# Bind it in the namespaces that publish. An object's spec is immutable, so there is nothing to update.
+# Bind it in the namespaces that publish. Only a TableRebuild has spec fields that can change.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -94,6 +94,9 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [clusterpublications, publicationsets, publicationplans, publicationprunes]
     verbs: [create, delete, get, list, watch]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [tablerebuilds]
+    verbs: [create, delete, get, list, patch, watch]
 
 ---
 # Source: publication-operator/templates/personas.yaml
@@ -113,7 +116,7 @@ rules:
     resources: [publicationclusters, tableplacements]
     verbs: [create, delete, get, list, patch, update, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets]
+    resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets, tablerebuilds]
     verbs: [get, list, watch]
 
 ---
@@ -156,7 +159,7 @@ rules:
     resources: [publicationapprovals]
     verbs: [create, delete, get, list, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationsets]
+    resources: [clusterpublications, publicationsets, tablerebuilds]
     verbs: [get, list, watch]
 
 ---
@@ -330,6 +333,16 @@ spec:
             summary: The operator cannot determine the result of a publication's statement.
             description: The operator keeps the old and the new table and will not retry. Follow the OUTCOME_UNKNOWN runbook.
             runbook: docs/errors/OUTCOME_UNKNOWN.md
+        - alert: PublicationRebuildPaused
+          expr: (max(publication_rebuilds_open{job="publication-operator-metrics", namespace="publication-system", state="paused"}) or max(last_over_time(publication_rebuilds_open{job="publication-operator-metrics", namespace="publication-system", state="paused"}[1h]))) > 0
+          for: 2m
+          labels:
+            namespace: "publication-system"
+            severity: critical
+          annotations:
+            summary: A table rebuild has been refusing inserts for 2 minutes.
+            description: Writers get error 252. Run kubectl get trebuild -A to find it. If no operator runs, run kubectl publication rebuild with --lift.
+            runbook: docs/alerts.md#publicationrebuildpaused
         - alert: PublicationStalled
           expr: time() - min by (cause) (publication_stalled_oldest_timestamp_seconds{job="publication-operator-metrics", namespace="publication-system"}) > 1200
           labels:

@@ -568,6 +568,42 @@ data:
             {"refId": "A", "expr": "topk(20, time() - max by (publication_cluster, table) (publication_table_last_success_timestamp_seconds{namespace=~\"$namespace\", job=~\"$job\"}))", "legendFormat": "{{table}} on {{publication_cluster}}"},
             {"refId": "B", "expr": "max(publication_tables_omitted{namespace=~\"$namespace\", job=~\"$job\"}) > 0", "legendFormat": "tables beyond the limit"}
           ]
+        },
+        {
+          "id": 45,
+          "type": "timeseries",
+          "title": "Open rebuilds",
+          "description": "TableRebuilds that have not ended. A paused one refuses inserts.",
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "gridPos": {"h": 8, "w": 8, "x": 0, "y": 68},
+          "fieldConfig": {"defaults": {"unit": "short"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "expr": "max by (state) (publication_rebuilds_open{namespace=~\"$namespace\", job=~\"$job\"})", "legendFormat": "{{state}}"}
+          ]
+        },
+        {
+          "id": 46,
+          "type": "timeseries",
+          "title": "Ended rebuilds",
+          "description": "By outcome.",
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "gridPos": {"h": 8, "w": 8, "x": 8, "y": 68},
+          "fieldConfig": {"defaults": {"unit": "short"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "expr": "sum by (outcome) (increase(publication_rebuilds_total{namespace=~\"$namespace\", job=~\"$job\"}[$__rate_interval]))", "legendFormat": "{{outcome}}"}
+          ]
+        },
+        {
+          "id": 47,
+          "type": "timeseries",
+          "title": "Pauses of rebuilds",
+          "description": "How long inserts were refused, 95th percentile.",
+          "datasource": {"type": "prometheus", "uid": "${datasource}"},
+          "gridPos": {"h": 8, "w": 8, "x": 16, "y": 68},
+          "fieldConfig": {"defaults": {"unit": "s"}, "overrides": []},
+          "targets": [
+            {"refId": "A", "expr": "histogram_quantile(0.95, sum by (le) (rate(publication_rebuild_pause_seconds_bucket{namespace=~\"$namespace\", job=~\"$job\"}[$__rate_interval])))", "legendFormat": "pause"}
+          ]
         }
       ]
     }
@@ -591,12 +627,12 @@ rules:
     resources: [clusterpublications, publicationclusters, publicationverdicts, publicationapprovals, publicationsets]
     verbs: [get, list, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [tableplacements]
+    resources: [tableplacements, tablerebuilds]
     verbs: [get, list, watch]
 
 ---
 # Source: publication-operator/templates/personas.yaml
-# Bind it in the namespaces that publish. An object's spec is immutable, so there is nothing to update.
+# Bind it in the namespaces that publish. Only a TableRebuild has spec fields that can change.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -612,6 +648,9 @@ rules:
   - apiGroups: [clickhouse.dpone.dev]
     resources: [clusterpublications, publicationsets, publicationplans, publicationprunes]
     verbs: [create, delete, get, list, watch]
+  - apiGroups: [clickhouse.dpone.dev]
+    resources: [tablerebuilds]
+    verbs: [create, delete, get, list, patch, watch]
 
 ---
 # Source: publication-operator/templates/personas.yaml
@@ -632,7 +671,7 @@ rules:
     resources: [publicationclusters, tableplacements]
     verbs: [create, delete, get, list, patch, update, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets]
+    resources: [clusterpublications, publicationverdicts, publicationapprovals, publicationsets, tablerebuilds]
     verbs: [get, list, watch]
 
 ---
@@ -675,7 +714,7 @@ rules:
     resources: [publicationapprovals]
     verbs: [create, delete, get, list, watch]
   - apiGroups: [clickhouse.dpone.dev]
-    resources: [clusterpublications, publicationsets]
+    resources: [clusterpublications, publicationsets, tablerebuilds]
     verbs: [get, list, watch]
 
 ---
@@ -1048,6 +1087,16 @@ spec:
             summary: The operator cannot determine the result of a publication's statement.
             description: The operator keeps the old and the new table and will not retry. Follow the OUTCOME_UNKNOWN runbook.
             runbook_url: https://docs.example/publication-operator/docs/errors/OUTCOME_UNKNOWN.md
+        - alert: PublicationRebuildPaused
+          expr: (max(publication_rebuilds_open{job="publication-operator-metrics", namespace="publication-system", state="paused"}) or max(last_over_time(publication_rebuilds_open{job="publication-operator-metrics", namespace="publication-system", state="paused"}[1h]))) > 0
+          for: 2m
+          labels:
+            namespace: "publication-system"
+            severity: critical
+          annotations:
+            summary: A table rebuild has been refusing inserts for 2 minutes.
+            description: Writers get error 252. Run kubectl get trebuild -A to find it. If no operator runs, run kubectl publication rebuild with --lift.
+            runbook_url: https://docs.example/publication-operator/docs/alerts.md#publicationrebuildpaused
         - alert: PublicationStalled
           expr: time() - min by (cause) (publication_stalled_oldest_timestamp_seconds{job="publication-operator-metrics", namespace="publication-system"}) > 1200
           labels:

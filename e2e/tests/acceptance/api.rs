@@ -57,6 +57,7 @@ fn api(s: &Stage, object: &DynamicObject) -> Result<Api<DynamicObject>> {
         Some("PublicationPrune") => Kind::Prune,
         Some("PublicationSet") => Kind::Set,
         Some("TablePlacement") => Kind::Placement,
+        Some("TableRebuild") => Kind::Rebuild,
         other => return Err(Error::other("fixture", format!("{other:?}"))),
     };
     Ok(s.env.control_plane.api(kind, FIXTURES))
@@ -299,6 +300,8 @@ async fn rights_of_the_operator(s: &mut Stage) -> Result<()> {
         ("patch", GROUP, "publicationapprovals", false),
         ("create", GROUP, "publicationsets", true),
         ("create", GROUP, "tableplacements", false),
+        ("create", GROUP, "tablerebuilds", false),
+        ("delete", GROUP, "tablerebuilds", false),
         ("escalate", "rbac.authorization.k8s.io", "clusterroles", false),
     ];
     let reviews: Api<SelfSubjectAccessReview> = Api::all(client.clone());

@@ -20,7 +20,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
 ];
 
 const GRACE: Duration = Duration::from_secs(15);
-const KINDS: [&str; 8] = [
+const KINDS: [&str; 9] = [
     "clusterpublications",
     "publicationapprovals",
     "publicationclusters",
@@ -29,6 +29,7 @@ const KINDS: [&str; 8] = [
     "publicationsets",
     "publicationverdicts",
     "tableplacements",
+    "tablerebuilds",
 ];
 
 fn user_of(installed: &Installed) -> String {

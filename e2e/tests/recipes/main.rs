@@ -68,7 +68,7 @@ fn main() -> ExitCode {
 }
 
 /// Each file of examples/gitops/fixtures with what Argo CD and Flux make of it.
-const STATES: [(&str, &str, &str); 22] = [
+const STATES: [(&str, &str, &str); 28] = [
     ("cluster-blocked", "Degraded", "Failed"),
     ("cluster-ready", "Healthy", "Current"),
     ("cluster-suspended", "Suspended", "Current"),
@@ -84,6 +84,12 @@ const STATES: [(&str, &str, &str); 22] = [
     ("publication-waits-for-another", "Progressing", "InProgress"),
     ("publication-waits-for-approval", "Suspended", "InProgress"),
     ("publication-waits-for-rows", "Progressing", "InProgress"),
+    ("rebuild-blocked", "Degraded", "Failed"),
+    ("rebuild-runs", "Progressing", "InProgress"),
+    ("rebuild-succeeded", "Healthy", "Current"),
+    ("rebuild-suspended", "Suspended", "InProgress"),
+    ("rebuild-waits-for-approval", "Suspended", "InProgress"),
+    ("rebuild-waits-for-the-switch", "Suspended", "InProgress"),
     ("set-blocked", "Degraded", "Failed"),
     ("set-runs", "Progressing", "InProgress"),
     ("set-succeeded", "Healthy", "Current"),
