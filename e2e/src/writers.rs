@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
 
@@ -21,8 +21,18 @@ const WITHIN: Duration = Duration::from_secs(180);
 /// `count` rows with the ids from 0, in three months.
 pub fn events(count: u64) -> String {
     format!(
-        "SELECT number, intHash32(number) % 100000, toDateTime('2026-01-01', 'UTC') + number * 7919 % 7776000 FROM numbers({count})"
+        "SELECT number, intHash32(number) % 100000, toDateTime('2026-01-01', 'UTC') + number * 7919 % 6700000 FROM numbers({count})"
     )
+}
+
+/// Every tenth row of a writer has the time of a minute ago.
+pub fn is_late(id: u64) -> bool {
+    id.is_multiple_of(10)
+}
+
+/// The writers' clock, which starts after the last of [`events`].
+fn clock(begun: Instant) -> u64 {
+    1_774_000_000 + begun.elapsed().as_secs()
 }
 
 /// One client: where it inserts, and with which settings.
@@ -49,6 +59,7 @@ pub struct Written {
 #[derive(Debug)]
 pub struct Writers {
     tasks: JoinSet<()>,
+    begun: Instant,
     stop: Arc<AtomicBool>,
     written: Arc<Mutex<Written>>,
 }
@@ -56,7 +67,9 @@ pub struct Writers {
 impl Writers {
     /// Each inserts one row, waits for `pace`, and so on.
     pub fn start(writers: Vec<Writer>, pace: Duration) -> Self {
-        let mut running = Self { tasks: JoinSet::new(), stop: Arc::default(), written: Arc::default() };
+        let begun = Instant::now();
+        let mut running =
+            Self { tasks: JoinSet::new(), begun, stop: Arc::default(), written: Arc::default() };
         let ids = Arc::new(AtomicU64::new(FIRST_ID));
         for Writer { client, table, settings } in writers {
             let (ids, stop, written) =
@@ -68,7 +81,7 @@ impl Writers {
                     let insert = format!(
                         "INSERT INTO {table} (id, user_id, at) VALUES ({id}, {}, {})",
                         id % 97,
-                        1_774_000_000 + id % 86_400
+                        clock(begun) - 60 * u64::from(is_late(id))
                     );
                     let answer = client.sql_with(&insert, settings).await;
                     {
@@ -88,12 +101,23 @@ impl Writers {
         running
     }
 
+    /// The `at` of a row that is written now.
+    pub fn clock(&self) -> u64 {
+        clock(self.begun)
+    }
+
     /// Waits until so many more inserts have been acknowledged.
     pub async fn acknowledged(&self, more: usize) -> Result<()> {
         let count = || self.written.lock().unwrap_or_else(PoisonError::into_inner).acknowledged.len();
         let wanted = count() + more;
         eventually(WITHIN, "the writers' inserts", || async { Ok(Seen::when(count() >= wanted, count())) })
             .await
+    }
+
+    /// Waits until error 252 has been answered so often.
+    pub async fn refused(&self, times: u64) -> Result<()> {
+        let count = || self.written.lock().unwrap_or_else(PoisonError::into_inner).refusals;
+        eventually(WITHIN, "refused inserts", || async { Ok(Seen::when(count() >= times, count())) }).await
     }
 
     /// Lets each writer finish its insert, also one that is being refused.

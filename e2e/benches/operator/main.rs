@@ -15,6 +15,7 @@ mod load;
 mod partitions;
 mod placement;
 mod profile;
+mod rebuild;
 mod sets;
 
 use figures::Figure;
@@ -39,6 +40,7 @@ async fn main() -> Result<()> {
         ("faults", faults::measure().boxed_local()),
         ("dbt", dbt::measure().boxed_local()),
         ("placement", placement::measure().boxed_local()),
+        ("rebuild", rebuild::measure().boxed_local()),
     ];
     let names = parts.each_ref().map(|(name, _)| *name);
     if let Some(unknown) = chosen.as_deref().filter(|chosen| !names.contains(chosen)) {

@@ -80,7 +80,7 @@ pub async fn play(ui: &Terminal, env: &Environment) -> Result<()> {
 }
 
 /// The platform team's part.
-async fn allow(env: &Environment) -> Result<()> {
+pub async fn allow(env: &Environment) -> Result<()> {
     let password = env.cluster.publisher_password();
     env.cluster.sql_everywhere(&format!("CREATE USER {USER} IDENTIFIED BY '{password}'")).await?;
     env.apply(&json!({

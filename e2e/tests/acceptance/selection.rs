@@ -56,6 +56,7 @@ const ON_BOTH_LINES: &[&str] = &[
     "authority_foreign_facade_on_one_member",
     "no_doubtful_evidence_reaches_cleanup",
     "profile_grants_on_prefixes",
+    "rebuild_under_writers",
 ];
 
 /// Variants of features that keep another case in the default run. What only real servers can show about data stays there.
@@ -166,7 +167,15 @@ const FULL_ONLY: &[&str] = &[
     "publish_table_on_one_server",
     "publish_table_that_is_created_meanwhile",
     "publish_table_with_a_bad_design",
+    "rebuild_backs_out",
     "rebuild_command_cancels_and_lifts",
+    "rebuild_copier_killed_at_every_step",
+    "rebuild_in_a_replicated_database",
+    "rebuild_of_replicated_merging_engines",
+    "rebuild_on_shards",
+    "rebuild_operator_killed_at_every_step",
+    "rebuild_replica_killed_at_every_step",
+    "rebuild_with_checks_and_approval",
     "rebuilt_in_the_middle_of_a_swap",
     "receipt_of_a_verdict",
     "receipts_are_bounded",

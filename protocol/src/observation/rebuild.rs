@@ -121,11 +121,8 @@ impl Table {
     pub(crate) fn version(&self, counted: bool) -> Digest {
         let add = |all: Canonical, (id, it): (&str, Partition)| {
             let mutation = self.mutations.get(id).copied().unwrap_or(0);
-            all.text(id)
-                .number(it.min_block)
-                .number(it.end)
-                .number(mutation)
-                .number(it.rows * u64::from(counted))
+            // Either shows a dropped part. A merge with an empty part can lower the first block.
+            all.text(id).number(if counted { it.rows } else { it.min_block }).number(it.end).number(mutation)
         };
         self.partitions().into_iter().fold(Canonical::new("rebuild-parts/v1"), add).digest()
     }

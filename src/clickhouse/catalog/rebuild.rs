@@ -43,7 +43,8 @@ async fn one(connection: &Connection, endpoint: &Endpoint, ask: &LookAsk) -> Res
                 let highest: &mut u64 = mutations.entry(patched.unwrap_or(&id).to_owned()).or_default();
                 *highest = version.max(*highest);
             }
-            if patched.is_none() {
+            // An empty part goes away at any time, unless a merge hands its mutation on.
+            if patched.is_none() && rows > 0 {
                 own.push(Part { partition: id, min_block, max_block, rows, bytes });
             }
         }

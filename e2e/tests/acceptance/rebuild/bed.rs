@@ -120,7 +120,7 @@ impl Stage {
             Vec::from_iter(ways.iter().map(writer))
         });
         let all: Vec<Writer> = on_each.collect();
-        let (count, pace) = (all.len(), Duration::from_millis(60 * all.len() as u64));
+        let (count, pace) = (all.len(), Duration::from_millis(200 * all.len() as u64));
         let writers = Writers::start(all, pace);
         writers.acknowledged(count).await?;
         Ok(writers)

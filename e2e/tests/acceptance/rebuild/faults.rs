@@ -1,7 +1,7 @@
 //! Y-7, Y-8: a rebuild whose statements are late, or whose operator or servers die.
 
 use super::bed::{LONG, OLD};
-use super::{ALL_WAYS, NEW_KEY, on};
+use super::{ALL_WAYS, NEW_KEY, SEALED, on};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, condition};
@@ -19,7 +19,7 @@ const STEPS: [(StatementKind, &str); 12] = [
     (StatementKind::Update, "phase = 'REBUILD_PAUSED', "),
     (StatementKind::Alter, "`stored` MODIFY SETTING max_parts_in_total"),
     (StatementKind::Alter, "`events` MODIFY SETTING max_parts_in_total"),
-    (StatementKind::Update, "phase = 'REBUILD_SEALED', "),
+    (StatementKind::Update, SEALED),
     (StatementKind::Update, DISPATCH),
     (StatementKind::Exchange, ""),
     (StatementKind::Alter, "`events` RESET SETTING max_parts_in_total"),
@@ -78,8 +78,7 @@ pub async fn backs_out(s: &mut Stage) -> Result<()> {
     expect("EXCHANGE entries", &s.entries("EXCHANGE").await?, &0)?;
 
     // The next pause loses its operator and its object.
-    let sealed =
-        s.env.rule(on(s, Fault::HoldRequest, StatementKind::Update, "phase = 'REBUILD_SEALED', "))?;
+    let sealed = s.env.rule(on(s, Fault::HoldRequest, StatementKind::Update, SEALED))?;
     s.change_rebuild(json!({"cutover": "Automatic", "maxPauseSeconds": 60})).await?;
     sealed.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
     s.env.operator(0)?.kill9().await?;

@@ -33,6 +33,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
 ];
 
 const ALL_WAYS: &[&str] = &["spread", "buffered", "stored", "nothing"];
+const SEALED: &str = "phase = 'REBUILD_SEALED', ";
 const NEW_KEY: &str = "user_id, at";
 
 /// The fault for a statement of the present database that has this text.
@@ -48,15 +49,23 @@ async fn under_writers(s: &mut Stage) -> Result<()> {
     let writers = s.writers(ALL_WAYS).await?;
     s.env.cluster.sql_everywhere("SYSTEM FLUSH LOGS").await?;
     let copied = s.env.rule(on(s, Fault::HoldAnswer, StatementKind::Insert, "throwIf"))?;
+    let sealed = s.env.rule(on(s, Fault::HoldRequest, StatementKind::Update, SEALED))?;
     s.rebuild(json!({})).await?;
     copied.reached(1, SOON).await.map_err(|error| s.env.explain(&error))?;
     let cluster = s.env.cluster.on_cluster(&s.database).await?;
     s.on_first(&format!("DELETE FROM {{db}}.events {cluster} WHERE id < 1000")).await?;
     copied.release();
+    // Four writers of each member get the error, so the pause lasts for about two inserts of every writer.
+    sealed.reached(1, bed::LONG).await.map_err(|error| s.env.explain(&error))?;
+    writers.refused(8 * s.env.cluster.members.len() as u64).await?;
+    sealed.release();
     let status = s.rebuild_is("outcome", "Succeeded").await?;
-    expect("kinds of writer", &status["writers"].as_array().map(Vec::len), &Some(5))?;
+    eprintln!("pauses: {} {}", status["pauseMilliseconds"], status["writers"]);
+    for table in ALL_WAYS.iter().chain(&["events"]) {
+        let named = status["writers"].to_string().contains(&format!("default into {}.{table}: ", s.database));
+        expect(&format!("the writer into {table} among {}", status["writers"]), &named, &true)?;
+    }
     s.has_every_row(writers, (NEW_KEY, "id >= 1000")).await?;
-    eprintln!("pauses: {}", status["pauseMilliseconds"]);
     let retained = status["retainedTable"].as_str().unwrap();
     s.everywhere_gives(
         &format!("SELECT sorting_key FROM system.tables WHERE database = '{{db}}' AND name = '{retained}'"),
@@ -95,8 +104,7 @@ async fn with_other_columns(s: &mut Stage) -> Result<()> {
     s.rebuild_is("outcome", "Succeeded").await?;
     s.everywhere_gives(rows, &before).await?;
     s.everywhere_gives("SELECT countIf(added = id * 2) FROM {db}.events", "1000").await?;
-    let settings =
-        "SELECT extract(engine_full, 'max_parts.*') FROM system.tables WHERE database = '{db}' ORDER BY name";
+    let settings = "SELECT extract(engine_full, 'max_parts[^,]*') FROM system.tables WHERE database = '{db}' ORDER BY name";
     s.everywhere_gives(settings, "max_parts_in_total = 7000\nmax_parts_in_total = 5000").await?;
     s.unmarked().await
 }

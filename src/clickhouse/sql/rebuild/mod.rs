@@ -42,7 +42,7 @@ pub(in crate::clickhouse) fn look(ask: &LookAsk) -> Vec<Inner> {
         );
         reads.push(format!(
             "SELECT table, partition_id, min_block_number, max_block_number, data_version, rows, data_uncompressed_bytes \
-             FROM system.parts WHERE {these} AND active AND rows > 0"
+             FROM system.parts WHERE {these} AND active"
         ));
         reads.push(format!("SELECT table FROM system.mutations WHERE {these} AND NOT is_done"));
     }
@@ -77,8 +77,7 @@ pub(in crate::clickhouse) fn describe(names: &Names) -> [Inner; 4] {
 /// As the user that copies: a row if it sees fewer rows than the parts have. A merge during the query can cause one too.
 pub(in crate::clickhouse) fn hidden_rows(target: &TableName) -> Sql {
     Sql(format!(
-        "SELECT '' AS partition, toUInt64(ifNull((SELECT sum(rows) FROM system.parts WHERE database = {} AND table = {} \
-         AND active AND NOT startsWith(partition_id, 'patch-')), 0)) AS old_rows, \
+        "SELECT '' AS partition, toUInt64(ifNull((SELECT total_rows FROM system.tables WHERE database = {} AND name = {}), 0)) AS old_rows, \
          toUInt64(ifNull((SELECT count() FROM {}), 0)) AS new_rows WHERE new_rows < old_rows",
         literal(&target.database),
         literal(&target.table),
