@@ -154,11 +154,10 @@ spec:
                 - name
                 type: object
               cutover:
-                description: The schema has the description of the type.
+                description: '`Automatic` (the default) switches as soon as the copy has caught up. `Manual` stays caught up until you change it to `Automatic`.'
                 enum:
                 - Automatic
                 - Manual
-                - null
                 type: string
               database:
                 description: Database of both tables.
@@ -334,7 +333,9 @@ spec:
                 format: date-time
                 type: string
               phase:
-                description: The schema has the description of the type.
+                description: |-
+                  `Pending`: the target has not been touched. `Verifying`: the operator compares all rows. `CaughtUp`: it copies new rows as they
+                  arrive. `Switching`: inserts may be paused. `Completed`: see `outcome`.
                 enum:
                 - Pending
                 - Copying
@@ -342,7 +343,6 @@ spec:
                 - CaughtUp
                 - Switching
                 - Completed
-                - null
                 type: string
               publication:
                 description: The ClusterPublication that switches the table. It has the checks, the approval and the receipt.

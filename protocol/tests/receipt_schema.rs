@@ -163,6 +163,9 @@ fn every_receipt_is_of_the_published_schema_and_uses_all_of_it() {
     let sharded = crate::shard_records::receipt_of_two_shards().1;
     let mut replicated = sharded.clone();
     replicated.extension.database = serde_json::from_value(json!({"keeperPath": "/databases/db"})).unwrap();
+    let (mut rebuilt, mut extension) = (sharded.clone(), serde_json::to_value(&sharded.extension).unwrap());
+    extension["rebuild"] = json!({"uid": "u", "proof": "0".repeat(64)});
+    rebuilt.extension = serde_json::from_value(extension).unwrap();
     let (mut referring, tables) = (sharded.clone(), crate::references::related());
     let references = &mut referring.extension.references;
     *references = tables.record(CHILD).unwrap().1.references;
@@ -181,6 +184,7 @@ fn every_receipt_is_of_the_published_schema_and_uses_all_of_it() {
             sharded,
             replicated.sealed(),
             referring.sealed(),
+            rebuilt.sealed(),
         ])
         .chain(crate::sets::receipts())
     {

@@ -1,12 +1,15 @@
 //! Y: the port of a rebuild. Whatever evaluates an author's expressions runs as the `rebuildUser`, and the rest as the operator.
 
+use super::authority::Authority;
+use super::catalog::MemberCatalog;
+use super::ddl::DistributedDdl;
 use super::rows::Read;
 use super::sql::rebuild::{self as sql, rows};
 use super::sql::{Inner, Sql};
 use super::stack::Stack;
+use super::transport::connection::Connection;
 use super::transport::long::QueryLimits;
 use super::transport::{Endpoint, settings};
-use super::{Authority, Connection, DistributedDdl, MemberCatalog};
 use crate::environment::{System, now};
 use clickhouse::Row;
 use futures::future::{join_all, try_join_all};

@@ -124,15 +124,20 @@ pub(crate) async fn permit(
     if admitting.is_empty() {
         return Err(not_admitted(cluster, own, database));
     }
-    let user =
-        admitting.iter().find_map(|(at, _)| cluster.additions().access.get(*at)?.rebuild_user.as_ref());
+    let user_of = |at: usize| cluster.additions().access.get(at)?.rebuild_user.as_ref();
+    let user = admitting.iter().find_map(|(at, _)| user_of(*at));
     let user = user.ok_or_else(|| {
         let message = format!("clusterRef: the access entry for database {database} has no rebuildUser; ask the platform to add one");
         Rule::Y1.blocks(ErrorCode::ReferenceDenied, message)
     })?;
     servers.user = Some(connect_rebuild_user(client, cluster, &user.secret_ref.name, asker).await?);
     servers.memory_bytes = checks::limits(cluster).memory_bytes;
-    request.databases = rules.flat_map(|(_, it)| &it.databases).filter_map(scope).collect();
+    // `grants` lets the operator pause tables only there.
+    request.databases = rules
+        .filter(|(at, _)| user_of(*at).is_some())
+        .flat_map(|(_, it)| &it.databases)
+        .filter_map(scope)
+        .collect();
     checks::list(&object.spec.checks).map(drop)
 }
 

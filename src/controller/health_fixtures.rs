@@ -163,6 +163,47 @@ fn placements() {
 }
 
 #[test]
+fn rebuilds() {
+    use publication_protocol::unstable::rebuild::{Report, View};
+    let view = |stage: &str, ending: Value| {
+        let record = json!({
+            "owner": record_in(Phase::Prepared, 2).payload.owner, "names": record_in(Phase::Prepared, 2).payload.names,
+            "publication": "x-1", "stage": stage, "definitions": ["0".repeat(64), "1".repeat(64)], "uuids": [[], []],
+            "counted": true, "groups": [], "corrections": 0, "replaced": [], "feeders": [], "pausesMs": [],
+            "attempts": [1, 0], "ending": ending,
+        });
+        View { record: Some(serde_json::from_value(record).unwrap()), ..View::default() }
+    };
+    let (at, runs) = (|stage| view(stage, Value::Null), Report::Again(0, None));
+    let harmed = Finding::block(ErrorCode::DependentsPresent, "Y-9", "writers: an insert could be lost");
+    let unapproved = Finding::wait(ErrorCode::ApprovalRequired, "R-4", "approval: waiting for a person");
+    let switched = json!({"switched": {"oldTable": "t__old"}});
+    for (name, more, view, report) in [
+        ("rebuild-runs", json!({}), at("Copying"), runs.clone()),
+        ("rebuild-blocked", json!({}), View::default(), Report::Again(0, Some(harmed))),
+        (
+            "rebuild-suspended",
+            json!({"suspend": true}),
+            View { is_suspended: true, ..at("Copying") },
+            runs.clone(),
+        ),
+        ("rebuild-waits-for-approval", json!({}), at("Proved"), Report::Again(0, Some(unapproved))),
+        ("rebuild-waits-for-the-switch", json!({"cutover": "Manual"}), at("Proved"), runs),
+        ("rebuild-succeeded", json!({}), view("Ended", switched), Report::Over),
+    ] {
+        let mut spec = json!({"clusterRef": {"name": "analytics"}, "database": "db", "target": TARGET, "candidate": CANDIDATE});
+        spec.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+        let (object, now) = (typed("TableRebuild", &spec), Time(AT.parse().unwrap()));
+        keep(
+            name,
+            "TableRebuild",
+            &spec,
+            super::rebuild::status::project(&object, None, (&view, &report), now),
+        );
+    }
+}
+
+#[test]
 fn verdicts() {
     let digest = "a".repeat(64);
     let spec = json!({

@@ -5,7 +5,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
-use prometheus_client::registry::Registry;
+use prometheus_client::registry::{Registry, Unit};
 
 type Label = [(&'static str, &'static str); 1];
 
@@ -32,7 +32,7 @@ impl RebuildMetrics {
         registry.register("publication_rebuilds", "Rebuilds that have ended (Y-8)", self.ended.clone());
         registry.register("publication_rebuilds_open", "Rebuilds that have not ended", self.open.clone());
         let help = "How long a rebuild has refused inserts (Y-4)";
-        registry.register("publication_rebuild_pause_seconds", help, self.pauses.clone());
+        registry.register_with_unit("publication_rebuild_pause", help, Unit::Seconds, self.pauses.clone());
     }
 
     /// A rebuild's status has changed. `old` is none if this process has not counted it yet, and `new` if the object is gone.

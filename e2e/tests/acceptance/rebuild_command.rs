@@ -103,9 +103,7 @@ impl Author {
 
     /// Expects this exit code and these words.
     async fn run(&self, s: &Stage, args: &[&str], code: i32, words: &str) -> Result<String> {
-        let said = ends(self.start(s, Command::new(paths::operator()?), args)?, code, words).await?;
-        eprintln!("$ {}\n{said}", args.join(" "));
-        Ok(said)
+        ends(self.start(s, Command::new(paths::operator()?), args)?, code, words).await
     }
 
     async fn rebuild(&self, s: &Stage, args: &[&str], code: i32, words: &str) -> Result<String> {

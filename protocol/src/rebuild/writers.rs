@@ -58,7 +58,7 @@ impl Inflow {
             };
             if !allowed.iter().any(covers) {
                 let message = format!(
-                    "target: {database}.{table} feeds it and has to be paused too, but this namespace has no access to {database}; the platform grants that in spec.access"
+                    "target: {database}.{table} feeds it and has to be paused too, but this namespace has no access to {database} with a rebuildUser; the platform grants that in spec.access"
                 );
                 return Err(Rule::Y4.blocks(ErrorCode::ReferenceDenied, message));
             }
@@ -100,7 +100,10 @@ impl Inflow {
             if let Some(into) = self.inlets.entered_by(&writer.query) {
                 let (risk, effect) = self.effect(writer, into, sharded);
                 let user = if writer.query.user.is_empty() { "the server" } else { &writer.query.user };
-                seen.insert((risk, format!("{user} into {}.{}: {effect}", into.database, into.table)));
+                // The server only passes on rows of the other writers.
+                if risk.is_some() || !writer.query.user.is_empty() {
+                    seen.insert((risk, format!("{user} into {}.{}: {effect}", into.database, into.table)));
+                }
             }
         }
         if writers.is_none() {

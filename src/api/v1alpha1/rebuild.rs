@@ -102,7 +102,9 @@ pub(crate) struct TableRebuildSpec {
 /// `Automatic` (the default) switches as soon as the copy has caught up. `Manual` stays caught up until you change it to `Automatic`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub(crate) enum Cutover {
+    /// Switch when the copy has caught up.
     Automatic,
+    /// Stay caught up.
     Manual,
 }
 
@@ -119,12 +121,18 @@ pub(crate) enum RebuildRisk {
 /// arrive. `Switching`: inserts may be paused. `Completed`: see `outcome`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::Display)]
 pub(crate) enum RebuildPhase {
+    /// Stage `Pending`.
     #[default]
     Pending,
+    /// Stage `Copying`.
     Copying,
+    /// The bulk is being compared.
     Verifying,
+    /// Stage `Proved`.
     CaughtUp,
+    /// Stages `Paused`, `Sealed` and `Lifting`.
     Switching,
+    /// Stage `Ended`.
     Completed,
 }
 

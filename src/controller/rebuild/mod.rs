@@ -3,7 +3,7 @@
 mod orphan;
 mod reconcile;
 mod report;
-mod status;
+pub(super) mod status;
 
 use super::per_object::PerObject;
 use super::running::{caught, retry, told};

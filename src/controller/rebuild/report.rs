@@ -8,7 +8,7 @@ use crate::environment::kube_now;
 use crate::kubernetes::writes::write_status;
 use kube::ResourceExt;
 use publication_protocol::identity::Names;
-use publication_protocol::unstable::rebuild::{LookAsk, Report, Site, View};
+use publication_protocol::unstable::rebuild::{LookAsk, Report, Site, Stage, View};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
@@ -69,7 +69,7 @@ impl<'a> Reporter<'a> {
         is_called_off: impl Fn() -> bool,
         pass: impl Future<Output = Report>,
     ) -> Option<Report> {
-        let (ended, dropped) = (Notify::new(), Notify::new());
+        let (ended, dropped, begun) = (Notify::new(), Notify::new(), Instant::now());
         let working = async {
             let report = tokio::select! {
                 report = pass => Some(report),
@@ -80,7 +80,7 @@ impl<'a> Reporter<'a> {
         };
         // It finishes its write, so that an older status never lands on a newer one.
         let showing = async {
-            let mut alive = Instant::now();
+            let mut alive = begun;
             while timeout(TICK, ended.notified()).await.is_err() {
                 let is_paused =
                     || self.latest.borrow().0.record.as_ref().is_some_and(|it| it.stage.may_pause());
@@ -97,7 +97,12 @@ impl<'a> Reporter<'a> {
                     }
                     view.add_running(&look, since.elapsed());
                 }
-                if view.record.is_some() {
+                // What the last pass has found stays in the status until this one gets further.
+                let has_error = self.shown().is_some_and(|it| it.error.is_some());
+                let is_news = |stage: Stage| {
+                    !(has_error && matches!(stage, Stage::Pending | Stage::Proved | Stage::Lifting))
+                };
+                if since > begun && view.record.as_ref().is_some_and(|it| is_news(it.stage)) {
                     let _ = self.show(&view, &Report::Again(0, None)).await;
                 }
             }

@@ -35,7 +35,7 @@ pub(super) fn finding(view: &View, report: &Report) -> Option<Finding> {
     }
 }
 
-pub(super) fn project(
+pub(in crate::controller) fn project(
     object: &TableRebuild,
     old: Option<&TableRebuildStatus>,
     (view, report): (&View, &Report),

@@ -60,9 +60,8 @@ async fn under_writers(s: &mut Stage) -> Result<()> {
     writers.refused(8 * s.env.cluster.members.len() as u64).await?;
     sealed.release();
     let status = s.rebuild_is("outcome", "Succeeded").await?;
-    eprintln!("pauses: {} {}", status["pauseMilliseconds"], status["writers"]);
     for table in ALL_WAYS.iter().chain(&["events"]) {
-        let named = status["writers"].to_string().contains(&format!("default into {}.{table}: ", s.database));
+        let named = status["writers"].to_string().contains(&format!("harness into {}.{table}: ", s.database));
         expect(&format!("the writer into {table} among {}", status["writers"]), &named, &true)?;
     }
     s.has_every_row(writers, (NEW_KEY, "id >= 1000")).await?;
