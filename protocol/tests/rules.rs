@@ -37,6 +37,7 @@ mod preflight_versions;
 mod properties;
 mod queue;
 mod reads;
+mod rebuilding;
 mod rebuilt;
 mod receipt;
 mod receipt_live;

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 mod placing;
+mod rebuilding;
 mod sim;
 mod support;
 

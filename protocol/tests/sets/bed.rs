@@ -1,8 +1,8 @@
 //! Three targets in the world, and processes that publish them.
 
-use super::servers::Reader;
 use crate::support::build::{self, DEADLINES};
 use crate::support::ports::Worker;
+use crate::support::repairing::Reader;
 use crate::support::world::{Fault, Inner, Watch, World};
 use futures::task::noop_waker;
 use publication_protocol::adjudicate::SlotName;

@@ -5,7 +5,6 @@ mod bed;
 mod faults;
 mod others;
 mod repairs;
-mod servers;
 
 use crate::support::world::{Execution, World};
 use bed::{NEW, OLD, Set, TARGETS, by_key, live, phases, put, record, world};

@@ -9,6 +9,7 @@ pub mod keys;
 pub mod ports;
 pub mod proof;
 pub mod repair;
+pub mod repairing;
 pub mod run;
 pub mod shards;
 pub mod stepper;

@@ -106,7 +106,7 @@ impl Worker {
     }
 }
 
-async fn give_way() {
+pub async fn give_way() {
     let mut given = false;
     poll_fn(|_| if std::mem::replace(&mut given, true) { Poll::Ready(()) } else { Poll::Pending }).await;
 }

@@ -23,6 +23,7 @@ use crate::types::rule::Rule;
 
 /// One pass watches a switch for this long.
 const WATCH_MS: u64 = 3_000;
+const LATE_POLL_MS: u64 = 250;
 const PAUSES_KEPT: usize = 16;
 
 /// What the target's record says of the rebuild's publication.
@@ -87,8 +88,14 @@ pub(super) async fn lift<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Ins
     }
     let until_ms = run.site.now().boot_ms + WATCH_MS;
     loop {
+        let begun_ms = run.site.now().boot_ms;
         let waits = match turn(run, earlier).await? {
-            Turn::Done => break,
+            Turn::Done if begun_ms >= *run.late_until_ms => break,
+            // The pass waits itself, because a new process would begin this wait again.
+            Turn::Done => {
+                run.site.sleep(LATE_POLL_MS).await;
+                continue;
+            }
             Turn::Waits(why) => why,
         };
         if run.site.now().boot_ms > until_ms {

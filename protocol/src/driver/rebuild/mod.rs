@@ -140,7 +140,7 @@ pub struct Memory {
     copier: Copier,
     /// With the time and the generation of its survey.
     method: Option<(Method, u64, i64)>,
-    /// Until then an earlier ALTER may arrive, and could lift a new pause. By the monotonic clock.
+    /// Until then an earlier ALTER may arrive, so the record stays in [`Stage::Lifting`]. By the monotonic clock.
     late_until_ms: u64,
     /// No pause begins before this time, because the last one ended without a switch.
     backoff: Option<(u64, Finding)>,
@@ -242,12 +242,10 @@ async fn with_record<S: Site>(site: &S, request: &Request, memory: &mut Memory) 
         Some(other) if other.stage != Stage::Ended => return Ok(Report::Taken(Box::new(other))),
         _ => (start(site, request, &journal, &mut memory.view).await?, true),
     };
-    if memory.version != journal.version() {
+    if !is_new && record.stage != Stage::Ended && memory.version != journal.version() {
         // Another process has written it, and its last statements may be under way.
         memory.copier.forget_proofs();
-        if record.stage.may_pause() {
-            memory.late_until_ms = site.now().boot_ms + settings::LATE_MS;
-        }
+        memory.late_until_ms = site.now().boot_ms + settings::LATE_MS;
     }
     let Memory { view, version, late_until_ms, copier, method, backoff, inserts_at_switch } = memory;
     (*version, view.record) = (journal.version(), (!is_new).then(|| record.clone()));
@@ -271,10 +269,10 @@ async fn with_record<S: Site>(site: &S, request: &Request, memory: &mut Memory) 
     } else if run.view.record.as_ref() != Some(&run.record) {
         run.save().await?;
     }
-    match run.record.stage {
-        Stage::Ended if site.now().boot_ms < *run.late_until_ms => Ok(Report::Again(RETRY_MS * 2, None)),
-        Stage::Ended => Ok(Report::Over),
-        _ => report,
+    match (report, backoff) {
+        _ if run.record.stage == Stage::Ended => Ok(Report::Over),
+        (Ok(Report::Again(ms, None)), Some((_, last))) => Ok(Report::Again(ms, Some(retrying(last)))),
+        (report, _) => report,
     }
 }
 
@@ -358,8 +356,8 @@ async fn advance<S: Site>(
     if run.record.stage == Stage::Pending {
         run.record.stage = Stage::Copying;
     }
-    if !catch_up(run, copier, &method).await? {
-        return Ok(Report::Again(0, None));
+    if let Some(behind) = catch_up(run, copier, &method).await? {
+        return Ok(behind);
     }
     run.record.stage = Stage::Proved;
     match &request.publication.1 {
@@ -383,8 +381,9 @@ async fn advance<S: Site>(
     // A long insert would use up the pause, so it is waited for before.
     let drained = pause::within(site, request.max_pause_ms, pause::drain(site, &request.names, false)).await;
     drained.ok_or_else(|| waits("waiting for a long insert into the target"))??;
-    if !catch_up(run, copier, &method).await? || site.is_interrupted() {
-        return Ok(Report::Again(0, None));
+    let behind = catch_up(run, copier, &method).await?;
+    if let Some(report) = behind.or(site.is_interrupted().then_some(Report::Again(0, None))) {
+        return Ok(report);
     }
     pause::begin(run, &survey).await?;
     let mut doing = "";
@@ -400,19 +399,29 @@ async fn advance<S: Site>(
     Ok(Report::Again(0, None))
 }
 
-/// One round. True if it has caught up, and was short enough for a pause to hold another.
-async fn catch_up<S: Site>(run: &mut Run<'_, S>, copier: &mut Copier, method: &Method) -> Step<bool> {
+/// One round. None if it has caught up, and was short enough for a pause to hold another.
+async fn catch_up<S: Site>(
+    run: &mut Run<'_, S>,
+    copier: &mut Copier,
+    method: &Method,
+) -> Step<Option<Report>> {
     let begun = run.site.now();
     if copier.round(run, method).await? == Round::Behind {
-        return Ok(false);
+        return Ok(Some(Report::Again(0, None)));
     }
     run.view.caught_up_ms = Some(begun.wall_ms);
-    Ok(run.site.now().boot_ms - begun.boot_ms <= run.request.max_pause_ms / 2)
+    let is_slow = run.site.now().boot_ms - begun.boot_ms > run.request.max_pause_ms / 2;
+    let slow = "copying the newest rows took more than half of maxPauseSeconds; if that lasts, raise it or maxBytesPerSecond";
+    Ok(is_slow.then(|| Report::Again(0, Some(waits(slow)))))
+}
+
+fn retrying(last: &Finding) -> Finding {
+    let message = format!("the last pause ended without a switch, because {}; retrying", last.message);
+    Rule::Y7.waits(ErrorCode::CandidateNotConverged, message)
 }
 
 /// Why no pause begins, although the rebuild has caught up.
 fn not_now<S: Site>(run: &Run<'_, S>, copier: &Copier, backoff: Option<&(u64, Finding)>) -> Option<Finding> {
-    let now_ms = run.site.now().boot_ms;
     let last = backoff.map_or("the operator restarted", |(_, why)| &why.message);
     let blocks = |message: String| Some(Rule::Y7.blocks(ErrorCode::CandidateNotConverged, message));
     // The rows are copied once and read twice.
@@ -426,12 +435,7 @@ fn not_now<S: Site>(run: &Run<'_, S>, copier: &Copier, backoff: Option<&(u64, Fi
             "this engine's partitions are copied whole, and those that get inserts need a pause of about {} s; raise maxPauseSeconds, or stop their writers",
             (hot_ms * 2).div_ceil(1_000)
         ))
-    } else if now_ms < *run.late_until_ms || backoff.is_some_and(|(until_ms, _)| now_ms < *until_ms) {
-        Some(Rule::Y7.waits(
-            ErrorCode::CandidateNotConverged,
-            format!("the last pause ended without a switch, because {last}; retrying"),
-        ))
     } else {
-        None
+        backoff.filter(|(until_ms, _)| run.site.now().boot_ms < *until_ms).map(|(_, last)| retrying(last))
     }
 }

@@ -89,7 +89,7 @@ impl Ddl for Reader {
                 Local::Rename(pairs) if pairs.len() == 1 => {
                     Text::Rename { from: pairs[0].0.clone(), to: pairs[0].1.clone() }
                 }
-                other => panic!("a set sent {other:?}"),
+                other => panic!("a repair sent {other:?}"),
             };
             match execute_on(&mut member.tables, &text).0 {
                 0 => LocalOutcome::Done,

@@ -1,0 +1,21 @@
+//! Y: a rebuild and its publication, over replicated tables that take inserts. `SEEDS` sets the size, as in `simulation.rs`.
+
+mod operator;
+mod run;
+mod servers;
+mod site;
+mod table;
+
+use crate::support::proof::number;
+
+// proves: Y-2, Y-3, Y-4, Y-6, Y-7, Y-8
+#[test]
+fn seeded_rebuilds_keep_every_row_and_lift_every_pause() {
+    run::play(number("SEEDS").map_or(60, |seeds| seeds.div_ceil(4)));
+}
+
+// proves: Y-2, Y-7
+#[test]
+fn a_rebuild_survives_a_crash_at_each_step() {
+    run::crash_at_each_step(if number("SEEDS").is_some() { 1 } else { 100 });
+}

@@ -1,0 +1,155 @@
+//! One ReplicatedMergeTree table: block numbers in Keeper, and replicas that follow its log at their own pace.
+
+use publication_protocol::unstable::rebuild::{Mark, Ranges};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub const REPLICAS: usize = 2;
+pub const PARTITIONS: usize = 2;
+
+#[derive(Debug, Clone)]
+pub struct Part {
+    pub partition: usize,
+    pub blocks: (u64, u64),
+    pub mutation: u64,
+    /// The id and the block number of each row.
+    pub rows: Vec<(u64, u64)>,
+}
+
+#[derive(Debug, Clone)]
+enum Entry {
+    Get(Part),
+    /// Without `numbered`, all rows get the first block's number.
+    Merge {
+        partition: usize,
+        blocks: (u64, u64),
+        numbered: bool,
+    },
+    Delete {
+        versions: [u64; PARTITIONS],
+        ids: BTreeSet<u64>,
+    },
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct Replica {
+    pub parts: Vec<Part>,
+    pub settings: BTreeMap<Mark, String>,
+    queue: Vec<Entry>,
+}
+
+impl Replica {
+    pub fn has(&self, mark: Mark) -> bool {
+        self.settings.get(&mark).is_some_and(|value| value == mark.value())
+    }
+
+    pub fn is_mutating(&self) -> bool {
+        self.queue.iter().any(|entry| matches!(entry, Entry::Delete { .. }))
+    }
+
+    /// Sorted. All rows if there are no ranges.
+    pub fn ids(&self, ranges: Option<&Ranges>) -> Vec<u64> {
+        let mut ids = Vec::new();
+        for part in &self.parts {
+            let rows =
+                part.rows.iter().filter(|row| ranges.is_none_or(|it| covers(it, part.partition, row.1)));
+            ids.extend(rows.map(|row| row.0));
+        }
+        ids.sort_unstable();
+        ids
+    }
+
+    /// False if its queue is empty.
+    pub fn work(&mut self) -> bool {
+        let next = (!self.queue.is_empty()).then(|| self.queue.remove(0));
+        next.map(|entry| self.apply(entry)).is_some()
+    }
+
+    /// SYSTEM SYNC REPLICA … LIGHTWEIGHT does not wait for merges and mutations.
+    pub fn sync(&mut self) {
+        let fetches: Vec<Entry> = self.queue.extract_if(.., |entry| matches!(entry, Entry::Get(_))).collect();
+        fetches.into_iter().for_each(|entry| self.apply(entry));
+    }
+
+    fn apply(&mut self, entry: Entry) {
+        match entry {
+            Entry::Get(part) => self.parts.push(part),
+            Entry::Merge { partition, blocks, numbered } => {
+                let mut merged = Part { partition, blocks, mutation: 0, rows: Vec::new() };
+                let is_source =
+                    |it: &mut Part| it.partition == partition && (blocks.0..=blocks.1).contains(&it.blocks.0);
+                for source in self.parts.extract_if(.., is_source) {
+                    merged.mutation = merged.mutation.max(source.mutation);
+                    merged.rows.extend(
+                        source.rows.iter().map(|row| (row.0, if numbered { row.1 } else { blocks.0 })),
+                    );
+                }
+                self.parts.push(merged);
+            }
+            Entry::Delete { versions, ids } => {
+                for part in self.parts.iter_mut().filter(|it| it.blocks.1 < versions[it.partition]) {
+                    part.mutation = versions[part.partition];
+                    part.rows.retain(|row| !ids.contains(&row.0));
+                }
+            }
+        }
+        self.parts.retain(|part| !part.rows.is_empty());
+    }
+}
+
+pub fn covers(ranges: &Ranges, partition: usize, block: u64) -> bool {
+    ranges.get(&partition.to_string()).is_some_and(|(from, to)| (*from..*to).contains(&block))
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct Table {
+    pub replicas: [Replica; REPLICAS],
+    /// A replica that is never behind.
+    pub committed: Replica,
+    /// Partition and block.
+    pub uncommitted: BTreeSet<(usize, u64)>,
+    next_block: [u64; PARTITIONS],
+}
+
+impl Table {
+    fn log(&mut self, entry: &Entry) {
+        self.committed.apply(entry.clone());
+        self.replicas.iter_mut().for_each(|replica| replica.queue.push(entry.clone()));
+    }
+
+    fn draw(&mut self, partition: usize) -> u64 {
+        self.next_block[partition] += 1;
+        self.next_block[partition] - 1
+    }
+
+    pub fn allocate(&mut self, partition: usize) -> u64 {
+        let block = self.draw(partition);
+        self.uncommitted.insert((partition, block));
+        block
+    }
+
+    /// The replica that has written the part shows it at once.
+    pub fn commit(&mut self, at: usize, (partition, block): (usize, u64), ids: &[u64]) {
+        let rows = ids.iter().map(|id| (*id, block)).collect();
+        let part = Part { partition, blocks: (block, block), mutation: 0, rows };
+        self.uncommitted.remove(&(partition, block));
+        self.log(&Entry::Get(part.clone()));
+        self.replicas[at].queue.pop();
+        self.replicas[at].parts.push(part);
+    }
+
+    /// Merges the last two parts, unless an insert holds a block between them.
+    pub fn merge(&mut self, at: usize, partition: usize) {
+        let own = self.committed.parts.iter().filter(|part| part.partition == partition);
+        let all: BTreeSet<(u64, u64)> = own.map(|part| part.blocks).collect();
+        let Some((first, last)) = all.iter().nth_back(1).zip(all.last()) else { return };
+        if self.uncommitted.range((partition, first.0)..(partition, last.1)).next().is_none() {
+            let numbered = self.replicas[at].has(Mark::Numbering);
+            self.log(&Entry::Merge { partition, blocks: (first.0, last.1), numbered });
+        }
+    }
+
+    pub fn delete(&mut self, ids: BTreeSet<u64>) {
+        let versions = std::array::from_fn(|partition| self.draw(partition));
+        self.log(&Entry::Delete { versions, ids });
+    }
+}
