@@ -89,7 +89,7 @@ impl Writers {
                         match answer {
                             Ok(_) => drop(written.acknowledged.insert(id, table.clone())),
                             Err(Error::Sql { code: Some(TOO_MANY_PARTS), .. }) => {
-                                (refused, written.refusals) = (Some(id), written.refusals + 1)
+                                (refused, written.refusals) = (Some(id), written.refusals + 1);
                             }
                             Err(_) => drop(written.in_doubt.insert(id)),
                         }

@@ -1,4 +1,5 @@
 //! Y: a rebuild and its publication, over replicated tables that take inserts. `SEEDS` sets the size, as in `simulation.rs`.
+#![allow(clippy::unwrap_used, clippy::panic)]
 
 mod operator;
 mod run;

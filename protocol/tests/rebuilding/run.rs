@@ -134,7 +134,7 @@ impl Run {
                 22..40 => drop(servers.table(number).replicas[at].work()),
                 40 => drop(servers.copies.keys().next().cloned().map(|id| servers.copy_on(&id))),
                 41..45 if now_ms >= stuck[at] => {
-                    (0..world.queue.len()).for_each(|entry| world.execute(entry, at as u32 + 1))
+                    (0..world.queue.len()).for_each(|entry| world.execute(entry, at as u32 + 1));
                 }
                 _ => {}
             }

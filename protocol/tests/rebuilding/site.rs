@@ -87,12 +87,13 @@ impl Ports {
         let go_on = |_: &mut Inner, servers: &mut Servers, _| {
             servers.copies.contains_key(&order.query_id).then(|| servers.copy_on(&order.query_id))
         };
-        while outcome == LocalOutcome::Done && matches!(order.statement, Statement::Copy { .. }) {
-            match self.on(&order.server, go_on).await.flatten() {
-                None => return LocalOutcome::Unknown,
-                Some(true) => {}
-                Some(false) => break,
-            }
+        let mut is_copying =
+            outcome == LocalOutcome::Done && matches!(order.statement, Statement::Copy { .. });
+        while is_copying {
+            let Some(has_more) = self.on(&order.server, go_on).await.flatten() else {
+                return LocalOutcome::Unknown;
+            };
+            is_copying = has_more;
         }
         outcome
     }

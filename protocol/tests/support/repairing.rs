@@ -79,8 +79,11 @@ impl Ddl for Reader {
         let mut inner = self.0.world.lock();
         let run = |permit: LocalPermit| {
             let order = permit.order().clone();
-            let member =
-                inner.members.iter_mut().find(|member| build::server(member.number) == order.server).unwrap();
+            let member = inner
+                .members
+                .iter_mut()
+                .find(|member| build::server(member.number) == order.server)
+                .expect("a member");
             let text = match order.statement {
                 Local::Exchange(..) if member.refuses.contains_key("repair") => {
                     return LocalOutcome::Failed(241);

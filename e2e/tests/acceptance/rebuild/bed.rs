@@ -112,10 +112,10 @@ impl Stage {
         let mut ways = vec![("events", &[][..]), ("events", ASYNCHRONOUS)];
         ways.extend(through.iter().map(|table| (*table, if *table == "spread" { QUEUED } else { &[][..] })));
         let on_each = self.env.cluster.members.iter().flat_map(|member| {
-            let writer = |(table, settings): &(&str, _)| Writer {
+            let writer = |&(table, settings): &(&str, _)| Writer {
                 client: member.client(),
                 table: format!("{}.{table}", self.database),
-                settings: *settings,
+                settings,
             };
             Vec::from_iter(ways.iter().map(writer))
         });

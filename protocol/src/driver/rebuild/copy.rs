@@ -361,7 +361,7 @@ async fn perform<S: Site>(
                 group.open = None;
             }
             (LocalOutcome::Done, Work::Wipe(_)) | (LocalOutcome::NotSent, Work::Copy { .. }) => {
-                group.open = None
+                group.open = None;
             }
             (LocalOutcome::Failed(code), Work::Copy { .. })
                 if code >= MISFIT || ROW_ERRORS.contains(&code) =>
@@ -407,7 +407,7 @@ async fn settle<S: Site>(run: &mut Run<'_, S>, method: &Method, look: &Look) -> 
         match group.open.take().map(|open| open.work) {
             // If only some of the rows have arrived, the proof finds that.
             Some(Work::Copy { to, before }) if pair.tables[1].version(false) != before => {
-                group.copied.extend(to)
+                group.copied.extend(to);
             }
             Some(wipe @ Work::Wipe(_)) => again.push((at, wipe)),
             _ => {}
