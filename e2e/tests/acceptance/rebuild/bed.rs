@@ -120,7 +120,8 @@ impl Stage {
             Vec::from_iter(ways.iter().map(writer))
         });
         let all: Vec<Writer> = on_each.collect();
-        let (count, pace) = (all.len(), Duration::from_millis(200 * all.len() as u64));
+        // Together they insert a little more than one row a second, which replicas on a busy machine can still fetch.
+        let (count, pace) = (all.len(), Duration::from_millis(800 * all.len() as u64));
         let writers = Writers::start(all, pace);
         writers.acknowledged(count).await?;
         Ok(writers)
