@@ -87,7 +87,7 @@ impl Author {
             table: table.clone(),
             settings: &[],
         });
-        let writers = Writers::start(each.collect(), Duration::from_millis(400));
+        let writers = Writers::start(each.collect(), Duration::from_secs(1));
         writers.acknowledged(2).await?;
         cluster.sql_everywhere("SYSTEM FLUSH LOGS").await?;
         Ok((Self { space, kubeconfig }, writers))
@@ -178,7 +178,8 @@ async fn there_and_back(s: &mut Stage) -> Result<()> {
         ["--order-by", "(user_id, at)", "--drop-column", "it's", "--unique", "id", "--manual", "--yes"];
     author.rebuild(s, &[&cluster[..], &change].concat(), 2, "--switch").await?;
     author.rebuild(s, &["--order-by", "at"], 1, "already").await?;
-    expect("definitions before the switch", &definitions(s).await?, &before)?;
+    let numbered = before.iter().map(|it| it.replace("= 8192", "= 8192, enable_block_number_column = '1'"));
+    expect("definitions before the switch", &definitions(s).await?, &numbered.collect())?;
     author.rebuild(s, &["--switch", "--max-pause", "1m"], 0, "Inserts were paused for").await?;
     for new in definitions(s).await? {
         let found = ["ORDER BY (user_id, at)", "INDEX by_user", "TTL at", "s live", "PRIMARY KEY", "`it"]
