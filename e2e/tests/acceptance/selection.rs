@@ -172,6 +172,7 @@ const FULL_ONLY: &[&str] = &[
     "rebuild_copier_killed_at_every_step",
     "rebuild_in_a_replicated_database",
     "rebuild_of_replicated_merging_engines",
+    "rebuild_on_one_server",
     "rebuild_on_shards",
     "rebuild_operator_killed_at_every_step",
     "rebuild_replica_killed_at_every_step",

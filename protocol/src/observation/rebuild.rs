@@ -121,8 +121,9 @@ impl Table {
     pub(crate) fn version(&self, counted: bool) -> Digest {
         let add = |all: Canonical, (id, it): (&str, Partition)| {
             let mutation = self.mutations.get(id).copied().unwrap_or(0);
-            // Either shows a dropped part. A merge with an empty part can lower the first block.
-            all.text(id).number(if counted { it.rows } else { it.min_block }).number(it.end).number(mutation)
+            // Either shows a dropped part. A merge with an empty part can lower the first block, and one after a DELETE the rows.
+            let extent = if counted && mutation == 0 { it.rows } else { it.min_block };
+            all.text(id).number(extent).number(it.end).number(mutation)
         };
         self.partitions().into_iter().fold(Canonical::new("rebuild-parts/v1"), add).digest()
     }

@@ -21,6 +21,8 @@ pub enum Scope {
     Bulk { old: Ranges, only_these: bool },
     /// These ranges of the target with the blocks that the candidate has got meanwhile.
     Remainder { old: Ranges, new: Ranges },
+    /// Only the number of all rows.
+    Count,
 }
 
 #[derive(Debug, Clone, Default)]

@@ -199,6 +199,7 @@ impl Servers {
             Scope::Bulk { old: ranges, only_these } => {
                 ([old.ids(Some(ranges)), new.ids(None)], method.located, only_these.then_some(ranges))
             }
+            Scope::Count => ([old, new].map(|side| vec![0; side.ids(None).len()]), false, None),
             Scope::Remainder { old: copied, new: got } => {
                 ([old.ids(Some(copied)), new.ids(Some(got))], false, None)
             }

@@ -146,3 +146,45 @@ pub async fn would_change_rows(s: &mut Stage) -> Result<()> {
     }
     Ok(())
 }
+
+/// An attached part keeps the block numbers of its first table, and a merge hides where it was.
+// proves: Y-3
+pub async fn foreign_block_numbers(s: &mut Stage) -> Result<()> {
+    let expiring = Shape {
+        columns: "a UInt32, b UInt32, day Date",
+        keys: ["ORDER BY (a, b) TTL day + INTERVAL 1 YEAR", "ORDER BY (b, a) TTL day + INTERVAL 1 YEAR"],
+        values: "number, {n}, today()",
+        ..PLAIN
+    };
+    let replacing = Shape { engines: ["Replacing"; 2], ..expiring };
+    let attach = "ALTER TABLE {db}.events ATTACH PARTITION tuple() FROM {db}.loaded";
+    // Rows that were attached early look newer than they are, and late ones look older.
+    for (shape, is_early) in [(&expiring, true), (&expiring, false), (&replacing, false)] {
+        create(s, shape).await?;
+        let numbered = format!("{} SETTINGS enable_block_number_column = 1", shape.keys[0]);
+        s.merge_tree("loaded", shape.columns, shape.engines[0], &numbered).await?;
+        s.merge_tree("twin", shape.columns, "", shape.keys[0]).await?;
+        for n in 0..5 {
+            insert(s, shape, &["loaded", "twin"], n).await?;
+        }
+        s.on_first("OPTIMIZE TABLE {db}.loaded FINAL").await?;
+        insert(s, shape, &["events", "twin"], 5).await?;
+        if is_early {
+            s.on_first(attach).await?;
+        }
+        s.rebuild(json!({"cutover": "Manual"})).await?;
+        s.rebuild_says("", "set spec.cutover to Automatic").await?;
+        s.change_rebuild(json!({"suspend": true})).await?;
+        s.rebuild_says("", "the rebuild is suspended").await?;
+        if !is_early {
+            s.on_first(attach).await?;
+        }
+        insert(s, shape, &["events", "twin"], 6).await?;
+        s.on_first("OPTIMIZE TABLE {db}.events FINAL").await?;
+        s.change_rebuild(json!({"suspend": false, "cutover": "Automatic"})).await?;
+        s.rebuild_is("outcome", "Succeeded").await?;
+        let read = |table: &str| ALL.replace("{table} {final}", table);
+        s.everywhere_gives(&read("{db}.events"), &s.on_first(&read("{db}.twin")).await?).await?;
+    }
+    Ok(())
+}

@@ -1,6 +1,6 @@
 //! Y-7, Y-8: a rebuild whose statements are late, or whose operator or servers die.
 
-use super::bed::{LONG, OLD};
+use super::bed::{LONG, OLD, ROWS};
 use super::{ALL_WAYS, NEW_KEY, SEALED, on};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::kubernetes::Kind;
@@ -116,4 +116,19 @@ pub async fn audit(s: &mut Stage) -> Result<()> {
     s.env.control_plane.merge_patch(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, &again).await?;
     s.everywhere_gives(&format!("EXISTS {old}"), "0").await?;
     s.env.control_plane.delete(Kind::Rebuild, SPACE, &s.database).await
+}
+
+/// A merge that removes the rows of an earlier DELETE does not fail the audit.
+// proves: Y-8
+pub async fn merge_during_the_switch(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    s.events().await?;
+    s.on_first("DELETE FROM {db}.events WHERE id % 2 = 1").await?;
+    let exchange = s.env.rule(on(s, Fault::HoldRequest, StatementKind::Exchange, ""))?;
+    s.rebuild(json!({})).await?;
+    exchange.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
+    s.on_first("OPTIMIZE TABLE {db}.events FINAL").await?;
+    exchange.release();
+    s.rebuild_is("outcome", "Succeeded").await?;
+    s.everywhere_gives("SELECT count() FROM {db}.events", &(ROWS / 2).to_string()).await
 }

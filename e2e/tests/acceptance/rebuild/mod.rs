@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 
 pub const CASES: &[(&str, usize, Case)] = &[
     ("rebuild_under_writers", 2, |s| Box::pin(under_writers(s))),
+    ("rebuild_on_one_server", ONE_SERVER, |s| Box::pin(under_writers(s))),
     ("rebuild_on_shards", TWO_BY_TWO, |s| Box::pin(under_writers(s))),
     ("rebuild_in_a_replicated_database", TWO_BY_TWO, |s| Box::pin(in_a_replicated_database(s))),
     ("rebuild_with_other_columns", ONE_SERVER, |s| Box::pin(with_other_columns(s))),
@@ -24,9 +25,11 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("rebuild_of_merging_engines", ONE_SERVER, |s| Box::pin(engines::merging(s))),
     ("rebuild_of_replicated_merging_engines", 2, |s| Box::pin(engines::merging(s))),
     ("rebuild_that_would_change_rows", ONE_SERVER, |s| Box::pin(engines::would_change_rows(s))),
+    ("rebuild_with_foreign_block_numbers", ONE_SERVER, |s| Box::pin(engines::foreign_block_numbers(s))),
     ("rebuild_refusals", ONE_SERVER, |s| Box::pin(refusals::before_the_start(s))),
     ("rebuild_backs_out", 2, |s| Box::pin(faults::backs_out(s))),
     ("rebuild_audit", 2, |s| Box::pin(faults::audit(s))),
+    ("rebuild_audit_after_a_merge", ONE_SERVER, |s| Box::pin(faults::merge_during_the_switch(s))),
     ("rebuild_operator_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, None))),
     ("rebuild_copier_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, Some(0)))),
     ("rebuild_replica_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, Some(1)))),

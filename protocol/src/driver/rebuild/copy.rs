@@ -1,6 +1,6 @@
 //! Y-2, Y-3, Y-5: one round of the copy, on all replica groups at once: settle, notice, copy, prove.
 
-use super::site::{Comparison, Difference, MISFIT, Site, Statement};
+use super::site::{Difference, MISFIT, Site, Statement};
 use super::survey::{Pair, refused};
 use super::{Run, Step, Stop, settings};
 use crate::authority::local::{LocalOutcome, SyncAsk};
@@ -22,8 +22,7 @@ const BATCH_SECONDS: u64 = 10;
 /// Over all groups.
 const BATCH_PARTITIONS: usize = 500;
 const SYNC_SECONDS: u64 = 10;
-/// A row that expires this soon after the look might be gone from one table when the comparison starts.
-const EXPIRY_MARGIN_SECONDS: u64 = 60;
+const MEMORY_LIMIT_EXCEEDED: u32 = 241;
 /// Comparisons of the bulk, or failed copies, without catching up in between.
 const SETBACKS_MAX: u32 = 10;
 /// Errors that the same rows would cause again: text that does not parse, a number out of range, a NULL, a constraint.
@@ -127,19 +126,30 @@ impl Copier {
         })
     }
 
-    /// Whether every row of the target is copied and proved.
-    pub(super) fn is_complete(&mut self, record: &Rebuild, method: &Method, pairs: &[Pair<'_>]) -> bool {
-        self.ledgers.iter_mut().zip(pairs).zip(&record.groups).all(|((ledger, pair), group)| {
-            let [old, new] = pair.tables;
-            let is_proved =
-                left(old, &group.copied).0 == 0 && ledger.unproved(method, &group.copied, new).is_none();
-            // This shows an attached or dropped part that a merge has hidden. Deleted rows may still be in the parts.
-            if is_proved && record.counted && old.mutations.is_empty() && old.rows() != new.rows() {
-                ledger.forget_proofs();
-                return false;
+    /// Whether every row of the paused target is copied and proved.
+    pub(super) async fn is_complete<S: Site>(
+        &mut self,
+        run: &Run<'_, S>,
+        method: &Method,
+        pairs: &[Pair<'_>],
+    ) -> Step<bool> {
+        let is_proved =
+            self.ledgers.iter().zip(pairs).zip(&run.record.groups).all(|((ledger, pair), group)| {
+                let [old, new] = pair.tables;
+                left(old, &group.copied).0 == 0 && ledger.unproved(method, &group.copied, new).is_none()
+            });
+        if !is_proved || method.rows != Rows::Kept {
+            return Ok(is_proved);
+        }
+        // A merge can hide a dropped part, and put the rows of an attached one into no range or into two.
+        let asks = Vec::from_iter(pairs.iter().map(|pair| pair.comparison(Scope::Count)));
+        for (pair, counted) in pairs.iter().zip(run.site.compare(method, &asks).await) {
+            if !counted.map_err(|code| pair.not_compared(code))?.is_empty() {
+                self.forget_proofs();
+                return Ok(false);
             }
-            is_proved
-        })
+        }
+        Ok(true)
     }
 
     pub(super) async fn round<S: Site>(&mut self, run: &mut Run<'_, S>, method: &Method) -> Step<Round> {
@@ -223,8 +233,7 @@ impl Copier {
         let (mut places, mut asks) = (Vec::new(), Vec::new());
         for (at, (pair, group)) in pairs.iter().zip(&run.record.groups).enumerate() {
             if let Some(scope) = self.ledgers[at].unproved(method, &group.copied, pair.tables[1]) {
-                let alive_at_seconds = pair.server.now_seconds + EXPIRY_MARGIN_SECONDS;
-                asks.push(Comparison { server: pair.server.uuid.clone(), scope, alive_at_seconds });
+                asks.push(pair.comparison(scope));
                 places.push(at);
             }
         }
@@ -241,8 +250,11 @@ impl Copier {
         let (mut wrong, mut round) = (vec![BTreeSet::new(); pairs.len()], Round::CaughtUp);
         for ((at, ask), result) in places.into_iter().zip(asks).zip(results) {
             let (ledger, pair, copied) = (&mut self.ledgers[at], &pairs[at], &run.record.groups[at].copied);
-            let differences = result
-                .map_err(|code| refused("the comparison of the two tables", &pair.server.label, code))?;
+            if result == Err(MEMORY_LIMIT_EXCEEDED) {
+                // The keys of a remainder must fit into memory, and those of the bulk need not.
+                ledger.forget_proofs();
+            }
+            let differences = result.map_err(|code| pair.not_compared(code))?;
             wrong[at] = differences.iter().map(|it| it.partition.clone()).collect();
             match differences.first() {
                 None => ledger.agreed(&ask.scope, copied, pair.tables[1]),

@@ -184,7 +184,7 @@ async fn complete<S: Site>(
     let look = run.site.look(&LookAsk::of(&run.record.names)).await;
     let pairs = copiers(&run.record, &look)?;
     copier.notice(run, &pairs)?;
-    if !copier.is_complete(&run.record, &survey.method, &pairs) {
+    if !copier.is_complete(run, &survey.method, &pairs).await? {
         return Ok(false);
     }
     let counted = run.record.counted;

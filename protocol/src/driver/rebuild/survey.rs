@@ -16,6 +16,8 @@ use crate::types::server_error::server_error;
 
 /// Over all shards. The record has an entry for each.
 pub(super) const PARTITIONS_MAX: usize = 3_000;
+/// A row that expires this soon after the look might be gone from one table when the comparison starts.
+const EXPIRY_MARGIN_SECONDS: u64 = 60;
 
 /// The two tables on one server.
 #[derive(Debug, Clone, Copy)]
@@ -47,6 +49,15 @@ impl<'a> Pair<'a> {
 
     pub(super) fn group(&self) -> [String; 2] {
         self.tables.map(|table| self.server.group_of(table))
+    }
+
+    pub(super) fn comparison(&self, scope: Scope) -> Comparison {
+        let alive_at_seconds = self.server.now_seconds + EXPIRY_MARGIN_SECONDS;
+        Comparison { server: self.server.uuid.clone(), scope, alive_at_seconds }
+    }
+
+    pub(super) fn not_compared(&self, code: u32) -> Finding {
+        refused("the comparison of the two tables", &self.server.label, code)
     }
 
     /// The first server of each replica group, which copies its rows.
@@ -146,14 +157,10 @@ pub(super) async fn first_survey(
         let message = "candidate: it must replicate between the same servers as the target, and each table needs one definition on all of them";
         return Err(Rule::Y1.blocks(ErrorCode::CandidateInvalid, message));
     }
-    let nothing = |pair: &Pair<'_>| Comparison {
-        server: pair.server.uuid.clone(),
-        scope: Scope::Bulk { old: Ranges::new(), only_these: true },
-        alive_at_seconds: 0,
-    };
+    let nothing = |pair: &Pair<'_>| pair.comparison(Scope::Bulk { old: Ranges::new(), only_these: true });
     let tried = site.compare(&found.method, &Vec::from_iter(pairs.iter().map(nothing))).await;
     match pairs.iter().zip(tried).find_map(|(pair, result)| Some((pair, result.err()?))) {
-        Some((pair, code)) => Err(refused("the comparison of the two tables", &pair.server.label, code)),
+        Some((pair, code)) => Err(pair.not_compared(code)),
         None => Ok(found),
     }
 }

@@ -15,24 +15,36 @@ fn block() -> String {
     format!("least(greatest(_block_number, {FIRST_BLOCK}), {LAST_BLOCK})")
 }
 
-/// The rows of these ranges. The conditions on the part's name let the server skip the other parts.
+/// The rows of these ranges.
 fn within(ranges: &Ranges, rows: Rows) -> String {
+    let parts = from_part_of(ranges, rows);
+    match rows != Rows::Folded && ranges.values().any(|range| range.0 > 0) {
+        true => format!("{parts} AND {} >= {}", block(), bound(ranges, |range| range.0)),
+        false => parts,
+    }
+}
+
+/// The same with the earlier rows of each range's first part. The conditions on the part's name let the server skip the other parts.
+fn from_part_of(ranges: &Ranges, rows: Rows) -> String {
     if ranges.is_empty() {
         return "0".to_owned();
     }
-    let ids = literals(ranges.keys().map(String::as_str));
-    let bound = |of: fn(&(u64, u64)) -> u64| {
-        let blocks: Vec<String> = ranges.values().map(|range| of(range).to_string()).collect();
-        format!("transform(_partition_id, [{ids}], [{}], toUInt64(0))", blocks.join(", "))
-    };
-    let (mut all, block) = (format!("_partition_id IN ({ids})"), block());
+    let mut all = format!("_partition_id IN ({})", literals(ranges.keys().map(String::as_str)));
     if rows != Rows::Folded && ranges.values().any(|range| range.0 > 0) {
-        all += &format!(" AND {LAST_BLOCK} >= {from} AND {block} >= {from}", from = bound(|range| range.0));
+        all += &format!(" AND {LAST_BLOCK} >= {}", bound(ranges, |range| range.0));
     }
     if rows != Rows::Folded && ranges.values().any(|range| range.1 < u64::MAX) {
-        all += &format!(" AND {FIRST_BLOCK} < {to} AND {block} < {to}", to = bound(|range| range.1));
+        all +=
+            &format!(" AND {FIRST_BLOCK} < {to} AND {} < {to}", block(), to = bound(ranges, |range| range.1));
     }
     all
+}
+
+/// One end of the range of a row's partition.
+fn bound(ranges: &Ranges, of: fn(&(u64, u64)) -> u64) -> String {
+    let (ids, blocks) =
+        (literals(ranges.keys().map(String::as_str)), ranges.values().map(|it| of(it).to_string()));
+    format!("transform(_partition_id, [{ids}], [{}], toUInt64(0))", Vec::from_iter(blocks).join(", "))
 }
 
 /// The rows of the same partitions that have arrived since.
@@ -114,10 +126,10 @@ pub(in crate::clickhouse) fn wipe(
 /// Gives the partition and both row counts of each difference.
 pub(in crate::clickhouse) fn compare(method: &Method, ask: &Comparison) -> Sql {
     let rules = method.old.expiry.iter().chain(&method.new.expiry);
-    let expired = rules.map(|(at, when)| {
-        format!("ifNull(toDateTime({at}) <= toDateTime({}) AND ({when}), 0)", ask.alive_at_seconds)
-    });
-    let alive = format!("NOT ({})", Vec::from_iter(expired.chain(["0".to_owned()])).join(" OR "));
+    let expired = rules
+        .map(|(at, when)| format!("toDateTime({at}) <= toDateTime({}) AND ({when})", ask.alive_at_seconds));
+    let expired = Vec::from_iter(expired.chain(["0".to_owned()])).join(" OR ");
+    let alive = format!("NOT ifNull({expired}, 0)");
     let hash = |value: fn(&(String, String, String)) -> String| {
         let each = method.columns.iter().map(|column| match column.2.starts_with("AggregateFunction") {
             true => hashable(&format!("finalizeAggregation({})", value(column)), ""),
@@ -131,6 +143,7 @@ pub(in crate::clickhouse) fn compare(method: &Method, ask: &Comparison) -> Sql {
             return proof.replaced_remainder(old);
         }
         Scope::Remainder { old, new } => (proof.kept(old, &within(new, Rows::Kept), false), None),
+        Scope::Count => (counts(method, &expired), None),
         Scope::Bulk { old, only_these } => {
             let ids = literals(old.keys().map(String::as_str).chain([""]));
             let is_by_id = *only_these && (old.is_empty() || old_partition(method).1 == "_partition_id");
@@ -148,6 +161,16 @@ pub(in crate::clickhouse) fn compare(method: &Method, ask: &Comparison) -> Sql {
          FROM ({rows}) WHERE {} GROUP BY partition HAVING old_rows != new_rows OR sumIf(__h, __side = 0) != sumIf(__h, __side = 1) LIMIT 3000",
         only.map_or("1".to_owned(), |ids| format!("__p IN ({ids})"))
     ))
+}
+
+/// All rows less the expired ones. The server knows the first number, and can skip parts for the second.
+fn counts(method: &Method, expired: &str) -> String {
+    let count = |(at, side): (u8, &Side)| {
+        let name = table(&side.name);
+        let all = format!("SELECT {at} AS __side, '' AS __p, toInt64(count()) AS __n, 0 AS __h FROM {name}");
+        format!("{all} UNION ALL SELECT {at}, '', -toInt64(count()), 0 FROM {name} WHERE {expired}")
+    };
+    [(0, &method.old), (1, &method.new)].map(count).join(" UNION ALL ")
 }
 
 /// The parts that the comparisons share.
@@ -235,7 +258,8 @@ impl Proof<'_> {
         let Self { method, alive, hashes: [old_hash, new_hash] } = self;
         let (old, new, key, version) =
             (table(&method.old.name), table(&method.new.name), self.key(&method.new), self.version());
-        let (rows, sorting) = (within(ranges, Rows::Kept), &method.new.sorting_key);
+        // Once merged, the rows of an attached part can look older than the range.
+        let (rows, sorting) = (from_part_of(ranges, Rows::Kept), &method.new.sorting_key);
         let touched = if sorting.is_empty() {
             "1".to_owned()
         } else {
