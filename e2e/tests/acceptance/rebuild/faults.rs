@@ -5,6 +5,7 @@ use super::{ALL_WAYS, NEW_KEY, SEALED, on};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, condition};
+use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, StatementKind};
 use publication_e2e::writers::EVENTS;
 use publication_e2e::{Error, Result};
@@ -87,6 +88,31 @@ pub async fn backs_out(s: &mut Stage) -> Result<()> {
     writers.acknowledged(10).await?;
     sealed.release();
     s.has_every_row(writers, ("id", "1")).await
+}
+
+/// A new operator finds a pause while one replica hangs. The other one must take inserts again.
+// proves: Y-7
+pub async fn beside_a_hanging_replica(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    s.events().await?;
+    let sealed = s.env.rule(on(s, Fault::CutBeforeSend, StatementKind::Update, SEALED))?;
+    let lifting =
+        s.env.rule(on(s, Fault::HoldAnswer, StatementKind::Update, "phase = 'REBUILD_LIFTING', "))?;
+    s.rebuild(json!({})).await?;
+    sealed.reached(1, LONG).await?;
+    lifting.reached(1, LONG).await?;
+    s.env.operator(0)?.kill9().await?;
+    s.env.cluster.member_mut(1)?.sigstop().await?;
+    s.env.operator(0)?.restart().await?;
+    eventually(SOON * 2, "an insert on the other replica", || async {
+        let answer = s.on_first("INSERT INTO {db}.events VALUES (1, 1, 1)").await;
+        Ok(Seen::when(answer.is_ok(), format!("{answer:?}")))
+    })
+    .await?;
+    s.env.cluster.member_mut(1)?.sigcont()?;
+    s.rebuild_is("outcome", "Succeeded").await?;
+    s.everywhere_gives("SELECT count() FROM {db}.events", &(ROWS + 1).to_string()).await?;
+    s.unmarked().await
 }
 
 // proves: Y-8

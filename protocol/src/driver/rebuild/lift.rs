@@ -87,9 +87,15 @@ pub(super) async fn lift<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Ins
         stop_copies(run).await?;
     }
     let until_ms = run.site.now().boot_ms + WATCH_MS;
+    let mut is_renewed = false;
     loop {
         let begun_ms = run.site.now().boot_ms;
-        let waits = match turn(run, earlier).await? {
+        let waits = match turn(run, earlier, std::mem::take(&mut is_renewed)).await? {
+            // The next pass would have to write again, so on slow servers none would ever send.
+            Turn::Renewed => {
+                is_renewed = true;
+                continue;
+            }
             Turn::Done if begun_ms >= *run.late_until_ms => break,
             // The pass waits itself, because a new process would begin this wait again.
             Turn::Done => {
@@ -124,10 +130,12 @@ async fn stop_copies<S: Site>(run: &Run<'_, S>) -> Step<()> {
 
 enum Turn {
     Done,
+    /// It has written the record, so that the next turn may send statements.
+    Renewed,
     Waits(&'static str),
 }
 
-async fn turn<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Inserts>) -> Step<Turn> {
+async fn turn<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Inserts>, is_renewed: bool) -> Step<Turn> {
     let fate = fence(run).await?;
     let feeders =
         run.record.feeders.iter().flatten().cloned().map(|(database, table)| TableName { database, table });
@@ -148,9 +156,9 @@ async fn turn<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Inserts>) -> S
         steps.iter_mut().for_each(|step| step.retain(|change| !lifts(change)));
     }
     if steps.iter().any(|step| !step.is_empty()) {
-        if !run.journal.is_fresh() {
+        if !(is_renewed || run.journal.is_fresh()) {
             // Only a write shows that nobody has gone on with the rebuild. All that was read before it is read again.
-            return run.save().await.map(|()| Turn::Waits("restoring the tables' settings"));
+            return run.save().await.map(|()| Turn::Renewed);
         }
         let mut result = Ok(());
         for step in steps.into_iter().filter(|step| !step.is_empty()) {
@@ -179,7 +187,7 @@ async fn turn<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Inserts>) -> S
                 run.record.ending = Some(audit(run, &look).await?);
                 run.save().await?;
             }
-            Ok(Turn::Waits("waiting for the inserts that began before the switch"))
+            Ok(Turn::Waits("auditing the old table, once its running inserts have ended"))
         }
         _ => Ok(Turn::Done),
     }
