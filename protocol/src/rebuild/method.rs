@@ -110,7 +110,9 @@ impl Method {
     /// What a user can do if the same rows, copied twice, did not give the same table.
     pub(crate) fn why_different(&self) -> &'static str {
         match self.rows {
-            Rows::Kept => "a column's codec, or a writer to the candidate, may be changing them",
+            Rows::Kept => {
+                "if the target has an added column with a default such as now(), run MATERIALIZE COLUMN first; otherwise look for a lossy codec, or a writer to the candidate"
+            }
             Rows::Replaced if self.deduplicates => {
                 "different rows have the same key and version; add a version column"
             }

@@ -57,6 +57,12 @@ pub(super) async fn follow(scene: &Scene<'_>, mut object: TableRebuild) -> Resul
         _ if is_suspended(&status) => {
             (NOT_FINISHED, format!("The rebuild is suspended. To continue: {command} --resume"))
         }
+        _ if object.spec.suspend => (
+            NOT_FINISHED,
+            format!(
+                "The rebuild is suspended once its running statement ends. To continue: {command} --resume"
+            ),
+        ),
         _ if awaits_switch(&status) => {
             (NOT_FINISHED, format!("The copy has caught up, and stays so. To switch: {command} --switch"))
         }

@@ -37,11 +37,11 @@ impl<'a> Reporter<'a> {
         self.shown().as_ref().or(self.object.status.as_ref()).is_some_and(|it| it.completion_time.is_some())
     }
 
-    /// True if the record has reached another stage.
+    /// True if the record has reached another stage. `Paused` is no news for the publication, whose reads would prolong the pause.
     pub(super) fn note(&self, view: &View) -> bool {
         let stage = |view: &View| view.record.as_ref().map(|record| record.stage);
         let (before, _) = self.latest.send_replace((view.clone(), Instant::now()));
-        before.record.is_some() && stage(&before) != stage(view)
+        before.record.is_some() && stage(&before) != stage(view) && stage(view) != Some(Stage::Paused)
     }
 
     pub(super) async fn show(&self, view: &View, report: &Report) -> kube::Result<()> {

@@ -53,6 +53,10 @@ pub(in crate::controller) fn project(
         _ if has_ended => RebuildPhase::Completed,
         // The record could not be read.
         None => old.phase.unwrap_or_default(),
+        // A rebuild that ends without a pause restores its settings in this stage too.
+        Some(Stage::Lifting) if record.is_some_and(|it| it.paused_ms.is_none()) => {
+            old.phase.unwrap_or_default()
+        }
         Some(Stage::Pending) => RebuildPhase::Pending,
         Some(stage) if stage.may_pause() => RebuildPhase::Switching,
         Some(_) if view.is_proving => RebuildPhase::Verifying,

@@ -119,6 +119,11 @@ pub async fn merging(s: &mut Stage) -> Result<()> {
 // proves: Y-1, Y-3, Y-5
 pub async fn would_change_rows(s: &mut Stage) -> Result<()> {
     let narrower = Shape { engines: ["Replacing(v)"; 2], keys: ["ORDER BY (a, b)", "ORDER BY b"], ..PLAIN };
+    let long = Shape {
+        columns: "a UInt32, b UInt32, price Decimal(38, 20)",
+        values: "number, 1, '0.12345678901234567891'",
+        ..PLAIN
+    };
     let cases = [
         (narrower, "", "keep every column of the old sorting key"),
         (Shape { engines: ["", "Replacing(v)"], ..PLAIN }, "", "add Deduplication to spec.accept"),
@@ -129,6 +134,12 @@ pub async fn would_change_rows(s: &mut Stage) -> Result<()> {
         ),
         (Shape { keys: ["ORDER BY b"; 2], ..PLAIN }, "MODIFY COLUMN a UInt8", "column a has a value"),
         (PLAIN, "MODIFY COLUMN text UInt64", "does not fit its types"),
+        (
+            Shape { values: "number, 1, 1, '007', 0", ..PLAIN },
+            "MODIFY COLUMN text UInt64",
+            "column text has a value",
+        ),
+        (long, "MODIFY COLUMN price Float64", "column price has a value"),
     ];
     for (shape, change, words) in &cases {
         create(s, shape).await?;

@@ -28,6 +28,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("rebuild_with_foreign_block_numbers", ONE_SERVER, |s| Box::pin(engines::foreign_block_numbers(s))),
     ("rebuild_refusals", ONE_SERVER, |s| Box::pin(refusals::before_the_start(s))),
     ("rebuild_backs_out", 2, |s| Box::pin(faults::backs_out(s))),
+    ("rebuild_beside_a_hanging_replica", 2, |s| Box::pin(faults::beside_a_hanging_replica(s))),
     ("rebuild_audit", 2, |s| Box::pin(faults::audit(s))),
     ("rebuild_audit_after_a_merge", ONE_SERVER, |s| Box::pin(faults::merge_during_the_switch(s))),
     ("rebuild_operator_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, None))),
@@ -85,10 +86,9 @@ async fn in_a_replicated_database(s: &mut Stage) -> Result<()> {
 // proves: Y-1, Y-6
 async fn with_other_columns(s: &mut Stage) -> Result<()> {
     s.allow_rebuilds(|_| {}).await?;
-    let old =
-        "id UInt32, `it's` Nullable(String), gone UInt8, drawn UInt32 MATERIALIZED rand(), next ALIAS id + 1";
+    let old = "id UInt32, `it's` Nullable(String), gone UInt8, code String, price Decimal(9, 2), drawn UInt32 MATERIALIZED rand(), next ALIAS id + 1";
     s.merge_tree("events", old, "", "ORDER BY id SETTINGS max_parts_in_total = 5000").await?;
-    let new = "added UInt64 DEFAULT id * 2, `it's` Nullable(String), id UInt64, drawn UInt32 MATERIALIZED rand(), next ALIAS id + 1";
+    let new = "added UInt64 DEFAULT id * 2, `it's` LowCardinality(Nullable(String)), code UInt16, price Float64, id UInt64, drawn UInt32 MATERIALIZED rand(), next ALIAS id + 1";
     s.merge_tree(
         "events__pub_new",
         new,
@@ -97,7 +97,7 @@ async fn with_other_columns(s: &mut Stage) -> Result<()> {
     )
     .await?;
     s.on_first(
-        "INSERT INTO {db}.events SELECT number, if(number % 2, NULL, toString(number)), 1 FROM numbers(1000)",
+        "INSERT INTO {db}.events SELECT number, if(number % 2, NULL, toString(number)), 1, toString(number), '0.29' FROM numbers(1000)",
     )
     .await?;
     let rows = "SELECT count(), sum(cityHash64(toString((id, `it's`, drawn, next)))) FROM {db}.events";
@@ -105,7 +105,11 @@ async fn with_other_columns(s: &mut Stage) -> Result<()> {
     s.rebuild(json!({"dropColumns": ["gone"], "maxBytesPerSecond": "100Mi"})).await?;
     s.rebuild_is("outcome", "Succeeded").await?;
     s.everywhere_gives(rows, &before).await?;
-    s.everywhere_gives("SELECT countIf(added = id * 2) FROM {db}.events", "1000").await?;
+    s.everywhere_gives(
+        "SELECT countIf(added = id * 2 AND code = id AND price = 0.29) FROM {db}.events",
+        "1000",
+    )
+    .await?;
     let settings = "SELECT extract(engine_full, 'max_parts[^,]*') FROM system.tables WHERE database = '{db}' ORDER BY name";
     s.everywhere_gives(settings, "max_parts_in_total = 7000\nmax_parts_in_total = 5000").await?;
     s.unmarked().await

@@ -31,6 +31,8 @@ pub async fn before_the_start(s: &mut Stage) -> Result<()> {
     refused(s, "short", "does not store column user_id").await?;
     s.merge_tree("events__pub_summed", EVENTS, "Summing", NEW).await?;
     refused(s, "summed", "cannot prove that a SummingMergeTree").await?;
+    s.merge_tree("events__pub_list", "id Array(UInt8), user_id UInt32, at DateTime", "", NEW).await?;
+    refused(s, "list", "cannot be converted").await?;
     let path = s.env.cluster.members[0].spec.dir.join(&s.database);
     let full = format!("disk = disk(type = local, path = '{}/', keep_free_space_ratio = 1)", path.display());
     s.merge_tree("events__pub_cramped", EVENTS, "", &format!("{NEW} SETTINGS {full}")).await?;

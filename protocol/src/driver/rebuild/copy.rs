@@ -1,7 +1,7 @@
 //! Y-2, Y-3, Y-5: one round of the copy, on all replica groups at once: settle, notice, copy, prove.
 
 use super::site::{Difference, MISFIT, Site, Statement};
-use super::survey::{Pair, refused};
+use super::survey::{Pair, ROW_ERRORS, refused};
 use super::{Run, Step, Stop, settings};
 use crate::authority::local::{LocalOutcome, SyncAsk};
 use crate::observation::rebuild::{Look, LookAsk, Server, Table};
@@ -25,8 +25,6 @@ const SYNC_SECONDS: u64 = 10;
 const MEMORY_LIMIT_EXCEEDED: u32 = 241;
 /// Comparisons of the bulk, or failed copies, without catching up in between.
 const SETBACKS_MAX: u32 = 10;
-/// Errors that the same rows would cause again: text that does not parse, a number out of range, a NULL, a constraint.
-const ROW_ERRORS: [u32; 16] = [6, 26, 27, 36, 38, 41, 43, 53, 69, 70, 72, 131, 349, 376, 407, 469];
 
 /// What the copy keeps between rounds.
 #[derive(Debug, Clone, Default)]
@@ -211,7 +209,7 @@ impl Copier {
         let begun_ms = run.site.now().boot_ms;
         match perform(run, method, pairs, works).await {
             Err(Stop::Wait(why)) if why.severity == Severity::Wait && why.is_about(Rule::Y2) => {
-                self.set_back(&why.message)?;
+                self.set_back(why.message.trim_end_matches("; retrying"))?;
                 Err(why.into())
             }
             result => result,
@@ -300,7 +298,7 @@ impl Copier {
 
 fn different(method: &Method, pair: &Pair<'_>, Difference { rows: [old, new], .. }: &Difference) -> Stop {
     let message = format!(
-        "two copies of {old} rows gave {new} other rows on {}: {}",
+        "the candidate's {new} rows differ from the target's {old} on {}, also after a second copy: {}",
         pair.server.label,
         method.why_different()
     );
@@ -391,7 +389,7 @@ fn misfit(method: &Method, server: &str, code: u32) -> Finding {
     let column = code.checked_sub(MISFIT).and_then(|at| method.columns.get(at as usize));
     let message = match column {
         Some((name, _, to)) => format!(
-            "candidate: column {name} has a value on {server} that {to} cannot hold; choose a wider type"
+            "candidate: column {name} has a value on {server} that {to} would change; choose another type, or compute a new column with DEFAULT"
         ),
         None => format!(
             "candidate: a row on {server} does not fit its types, defaults or constraints: {}; correct the definition",

@@ -101,7 +101,12 @@ pub(super) async fn begin<S: Site>(run: &mut Run<'_, S>, survey: &Survey) -> Ste
     (record.stage, record.paused_ms) = (Stage::Paused, Some(run.site.now().wall_ms));
     record.attempts.1 += 1;
     run.save().await?;
-    run.journal.take_turn(turn.as_ref()).await
+    let taken = run.journal.take_turn(turn.as_ref()).await;
+    if taken.is_err() {
+        // Another rebuild was faster. No table was paused, so this was no attempt.
+        (run.record.paused_ms, run.record.attempts.1) = (None, run.record.attempts.1 - 1);
+    }
+    taken
 }
 
 /// Returns when the publication has dispatched. `doing` names the present step, for when the time runs out.

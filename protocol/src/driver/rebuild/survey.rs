@@ -18,6 +18,11 @@ use crate::types::server_error::server_error;
 pub(super) const PARTITIONS_MAX: usize = 3_000;
 /// A row that expires this soon after the look might be gone from one table when the comparison starts.
 const EXPIRY_MARGIN_SECONDS: u64 = 60;
+/// Errors that the same rows would cause again: text that does not parse, a number out of range, a NULL, a constraint.
+pub(super) const ROW_ERRORS: &[u32] = &[
+    6, 26, 27, 32, 36, 38, 41, 43, 48, 53, 69, 70, 72, 117, 130, 131, 153, 349, 376, 395, 407, 467, 469, 675,
+    676, 691,
+];
 
 /// The two tables on one server.
 #[derive(Debug, Clone, Copy)]
@@ -57,6 +62,13 @@ impl<'a> Pair<'a> {
     }
 
     pub(super) fn not_compared(&self, code: u32) -> Finding {
+        if ROW_ERRORS.contains(&code) {
+            let message = format!(
+                "candidate: the target's values cannot be converted to its types: {}; keep the type, or compute a new column with DEFAULT",
+                server_error(code)
+            );
+            return Rule::Y1.blocks(ErrorCode::CandidateInvalid, message);
+        }
         refused("the comparison of the two tables", &self.server.label, code)
     }
 

@@ -5,8 +5,9 @@ use crate::clickhouse::sql::{Sql, hashable, identifier, literal, literals, table
 use publication_protocol::unstable::rebuild::{Comparison, MISFIT, Method, Ranges, Rows, Scope, Side};
 use std::collections::BTreeSet;
 
-const FIRST_BLOCK: &str = "toUInt64(splitByChar('_', _part)[2])";
-const LAST_BLOCK: &str = "toUInt64(splitByChar('_', _part)[3])";
+// Unlike `splitByChar`, `extract` keeps `_part` LowCardinality, so it does not run for each row.
+const FIRST_BLOCK: &str = "toUInt64(extract(_part, '_([0-9]+)'))";
+const LAST_BLOCK: &str = "toUInt64(extract(_part, '_[0-9]+_([0-9]+)'))";
 /// TIMEOUT_EXCEEDED.
 const TOO_LATE: u32 = 159;
 
@@ -76,9 +77,12 @@ pub(in crate::clickhouse) fn copy(method: &Method, ranges: &Ranges, until_second
     for (code, column @ (name, from, to)) in (MISFIT..).zip(&method.columns).filter(|(_, it)| it.1 != it.2) {
         let Conversion { mut changes, rounds } = Conversion::of(&identifier(name), from, to);
         let back = format!("CAST({}, {})", converted(column), literal(from));
-        changes.extend(
-            rounds.then(|| format!("toString(tuple({back})) != toString(tuple({}))", identifier(name))),
-        );
+        let differs =
+            |value: String| format!("toString(tuple({value})) != toString(tuple({}))", identifier(name));
+        // The old value will be gone, so '007' must not become 7, nor a long decimal the nearest float.
+        if rounds || from.contains("String") || from.contains("Decimal") {
+            changes.push([converted(column), back].map(differs).join(" AND "));
+        }
         guards.extend(
             changes.iter().map(|changes| format!("NOT throwIf({changes}, 'does not fit', toInt32({code}))")),
         );
