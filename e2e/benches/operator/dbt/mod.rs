@@ -46,8 +46,11 @@ pub async fn measure() -> Result<Vec<Figure>> {
             }
         }
     }
-    let published =
-        env.cluster.sql(0, &format!("SELECT count() FROM {REQUESTS} WHERE outcome = 'Succeeded'")).await?;
+    // The request table does not keep so many finished rows.
+    env.cluster.sql_everywhere("SYSTEM FLUSH LOGS").await?;
+    let swaps = "SELECT uniqExact(log_comment) FROM system.query_log \
+                 WHERE type = 'QueryFinish' AND log_comment LIKE 'chpub1:%:publish:%'";
+    let published = env.cluster.sql(0, swaps).await?;
     if published.trim() != (models * (rounds + 1)).to_string() {
         return Err(Error::other("not every model was published", published));
     }
