@@ -96,7 +96,8 @@ def rights(bed):
     seen = []
     for verb, what, space, wanted in (
             ("get", "secrets/ch-publisher", "platform", "yes"), ("list", "secrets", "platform", "no"),
-            ("watch", KIND, SPACE, "yes"), ("create", KIND, SPACE, "no")):
+            ("watch", KIND, SPACE, "yes"), ("create", KIND, SPACE, "yes"),
+            ("create", "publicationapprovals", SPACE, "no"), ("create", "publicationverdicts", "platform", "no")):
         # It answers "no" with exit code 1.
         asked = subprocess.run([TOOLS / "kubectl", "auth", "can-i", verb, what, "-n", space, "--as", ACCOUNT],
                                env=bed.env, capture_output=True, text=True, check=False)
