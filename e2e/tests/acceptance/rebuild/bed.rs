@@ -18,6 +18,7 @@ pub const LONG: Duration = Duration::from_secs(240);
 
 const ASYNCHRONOUS: &[(&str, &str)] = &[("async_insert", "1"), ("wait_for_async_insert", "1")];
 const QUEUED: &[(&str, &str)] = &[("prefer_localhost_replica", "0")];
+const RESENT: &[(&str, &str)] = &[QUEUED[0], ("deduplicate_blocks_in_dependent_materialized_views", "1")];
 
 impl Stage {
     /// Gives the present database a `rebuildUser`, with the grants that `grants` prints.
@@ -109,8 +110,18 @@ impl Stage {
 
     /// On every member: a direct and an asynchronous writer, and one into each of these tables.
     pub async fn writers(&self, through: &[&str]) -> Result<Writers> {
+        self.start_writers(through, QUEUED).await
+    }
+
+    /// A killed server loses what its Buffer table holds. A Distributed queue sends an unanswered insert again, which by default
+    /// only the table deduplicates, and not its views.
+    pub async fn writers_that_survive_a_server(&self) -> Result<Writers> {
+        self.start_writers(&["spread", "stored", "nothing"], RESENT).await
+    }
+
+    async fn start_writers(&self, through: &[&str], queued: &'static [(&str, &str)]) -> Result<Writers> {
         let mut ways = vec![("events", &[][..]), ("events", ASYNCHRONOUS)];
-        ways.extend(through.iter().map(|table| (*table, if *table == "spread" { QUEUED } else { &[][..] })));
+        ways.extend(through.iter().map(|table| (*table, if *table == "spread" { queued } else { &[][..] })));
         let on_each = self.env.cluster.members.iter().flat_map(|member| {
             let writer = |&(table, settings): &(&str, _)| Writer {
                 client: member.client(),

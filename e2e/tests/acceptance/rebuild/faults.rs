@@ -38,10 +38,10 @@ pub async fn killed_at_every_step(s: &mut Stage, server: Option<usize>) -> Resul
             s.allow_rebuilds(|_| {}).await?;
             s.events().await?;
             s.inlets().await?;
-            // A killed server loses what its Buffer table holds.
-            let ways =
-                Vec::from_iter(ALL_WAYS.iter().copied().filter(|way| server.is_none() || *way != "buffered"));
-            let writers = s.writers(&ways).await?;
+            let writers = match server {
+                None => s.writers(ALL_WAYS).await?,
+                Some(_) => s.writers_that_survive_a_server().await?,
+            };
             let held = s.env.rule(on(s, Fault::HoldRequest, kind, text))?;
             s.rebuild(json!({})).await?;
             held.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
