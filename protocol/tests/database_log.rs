@@ -4,7 +4,8 @@
 
 use crate::support::build;
 use publication_protocol::database::{
-    DatabaseAnswer, DatabaseLog, DatabaseReplica, DatabaseRow, LocalDatabase, LogEntry, NOT_COMMITTED,
+    DatabaseAnswer, DatabaseAsk, DatabaseLog, DatabaseReplica, DatabaseRow, LocalDatabase, LogEntries,
+    LogEntry, NOT_COMMITTED,
 };
 use publication_protocol::finding::Severity;
 use publication_protocol::phase::Phase;
@@ -235,4 +236,13 @@ fn only_a_replica_that_holds_the_entry_up_is_diagnosed() {
     assert_eq!(blamed(&recovering), ["h2"]);
     log(&mut recovering).replicas[1].active = None;
     assert_eq!(blamed(&recovering), [""; 0]);
+}
+
+// proves: P-6
+#[test]
+fn the_log_is_read_at_the_recorded_path_or_else_where_the_replicas_say() {
+    let (mut ask, members) = (DatabaseAsk::new("db", LogEntries::NONE), database(&[1], Vec::new()).members);
+    assert_eq!([ask.path(&[]), ask.path(&members)], [None, Some(PATH)]);
+    ask.keeper_path = Some("/recorded".into());
+    assert_eq!(ask.path(&members), Some("/recorded"));
 }
