@@ -58,8 +58,9 @@ const AS_JSON: &[(&str, &str)] = &[
 const PLAIN_AGGREGATES: &[(&str, &str)] =
     &[("aggregate_functions_null_for_empty", "0"), ("empty_result_for_aggregation_by_empty_set", "0")];
 
-/// Errors of a server that is busy, away or without Keeper.
-const PASSING: &[u32] = &[32, 159, 202, 209, 210, 225, 236, 241, 242, 252, 279, 319, 341, 394, 519, 529, 999];
+/// Errors of a server that is busy, away or without Keeper, or has not read the changed cluster definition yet.
+const PASSING: &[u32] =
+    &[32, 159, 202, 209, 210, 225, 236, 241, 242, 252, 279, 319, 341, 371, 394, 519, 529, 999];
 /// What such an error says if the statement itself is too large, so that a repeat would fail again.
 const LASTING: &[&str] = &["Too many partitions", "Memory limit (for query)", "Query memory limit"];
 /// Errors about rights and limits, whose messages quote no row.
