@@ -20,7 +20,7 @@ pub(super) const PARTITIONS_MAX: usize = 3_000;
 const EXPIRY_MARGIN_SECONDS: u64 = 60;
 /// Errors that the same rows would cause again: text that does not parse, a number out of range, a NULL, a constraint.
 pub(super) const ROW_ERRORS: &[u32] = &[
-    6, 26, 27, 32, 36, 38, 41, 43, 48, 53, 69, 70, 72, 117, 130, 131, 153, 349, 376, 395, 407, 467, 469, 675,
+    6, 26, 27, 36, 38, 41, 43, 48, 53, 69, 70, 72, 117, 130, 131, 153, 349, 376, 395, 407, 467, 469, 675,
     676, 691,
 ];
 
