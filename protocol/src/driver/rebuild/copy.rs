@@ -276,11 +276,13 @@ impl Copier {
             self.setbacks = 0;
         }
         if wrong.iter().any(|partitions| !partitions.is_empty()) {
+            // A difference ends the rebuild only if it returns after a second copy.
             if is_paused {
+                self.forget_proofs();
                 return Err(Rule::Y5.waits(ErrorCode::CandidateNotConverged, "the two tables differ").into());
             }
             (run.record.corrections, run.record.stage) = (run.record.corrections + 1, Stage::Copying);
-            wipe(run, method, pairs, wrong).await?;
+            wipe(run, method, pairs, wrong).await.inspect_err(|_| self.forget_proofs())?;
         }
         Ok(round)
     }
