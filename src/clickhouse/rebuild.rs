@@ -304,6 +304,12 @@ impl Site for Servers<'_> {
         .await
     }
 
+    async fn count(&self, server: &ServerUuid, table: &TableName) -> Result<u64, u32> {
+        let endpoint = self.connection.endpoint_of(server).await.ok_or(0_u32)?;
+        let found = self.differences(endpoint, &sql::count(table), ("apply_deleted_mask", true)).await;
+        Ok(found.map_err(code)?.iter().map(|row| row.old_rows).sum())
+    }
+
     async fn send(&self, orders: &[Order]) -> Vec<LocalOutcome> {
         join_all(orders.iter().map(|order| self.send_one(order))).await
     }

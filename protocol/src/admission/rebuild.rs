@@ -126,7 +126,7 @@ pub(crate) fn unchanged(record: &Rebuild, look: &Look) -> Result<(), Finding> {
         for (side, name) in [&names.target, &names.candidate].into_iter().enumerate() {
             let is_sealed = server.table(&names.database, name).is_some_and(|table| {
                 let group = record.groups.iter().find(|group| group.tables[side] == server.group_of(table));
-                let sealed = group.and_then(|group| group.sealed).map(|both| both[side]);
+                let sealed = group.and_then(|group| group.sealed.as_ref()).map(|seal| seal.versions[side]);
                 table.has(Mark::Pause)
                     && !table.mutating
                     && table.definition() == record.definitions[side]

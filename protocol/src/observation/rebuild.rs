@@ -93,6 +93,8 @@ pub(crate) struct Partition {
     pub(crate) min_block: u64,
     /// One more than the highest block number.
     pub(crate) end: u64,
+    /// How many block numbers the parts cover.
+    blocks: u64,
     pub(crate) rows: u64,
     pub(crate) bytes: u64,
 }
@@ -109,19 +111,25 @@ impl Table {
     pub(crate) fn partitions(&self) -> BTreeMap<&str, Partition> {
         let mut all = BTreeMap::new();
         for part in &self.parts {
-            let empty = Partition { min_block: part.min_block, end: 0, rows: 0, bytes: 0 };
+            let empty = Partition { min_block: part.min_block, end: 0, blocks: 0, rows: 0, bytes: 0 };
             let sum = all.entry(part.partition.as_str()).or_insert(empty);
             (sum.min_block, sum.end) = (sum.min_block.min(part.min_block), sum.end.max(part.max_block + 1));
             (sum.rows, sum.bytes) = (sum.rows + part.rows, sum.bytes + part.bytes);
+            sum.blocks += (part.max_block + 1).saturating_sub(part.min_block);
         }
         all
+    }
+
+    /// For each partition, how many block numbers lie between its parts. A merge lowers that, and a dropped part raises it.
+    pub(crate) fn gaps(&self) -> Vec<u64> {
+        self.partitions().values().map(|it| it.end.saturating_sub(it.min_block + it.blocks)).collect()
     }
 
     /// Changes with every insert, mutation and dropped partition, and with no merge. `counted`: merges keep the row count.
     pub(crate) fn version(&self, counted: bool) -> Digest {
         let add = |all: Canonical, (id, it): (&str, Partition)| {
             let mutation = self.mutations.get(id).copied().unwrap_or(0);
-            // Either shows a dropped part. A merge with an empty part can lower the first block, and one after a DELETE the rows.
+            // Either shows a dropped first part. A merge with an empty part can lower the first block, and one after a DELETE the rows.
             let extent = if counted && mutation == 0 { it.rows } else { it.min_block };
             all.text(id).number(extent).number(it.end).number(mutation)
         };

@@ -84,8 +84,18 @@ pub(crate) struct Group {
     pub(crate) copied: BTreeMap<String, Copied>,
     /// A statement whose result is not known yet.
     pub(crate) open: Option<Open>,
-    /// The versions of both tables at the end of the last pause.
-    pub(crate) sealed: Option<[Digest; 2]>,
+    pub(crate) sealed: Option<Seal>,
+}
+
+/// The target and the candidate at the end of the last pause.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Seal {
+    pub(crate) versions: [Digest; 2],
+    /// Stored rows. The target's include those that a lightweight DELETE hides.
+    pub(crate) rows: [u64; 2],
+    /// Of the target's partitions, in the order of their ids.
+    pub(crate) gaps: Vec<u64>,
 }
 
 /// The first block of a partition that is not copied, and the rows that were in the blocks before it.
@@ -151,7 +161,7 @@ impl Ending {
             Self::Switched { late_rows: None, .. } => return None,
             Self::Switched { old_table, late_rows: Some(rows) } => {
                 let message = format!(
-                    "the table was switched, but the old one changed after the proof: {old_table} has {rows} rows that were not copied, or got a DELETE or lost a partition"
+                    "the table was switched, but the old one changed after the proof: {old_table} has {rows} rows that were not copied, or got a DELETE or lost a part"
                 );
                 Rule::Y8.blocks(ErrorCode::IdentityDrift, message).remedied(
                     "Repeat the change on the new table. The old one is kept until you run ALTER TABLE … RESET SETTING enable_block_number_column on it, on every replica.",

@@ -171,21 +171,25 @@ impl Run {
         }
     }
 
+    /// One row, or its whole part.
     fn delete(&mut self, at: usize) {
-        let (is_late, rng) = (self.is_in(&[Stage::Sealed, Stage::Lifting]), &mut self.rng);
-        let id = self.ports.with(|world, servers| {
+        let is_drop = self.rng.random_ratio(1, 3);
+        // Only the audit may see a part that is dropped right after the last count.
+        let is_late =
+            self.is_in(&[Stage::Sealed, Stage::Lifting]) || (is_drop && self.is_in(&[Stage::Paused]));
+        let rng = &mut self.rng;
+        let ids = self.ports.with(|world, servers| {
             let is_old = world.members[at].up && world.members[at].tables[TARGET] == OLD;
-            let id = servers
-                .table(OLD)
-                .committed
-                .ids(None)
-                .into_iter()
-                .find(|_| is_old && rng.random_ratio(1, 8))?;
-            servers.table(OLD).delete([id].into());
-            Some(id)
+            let table = servers.table(OLD);
+            let id = table.committed.ids(None).into_iter().rfind(|_| is_old && rng.random_ratio(1, 8))?;
+            if is_drop {
+                return Some(table.drop_part(id));
+            }
+            table.delete([id].into());
+            Some(vec![id])
         });
-        self.deleted.extend(id);
-        self.deleted_late |= is_late && id.is_some();
+        self.deleted_late |= is_late && ids.is_some();
+        self.deleted.extend(ids.into_iter().flatten());
     }
 
     /// True once the rebuild is over.
@@ -219,7 +223,8 @@ impl Run {
     }
 
     fn judge(self) -> Result<BTreeSet<&'static str>, String> {
-        let record = self.stored();
+        // The first write may arrive after the object is gone. It has touched no table, and the next rebuild takes the row.
+        let record = self.stored().filter(|record| record.stage != Stage::Pending);
         let (ending, table) = match record.as_ref().map(|record| &record.ending) {
             Some(Some(Ending::Switched { late_rows: None, .. })) => ("switched", NEW),
             Some(Some(Ending::Switched { .. })) if self.deleted_late => ("failed audit", NEW),

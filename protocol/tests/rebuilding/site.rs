@@ -280,6 +280,13 @@ impl Site for Ports {
         all
     }
 
+    async fn count(&self, server: &ServerUuid, table: &TableName) -> Result<u64, u32> {
+        let rows = self.on(server, |world, servers, at| {
+            servers.replica(world, at, &table.table).map(|it| it.ids(None).len() as u64).ok_or(60)
+        });
+        rows.await.unwrap_or(Err(0))
+    }
+
     async fn send(&self, orders: &[Order]) -> Vec<LocalOutcome> {
         let mut outcomes = Vec::new();
         for order in orders {

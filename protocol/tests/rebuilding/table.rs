@@ -20,6 +20,7 @@ pub struct Part {
 #[derive(Debug, Clone)]
 enum Entry {
     Get(Part),
+    Drop(Part),
     /// Without `numbered`, all rows get the first block's number.
     Merge {
         partition: usize,
@@ -70,13 +71,18 @@ impl Replica {
 
     /// SYSTEM SYNC REPLICA … LIGHTWEIGHT does not wait for merges and mutations.
     pub fn sync(&mut self) {
-        let fetches: Vec<Entry> = self.queue.extract_if(.., |entry| matches!(entry, Entry::Get(_))).collect();
+        let fetches: Vec<Entry> =
+            self.queue.extract_if(.., |entry| matches!(entry, Entry::Get(_) | Entry::Drop(_))).collect();
         fetches.into_iter().for_each(|entry| self.apply(entry));
     }
 
     fn apply(&mut self, entry: Entry) {
         match entry {
             Entry::Get(part) => self.parts.push(part),
+            Entry::Drop(Part { partition, blocks, .. }) => {
+                self.parts
+                    .retain(|it| it.partition != partition || !(blocks.0..=blocks.1).contains(&it.blocks.0));
+            }
             Entry::Merge { partition, blocks, numbered } => {
                 let mut merged = Part { partition, blocks, mutation: 0, rows: Vec::new() };
                 let is_source =
@@ -153,6 +159,14 @@ impl Table {
             let numbered = self.replicas[at].has(Mark::Numbering);
             self.log(&Entry::Merge { partition, blocks: (first.0, last.1), numbered });
         }
+    }
+
+    /// Drops the part that has this row, and gives the ids of all its rows.
+    pub fn drop_part(&mut self, id: u64) -> Vec<u64> {
+        let part =
+            self.committed.parts.iter().find(|it| it.rows.iter().any(|row| row.0 == id)).unwrap().clone();
+        self.log(&Entry::Drop(part.clone()));
+        part.rows.iter().map(|row| row.0).collect()
     }
 
     pub fn delete(&mut self, ids: BTreeSet<u64>) {

@@ -158,3 +158,26 @@ pub async fn merge_during_the_switch(s: &mut Stage) -> Result<()> {
     s.rebuild_is("outcome", "Succeeded").await?;
     s.everywhere_gives("SELECT count() FROM {db}.events", &(ROWS / 2).to_string()).await
 }
+
+/// A part between two others is dropped during the switch. `before` and `after` are what else happens to the table.
+// proves: Y-8
+pub async fn dropped_part(s: &mut Stage, engine: &str, [before, after]: [&str; 2]) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    let unmerged = "ORDER BY id SETTINGS max_bytes_to_merge_at_max_space_in_pool = 1";
+    s.merge_tree("events", EVENTS, engine, unmerged).await?;
+    s.merge_tree("events__pub_new", EVENTS, engine, "ORDER BY (user_id, id)").await?;
+    for first in [0, 10, 20] {
+        s.on_first(&format!("INSERT INTO {{db}}.events SELECT number, 1, 1 FROM numbers({first}, 10)"))
+            .await?;
+    }
+    s.on_first(before).await?;
+    let exchange = s.env.rule(on(s, Fault::HoldRequest, StatementKind::Exchange, ""))?;
+    s.rebuild(json!({})).await?;
+    exchange.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
+    let middle = s.on_first("SELECT _part FROM {db}.events WHERE id = 14").await?;
+    s.on_first(&format!("ALTER TABLE {{db}}.events DROP PART '{}'", middle.trim())).await?;
+    s.on_first(after).await?;
+    exchange.release();
+    s.rebuild_says("Failed", "lost a part").await?;
+    s.env.control_plane.delete(Kind::Rebuild, SPACE, &s.database).await
+}

@@ -30,6 +30,13 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("rebuild_backs_out", 2, |s| Box::pin(faults::backs_out(s))),
     ("rebuild_beside_a_hanging_replica", 2, |s| Box::pin(faults::beside_a_hanging_replica(s))),
     ("rebuild_audit", 2, |s| Box::pin(faults::audit(s))),
+    ("rebuild_audit_of_a_dropped_part", 2, |s| {
+        Box::pin(faults::dropped_part(s, "Replacing", ["SELECT 1"; 2]))
+    }),
+    ("rebuild_audit_of_a_part_that_a_merge_hides", ONE_SERVER, |s| {
+        let around = ["DELETE FROM {db}.events WHERE id % 2 = 1", "OPTIMIZE TABLE {db}.events FINAL"];
+        Box::pin(faults::dropped_part(s, "", around))
+    }),
     ("rebuild_audit_after_a_merge", ONE_SERVER, |s| Box::pin(faults::merge_during_the_switch(s))),
     ("rebuild_operator_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, None))),
     ("rebuild_copier_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, Some(0)))),

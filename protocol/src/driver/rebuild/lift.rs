@@ -1,17 +1,15 @@
 //! Y-6 to Y-8: ends a pause, audits the old table, and restores the settings. Each step follows from what the servers show.
 
-use super::copy::done;
+use super::audit::audit;
 use super::pause::{Inserts, POLL_MS, inserts};
 use super::settings::{Change, alter, remembered};
 use super::site::{Site, Statement};
 use super::{Run, Step, Stop};
 use crate::authority::PendingCas;
-use crate::authority::local::SyncAsk;
 use crate::driver::cas;
 use crate::driver::intent::{invariant, release};
 use crate::observation::rebuild::{Look, LookAsk, Server, Table};
 use crate::observation::unread::read_failures;
-use crate::rebuild::ledger::left;
 use crate::record::rebuild::{Ending, Rebuild, Stage};
 use crate::record::{self, Extension, Record, Slot};
 use crate::sql::marks::Mark;
@@ -191,45 +189,6 @@ async fn turn<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Inserts>, is_r
         }
         _ => Ok(Turn::Done),
     }
-}
-
-/// Y-8: whether the old table is still what the proof has compared, on every replica.
-async fn audit<S: Site>(run: &Run<'_, S>, before: &Look) -> Step<Ending> {
-    let record = &run.record;
-    let old = |look: &Look| -> Vec<(Server, Table)> {
-        let own =
-            |server: &Server| server.tables.iter().find(|it| record.uuids[0].contains(&it.uuid)).cloned();
-        look.servers.iter().filter_map(|server| Some((server.clone(), own(server)?))).collect()
-    };
-    let tables = old(before);
-    let replicated: Vec<_> = tables.iter().filter(|(_, table)| table.keeper_path.is_some()).collect();
-    let ask = |(server, table): &&(Server, Table)| SyncAsk {
-        server: server.uuid.clone(),
-        table: table.name.clone(),
-        wait_seconds: 10,
-    };
-    for ((server, _), outcome) in
-        replicated.iter().zip(run.site.sync(&Vec::from_iter(replicated.iter().map(ask))).await)
-    {
-        done("SYSTEM SYNC REPLICA of the old table", &server.label, outcome)?;
-    }
-    let parts_of: Vec<String> = tables.iter().map(|(_, table)| table.name.table.clone()).collect();
-    let old_table = parts_of.first().cloned().unwrap_or_else(|| "the old table, which is gone,".to_owned());
-    let look = run.site.look(&LookAsk { parts_of, ..LookAsk::of(&record.names) }).await;
-    read_failures(&look.failures).map_or(Ok(()), Err)?;
-    let (tables, mut late_rows) = (old(&look), None);
-    for group in &record.groups {
-        let own = || {
-            tables.iter().filter(|(server, table)| server.group_of(table) == group.tables[0]).map(|it| &it.1)
-        };
-        let is_sealed = |table: &Table| {
-            !table.mutating && group.sealed.is_some_and(|both| both[0] == table.version(record.counted))
-        };
-        if own().next().is_none() || !own().all(is_sealed) {
-            *late_rows.get_or_insert(0) += own().map(|table| left(table, &group.copied).0).max().unwrap_or(0);
-        }
-    }
-    Ok(Ending::Switched { old_table, late_rows })
 }
 
 /// Which settings may be restored now.

@@ -4,6 +4,7 @@
 //! rebuild's record says `Sealed`.
 #![allow(missing_docs)]
 
+mod audit;
 mod copy;
 mod journal;
 mod lift;

@@ -9,7 +9,7 @@ use crate::admission::activity::Inlets;
 use crate::admission::rebuild::unchanged;
 use crate::observation::rebuild::{Look, LookAsk, Server, Table};
 use crate::observation::unread::read_failures;
-use crate::record::rebuild::Stage;
+use crate::record::rebuild::{Seal, Stage};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
@@ -194,7 +194,11 @@ async fn complete<S: Site>(
     }
     let counted = run.record.counted;
     for (group, pair) in run.record.groups.iter_mut().zip(&pairs) {
-        group.sealed = Some(pair.tables.map(|table| table.version(counted)));
+        group.sealed = Some(Seal {
+            versions: pair.tables.map(|table| table.version(counted)),
+            rows: pair.tables.map(Table::rows),
+            gaps: pair.tables[0].gaps(),
+        });
     }
     Ok(true)
 }

@@ -46,6 +46,8 @@ pub trait Site: Environment + Sync {
         method: &Method,
         asks: &[Comparison],
     ) -> impl Future<Output = Vec<Result<Vec<Difference>, u32>>> + Send;
+    /// Y-8: the rows that a SELECT sees, or an error code as above.
+    fn count(&self, server: &ServerUuid, table: &TableName) -> impl Future<Output = Result<u64, u32>> + Send;
     /// Sends each statement once.
     fn send(&self, orders: &[Order]) -> impl Future<Output = Vec<LocalOutcome>> + Send;
     fn sleep(&self, ms: u64) -> impl Future<Output = ()> + Send;

@@ -85,6 +85,11 @@ pub(in crate::clickhouse) fn hidden_rows(target: &TableName) -> Sql {
     ))
 }
 
+/// With the columns of a comparison.
+pub(in crate::clickhouse) fn count(old: &TableName) -> Sql {
+    Sql(format!("SELECT '' AS partition, count() AS old_rows, toUInt64(0) AS new_rows FROM {}", table(old)))
+}
+
 pub(in crate::clickhouse) fn has_query_log() -> Inner {
     Inner("SELECT name FROM system.tables WHERE database = 'system' AND name = 'query_log'".to_owned())
 }
