@@ -8,7 +8,7 @@ use crate::setkind::ended;
 use crate::shapes::TWO_BY_TWO;
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
-use publication_e2e::cluster::{COLUMNS, SHARDED};
+use publication_e2e::cluster::{COLUMNS, Lane, SHARDED};
 use publication_e2e::error::Context;
 use publication_e2e::manifests::{self, Publication};
 use publication_e2e::proxy::StatementKind::{Alter, Create, Drop, Exchange, Rename};
@@ -113,8 +113,11 @@ async fn whole_tables(s: &Stage) -> Result<()> {
 /// `batches` are the statements that replace [`PARTITIONS`] partitions.
 async fn partitions(s: &Stage, batches: &str) -> Result<()> {
     grant(s).await?;
-    compare(s, load(s, "orders", "part", "many", PARTITIONS).await?.manifest(), &[batches, CLEANUP]).await?;
-    let kept = load(s, "orders", "part", "some", 2).await?.with(json!({"retain": {"seconds": 3600}}));
+    // There, 24.8 fails a statement after its first partition.
+    let is_limited = s.lane == Lane::V24_8 && s.replicated && s.env.cluster.shards().len() > 1;
+    let (many, some) = if is_limited { (1, 1) } else { (PARTITIONS, 2) };
+    compare(s, load(s, "orders", "part", "many", many).await?.manifest(), &[batches, CLEANUP]).await?;
+    let kept = load(s, "orders", "part", "some", some).await?.with(json!({"retain": {"seconds": 3600}}));
     let operation = compare(s, kept.manifest(), &[TWIN, "publish", CLEANUP]).await?;
     compare(s, undoing(&kept, &operation, "part"), &["restore", TWIN, "publish", CLEANUP]).await.map(drop)
 }

@@ -67,8 +67,9 @@ async fn under_writers(s: &mut Stage) -> Result<()> {
     s.on_first(&format!("DELETE FROM {{db}}.events {cluster} WHERE id < 1000")).await?;
     copied.release();
     // Four writers of each member get the error, so the pause lasts for about two inserts of every writer.
+    // With four members it lasts for one, because the held request would time out before the second.
     sealed.reached(1, bed::LONG).await.map_err(|error| s.env.explain(&error))?;
-    writers.refused(8 * s.env.cluster.members.len() as u64).await?;
+    writers.refused(8 * s.env.cluster.members.len().min(2) as u64).await?;
     sealed.release();
     let status = s.rebuild_is("outcome", "Succeeded").await?;
     for table in ALL_WAYS.iter().chain(&["events"]) {
