@@ -14,6 +14,7 @@
   {%- set target = publication.publication_target() -%}
   {% do publication.publication_clear_earlier_runs(target) %}
   {%- set way = publication.publication_way(target) -%}
+  {% do context.update(clickhouse__run_alter_table_command=publication.publication_alter, create_columns=publication.publication_add_columns) %}
   {%- if not way %}{{ return(plain()) }}{% endif -%}
   {%- if way == 'snapshot' -%}
     {% do publication.publication_wait_for_parents(model, run_query('select toUInt32(now())').rows[0][0]) %}
@@ -43,6 +44,19 @@
   {% do publication.publication_finished().append(model.unique_id) %}
   {% do store_raw_result('main', message='OK', code='OK', rows_affected=none) %}
   {{ return({'relations': [live]}) }}
+{% endmacro %}
+
+{#- The adapter changes columns only on the shard that it is connected to, and the operator refuses a target whose shards differ. -#}
+{% macro publication_alter(action, relation, local=none, distributed=false) %}
+  {%- for table in ([local, relation] if distributed else [relation]) -%}
+    {% do run_query('alter table ' ~ table ~ ' ' ~ on_cluster_clause(relation) ~ ' ' ~ action) %}
+  {%- endfor -%}
+{% endmacro %}
+
+{% macro publication_add_columns(relation, columns) %}
+  {%- for column in columns -%}
+    {% do publication.publication_alter('add column if not exists ' ~ adapter.quote(column.name) ~ ' ' ~ column.data_type, relation) %}
+  {%- endfor -%}
 {% endmacro %}
 
 {#- The table that stores the model's rows. -#}
