@@ -232,3 +232,33 @@ fn disturbed(before: &Table, now: &Table) -> BTreeSet<String> {
     let mutated = now.mutations.iter().filter(|(id, version)| before.mutations.get(*id) < Some(version));
     lost.map(|part| &part.partition).chain(mutated.map(|(id, _)| id)).cloned().collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::observation::rebuild::Part;
+    use crate::sql::parse::TableName;
+
+    #[test]
+    fn a_partition_is_left_for_the_pause_until_it_has_been_quiet_for_a_minute() {
+        let mut ledger = Ledger { hot: [("all".into(), (1, 100_000))].into(), ..Ledger::default() };
+        for (now_ms, max_block, hot_bytes) in
+            [(150_000, 0, 7), (170_000, 1, 7), (229_999, 1, 7), (230_000, 1, 0)]
+        {
+            let table = Table {
+                name: TableName { database: "db".into(), table: "events".into() },
+                uuid: String::new(),
+                engine: String::new(),
+                engine_full: String::new(),
+                create_query: String::new(),
+                keeper_path: None,
+                in_replicated_database: false,
+                mutating: false,
+                parts: vec![Part { partition: "all".into(), min_block: 0, max_block, rows: 1, bytes: 7 }],
+                mutations: BTreeMap::new(),
+            };
+            ledger.notice([&table; 2], now_ms);
+            assert_eq!(ledger.hot_bytes(&table), hot_bytes, "at {now_ms} ms");
+        }
+    }
+}
