@@ -417,7 +417,8 @@ async fn catch_up<S: Site>(
 }
 
 fn retrying(last: &Finding) -> Finding {
-    let message = format!("the last pause ended without a switch, because {}; retrying", last.message);
+    let why = last.message.trim_end_matches("; retrying");
+    let message = format!("the last pause ended without a switch, because {why}; retrying");
     Rule::Y7.waits(ErrorCode::CandidateNotConverged, message)
 }
 
