@@ -48,6 +48,11 @@ pub(super) async fn carry(
             answer.headers_mut().insert(LOCATION, place.parse().context("redirect")?);
             Ok(answer)
         }
+        Fault::Divert(other) => {
+            let answer = forward(other, request, &entry).await?;
+            rule.reach();
+            Ok(answered(&entry, answer))
+        }
         Fault::Exception(code) => {
             entry.outcome(Outcome::NotForwarded);
             rule.reach();

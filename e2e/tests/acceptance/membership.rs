@@ -19,7 +19,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("strangers_are_not_followed", 2, |s| Box::pin(strangers(s))),
 ];
 
-async fn follow(s: &mut Stage) -> Result<Discovered> {
+pub async fn follow(s: &mut Stage) -> Result<Discovered> {
     s.spoilt = true;
     let cluster = Discovered::start(&s.env).await?;
     // One server line has no grants on prefixes.
@@ -83,7 +83,7 @@ async fn publish(s: &Stage, n: u64, shards: &[&[usize]], fields: Value) -> Resul
 }
 
 /// Waits until the cluster's error has these words. A change of its labels spares the wait for the next periodic check.
-async fn cluster_says(s: &Stage, words: &str) -> Result<()> {
+pub async fn cluster_says(s: &Stage, words: &str) -> Result<()> {
     let look = json!({"metadata": {"labels": {"look": uuid::Uuid::new_v4().to_string()}}});
     s.env.control_plane.merge_patch(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, &look).await?;
     let says = |it: &Value| it["status"]["error"]["message"].as_str()?.contains(words).then_some(());

@@ -157,6 +157,7 @@ const FULL_ONLY: &[&str] = &[
     "prune_in_a_replicated_database",
     "prune_on_shards",
     "prune_survives_a_restart",
+    "publish_behind_a_service_with_a_joining_shard",
     "publish_checks_the_cluster_first",
     "publish_file_in_further_variants",
     "publish_file_on_shards",

@@ -156,7 +156,7 @@ async fn load(
         true => Some(Content::read(session, target, &listed).await?),
         false => None,
     };
-    sources.wait(session, args.options.timeout.unwrap_or(SOURCE_WAIT), note).await?;
+    sources.wait(session, target, args.options.timeout.unwrap_or(SOURCE_WAIT), note).await?;
     for warning in query.warnings.iter().chain(&sources.warnings) {
         note(&format!("warning: {warning}."));
     }

@@ -1,7 +1,7 @@
 //! Creates, loads, counts and drops one candidate.
 
 use super::definition::{setting_to_allow, settings_of_a_copy};
-use super::session::text;
+use super::session::{ELSEWHERE, only_on, text};
 use super::target::{Replica, columns, groups, replicas};
 use super::{Error, Query, Result, Route, Session, Target, Upload};
 use publication_protocol::quoting::{identifier, literal};
@@ -26,6 +26,8 @@ const DEDUPLICATION: &str =
 const ON_HOLDERS: &[(&str, &str)] =
     &[("distributed_ddl_entry_format_version", "2"), ("distributed_ddl_output_mode", "never_throw")];
 const PARTITION_LIMIT: &str = "max_partitions_per_insert_block";
+/// A load balancer that chooses at random then misses one server about twice in a billion loads.
+const TRIES_PER_SERVER: usize = 20;
 const NO_TABLE: [i64; 2] = [60, 390];
 /// Ends the name of the table that takes the rows first when the cluster has no `internal_replication`.
 const STAGING_SUFFIX: &str = "_rows";
@@ -155,8 +157,11 @@ impl<'a> Candidate<'a> {
             all.map(|(name, value)| format!("{name} = {}", literal(value))).collect::<Vec<_>>().join(", ")
         };
         let names = query.columns.iter().map(|name| identifier(name)).collect::<Vec<_>>().join(", ");
+        // A query's sources were checked on one server. A file can be sent only once, and any server that is counted may take it.
+        let may_load = |server: &&str| query.upload.is_some() || *server == self.target.definition.server;
+        let select = query.select(&only_on(self.target.servers().filter(may_load)));
         // Settings before the SELECT override those that end it.
-        let insert = format!("INSERT INTO {into} ({names}) SETTINGS {} {}", settings("0"), query.select());
+        let insert = format!("INSERT INTO {into} ({names}) SETTINGS {} {select}", settings("0"));
         let bytes = source_bytes_max.map(|bytes| bytes.to_string());
         let limit = bytes.as_deref().map(|bytes| ("max_bytes_to_read", bytes));
         self.insert(&insert, query.upload.as_ref(), self.name, limit.as_slice(), with_values).await?;
@@ -190,6 +195,13 @@ impl<'a> Candidate<'a> {
     pub(crate) async fn count(&self) -> Result<Loaded> {
         let Target { cluster, database, replicas: live, engine, .. } = self.target;
         let mut loaded = replicas(self.session, cluster, database, self.name).await?;
+        if loaded.iter().map(|it| it.server.as_str()).collect::<BTreeSet<_>>()
+            != self.target.servers().collect()
+        {
+            return Err(Error::Unavailable(format!(
+                "a server has joined or left the cluster {cluster}. Try again"
+            )));
+        }
         loaded.retain(Replica::has_table);
         let shards = groups(&loaded);
         if shards != groups(live) || !loaded.iter().map(|it| &it.server).eq(live.iter().map(|it| &it.server))
@@ -280,9 +292,15 @@ impl<'a> Candidate<'a> {
     ) -> Result<()> {
         let own = [("query_id", id), ("database", self.target.database.as_str())];
         let (settings, columns) = ([&own, settings].concat(), &self.target.columns);
+        let mut tries = TRIES_PER_SERVER * self.target.servers().count();
         let loaded = match upload {
             Some(upload) => upload.send(self.session, sql, &settings, columns, with_values).await,
-            None => self.session.load(text(sql), &settings, columns, with_values).await,
+            None => loop {
+                match self.session.load(text(sql), &settings, columns, with_values).await {
+                    Err(Error::Unavailable(why)) if why == ELSEWHERE && tries > 1 => tries -= 1,
+                    ended => break ended,
+                }
+            },
         };
         loaded.map_err(|error| error.within(&format!("the load failed (query_id {id})")))
     }

@@ -99,9 +99,9 @@ impl Query {
     }
 
     /// What follows `INSERT INTO table (columns)`.
-    pub(super) fn select(&self) -> String {
+    pub(super) fn select(&self, condition: &str) -> String {
         format!(
-            "SELECT {} FROM {}{}",
+            "SELECT {} FROM {} WHERE {condition}{}",
             self.values.join(", "),
             self.statement.subquery,
             self.statement.settings

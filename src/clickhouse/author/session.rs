@@ -1,4 +1,5 @@
-//! Statements over HTTP as the author. Each is sent once, on a connection of its own.
+//! Statements over HTTP as the author. Each is sent once, on a connection of its own, so behind a load balancer each may reach
+//! another server.
 
 use super::file::misfit;
 use super::target::Column;
@@ -14,7 +15,8 @@ use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
-use publication_protocol::quoting::identifier;
+use publication_protocol::identity::{CANDIDATE_INFIX, PARTITION_INFIX};
+use publication_protocol::quoting::{identifier, literal};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -69,14 +71,28 @@ const TOO_MANY_BYTES: u32 = 307;
 /// What precedes a column's name in the message about a value that cannot be converted.
 const CONVERTING: [&str; 2] = ["destination column ", "CAST(__table1."];
 const THROWN: u32 = 395;
+const UNKNOWN_TABLE: u32 = 60;
 /// Stands before and after a message that a load gives to `throwIf`.
 pub(super) const OWN_MESSAGE: &str = "<publish>";
+/// The error of a load that [`only_on`] stopped.
+pub(super) const ELSEWHERE: &str =
+    "it reached another server than the checks before it. Try again, or use the URL of one server";
 
 type Body = UnsyncBoxBody<Bytes, std::io::Error>;
 
 /// A statement without data.
 pub(super) fn text(sql: &str) -> Body {
     Full::from(sql.to_owned()).map_err(|never| match never {}).boxed_unsync()
+}
+
+/// A condition that fails a load on any other server. A scalar subquery runs first, so no row has been written by then.
+pub(super) fn only_on<'a>(servers: impl Iterator<Item = &'a str>) -> String {
+    let servers = servers.map(literal).collect::<Vec<_>>().join(", ");
+    // In upper case, so that an error which quotes the statement does not have the message.
+    format!(
+        "(SELECT throwIf(NOT has([{servers}], toString(serverUUID())), upper({}))) = 0",
+        literal(ELSEWHERE)
+    )
 }
 
 /// Where to connect, and as whom.
@@ -191,12 +207,17 @@ impl Session {
             Ok(body) => self.exception(&body, http::StatusCode::OK)?,
             Err(exception) => exception,
         };
+        if exception.code == THROWN && exception.message.contains(&ELSEWHERE.to_uppercase()) {
+            return Err(Error::Unavailable(ELSEWHERE.to_owned()));
+        }
         let is_own = |own: &&str| exception.code == THROWN || misfit(own).is_some();
         if let Some(own) = exception.message.split(OWN_MESSAGE).nth(1).filter(is_own) {
             return Err(Error::Refused(own.to_owned()));
         }
-        // Judged before its words are hidden.
-        let error = exception.kind();
+        // Judged before its words are hidden. A server that is joining lacks the candidate.
+        let lacks_candidate = exception.code == UNKNOWN_TABLE
+            && [CANDIDATE_INFIX, PARTITION_INFIX].iter().any(|infix| exception.message.contains(infix));
+        let error = if lacks_candidate { Error::Unavailable } else { exception.kind() };
         if !with_values && !WITHOUT_VALUES.contains(&exception.code) {
             let is_named = |name: &&String| {
                 CONVERTING.iter().any(|it| exception.message.contains(&format!("{it}{name}")))

@@ -46,6 +46,7 @@ struct Explained {
 /// A row of `system.replicas`.
 #[derive(Deserialize)]
 struct Backlog {
+    server: String,
     host: String,
     now: u64,
     read_only: u8,
@@ -102,13 +103,19 @@ impl Sources {
     }
 
     /// Waits until every replica that the query may read has the rows that were inserted before this call.
-    pub(crate) async fn wait(&mut self, session: &Session, limit: Duration, tell: fn(&str)) -> Result<()> {
+    pub(crate) async fn wait(
+        &mut self,
+        session: &Session,
+        target: &Target,
+        limit: Duration,
+        tell: fn(&str),
+    ) -> Result<()> {
         let begun = Instant::now();
         for (table, cluster) in self.tables.clone() {
             let shown = format!("{}.{}", table.database, table.table);
             let (mut first, mut pulled, mut told) = (BTreeMap::new(), false, false);
             loop {
-                let read = backlogs(session, &table, cluster.as_deref()).await;
+                let read = backlogs(session, target, &table, cluster.as_deref()).await;
                 let Some(now) = read.ok().filter(|now| now.iter().all(|it| it.read_only == 0)) else {
                     self.unknown(&format!("the replicas of {shown}"));
                     break;
@@ -249,17 +256,27 @@ async fn tables(session: &Session, condition: &str) -> Result<Vec<Table>> {
     session.rows(&sql, &[]).await
 }
 
-/// Empty for a table that is not replicated.
-async fn backlogs(session: &Session, table: &TableName, cluster: Option<&str>) -> Result<Vec<Backlog>> {
+/// Of all servers of `cluster`, or else of the one that runs the query. Empty for a table that is not replicated.
+async fn backlogs(
+    session: &Session,
+    target: &Target,
+    table: &TableName,
+    cluster: Option<&str>,
+) -> Result<Vec<Backlog>> {
     let here = format!(
-        "SELECT concat(hostName(), ':', toString(tcpPort())) AS host, toUInt32(now()) AS now, is_readonly AS read_only, \
+        "SELECT toString(serverUUID()) AS server, concat(hostName(), ':', toString(tcpPort())) AS host, \
+         toUInt32(now()) AS now, is_readonly AS read_only, \
          log_pointer, log_max_index, absolute_delay, toUInt32(inserts_oldest_time) AS oldest_insert, \
          queue_size - inserts_in_queue - merges_in_queue - part_mutations_in_queue AS other_entries \
          FROM system.replicas WHERE database = {} AND table = {}",
         literal(&table.database),
         literal(&table.table)
     );
-    let everywhere = cluster
-        .map(|cluster| format!("SELECT * FROM clusterAllReplicas({}, view({here}))", literal(cluster)));
-    session.rows(&everywhere.unwrap_or(here), &[]).await
+    let sql = format!(
+        "SELECT * FROM clusterAllReplicas({}, view({here}))",
+        literal(cluster.unwrap_or(&target.cluster))
+    );
+    let mut all: Vec<Backlog> = session.rows(&sql, &[]).await?;
+    all.retain(|it| cluster.is_some() || it.server == target.definition.server);
+    Ok(all)
 }

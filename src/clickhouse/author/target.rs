@@ -87,6 +87,8 @@ pub(super) struct Replica {
     keeper_path: String,
     read_only: u8,
     pub row_count: u64,
+    /// How many servers this one has in the cluster.
+    listed: u64,
 }
 
 impl Replica {
@@ -349,7 +351,8 @@ pub(super) async fn layout(session: &Session, cluster: &str) -> Result<Layout> {
     session.rows(&sql, &[]).await?.pop().ok_or_else(unknown)
 }
 
-/// One row for each server of the cluster, ordered by server. Fails if one does not answer.
+/// One row for each server of the cluster, ordered by server. Fails if one does not answer, or lists more or fewer servers
+/// than another: rows could then go to a shard that neither the count nor the operator sees.
 pub(super) async fn replicas(
     session: &Session,
     cluster: &str,
@@ -360,8 +363,9 @@ pub(super) async fn replicas(
     let sql = format!(
         "SELECT * FROM clusterAllReplicas({c}, view(\
          SELECT toString(serverUUID()) AS server, concat(hostName(), ':', toString(tcpPort())) AS host, \
-         t.uuid AS uuid, t.engine_full AS definition, ifNull(t.total_rows, 0) AS row_count, r.zookeeper_path AS keeper_path, r.is_readonly AS read_only \
-         FROM system.one AS o \
+         t.uuid AS uuid, t.engine_full AS definition, ifNull(t.total_rows, 0) AS row_count, r.zookeeper_path AS keeper_path, r.is_readonly AS read_only, \
+         c.listed AS listed FROM system.one AS o \
+         LEFT JOIN (SELECT 0 AS dummy, count() AS listed FROM system.clusters WHERE cluster = {c}) AS c ON o.dummy = c.dummy \
          LEFT JOIN (SELECT 0 AS dummy, uuid, engine_full, total_rows FROM system.tables WHERE database = {d} AND name = {t}) AS t ON o.dummy = t.dummy \
          LEFT JOIN (SELECT 0 AS dummy, zookeeper_path, is_readonly FROM system.replicas WHERE database = {d} AND table = {t}) AS r ON o.dummy = r.dummy))"
     );
@@ -369,6 +373,12 @@ pub(super) async fn replicas(
     let mut replicas =
         read.map_err(|error| error.within(&format!("cannot ask every replica of {cluster}")))?;
     replicas.sort_by(|a, b| a.server.cmp(&b.server));
+    if let Some(other) = replicas.iter().find(|it| it.listed != replicas[0].listed) {
+        return Err(Error::Unavailable(format!(
+            "{} and {} have different system.clusters for {cluster}. If a server is joining or leaving, try again. Otherwise correct remote_servers",
+            replicas[0].host, other.host
+        )));
+    }
     Ok(replicas)
 }
 

@@ -1,5 +1,6 @@
 //! `publish`, as an author or a scheduler runs it.
 
+mod balanced;
 pub mod desk;
 mod differential;
 mod file;
@@ -9,7 +10,7 @@ mod schedule;
 mod tables;
 
 use crate::Case;
-use crate::shapes::{ONE_SERVER, TWO_BY_TWO};
+use crate::shapes::{ONE_SERVER, TWO_BY_TWO, UNEVEN};
 use crate::stage::{SOON, Stage, expect};
 use desk::{Desk, ENDLESS, candidates, ends, loads, rows};
 use publication_e2e::Result;
@@ -58,6 +59,8 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("publish_refuses_to_copy_a_target_with_hidden_rows", 2, |s| Box::pin(meaning::hidden_rows(s))),
     ("publish_copies_unusual_tables", 2, |s| Box::pin(meaning::unusual_tables(s))),
     ("publish_refuses_to_read_one_shard", TWO_BY_TWO, |s| Box::pin(meaning::one_shard(s))),
+    ("publish_behind_a_service_with_a_lagging_replica", 2, |s| Box::pin(balanced::lagging_replica(s))),
+    ("publish_behind_a_service_with_a_joining_shard", UNEVEN, |s| Box::pin(balanced::joining_shard(s))),
 ];
 
 async fn loads_once(s: &mut Stage) -> Result<()> {
