@@ -261,6 +261,14 @@ async fn for_other_users(client: &Client, object: &ExtendedCluster, operator: &s
             all.extend(on_each(object, &databases, Some(operator), &pauses));
         }
     }
+    if object.additions().access.iter().any(|added| added.rebuild_user.is_some()) {
+        let why = "a rebuild finds the newest writers and dropped parts in the query log";
+        all.push(Statement {
+            sql: format!("GRANT SYSTEM FLUSH LOGS ON *.* TO {}", identifier(operator)),
+            rights: vec![reason("SYSTEM FLUSH LOGS", Rule::Y9, why)],
+            note: None,
+        });
+    }
     all
 }
 

@@ -35,6 +35,8 @@ use std::time::Duration;
 const LONG: Duration = Duration::from_secs(7 * 86_400);
 /// An ALTER that waits for a lock holds up a pause.
 const ALTER_WAIT: Duration = Duration::from_secs(10);
+/// The server itself gives up after this time.
+const FLUSH_WAIT: Duration = Duration::from_secs(180);
 /// The lists of partitions exceed the default.
 const QUERY_BYTES_MAX: &str = "4194304";
 
@@ -140,22 +142,19 @@ impl Servers<'_> {
         Ok(found)
     }
 
-    async fn writers_at(
+    /// The rows of each server. None if it has no query log.
+    async fn logged<T: DeserializeOwned>(
         &self,
-        endpoint: &Endpoint,
-        tables: &[TableName],
-    ) -> Result<Option<Vec<Writer>>, Finding> {
-        if self.rows::<(String,)>(endpoint, sql::has_query_log()).await?.1.is_empty() {
-            return Ok(None);
-        }
-        let writer =
-            |(user, database, head, function, unwaited, ignores, queues): (_, _, _, _, u8, u8, u8)| Writer {
-                query: RunningQuery { id: String::new(), user, database, head, function },
-                unwaited: unwaited != 0,
-                ignores_view_errors: ignores != 0,
-                queues_all_shards: queues != 0,
-            };
-        Ok(Some(self.rows(endpoint, sql::writers(tables)).await?.1.into_iter().map(writer).collect()))
+        read: impl Fn() -> Inner,
+    ) -> Result<Vec<Option<Vec<T>>>, Finding> {
+        let at = |(endpoint, read)| async move {
+            if self.rows::<(String,)>(endpoint, sql::has_query_log()).await?.1.is_empty() {
+                return Ok(None);
+            }
+            Ok(Some(self.rows(endpoint, read).await?.1))
+        };
+        let reads = Vec::from_iter(self.connection.endpoints().iter().map(|endpoint| (endpoint, read())));
+        try_join_all(reads.into_iter().map(at)).await
     }
 
     async fn send_one(&self, order: &Order) -> LocalOutcome {
@@ -247,12 +246,36 @@ impl Site for Servers<'_> {
         Ok(all.into_iter().reduce(together).unwrap_or_default())
     }
 
+    async fn flush_logs(&self) -> Vec<(String, LocalOutcome)> {
+        join_all(self.connection.endpoints().iter().map(|endpoint| async move {
+            let sent =
+                self.connection.one_shot(endpoint, &sql::flush_logs(), Vec::new(), FLUSH_WAIT, None).await;
+            (endpoint.label().to_owned(), super::ddl::local::outcome(&sent.0))
+        }))
+        .await
+    }
+
+    async fn dropped_parts(
+        &self,
+        names: &Names,
+        since_seconds: u64,
+    ) -> Result<Vec<(RunningQuery, u64)>, Finding> {
+        let each = self.logged(|| sql::dropped_parts(&names.target, since_seconds)).await?;
+        let statement =
+            |(database, head, rows)| (RunningQuery { database, head, ..RunningQuery::default() }, rows);
+        Ok(each.into_iter().flatten().flatten().map(statement).collect())
+    }
+
     async fn writers(&self, tables: &[TableName]) -> Result<Option<Vec<Writer>>, Finding> {
-        let each = try_join_all(
-            self.connection.endpoints().iter().map(|endpoint| self.writers_at(endpoint, tables)),
-        )
-        .await?;
-        Ok(each.into_iter().collect::<Option<Vec<_>>>().map(|all| all.concat()))
+        let writer =
+            |(user, database, head, function, unwaited, ignores, queues): (_, _, _, _, u8, u8, u8)| Writer {
+                query: RunningQuery { id: String::new(), user, database, head, function },
+                unwaited: unwaited != 0,
+                ignores_view_errors: ignores != 0,
+                queues_all_shards: queues != 0,
+            };
+        let each: Option<Vec<_>> = self.logged(|| sql::writers(tables)).await?.into_iter().collect();
+        Ok(each.map(|all| all.into_iter().flatten().map(writer).collect()))
     }
 
     async fn has_backlog(&self) -> Result<bool, Finding> {

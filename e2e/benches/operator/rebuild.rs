@@ -92,7 +92,6 @@ impl<'a> Live<'a> {
             each.map(|member| Writer { client: member.client(), table: tables[0].clone(), settings: &[] });
         let writers = Writers::start(each.collect(), PACE);
         writers.acknowledged(10).await?;
-        env.cluster.sql_everywhere("SYSTEM FLUSH LOGS").await?;
         Ok(Self { env, name: name.to_owned(), tables, writers })
     }
 

@@ -35,7 +35,6 @@ pub async fn play(ui: &Terminal, env: &Environment) -> Result<()> {
         });
         let writers = Writers::start(each.collect(), Duration::from_millis(100));
         writers.acknowledged(4).await?;
-        cluster.sql_everywhere("SYSTEM FLUSH LOGS").await?;
         Ok(writers)
     };
     let said = format!("{} events, and a client on each replica that keeps inserting", grouped(ROWS));
@@ -95,7 +94,8 @@ pub async fn allow(env: &Environment) -> Result<()> {
         .kubectl(["patch", "publicationcluster", CLUSTER_OBJECT, "-n", PLATFORM, "--type=json", "-p", &patch])
         .await?;
     let grants = answer(env, &["grants", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM]).await?;
-    for grant in grants.lines().filter(|line| line.starts_with("GRANT") && line.contains("shop")) {
+    let is_needed = |line: &&str| line.contains("shop") || line.contains("FLUSH LOGS");
+    for grant in grants.lines().filter(|line| line.starts_with("GRANT")).filter(is_needed) {
         env.cluster.sql_everywhere(grant).await?;
     }
     let is_examined = |cluster: &serde_json::Value| {

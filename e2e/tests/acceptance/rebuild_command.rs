@@ -1,12 +1,11 @@
 //! `rebuild`, as an author runs it while clients insert.
 
 use crate::Case;
-use crate::cli::{run, text};
 use crate::publish::desk::{Desk, PASSWORD, candidates, ends};
 use crate::shapes::TWO_BY_TWO;
 use crate::stage::{SOON, Stage, expect};
 use publication_e2e::error::Context;
-use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
+use publication_e2e::manifests::PLATFORM;
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use publication_e2e::writers::{EVENTS, FIRST_ID, Writer, Writers, events};
@@ -58,12 +57,9 @@ impl Author {
             cluster["spec"]["access"][0]["databases"] = json!([{"name": database}]);
         })
         .await?;
-        let (cluster, grants) = (&s.env.cluster, ["grants", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM]);
-        let grants = text(&run(s.env.control_plane.kubeconfig(), &grants, "").await?);
-        for grant in grants.lines().filter(|line| line.starts_with("GRANT") && line.contains(&database)) {
-            cluster.sql_everywhere(grant).await?;
-        }
+        s.grant_rebuilds().await?;
 
+        let cluster = &s.env.cluster;
         let columns =
             format!("{EVENTS}, `it's` String DEFAULT 'x', INDEX by_user user_id TYPE minmax GRANULARITY 1");
         let path = if s.replicated {
@@ -89,7 +85,6 @@ impl Author {
         });
         let writers = Writers::start(each.collect(), Duration::from_secs(1));
         writers.acknowledged(2).await?;
-        cluster.sql_everywhere("SYSTEM FLUSH LOGS").await?;
         Ok((Self { space, kubeconfig }, writers))
     }
 

@@ -38,6 +38,12 @@ pub struct Rebuild {
     pub(crate) groups: Vec<Group>,
     /// How often the proof has found rows that had to be copied again.
     pub(crate) corrections: u64,
+    /// By the servers' clocks.
+    #[serde(default)]
+    pub(crate) started_seconds: u64,
+    /// The rows of the query logs since then that drop a part of either table, as far as the proof has seen their effect.
+    #[serde(default)]
+    pub(crate) dropped_parts: u64,
     /// The tables' own values of the settings that a mark has replaced.
     pub(crate) replaced: Vec<Replaced>,
     /// Database and name of the tables that are paused before the target, level by level.

@@ -8,6 +8,7 @@ mod site;
 mod table;
 
 use crate::support::proof::number;
+use publication_protocol::unstable::rebuild::Stage;
 
 // proves: Y-2, Y-3, Y-4, Y-6, Y-7, Y-8
 #[test]
@@ -19,4 +20,11 @@ fn seeded_rebuilds_keep_every_row_and_lift_every_pause() {
 #[test]
 fn a_rebuild_survives_a_crash_at_each_step() {
     run::crash_at_each_step(if number("SEEDS").is_some() { 1 } else { 100 });
+}
+
+// proves: Y-3, Y-8
+#[test]
+fn a_dropped_part_is_noticed_although_a_merge_hides_it() {
+    assert!(run::hide_a_dropped_part(Stage::Copying).contains("switched"));
+    assert!(run::hide_a_dropped_part(Stage::Sealed).contains("failed audit"));
 }

@@ -76,7 +76,7 @@ impl Run {
         }
         let (worker, servers) = (Worker::simulated(&world, 0), Arc::new(Mutex::new(servers)));
         let mut run = Self {
-            ports: Ports { worker, servers, retyped: rng.random_ratio(1, 4) },
+            ports: Ports { worker, servers, retyped: rng.random_ratio(1, 4), expiring: false },
             objects: Objects::new(if rng.random_ratio(1, 3) { 2_000 } else { 10_000 }),
             rng,
             operators: Default::default(),
@@ -302,4 +302,25 @@ pub fn crash_at_each_step(every: usize) {
         let reached = run.calm().unwrap_or_else(|why| panic!("killed at step {step}: {why}"));
         assert!(reached.contains("switched"), "killed at step {step}: {reached:?}");
     });
+}
+
+/// With a TTL: once the record is in this stage, drops the last part but one and merges its neighbours. Gives what the runs have met.
+pub fn hide_a_dropped_part(stage: Stage) -> BTreeSet<&'static str> {
+    let play = |seed: u64| {
+        let mut run = Run::new(seed);
+        run.ports.expiring = true;
+        (0..STEPS).find(|_| run.step().unwrap() || run.is_in(&[stage])).unwrap();
+        run.deleted = BTreeSet::from_iter(run.ports.with(|_, servers| {
+            let table = servers.table(OLD);
+            let own = table.committed.parts.iter().filter(|part| part.partition == 0);
+            let ids: BTreeMap<_, _> = own.map(|part| (part.blocks, part.rows[0].0)).collect();
+            let dropped = table.drop_part(*ids.values().skip(1).nth_back(1)?);
+            table.merge(0, 0);
+            (0..REPLICAS).for_each(|at| while table.replicas[at].work() {});
+            Some(dropped)
+        })?);
+        run.deleted_late = stage == Stage::Sealed;
+        Some(run.calm().unwrap_or_else(|why| panic!("seed {seed}: {why}")))
+    };
+    (0..16).filter_map(play).flatten().collect()
 }

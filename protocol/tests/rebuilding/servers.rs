@@ -47,6 +47,8 @@ pub struct Servers {
     /// With the time at which each arrives, and where.
     pub late: Vec<(u64, usize, Order)>,
     pub acknowledged: BTreeSet<u64>,
+    /// How many dropped parts the query log shows.
+    pub logged_drops: u64,
     pub violation: Option<String>,
     pub reached: BTreeSet<&'static str>,
     ids: u64,

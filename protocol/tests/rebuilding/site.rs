@@ -2,7 +2,7 @@
 
 use super::servers::{FEEDER, Servers};
 use super::table::{REPLICAS, Replica};
-use crate::support::build::{self, TARGET};
+use crate::support::build::{self, OLD, TARGET};
 use crate::support::facts::table;
 use crate::support::ports::{Worker, give_way};
 use crate::support::world::{Fault, Inner};
@@ -33,6 +33,8 @@ pub struct Ports {
     pub servers: Arc<Mutex<Servers>>,
     /// The column of the partition key changes its type, so only the whole table can be copied again.
     pub retyped: bool,
+    /// The tables have a TTL, so their row counts prove nothing. No row is old enough for it.
+    pub expiring: bool,
 }
 
 impl Ports {
@@ -107,10 +109,10 @@ fn label(at: usize) -> String {
     format!("h{}:8123", at + 1)
 }
 
-fn shown(name: &str, number: u64, replica: &Replica, with_parts: bool) -> Table {
+fn shown((name, number): (&str, u64), ttl: &str, replica: &Replica, with_parts: bool) -> Table {
     let settings = replica.settings.iter().map(|(mark, value)| format!(", {} = {value}", mark.setting()));
     let engine_full = format!(
-        "ReplicatedMergeTree('/{number}', 'r') ORDER BY id SETTINGS index_granularity = 8{}",
+        "ReplicatedMergeTree('/{number}', 'r') ORDER BY id {ttl}SETTINGS index_granularity = 8{}",
         String::from_iter(settings)
     );
     let (mut parts, mut mutations) = (Vec::new(), BTreeMap::new());
@@ -172,12 +174,18 @@ impl Catalog for Ports {
     }
 
     async fn look(&self, ask: &LookAsk) -> Look {
+        let ttl = if self.expiring { "TTL toDateTime(id) " } else { "" };
         let read = |world: &Inner, servers: &Servers, at: usize| {
             let is_asked =
                 |name: &String| name.starts_with(TARGET) || ask.others.iter().any(|it| it.table == *name);
             let tables =
                 world.members[at].tables.iter().filter(|(name, _)| is_asked(name)).map(|(name, number)| {
-                    shown(name, *number, &servers.tables[number].replicas[at], ask.parts_of.contains(name))
+                    shown(
+                        (name, *number),
+                        ttl,
+                        &servers.tables[number].replicas[at],
+                        ask.parts_of.contains(name),
+                    )
                 });
             let running =
                 servers.copies.iter().filter(|(_, copy)| copy.at == at).map(|(id, _)| (id.clone(), 0));
@@ -239,6 +247,17 @@ impl Site for Ports {
         };
         let structures = ["UInt64", if self.retyped { "UInt128" } else { "UInt64" }].map(structure);
         Ok(Description { structures, ..Description::default() })
+    }
+
+    async fn flush_logs(&self) -> Vec<(String, LocalOutcome)> {
+        self.with(|_, servers| servers.logged_drops = servers.table(OLD).drops);
+        Vec::new()
+    }
+
+    async fn dropped_parts(&self, _: &Names, _: u64) -> Result<Vec<(RunningQuery, u64)>, Finding> {
+        let query =
+            RunningQuery { head: format!("ALTER TABLE db.{TARGET} DROP PART ?"), ..RunningQuery::default() };
+        Ok(vec![(query, self.with(|_, servers| servers.logged_drops))])
     }
 
     async fn writers(&self, _: &[TableName]) -> Result<Option<Vec<Writer>>, Finding> {

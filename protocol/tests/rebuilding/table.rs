@@ -117,6 +117,7 @@ pub struct Table {
     pub committed: Replica,
     /// Partition and block.
     pub uncommitted: BTreeSet<(usize, u64)>,
+    pub drops: u64,
     next_block: [u64; PARTITIONS],
 }
 
@@ -166,6 +167,7 @@ impl Table {
         let part =
             self.committed.parts.iter().find(|it| it.rows.iter().any(|row| row.0 == id)).unwrap().clone();
         self.log(&Entry::Drop(part.clone()));
+        self.drops += 1;
         part.rows.iter().map(|row| row.0).collect()
     }
 

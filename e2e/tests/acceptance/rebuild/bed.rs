@@ -27,8 +27,6 @@ impl Stage {
         cluster
             .sql_everywhere(&format!("CREATE USER IF NOT EXISTS {USER} IDENTIFIED BY 'for-rebuilds'"))
             .await?;
-        // The test servers create their query log only when asked.
-        cluster.sql_everywhere("SYSTEM FLUSH LOGS").await?;
         let secret = json!({
             "apiVersion": "v1", "kind": "Secret", "metadata": {"name": USER, "namespace": PLATFORM},
             "stringData": {"username": USER, "password": "for-rebuilds"},
@@ -43,9 +41,15 @@ impl Stage {
             change(cluster);
         })
         .await?;
+        self.grant_rebuilds().await
+    }
+
+    /// Runs what `grants` prints for rebuilds in the present database.
+    pub async fn grant_rebuilds(&self) -> Result<()> {
         let args = ["grants", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM];
         let printed = text(&run(self.env.control_plane.kubeconfig(), &args, "").await?);
-        for grant in printed.lines().filter(|line| line.starts_with("GRANT") && line.contains(&database)) {
+        let is_needed = |line: &&str| line.contains(&self.database) || line.contains("FLUSH LOGS");
+        for grant in printed.lines().filter(|line| line.starts_with("GRANT")).filter(is_needed) {
             self.env.cluster.sql_everywhere(grant).await?;
         }
         Ok(())

@@ -159,9 +159,8 @@ pub async fn merge_during_the_switch(s: &mut Stage) -> Result<()> {
     s.everywhere_gives("SELECT count() FROM {db}.events", &(ROWS / 2).to_string()).await
 }
 
-/// A part between two others is dropped during the switch. `before` and `after` are what else happens to the table.
-// proves: Y-8
-pub async fn dropped_part(s: &mut Stage, engine: &str, [before, after]: [&str; 2]) -> Result<()> {
+/// `events` with three parts of ten rows, which only OPTIMIZE merges. Gives the name of the second.
+async fn three_parts(s: &mut Stage, engine: &str, then: &str) -> Result<String> {
     s.allow_rebuilds(|_| {}).await?;
     let unmerged = "ORDER BY id SETTINGS max_bytes_to_merge_at_max_space_in_pool = 1";
     s.merge_tree("events", EVENTS, engine, unmerged).await?;
@@ -170,14 +169,35 @@ pub async fn dropped_part(s: &mut Stage, engine: &str, [before, after]: [&str; 2
         s.on_first(&format!("INSERT INTO {{db}}.events SELECT number, 1, 1 FROM numbers({first}, 10)"))
             .await?;
     }
-    s.on_first(before).await?;
+    s.on_first(then).await?;
+    s.on_first("SELECT _part FROM {db}.events WHERE id = 14").await
+}
+
+/// A part between two others is dropped during the switch. `before` and `after` are what else happens to the table.
+// proves: Y-8
+pub async fn dropped_part(s: &mut Stage, engine: &str, [before, after]: [&str; 2]) -> Result<()> {
+    let middle = three_parts(s, engine, before).await?;
     let exchange = s.env.rule(on(s, Fault::HoldRequest, StatementKind::Exchange, ""))?;
     s.rebuild(json!({})).await?;
     exchange.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
-    let middle = s.on_first("SELECT _part FROM {db}.events WHERE id = 14").await?;
-    s.on_first(&format!("ALTER TABLE {{db}}.events DROP PART '{}'", middle.trim())).await?;
+    s.on_first(&format!("ALTER TABLE {{db}}.events DROP PART '{middle}'")).await?;
     s.on_first(after).await?;
     exchange.release();
     s.rebuild_says("Failed", "lost a part").await?;
     s.env.control_plane.delete(Kind::Rebuild, SPACE, &s.database).await
+}
+
+/// The same after the proof and before the pause, while the operator does not look.
+// proves: Y-3
+pub async fn part_detached_after_the_proof(s: &mut Stage) -> Result<()> {
+    let middle = three_parts(s, "Replacing", "SELECT 1").await?;
+    s.rebuild(json!({"cutover": "Manual"})).await?;
+    s.rebuild_says("", "set spec.cutover to Automatic").await?;
+    s.change_rebuild(json!({"suspend": true})).await?;
+    s.rebuild_says("", "the rebuild is suspended").await?;
+    s.on_first(&format!("alter table `{{db}}`.events detach /* bad load */ part '{middle}'")).await?;
+    s.on_first("OPTIMIZE TABLE {db}.events FINAL").await?;
+    s.change_rebuild(json!({"suspend": false, "cutover": "Automatic"})).await?;
+    s.rebuild_is("outcome", "Succeeded").await?;
+    s.everywhere_gives("SELECT count(), countIf(id = 14) FROM {db}.events FINAL", "20\t0").await
 }

@@ -37,6 +37,10 @@ pub const CASES: &[(&str, usize, Case)] = &[
         let around = ["DELETE FROM {db}.events WHERE id % 2 = 1", "OPTIMIZE TABLE {db}.events FINAL"];
         Box::pin(faults::dropped_part(s, "", around))
     }),
+    ("rebuild_audit_of_a_replacing_part_that_a_merge_hides", ONE_SERVER, |s| {
+        Box::pin(faults::dropped_part(s, "Replacing", ["SELECT 1", "OPTIMIZE TABLE {db}.events FINAL"]))
+    }),
+    ("rebuild_after_a_part_was_detached", 2, |s| Box::pin(faults::part_detached_after_the_proof(s))),
     ("rebuild_audit_after_a_merge", ONE_SERVER, |s| Box::pin(faults::merge_during_the_switch(s))),
     ("rebuild_operator_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, None))),
     ("rebuild_copier_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, Some(0)))),

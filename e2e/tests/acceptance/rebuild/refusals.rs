@@ -67,7 +67,7 @@ pub async fn before_the_start(s: &mut Stage) -> Result<()> {
 
     let unwaited =
         "INSERT INTO {db}.events SETTINGS async_insert = 1, wait_for_async_insert = 0 VALUES (1, 1, 1)";
-    for statement in [unwaited, "SYSTEM FLUSH ASYNC INSERT QUEUE", "SYSTEM FLUSH LOGS"] {
+    for statement in [unwaited, "SYSTEM FLUSH ASYNC INSERT QUEUE"] {
         s.on_first(statement).await?;
     }
     refused(s, "new", "add LostInserts to spec.accept").await?;

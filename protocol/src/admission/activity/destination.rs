@@ -29,6 +29,11 @@ pub(super) fn of_query(query: &RunningQuery) -> Vec<TableName> {
     found.into_iter().flatten().collect()
 }
 
+/// The table of an ALTER.
+pub(crate) fn altered(query: &RunningQuery) -> Option<TableName> {
+    table(after(&lex(&query.head), &["ALTER", "TABLE"])?, &query.database)
+}
+
 /// The table that a forwarder passes rows to. An empty database stands for any: it depends on the connection.
 pub(super) fn of_forwarder(forwarder: &Forwarder) -> Option<TableName> {
     let tokens = lex(&forwarder.clause);

@@ -3,7 +3,7 @@
 use super::copy::done;
 use super::site::Site;
 use super::survey::refused;
-use super::{Run, Step};
+use super::{Run, Step, query_log};
 use crate::authority::local::SyncAsk;
 use crate::observation::rebuild::{Look, LookAsk, Server, Table};
 use crate::observation::unread::read_failures;
@@ -35,7 +35,8 @@ pub(super) async fn audit<S: Site>(run: &Run<'_, S>, before: &Look) -> Step<Endi
     let old_table = parts_of.first().cloned().unwrap_or_else(|| "the old table, which is gone,".to_owned());
     let look = run.site.look(&LookAsk { parts_of, ..LookAsk::of(&record.names) }).await;
     read_failures(&look.failures).map_or(Ok(()), Err)?;
-    let (tables, mut late_rows) = (old(&look), None);
+    let has_lost_a_part = query_log::dropped_parts(run.site, record).await? != record.dropped_parts;
+    let (tables, mut late_rows) = (old(&look), has_lost_a_part.then_some(0));
     for group in &record.groups {
         let own =
             Vec::from_iter(tables.iter().filter(|(server, table)| server.group_of(table) == group.tables[0]));

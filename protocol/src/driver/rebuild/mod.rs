@@ -9,6 +9,7 @@ mod copy;
 mod journal;
 mod lift;
 mod pause;
+mod query_log;
 mod settings;
 pub(crate) mod site;
 mod survey;
@@ -313,6 +314,8 @@ async fn start<S: Site>(
         counted: survey.method.is_counted(),
         groups: Pair::copiers(&pairs).iter().map(group).collect(),
         corrections: 0,
+        started_seconds: pairs.iter().map(|pair| pair.server.now_seconds).min().unwrap_or(0),
+        dropped_parts: 0,
         replaced: Vec::new(),
         feeders: Vec::new(),
         paused_ms: None,
@@ -382,6 +385,14 @@ async fn advance<S: Site>(
     // A long insert would use up the pause, so it is waited for before.
     let drained = pause::within(site, request.max_pause_ms, pause::drain(site, &request.names, false)).await;
     drained.ok_or_else(|| waits("waiting for a long insert into the target"))??;
+    let dropped_parts = query_log::dropped_parts(site, &run.record).await?;
+    if dropped_parts != run.record.dropped_parts {
+        // The part may have been dropped on another replica than the one that compares.
+        copy::sync(site, &copy::copiers(&run.record, &survey.look)?, &[0, 1]).await?;
+        copier.forget_proofs();
+        run.record.dropped_parts = dropped_parts;
+        return Ok(Report::Again(0, Some(waits("a part was dropped, so all rows are compared again"))));
+    }
     let behind = catch_up(run, copier, &method).await?;
     if let Some(report) = behind.or(site.is_interrupted().then_some(Report::Again(0, None))) {
         return Ok(report);

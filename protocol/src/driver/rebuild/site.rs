@@ -1,7 +1,7 @@
 //! The port of a rebuild. Each method that takes a list works on its servers side by side, and answers in the same order.
 
 use super::View;
-use crate::admission::activity::ActivityAnswer;
+use crate::admission::activity::{ActivityAnswer, RunningQuery};
 use crate::authority::local::{LocalOutcome, SyncAsk};
 use crate::driver::ports::{ControlTable, Environment};
 use crate::observation::rebuild::{Look, LookAsk};
@@ -26,6 +26,14 @@ pub trait Site: Environment + Sync {
     fn activity(&self) -> impl Future<Output = ActivityAnswer> + Send;
     fn sync(&self, asks: &[SyncAsk]) -> impl Future<Output = Vec<LocalOutcome>> + Send;
     fn describe(&self, names: &Names) -> impl Future<Output = Result<Description, Finding>> + Send;
+    /// `SYSTEM FLUSH LOGS` on every server, with the name of each.
+    fn flush_logs(&self) -> impl Future<Output = Vec<(String, LocalOutcome)>> + Send;
+    /// Y-3: the logged statements since this time that drop or detach a part and mention the target, each with its number of log rows.
+    fn dropped_parts(
+        &self,
+        names: &Names,
+        since_seconds: u64,
+    ) -> impl Future<Output = Result<Vec<(RunningQuery, u64)>, Finding>> + Send;
     /// Y-9: recent inserts that name one of the tables. None if a server has no query log.
     fn writers(
         &self,

@@ -1,7 +1,7 @@
 //! Y-1, Y-9: everything that refuses a rebuild. It only reads, so `plan` runs it too.
 
 use super::site::{Comparison, Site};
-use super::{Request, View};
+use super::{Request, View, query_log};
 use crate::admission::activity::Inlets;
 use crate::observation::rebuild::{Look, LookAsk, Server, Table};
 use crate::observation::unread::read_failures;
@@ -105,6 +105,7 @@ pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View)
     view.bytes = copiers.iter().flat_map(|pair| &pair.tables[0].parts).map(|part| part.bytes).sum();
 
     let inflow = Inflow::new(inlets, &look);
+    query_log::flush(site).await?;
     let writers = site.writers(&ask.others).await?;
     let (writers, harmed) = inflow.judge(writers.as_deref(), copiers.len() > 1, &request.accepted);
     view.writers = writers;

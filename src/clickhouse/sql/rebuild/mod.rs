@@ -94,14 +94,31 @@ pub(in crate::clickhouse) fn has_query_log() -> Inner {
     Inner("SELECT name FROM system.tables WHERE database = 'system' AND name = 'query_log'".to_owned())
 }
 
+pub(in crate::clickhouse) fn flush_logs() -> Sql {
+    Sql("SYSTEM FLUSH LOGS".to_owned())
+}
+
+/// Whether a logged query may name this table. A name with a quote is escaped in the text.
+fn mentions(table: &str) -> String {
+    format!("position(query, {}) > 0", literal(table.split(['`', '"', '\\']).next().unwrap_or_default()))
+}
+
+/// Y-3. A statement that has failed counts too, because it may only have timed out. The candidate's name begins with the target's.
+pub(in crate::clickhouse) fn dropped_parts(target: &str, since_seconds: u64) -> Inner {
+    Inner(format!(
+        "SELECT toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 1024)) AS head, count() FROM system.query_log \
+         WHERE event_date >= toDate(toDateTime({since_seconds})) - 1 AND event_time >= toDateTime({since_seconds}) AND query_kind = 'Alter' \
+         AND {} AND match({HEAD}, {}) GROUP BY place, head",
+        mentions(target),
+        literal(r"(?i)\b(DROP|DETACH)\s*PART\b"),
+    ))
+}
+
 /// Y-9: the inserts of the last hour whose text has one of these names, without their values.
 pub(in crate::clickhouse) fn writers(tables: &[TableName]) -> Inner {
     let on = |setting: &str| format!("Settings['{setting}'] IN ('1', 'true')");
     let off = |setting: &str| format!("Settings['{setting}'] IN ('0', 'false')");
-    // A name with a quote is escaped in the text.
-    let plain = |name: &TableName| name.table.split(['`', '"', '\\']).next().unwrap_or_default().to_owned();
-    let names: Vec<String> =
-        tables.iter().map(|name| format!("position(query, {}) > 0", literal(&plain(name)))).collect();
+    let names: Vec<String> = tables.iter().map(|name| mentions(&name.table)).collect();
     Inner(format!(
         "SELECT who, place, head, called, unwaited, ignores, queues FROM (SELECT DISTINCT toValidUTF8(user) AS who, \
          toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 512)) AS head, {} AS called, \
