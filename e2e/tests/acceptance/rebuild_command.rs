@@ -157,12 +157,16 @@ async fn there_and_back(s: &mut Stage) -> Result<()> {
     let (author, writers) = Author::new(s).await?;
     let before = definitions(s).await?;
     let cluster = ["--cluster", "platform/analytics", "--database", &s.database];
-    let bad: [(&[&str], &str); 5] = [
+    let bad: [(&[&str], &str); 6] = [
         (&["--order-by", "id) TTL (at"], "brackets or quotes do not match"),
         (&["--order-by", "id,at"], "has this definition already"),
         (&["--drop-column", "none"], "has no column `none`"),
         (&["--undo"], "Pass the old definition"),
         (&["--engine", "ReplacingMergeTree(at)"], "Pass --yes"),
+        (
+            &["--engine", "ReplacingMergeTree(at)", "--partition-by", "user_id % 2"],
+            "merge only within a partition",
+        ),
     ];
     for (args, words) in bad {
         author.rebuild(s, &[&cluster, args].concat(), 1, words).await?;

@@ -2,11 +2,11 @@
 #![allow(missing_docs)]
 
 use super::failure::ReadFailure;
-use crate::sql::marks::Mark;
-use crate::sql::parse::{TableName, fingerprint, table_elements, tokenize};
+use crate::sql::marks::{Mark, settings};
+use crate::sql::parse::{TableName, Token, fingerprint, render, split_list, table_elements, tokenize};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::{Names, ServerUuid};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Asks for the target, for every table whose name begins with `<target>__`, and for `others`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -145,5 +145,32 @@ impl Table {
         }
         let elements = table_elements(&self.create_query).unwrap_or_default();
         Canonical::new("rebuild-table/v1").text(&fingerprint(&engine)).text(&fingerprint(&elements)).digest()
+    }
+
+    /// The settings and comments in which two tables differ, named for a message.
+    pub(crate) fn unequal_options(&self, other: &Self) -> BTreeSet<String> {
+        self.options().symmetric_difference(&other.options()).map(|(name, _)| name.clone()).collect()
+    }
+
+    fn options(&self) -> BTreeSet<(String, String)> {
+        let tokens = tokenize(&self.create_query).unwrap_or_default();
+        let comment = |pair: &[Token]| match pair {
+            [word, Token::Text(text)] if word.is_word("COMMENT") => Some(text.clone()),
+            _ => None,
+        };
+        let of_column = |column: &[Token]| {
+            Some((
+                format!("the comment of {}", render(column.get(..1)?)),
+                column.windows(2).find_map(comment)?,
+            ))
+        };
+        let elements = tokens.splitn(2, |it| *it == Token::Symbol('(')).nth(1).unwrap_or_default();
+        let own = tokens.windows(2).last().and_then(comment).map(|text| ("the comment".to_owned(), text));
+        split_list(elements)
+            .into_iter()
+            .filter_map(of_column)
+            .chain(own)
+            .chain(settings(&self.engine_full))
+            .collect()
     }
 }

@@ -117,7 +117,7 @@ impl Method {
                 "different rows have the same key and version; add a version column"
             }
             Rows::Replaced if self.old.family.is_empty() => {
-                "some rows have the same sorting key; change the key, or add Deduplication to spec.accept"
+                "some rows have the same sorting key; start a new rebuild, and change the key or add Deduplication to spec.accept"
             }
             _ => {
                 "with FINAL, the new keys merge other rows than the old ones; keep every column of the old sorting key"

@@ -31,6 +31,9 @@ pub struct Rebuild {
     pub stage: Stage,
     /// Of the target and the candidate.
     pub(crate) definitions: [Digest; 2],
+    /// The settings and comments that were meant to differ.
+    #[serde(default)]
+    pub(crate) unequal_options: BTreeSet<String>,
     /// Their UUIDs on all servers, by which they are found after the switch.
     pub(crate) uuids: [BTreeSet<String>; 2],
     /// No merge changes the row count of either table.

@@ -4,6 +4,7 @@
 
 use super::parse::{Token, render, split_list, tokenize};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// A setting of a rebuild.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -46,12 +47,7 @@ impl Mark {
 
     /// The value that a table has for this setting, as SQL.
     pub(crate) fn value_in(self, engine_full: &str) -> Option<String> {
-        let tokens = tokenize(engine_full)?;
-        let start = tokens.iter().rposition(|token| token.is_word("SETTINGS"))?;
-        split_list(&tokens[start + 1..]).into_iter().find_map(|item| match item {
-            [name, Token::Symbol('='), value @ ..] if name.is_word(self.setting()) => Some(render(value)),
-            _ => None,
-        })
+        settings(engine_full).remove(self.setting())
     }
 
     /// A definition without the marks. `index_granularity` is always there, so a mark is never the only setting.
@@ -60,6 +56,17 @@ impl Mark {
             rest.replace(&format!(", {}", mark.text()), "").replace(&format!("{}, ", mark.text()), "")
         })
     }
+}
+
+/// All settings of a table, each with its value as SQL.
+pub(crate) fn settings(engine_full: &str) -> BTreeMap<String, String> {
+    let tokens = tokenize(engine_full).unwrap_or_default();
+    let start = tokens.iter().rposition(|token| token.is_word("SETTINGS")).map_or(tokens.len(), |at| at + 1);
+    let setting = |item: &[Token]| match item {
+        [Token::Word(name), Token::Symbol('='), value @ ..] => Some((name.clone(), render(value))),
+        _ => None,
+    };
+    split_list(&tokens[start..]).into_iter().filter_map(setting).collect()
 }
 
 #[cfg(test)]

@@ -187,6 +187,11 @@ fn compare(scene: &Scene<'_>, old: &Target, new: &Target) -> Result<Vec<String>,
             back.join(", ")
         ));
     }
+    if new.merges_otherwise_than(old)? {
+        difference.push(
+            "warning: rows merge only within a partition, so the new PARTITION BY changes which rows of a sorting key merge. Only a FINAL across partitions gives the same rows as before".to_owned(),
+        );
+    }
     Ok(difference)
 }
 

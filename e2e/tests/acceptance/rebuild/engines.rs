@@ -124,6 +124,8 @@ pub async fn would_change_rows(s: &mut Stage) -> Result<()> {
         values: "number, 1, '0.12345678901234567891'",
         ..PLAIN
     };
+    let tenths =
+        Shape { columns: "a UInt32, b UInt32, price Array(Float64)", values: "number, 1, [0.1]", ..PLAIN };
     let cases = [
         (narrower, "", "keep every column of the old sorting key"),
         (Shape { engines: ["", "Replacing(v)"], ..PLAIN }, "", "add Deduplication to spec.accept"),
@@ -140,6 +142,7 @@ pub async fn would_change_rows(s: &mut Stage) -> Result<()> {
             "column text has a value",
         ),
         (long, "MODIFY COLUMN price Float64", "column price has a value"),
+        (tenths, "MODIFY COLUMN price Array(Float32)", "column price has a value"),
     ];
     for (shape, change, words) in &cases {
         create(s, shape).await?;

@@ -21,6 +21,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("rebuild_on_shards", TWO_BY_TWO, |s| Box::pin(under_writers(s))),
     ("rebuild_in_a_replicated_database", TWO_BY_TWO, |s| Box::pin(in_a_replicated_database(s))),
     ("rebuild_with_other_columns", ONE_SERVER, |s| Box::pin(with_other_columns(s))),
+    ("rebuild_keeps_later_settings_and_comments", 2, |s| Box::pin(later_settings_and_comments(s))),
     ("rebuild_with_checks_and_approval", 2, |s| Box::pin(with_checks_and_approval(s))),
     ("rebuild_of_merging_engines", ONE_SERVER, |s| Box::pin(engines::merging(s))),
     ("rebuild_of_replicated_merging_engines", 2, |s| Box::pin(engines::merging(s))),
@@ -125,6 +126,34 @@ async fn with_other_columns(s: &mut Stage) -> Result<()> {
     let settings = "SELECT extract(engine_full, 'max_parts[^,]*') FROM system.tables WHERE database = '{db}' ORDER BY name";
     s.everywhere_gives(settings, "max_parts_in_total = 7000\nmax_parts_in_total = 5000").await?;
     s.unmarked().await
+}
+
+// proves: Y-3
+async fn later_settings_and_comments(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    let both = "SETTINGS min_bytes_for_wide_part = 5";
+    s.merge_tree("events", "id UInt64, half Float64", "", &format!("ORDER BY id {both}")).await?;
+    let new = format!("ORDER BY half {both}, index_granularity = 64");
+    s.merge_tree("events__pub_new", "id UInt64, half Float32 COMMENT 'new'", "", &new).await?;
+    s.on_first("INSERT INTO {db}.events VALUES (1, 0.5), (2, nan)").await?;
+    s.rebuild(json!({"cutover": "Manual"})).await?;
+    s.rebuild_says("", "set spec.cutover to Automatic").await?;
+    let changes = [
+        ("MODIFY SETTING merge_with_ttl_timeout = 77", "merge_with_ttl_timeout has changed"),
+        ("RESET SETTING min_bytes_for_wide_part", "min_bytes_for_wide_part has changed"),
+        ("MODIFY COMMENT 'later'", "the comment has changed"),
+        ("COMMENT COLUMN id 'pii'", "the comment of `id` has changed"),
+    ];
+    for (change, _) in changes {
+        s.env.cluster.sql_everywhere(&format!("ALTER TABLE {}.events {change}", s.database)).await?;
+    }
+    s.change_rebuild(json!({"cutover": "Automatic"})).await?;
+    for (change, words) in changes {
+        s.rebuild_says("Blocked", words).await?;
+        s.env.cluster.sql_everywhere(&format!("ALTER TABLE {}.events__pub_new {change}", s.database)).await?;
+    }
+    s.rebuild_is("outcome", "Succeeded").await?;
+    s.everywhere_gives("SELECT half FROM {db}.events ORDER BY id", "0.5\nnan").await
 }
 
 // proves: Y-3, Y-5

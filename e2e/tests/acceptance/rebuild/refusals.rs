@@ -3,6 +3,7 @@
 use super::bed::{NEW, USER};
 use crate::stage::{Stage, expect};
 use publication_e2e::Result;
+use publication_e2e::cluster::PUBLISHER;
 use publication_e2e::writers::EVENTS;
 use serde_json::json;
 
@@ -64,6 +65,10 @@ pub async fn before_the_start(s: &mut Stage) -> Result<()> {
         refused(s, "new", words).await?;
         s.on_first(removal).await?;
     }
+
+    s.on_first(&format!("REVOKE SYSTEM FLUSH LOGS ON *.* FROM {PUBLISHER}")).await?;
+    refused(s, "new", "SYSTEM FLUSH LOGS failed").await?;
+    s.grant_rebuilds().await?;
 
     let unwaited =
         "INSERT INTO {db}.events SETTINGS async_insert = 1, wait_for_async_insert = 0 VALUES (1, 1, 1)";

@@ -60,7 +60,9 @@ pub(super) fn copiers<'a>(record: &Rebuild, look: &'a Look) -> Step<Vec<Pair<'a>
         return Err(changed("the target or the candidate was replaced, or a shard was added,"));
     }
     if pairs.iter().any(|pair| pair.tables.map(Table::definition) != record.definitions) {
-        return Err(changed("the columns, keys or TTL of the target or the candidate changed"));
+        return Err(changed(
+            "a column, index, projection, constraint, key or TTL of the target or the candidate changed",
+        ));
     }
     let first =
         record.groups.iter().map(|group| pairs.iter().find(|pair| pair.group() == group.tables).copied());

@@ -310,6 +310,7 @@ async fn start<S: Site>(
         publication: request.publication.0.clone(),
         stage: Stage::Pending,
         definitions: pairs[0].tables.map(Table::definition),
+        unequal_options: pairs.iter().flat_map(|it| it.tables[0].unequal_options(it.tables[1])).collect(),
         uuids: [0, 1].map(|side| pairs.iter().map(|pair| pair.tables[side].uuid.clone()).collect()),
         counted: survey.method.is_counted(),
         groups: Pair::copiers(&pairs).iter().map(group).collect(),
@@ -379,6 +380,7 @@ async fn advance<S: Site>(
 
     let survey = survey(site, request, run.view).await?;
     survey.unpausable.clone().map_or(Ok(()), Err)?;
+    Pair::all(&request.names, &survey.look)?.iter().try_for_each(|pair| pair.keeps_options(&run.record))?;
     if site.has_backlog().await? {
         return Err(waits("the DDL queue has an unfinished entry, which the switch would wait for").into());
     }

@@ -8,6 +8,7 @@ use crate::observation::unread::read_failures;
 use crate::rebuild::ledger::{Ranges, Scope};
 use crate::rebuild::method::Method;
 use crate::rebuild::writers::{Inflow, fires_view};
+use crate::record::rebuild::Rebuild;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::Names;
@@ -70,6 +71,19 @@ impl<'a> Pair<'a> {
             return Rule::Y1.blocks(ErrorCode::CandidateInvalid, message);
         }
         refused("the comparison of the two tables", &self.server.label, code)
+    }
+
+    /// Y-3: the switch must not undo a setting or a comment that the target has got since the start.
+    pub(super) fn keeps_options(&self, record: &Rebuild) -> Result<(), Finding> {
+        let unequal = self.tables[0].unequal_options(self.tables[1]);
+        unequal.difference(&record.unequal_options).next().map_or(Ok(()), |option| {
+            let Names { target, candidate, .. } = &record.names;
+            let message = format!(
+                "{option} has changed on {}, and now differs between {target} and {candidate}; run the same ALTER on both, and the rebuild continues",
+                self.server.label
+            );
+            Err(Rule::Y3.blocks(ErrorCode::IdentityDrift, message))
+        })
     }
 
     /// The first server of each replica group, which copies its rows.
@@ -183,9 +197,12 @@ pub(super) fn refused(what: &str, server: &str, code: u32) -> Finding {
     let said = format!("{what} failed on {server} with {}", server_error(code));
     match code {
         0 => Rule::B2.waits(ErrorCode::EndpointUnavailable, format!("{server} did not answer {what}; retrying")),
-        164 | 452 | 497 | 516 => Rule::Y1.blocks(ErrorCode::AccessDenied, said).remedied(
-            "Run the statements that `grants` prints, on every replica. The rebuildUser's profile must allow changing settings.",
-        ),
+        164 | 452 => Rule::Y1
+            .blocks(ErrorCode::AccessDenied, said)
+            .remedied("The profiles of the rebuildUser and of the operator's user must allow changing settings."),
+        497 | 516 => Rule::Y1
+            .blocks(ErrorCode::AccessDenied, said)
+            .remedied("Create the rebuildUser and run the statements that `grants` prints, on every replica."),
         47 => Rule::Y5.blocks(
             ErrorCode::CandidateInvalid,
             format!("{said}; both tables need every column that their TTLs, or the keys of a ReplacingMergeTree, use"),

@@ -83,6 +83,12 @@ pub(in crate::clickhouse) fn copy(method: &Method, ranges: &Ranges, until_second
         if rounds || from.contains("String") || from.contains("Decimal") {
             changes.push([converted(column), back].map(differs).join(" AND "));
         }
+        // Float32 prints 0.1 too, but stores another number.
+        let wide = to.replace("BFloat16", "Float64").replace("Float32", "Float64");
+        if rounds && wide != *to {
+            let exact = |value: String| format!("toString(tuple(CAST({value}, {})))", literal(&wide));
+            changes.push([converted(column), identifier(name)].map(exact).join(" != "));
+        }
         guards.extend(
             changes.iter().map(|changes| format!("NOT throwIf({changes}, 'does not fit', toInt32({code}))")),
         );
