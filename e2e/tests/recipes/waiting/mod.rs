@@ -22,12 +22,12 @@ macro_rules! case {
 
 const CASES: &[Case] = &[
     case!(comparison::equals_plain_dbt_on_one_shard),
-    case!(comparison::distributed_models_equal_plain_dbt_on_two_shards),
     case!(guards::bad_rows_do_not_go_live),
     case!(guards::an_abandoned_request_does_not_go_live),
 ];
 const FULL_ONLY: &[Case] = &[
     case!(comparison::equals_plain_dbt_on_two_shards),
+    case!(comparison::distributed_models_equal_plain_dbt_on_two_shards),
     case!(comparison::equals_plain_dbt_in_a_replicated_database),
     case!(comparison::equals_plain_dbt_in_a_replicated_database_on_two_shards),
     case!(guards::faults_leave_no_wrong_table),
