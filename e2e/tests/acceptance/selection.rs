@@ -182,6 +182,7 @@ const FULL_ONLY: &[&str] = &[
     "publish_table_with_a_bad_design",
     "rebuild_audit_after_a_merge",
     "rebuild_audit_of_a_dropped_part",
+    "rebuild_audit_of_a_late_comment",
     "rebuild_audit_of_a_part_that_a_merge_hides",
     "rebuild_backs_out",
     "rebuild_beside_a_hanging_replica",

@@ -152,6 +152,14 @@ impl Table {
         self.options().symmetric_difference(&other.options()).map(|(name, _)| name.clone()).collect()
     }
 
+    /// The definition with its settings and comments, apart from the settings that a rebuild changes.
+    pub(crate) fn design(&self) -> Digest {
+        let is_own = |(name, _): &(String, String)| Mark::ALL.iter().all(|mark| mark.setting() != name);
+        let start = Canonical::new("rebuild-design/v1").bytes(self.definition().bytes());
+        let add = |all: Canonical, (name, value): (String, String)| all.text(&name).text(&value);
+        self.options().into_iter().filter(is_own).fold(start, add).digest()
+    }
+
     fn options(&self) -> BTreeSet<(String, String)> {
         let tokens = tokenize(&self.create_query).unwrap_or_default();
         let comment = |pair: &[Token]| match pair {

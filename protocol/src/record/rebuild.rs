@@ -34,6 +34,9 @@ pub struct Rebuild {
     /// The settings and comments that were meant to differ.
     #[serde(default)]
     pub(crate) unequal_options: BTreeSet<String>,
+    /// The target's definitions, settings and comments on all servers, before the last pause.
+    #[serde(default)]
+    pub(crate) designs: BTreeSet<Digest>,
     /// Their UUIDs on all servers, by which they are found after the switch.
     pub(crate) uuids: [BTreeSet<String>; 2],
     /// No merge changes the row count of either table.
@@ -170,7 +173,7 @@ impl Ending {
             Self::Switched { late_rows: None, .. } => return None,
             Self::Switched { old_table, late_rows: Some(rows) } => {
                 let message = format!(
-                    "the table was switched, but the old one changed after the proof: {old_table} has {rows} rows that were not copied, or got a DELETE or lost a part"
+                    "the table was switched, but the old one changed after the proof: {old_table} has {rows} rows that were not copied, or got a DELETE or an ALTER, or lost a part"
                 );
                 Rule::Y8.blocks(ErrorCode::IdentityDrift, message).remedied(
                     "Repeat the change on the new table. The old one is kept until you run ALTER TABLE … RESET SETTING enable_block_number_column on it, on every replica.",

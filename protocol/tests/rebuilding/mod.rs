@@ -28,3 +28,9 @@ fn a_dropped_part_is_noticed_although_a_merge_hides_it() {
     assert!(run::hide_a_dropped_part(Stage::Copying).contains("switched"));
     assert!(run::hide_a_dropped_part(Stage::Sealed).contains("failed audit"));
 }
+
+// proves: Y-8
+#[test]
+fn a_comment_during_the_pause_fails_the_audit() {
+    assert!(run::comment_the_target().contains("failed audit"));
+}

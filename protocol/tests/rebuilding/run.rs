@@ -62,8 +62,8 @@ struct Run {
     /// The settings that all tables had at first.
     own: BTreeMap<Mark, String>,
     deleted: BTreeSet<u64>,
-    /// A DELETE has reached the old table after the proof, which no pause prevents.
-    deleted_late: bool,
+    /// A DELETE or an ALTER has reached the old table after the proof, which no pause prevents.
+    changed_late: bool,
 }
 
 impl Run {
@@ -83,7 +83,7 @@ impl Run {
             ddl_stuck_ms: [0; REPLICAS],
             own,
             deleted: BTreeSet::new(),
-            deleted_late: false,
+            changed_late: false,
         };
         run.ports.with(|world, _| {
             world.others = [key(), turn_key()].map(|key| (key, Vec::new())).into();
@@ -188,7 +188,7 @@ impl Run {
             table.delete([id].into());
             Some(vec![id])
         });
-        self.deleted_late |= is_late && ids.is_some();
+        self.changed_late |= is_late && ids.is_some();
         self.deleted.extend(ids.into_iter().flatten());
     }
 
@@ -227,7 +227,7 @@ impl Run {
         let record = self.stored().filter(|record| record.stage != Stage::Pending);
         let (ending, table) = match record.as_ref().map(|record| &record.ending) {
             Some(Some(Ending::Switched { late_rows: None, .. })) => ("switched", NEW),
-            Some(Some(Ending::Switched { .. })) if self.deleted_late => ("failed audit", NEW),
+            Some(Some(Ending::Switched { .. })) if self.changed_late => ("failed audit", NEW),
             None | Some(Some(Ending::Cancelled)) if self.objects.wish == Wish::Cancel => ("cancelled", OLD),
             other => return Err(format!("it has ended as {other:?}")),
         };
@@ -319,8 +319,19 @@ pub fn hide_a_dropped_part(stage: Stage) -> BTreeSet<&'static str> {
             (0..REPLICAS).for_each(|at| while table.replicas[at].work() {});
             Some(dropped)
         })?);
-        run.deleted_late = stage == Stage::Sealed;
+        run.changed_late = stage == Stage::Sealed;
         Some(run.calm().unwrap_or_else(|why| panic!("seed {seed}: {why}")))
     };
     (0..16).filter_map(play).flatten().collect()
+}
+
+/// Gives the target a comment during the pause that ends in the switch. Gives what the run has met.
+pub fn comment_the_target() -> BTreeSet<&'static str> {
+    let mut run = Run::new(0);
+    run.objects.max_pause_ms = 20_000;
+    (0..STEPS).find(|_| run.step().unwrap() || run.is_in(&[Stage::Paused])).unwrap();
+    run.ports.with(|_, servers| servers.table(OLD).comment = " COMMENT 'late'");
+    run.changed_late = true;
+    (0..STEPS).find(|_| run.step().unwrap() || run.is_in(&[Stage::Lifting])).unwrap();
+    run.calm().unwrap()
 }

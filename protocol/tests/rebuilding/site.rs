@@ -180,12 +180,11 @@ impl Catalog for Ports {
                 |name: &String| name.starts_with(TARGET) || ask.others.iter().any(|it| it.table == *name);
             let tables =
                 world.members[at].tables.iter().filter(|(name, _)| is_asked(name)).map(|(name, number)| {
-                    shown(
-                        (name, *number),
-                        ttl,
-                        &servers.tables[number].replicas[at],
-                        ask.parts_of.contains(name),
-                    )
+                    let its = &servers.tables[number];
+                    let mut table =
+                        shown((name, *number), ttl, &its.replicas[at], ask.parts_of.contains(name));
+                    table.create_query += its.comment;
+                    table
                 });
             let running =
                 servers.copies.iter().filter(|(_, copy)| copy.at == at).map(|(id, _)| (id.clone(), 0));

@@ -118,6 +118,8 @@ pub struct Table {
     /// Partition and block.
     pub uncommitted: BTreeSet<(usize, u64)>,
     pub drops: u64,
+    /// The end of its CREATE statement.
+    pub comment: &'static str,
     next_block: [u64; PARTITIONS],
 }
 

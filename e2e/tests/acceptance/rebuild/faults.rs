@@ -1,7 +1,7 @@
 //! Y-7, Y-8: a rebuild whose statements are late, or whose operator or servers die.
 
 use super::bed::{LONG, OLD, ROWS};
-use super::{ALL_WAYS, NEW_KEY, SEALED, on};
+use super::{ALL_WAYS, NEW_KEY, PAUSED, SEALED, on};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, condition};
@@ -17,7 +17,7 @@ const DISPATCH: &str = "phase = 'DISPATCHING', ";
 const STEPS: [(StatementKind, &str); 12] = [
     (StatementKind::Alter, "MODIFY SETTING enable_block_number_column"),
     (StatementKind::Insert, "throwIf"),
-    (StatementKind::Update, "phase = 'REBUILD_PAUSED', "),
+    (StatementKind::Update, PAUSED),
     (StatementKind::Alter, "`stored` MODIFY SETTING max_parts_in_total"),
     (StatementKind::Alter, "`events` MODIFY SETTING max_parts_in_total"),
     (StatementKind::Update, SEALED),
@@ -141,6 +141,21 @@ pub async fn audit(s: &mut Stage) -> Result<()> {
     let again = json!({"metadata": {"annotations": {"clickhouse.dpone.dev/requestedAt": s.database}}});
     s.env.control_plane.merge_patch(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, &again).await?;
     s.everywhere_gives(&format!("EXISTS {old}"), "0").await?;
+    s.env.control_plane.delete(Kind::Rebuild, SPACE, &s.database).await
+}
+
+/// The target is altered after the last comparison of its settings and comments, while this statement is on its way.
+// proves: Y-8
+pub async fn late_alter(s: &mut Stage, (kind, text): (StatementKind, &str), change: &str) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    s.events().await?;
+    let held = s.env.rule(on(s, Fault::HoldRequest, kind, text))?;
+    s.rebuild(json!({"maxPauseSeconds": 60})).await?;
+    held.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
+    s.on_first(&format!("ALTER TABLE {{db}}.events {change}")).await?;
+    held.release();
+    let status = s.rebuild_says("Failed", "or an ALTER").await?;
+    expect("lateRows", &status["lateRows"], &json!(0))?;
     s.env.control_plane.delete(Kind::Rebuild, SPACE, &s.database).await
 }
 

@@ -41,6 +41,13 @@ pub const CASES: &[(&str, usize, Case)] = &[
     ("rebuild_audit_of_a_replacing_part_that_a_merge_hides", ONE_SERVER, |s| {
         Box::pin(faults::dropped_part(s, "Replacing", ["SELECT 1", "OPTIMIZE TABLE {db}.events FINAL"]))
     }),
+    ("rebuild_audit_of_a_late_setting", 2, |s| {
+        let change = "MODIFY SETTING merge_with_ttl_timeout = 77";
+        Box::pin(faults::late_alter(s, (StatementKind::Update, PAUSED), change))
+    }),
+    ("rebuild_audit_of_a_late_comment", ONE_SERVER, |s| {
+        Box::pin(faults::late_alter(s, (StatementKind::Exchange, ""), "COMMENT COLUMN id 'pii'"))
+    }),
     ("rebuild_after_a_part_was_detached", 2, |s| Box::pin(faults::part_detached_after_the_proof(s))),
     ("rebuild_audit_after_a_merge", ONE_SERVER, |s| Box::pin(faults::merge_during_the_switch(s))),
     ("rebuild_operator_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, None))),
@@ -49,6 +56,7 @@ pub const CASES: &[(&str, usize, Case)] = &[
 ];
 
 const ALL_WAYS: &[&str] = &["spread", "buffered", "stored", "nothing"];
+const PAUSED: &str = "phase = 'REBUILD_PAUSED', ";
 const SEALED: &str = "phase = 'REBUILD_SEALED', ";
 const NEW_KEY: &str = "user_id, at";
 

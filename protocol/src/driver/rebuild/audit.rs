@@ -36,7 +36,9 @@ pub(super) async fn audit<S: Site>(run: &Run<'_, S>, before: &Look) -> Step<Endi
     let look = run.site.look(&LookAsk { parts_of, ..LookAsk::of(&record.names) }).await;
     read_failures(&look.failures).map_or(Ok(()), Err)?;
     let has_lost_a_part = query_log::dropped_parts(run.site, record).await? != record.dropped_parts;
-    let (tables, mut late_rows) = (old(&look), has_lost_a_part.then_some(0));
+    let tables = old(&look);
+    let was_altered = tables.iter().any(|(_, table)| !record.designs.contains(&table.design()));
+    let mut late_rows = (has_lost_a_part || was_altered).then_some(0);
     for group in &record.groups {
         let own =
             Vec::from_iter(tables.iter().filter(|(server, table)| server.group_of(table) == group.tables[0]));

@@ -311,6 +311,7 @@ async fn start<S: Site>(
         stage: Stage::Pending,
         definitions: pairs[0].tables.map(Table::definition),
         unequal_options: pairs.iter().flat_map(|it| it.tables[0].unequal_options(it.tables[1])).collect(),
+        designs: BTreeSet::new(),
         uuids: [0, 1].map(|side| pairs.iter().map(|pair| pair.tables[side].uuid.clone()).collect()),
         counted: survey.method.is_counted(),
         groups: Pair::copiers(&pairs).iter().map(group).collect(),

@@ -90,7 +90,9 @@ pub(super) async fn begin<S: Site>(run: &mut Run<'_, S>, survey: &Survey) -> Ste
         settings::remember(&mut run.record, server, table, Mark::Pause);
     }
     let record = &mut run.record;
-    for pair in Pair::all(&record.names, &survey.look)? {
+    let pairs = Pair::all(&record.names, &survey.look)?;
+    record.designs = pairs.iter().map(|pair| pair.tables[0].design()).collect();
+    for pair in pairs {
         record
             .uuids
             .iter_mut()
