@@ -7,5 +7,5 @@ metadata:
   labels:
     app.kubernetes.io/name: "publication-operator"
     app.kubernetes.io/instance: "publication-operator"
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.1.3"
 automountServiceAccountToken: false
