@@ -118,7 +118,7 @@ fn the_runbook_begins_with_repair_and_has_no_sql() {
     assert!(!PAGE.contains("```sql"));
 }
 
-/// A block without a name is run by nobody (see e2e/tests/acceptance/page.rs).
+/// A block without a name is run by nobody (see e2e/tests/acceptance/recovery/page.rs).
 #[test]
 fn every_command_has_a_name_or_a_reason_why_it_is_not_run() {
     let pages = PAGE.to_owned() + &MANUAL_STEPS.concat();

@@ -25,6 +25,7 @@ pub mod poll;
 pub mod ports;
 pub mod proxy;
 pub mod relay;
+pub mod trial;
 pub mod workdir;
 pub mod writers;
 pub mod zookeeper;

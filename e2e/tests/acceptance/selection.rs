@@ -1,350 +1,95 @@
-//! Which cases a run plays, and on which server lines.
+//! Which cases a run plays, and on which server lines. docs/internals/testing.md lists the variables.
 
+use crate::AREAS;
+use crate::case::Case;
 use publication_e2e::cluster::Lane;
 
-/// The lines on which this run plays the case.
-///
-/// By default that is 25.8, and 24.8 too for the scenarios; slow variants are left out unless a filter has `named` them.
-/// `E2E_FULL=1` plays every case on both lines, and `E2E_LINE` on the one that it names.
-pub fn lines(case: &str, external: bool, named: bool) -> Vec<Lane> {
-    let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty() && value != "0");
-    let both = [Lane::V25_8, Lane::V24_8];
-    if external && !ON_FOREIGN_SERVERS.contains(&case) {
-        Vec::new()
-    } else if external || Lane::own_binary().is_some() {
-        vec![Lane::V25_8]
-    } else if let Some(line) = variable("E2E_LINE") {
-        vec![both.into_iter().find(|lane| lane.name() == line).expect("E2E_LINE is 25.8 or 24.8")]
-    } else if variable("E2E_FULL").is_some() || ON_BOTH_LINES.contains(&case) {
-        both.to_vec()
-    } else if FULL_ONLY.contains(&case) && !named {
-        Vec::new()
-    } else {
-        vec![Lane::V25_8]
+/// With more, `make test` would outgrow its quarter of an hour.
+const MOST_BY_DEFAULT: usize = 60;
+const LINES: [Lane; 2] = [Lane::V25_8, Lane::V24_8];
+
+enum Scope {
+    /// The cases that opted in.
+    Default,
+    /// What the default run leaves out: the other cases, and its own on 24.8.
+    Remaining,
+    /// Every case, on one line.
+    All(Lane),
+    /// Every case, on both lines.
+    Full,
+    /// The cases that can run on servers that are not ours.
+    Foreign,
+}
+
+pub struct Selection {
+    scope: Scope,
+    areas: Option<String>,
+}
+
+impl Selection {
+    /// `filtered` says that the command line names cases, which then need not have opted in.
+    pub fn from_env(external: bool, filtered: bool) -> Self {
+        let areas = variable("E2E_AREA");
+        let scope = if external {
+            Scope::Foreign
+        } else if Lane::own_binary().is_some() {
+            Scope::All(Lane::V25_8)
+        } else if let Some(line) = variable("E2E_LINE") {
+            Scope::All(LINES.into_iter().find(|lane| lane.name() == line).expect("E2E_LINE is 25.8 or 24.8"))
+        } else if variable("E2E_FULL").is_some() {
+            Scope::Full
+        } else if filtered || areas.is_some() {
+            Scope::All(Lane::V25_8)
+        } else if variable("E2E_SHARE").is_some() {
+            Scope::Remaining
+        } else {
+            Scope::Default
+        };
+        Self { scope, areas }
+    }
+
+    pub fn cases(&self) -> Vec<(Lane, Case)> {
+        let all: Vec<Case> = AREAS.iter().flat_map(|(_, cases)| cases.concat()).collect();
+        let by_default = all.iter().filter(|case| case.by_default).count();
+        assert!(
+            by_default <= MOST_BY_DEFAULT,
+            "{by_default} cases run by default; the limit is {MOST_BY_DEFAULT}"
+        );
+        let cases =
+            self.areas.as_ref().map_or(all, |areas| areas.split_whitespace().flat_map(cases_of).collect());
+        let on_each_line = LINES.into_iter().flat_map(|lane| cases.iter().map(move |case| (lane, *case)));
+        let (share, shares) = share();
+        on_each_line
+            .filter(|(lane, case)| self.includes(*lane, case))
+            .skip(share - 1)
+            .step_by(shares)
+            .collect()
+    }
+
+    fn includes(&self, lane: Lane, case: &Case) -> bool {
+        match self.scope {
+            Scope::Default => case.by_default && lane == Lane::V25_8,
+            Scope::Remaining if case.by_default => lane == Lane::V24_8,
+            Scope::Remaining => lane == Lane::V25_8,
+            Scope::All(line) => lane == line,
+            Scope::Full => true,
+            Scope::Foreign => case.on_foreign_servers && lane == Lane::V25_8,
+        }
     }
 }
 
+fn cases_of(area: &str) -> Vec<Case> {
+    let found = AREAS.iter().find(|(name, _)| *name == area);
+    found.unwrap_or_else(|| panic!("E2E_AREA: {area} is no folder of e2e/tests/acceptance")).1.concat()
+}
+
 /// `E2E_SHARE=2/4` plays every fourth case, from the second on.
-pub fn share() -> (usize, usize) {
-    let Some(text) = std::env::var("E2E_SHARE").ok().filter(|text| !text.is_empty()) else { return (1, 1) };
+fn share() -> (usize, usize) {
+    let Some(text) = variable("E2E_SHARE") else { return (1, 1) };
     let numbers = text.split_once('/').and_then(|(share, of)| Some((share.parse().ok()?, of.parse().ok()?)));
     numbers.filter(|(share, of)| (1..=*of).contains(share)).expect("E2E_SHARE is like 2/4")
 }
 
-/// Names in the lists below that no case has.
-pub fn unknown(cases: &[&str]) -> Vec<&'static str> {
-    [ON_BOTH_LINES, FULL_ONLY, ON_FOREIGN_SERVERS]
-        .concat()
-        .into_iter()
-        .filter(|name| !cases.contains(name))
-        .collect()
+fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty() && value != "0")
 }
-
-/// S01 to S13 (S06 and S08 are in `tests/clickhouse_live`), and what only 24.8 shows.
-const ON_BOTH_LINES: &[&str] = &[
-    "existing_target",
-    "absent_target",
-    "exchange_answer_lost",
-    "member_killed",
-    "one_member_fails",
-    "two_operators_one_object",
-    "dispatching_answer_lost",
-    "exchange_sent_twice",
-    "refusal_115_comes_before_the_queue_and_201_after",
-    "cleanup_answers_lost",
-    "candidate_replaced_after_prepared",
-    "authority_foreign_facade_on_one_member",
-    "no_doubtful_evidence_reaches_cleanup",
-    "profile_grants_on_prefixes",
-    "rebuild_under_writers",
-];
-
-/// Variants of features that keep another case in the default run. What only real servers can show about data stays there.
-const FULL_ONLY: &[&str] = &[
-    "a_lagging_operator_takes_nothing_back",
-    "admission_databases",
-    "admission_kinds",
-    "admission_other_name_for_the_same_servers",
-    "admission_refused_whatever_is_accepted",
-    "admission_topologies",
-    "all_members_fail",
-    "all_workers_paused",
-    "asking_is_optional_for_operator_and_author",
-    "asking_refuses_before_a_load_that_would_never_end",
-    "authority_binding_is_read_at_each_admission",
-    "authority_binding_row_gone",
-    "authority_facade_is_not_left_on_foreign_servers",
-    "authority_restored_from_an_older_state",
-    "busy_candidate_with_other_work_queued",
-    "busy_plain_view_of_the_target",
-    "busy_ten_inserts_a_second_into_the_target",
-    "candidate_emptied_after_prepared",
-    "candidate_replaced_on_one_member",
-    "checks_follow_the_tables_that_they_read",
-    "checks_that_are_slow_hold_up_nobody",
-    "checks_wait_for_approval_without_holding_up_others",
-    "cluster_and_publication_applied_together",
-    "cluster_of_another_control_table",
-    "cluster_repointed_while_in_use",
-    "commands_of_the_error_pages",
-    "deadline_when_prepared_and_unreachable",
-    "deleted_before_a_slot_was_taken",
-    "deleted_when_prepared_and_unreachable",
-    "dispatching_answered_503",
-    "dispatching_redirected",
-    "distribution_by_weights_and_negative_keys",
-    "distribution_doctor_on_one_server",
-    "distribution_doctor_on_shards",
-    "distribution_guide_with_a_reader_and_screens",
-    "distribution_refusals",
-    "doctor_blocked",
-    "doctor_self_test_fails_and_cleans_up",
-    "drop_limit_stops_only_the_drop_of_a_partition",
-    "errors_of_clusters",
-    "errors_of_control_tables",
-    "exchange_answer_truncated",
-    "exchange_answered_241_without_effect",
-    "exchange_answered_341",
-    "exchange_answered_500",
-    "exchange_answered_503",
-    "exchange_cut_before_sent",
-    "exchange_redirected",
-    "exchange_then_a_refused_status_write",
-    "exchanged_by_hand_without_a_member",
-    "facade_refused_by_the_servers",
-    "given_up_cluster_goes_before_its_publication",
-    "installers_bitnami",
-    "installers_official",
-    "keeper_emptied_while_tables_exist",
-    "keeper_restored_from_an_old_backup",
-    "killed_at_every_boundary",
-    "late_effects_of_a_killed_operator",
-    "member_reverts_during_cleanup",
-    "namespace_goes_at_every_standstill",
-    "namespace_goes_at_every_statement",
-    "namespace_goes_before_a_new_operator",
-    "namespace_goes_with_its_cluster_in_use",
-    "new_cluster_object_over_a_facade",
-    "no_doubtful_evidence_reaches_the_drop",
-    "one_of_three_fails",
-    "one_of_three_killed",
-    "one_operator_of_several_works",
-    "orphan_that_only_waits",
-    "outage_delays_prepared_past_the_deadline",
-    "outage_of_keeper_shows_on_the_cluster",
-    "outage_of_status_writes_frees_the_slot",
-    "partitions_in_a_replicated_database",
-    "partitions_in_a_set",
-    "partitions_in_a_sharded_replicated_database",
-    "partitions_longest_list",
-    "partitions_lost_answer_on_one_server",
-    "partitions_on_shards",
-    "partitions_with_lightweight_updates_on_one_server",
-    "placed_candidate_is_dropped_during_its_reclaim",
-    "placed_in_a_set_and_repaired",
-    "placed_on_shards",
-    "placed_query_and_drift",
-    "placed_reclaim_outlives_its_publication",
-    "placed_roll_back_after_the_return_to_every_replica",
-    "placement_bad_input_moves_nothing",
-    "placement_keeps_what_only_one_replica_has",
-    "placement_of_a_lost_holder",
-    "placement_of_a_rebuilt_replica",
-    "placement_of_a_replica_that_cannot_load",
-    "placement_on_shards",
-    "placement_operator_killed_at_every_step",
-    "placement_operator_killed_while_the_count_changes",
-    "placement_server_killed_at_every_step",
-    "placement_server_killed_while_the_count_changes",
-    "placement_under_a_distributed_table",
-    "plan_admissible_and_what_then_runs",
-    "plan_candidate_unhealthy",
-    "plan_lists_what_is_sent",
-    "plan_lists_what_is_sent_in_a_replicated_database",
-    "plan_lists_what_is_sent_on_shards",
-    "prepared_answer_lost",
-    "profile_that_forbids_ddl",
-    "profile_with_four_concurrent_queries",
-    "prune_in_a_replicated_database",
-    "prune_on_shards",
-    "prune_races_publications_and_rollbacks",
-    "prune_survives_a_restart",
-    "publish_behind_a_service_with_a_joining_shard",
-    "publish_checks_the_cluster_first",
-    "publish_file_in_further_variants",
-    "publish_file_on_shards",
-    "publish_file_with_each_type",
-    "publish_in_a_replicated_database",
-    "publish_on_one_server",
-    "publish_table_in_a_replicated_database",
-    "publish_table_on_one_server",
-    "publish_table_that_is_created_meanwhile",
-    "publish_table_with_a_bad_design",
-    "rebuild_audit_after_a_merge",
-    "rebuild_audit_of_a_dropped_part",
-    "rebuild_audit_of_a_late_comment",
-    "rebuild_audit_of_a_part_that_a_merge_hides",
-    "rebuild_backs_out",
-    "rebuild_beside_a_hanging_replica",
-    "rebuild_command_cancels_and_lifts",
-    "rebuild_copier_killed_at_every_step",
-    "rebuild_in_a_replicated_database",
-    "rebuild_of_replicated_merging_engines",
-    "rebuild_on_one_server",
-    "rebuild_on_shards",
-    "rebuild_operator_killed_at_every_step",
-    "rebuild_replica_killed_at_every_step",
-    "rebuild_with_checks_and_approval",
-    "rebuilt_from_git",
-    "rebuilt_in_the_middle_of_a_swap",
-    "receipt_of_a_verdict",
-    "receipts_are_bounded",
-    "references_clear_a_dead_claim",
-    "references_judge_partitions",
-    "references_see_every_shard",
-    "references_survive_a_racing_parent_and_child",
-    "refusal_by_one_host_makes_cleanup_back_off",
-    "refusal_of_the_exchange_with_every_listed_code",
-    "refusal_relayed_from_a_host_never_releases",
-    "repair_automatic_after_a_held_replica",
-    "repair_automatic_after_a_killed_operator",
-    "repair_automatic_after_a_removed_entry",
-    "repair_automatic_after_an_error",
-    "repair_automatic_in_a_replicated_database",
-    "repair_automatic_of_a_first_publication",
-    "repair_automatic_on_shards",
-    "repair_automatic_without_the_object",
-    "repair_command_after_a_blocked_repair",
-    "repair_command_after_a_failure_everywhere",
-    "repair_command_after_a_lost_statement",
-    "repair_command_after_a_replica_went_back",
-    "repair_command_blocked_without_the_object",
-    "repair_command_overrides_a_changed_table",
-    "repair_command_reverts_a_first_publication",
-    "repair_command_without_the_object",
-    "replicated_entry_not_committed",
-    "replicated_initiator_lags",
-    "replicated_log_trimmed",
-    "replicated_other_replicas_are_refused",
-    "replicated_replica_held_and_operator_killed",
-    "replicated_server_killed",
-    "requested_at_survives_restarts",
-    "requests_set_up_as_the_guide_says",
-    "restored_retained_table_is_reported",
-    "retain_a_fifth_table",
-    "retain_expiry_blocked",
-    "retain_in_a_replicated_database",
-    "retain_on_shards",
-    "retain_rollback_needs_approval",
-    "retire_arrives_late",
-    "setkind_after_an_upgrade_and_on_a_deleted_cluster",
-    "sets_finish_without_their_object",
-    "sets_in_a_sharded_replicated_database",
-    "sets_killed_at_every_step",
-    "sets_on_shards",
-    "sets_that_overlap_both_finish",
-    "shards_answer_lost",
-    "shards_are_followed",
-    "shards_of_one_replica",
-    "shards_operator_killed",
-    "shards_partial_swap_and_verdict",
-    "shards_replica_held",
-    "shards_server_killed",
-    "shards_tables_that_differ_by_member",
-    "shards_uneven",
-    "shards_wrong_layouts",
-    "sigterm_while_idle",
-    "speed_doubtful_evidence_in_keeper",
-    "speed_round_trips_do_not_grow_with_members",
-    "speed_without_the_right_to_read_keeper",
-    "sql_requests_keep_their_candidates_from_prune",
-    "sql_requests_when_the_platform_changes",
-    "sql_requests_with_two_operators",
-    "sql_requests_withdrawn_after_the_statement",
-    "strangers_are_not_followed",
-    "stuck_dead_member_is_named",
-    "stuck_host_that_is_not_local_is_named",
-    "stuck_keeper_is_named",
-    "stuck_read_only_member_is_named",
-    "stuck_running_statement_is_named",
-    "stuck_worker_is_named",
-    "suspended_under_way",
-    "target_appears_after_prepared",
-    "target_replaced_after_prepared",
-    "ten_publications_in_a_row",
-    "three_members",
-    "two_clusters_on_one_keeper",
-    "two_operators_bootstrap",
-    "two_operators_meet_at_the_cas",
-    "two_operators_one_set",
-    "two_operators_two_objects",
-    "undecodable_publication_keeps_its_cluster",
-    "unreachable_replica_is_removed_and_returns",
-    "unreachable_replica_loses_its_entry",
-    "used_cluster_is_not_deleted",
-    "verdict_absent_target",
-    "verdict_drop_failed",
-    "verdict_member_replaced",
-    "verdict_member_reverted",
-    "verdict_not_needed_record_restored",
-    "verdict_outcome_unknown",
-    "verdict_partial_finished_in_place",
-    "verdict_partial_reverted",
-    "verdict_retire_sent_twice",
-    "verdict_unsafe_identity",
-    "verdict_without_object",
-    "watched_namespace_deleted_too_early",
-    "way_out_of_a_member_that_is_ahead",
-    "way_out_of_a_queue_that_proves_nothing",
-    "way_out_of_a_success_that_moved_nothing",
-    "way_out_of_a_table_that_fits_no_state",
-    "way_out_of_an_entry_that_changed",
-    "way_out_of_members_of_another_number",
-    "way_out_of_the_epoch_limit",
-    "way_out_of_the_fence_limit",
-    "worker_holds_the_entry",
-];
-
-/// For servers that are not ours (`E2E_CLUSTER`): none of these stops or reconfigures a server or Keeper.
-const ON_FOREIGN_SERVERS: &[&str] = &[
-    "worker_paused",
-    "worker_holds_the_entry",
-    "all_workers_paused",
-    "one_member_fails",
-    "all_members_fail",
-    "member_reverts_before_cleanup",
-    "member_reverts_during_cleanup",
-    "every_drift_blocks_before_mutation",
-    "no_doubtful_evidence_reaches_cleanup",
-    // It drops the control table of a member.
-    "authority_foreign_facade_on_one_member",
-    "existing_target",
-    "absent_target",
-    "empty_candidate",
-    "exchange_answer_lost",
-    "exchange_answer_truncated",
-    "exchange_answered_500",
-    "exchange_then_a_refused_status_write",
-    "exchange_cut_before_sent",
-    "exchange_answered_503",
-    "exchange_redirected",
-    "exchange_sent_twice",
-    "prepared_answer_lost",
-    "dispatching_answer_lost",
-    "dispatching_answered_503",
-    "dispatching_redirected",
-    "cleanup_answers_lost",
-    "candidate_replaced_after_prepared",
-    "target_replaced_after_prepared",
-    "candidate_emptied_after_prepared",
-    "target_appears_after_prepared",
-    "exchange_arrives_late",
-    "retire_arrives_late",
-    "two_operators_one_object",
-    "killed_at_every_boundary",
-    "late_effects_of_a_killed_operator",
-    "a_permit_outlived_by_a_pause",
-    "sigterm_while_dispatching",
-    "same_invocation_again",
-    "ten_publications_in_a_row",
-];

@@ -1,6 +1,7 @@
 //! One environment for each shape of cluster and server line, started when first needed, and a database of its own for
 //! each case.
 
+use crate::case::Play;
 use crate::shapes::replicas_by_shard;
 use publication_e2e::cluster::{External, HOLD_TABLE, Lane};
 use publication_e2e::ddl::{DdlEntry, count_kind};
@@ -10,11 +11,10 @@ use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, conditio
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{Environment, Error, Options, Result};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::runtime::Handle;
-use tokio::sync::{Mutex, Semaphore};
+use tokio::sync::Mutex;
 
 pub const SOON: Duration = Duration::from_secs(60);
 pub const SPACE: &str = "shop";
@@ -70,7 +70,7 @@ impl Stage {
         })
     }
 
-    async fn play(&mut self, case: crate::Case) -> Result<()> {
+    async fn play(&mut self, case: Play) -> Result<()> {
         self.next().await?;
         case(self).await.map_err(|error| self.env.explain(&error))
     }
@@ -311,33 +311,17 @@ pub fn expect<T: PartialEq + std::fmt::Debug>(what: &str, found: &T, wanted: &T)
     }
 }
 
-/// Stages that exist at once: most of a case is waiting, and the machine has two cores.
-pub const AT_ONCE: usize = 6;
-/// Those of several shards have more servers.
-const SHARDED_AT_ONCE: usize = 2;
-/// Starting a stage costs as much as playing a few cases, so it takes this many for one more.
-const CASES_FOR_A_STAGE: usize = 5;
-
 /// All stages of the run. A case has one for itself.
 pub struct Stages {
     free: Mutex<Vec<Stage>>,
     external: Option<External>,
     /// One environment starts at a time: several at once would miss their deadlines on a small machine.
     starting: Mutex<()>,
-    /// The cases of one shape and line take turns on so many stages.
-    turns: BTreeMap<(usize, Lane), Semaphore>,
 }
 
 impl Stages {
-    /// `cases` has the shape and line of each case.
-    pub fn new(external: Option<External>, cases: &[(usize, Lane)]) -> Self {
-        let turns = |kind: &(usize, Lane)| {
-            let most = if replicas_by_shard(kind.0).len() > 1 { SHARDED_AT_ONCE } else { usize::MAX };
-            let alike = cases.iter().filter(|case| *case == kind).count();
-            (*kind, Semaphore::new(alike.div_ceil(CASES_FOR_A_STAGE).min(most)))
-        };
-        let turns = cases.iter().map(turns).collect();
-        Self { external, free: Mutex::default(), starting: Mutex::default(), turns }
+    pub fn new(external: Option<External>) -> Self {
+        Self { external, free: Mutex::default(), starting: Mutex::default() }
     }
 
     /// A free stage of this kind, or a new one in the place of a free one of another kind.
@@ -346,16 +330,14 @@ impl Stages {
         if let Some(at) = free.iter().position(|stage| (stage.shape, stage.lane) == (shape, lane)) {
             return Ok(free.remove(at));
         }
-        // The one that has been free for longest: a case may be about to take its turn on the latest.
-        let other = (!free.is_empty()).then(|| free.remove(0));
+        let other = free.pop();
         drop(free);
         drop(other);
         let _alone = self.starting.lock().await;
         Stage::start(shape, lane, self.external.clone()).await
     }
 
-    pub async fn run(&self, shape: usize, lane: Lane, case: crate::Case) -> Result<()> {
-        let _turn = self.turns[&(shape, lane)].acquire().await;
+    pub async fn run(&self, shape: usize, lane: Lane, case: Play) -> Result<()> {
         let mut stage = self.take(shape, lane).await?;
         // A failed case may have left its fault in place, so its stage ends with it.
         stage.play(case).await?;

@@ -6,12 +6,12 @@ mod sets;
 mod shapes;
 mod twins;
 
-use crate::Case;
-use crate::authors::Author;
-use crate::cli::{run, text as printed};
+use crate::case::{Case, case};
+use crate::commands::cli::{run, text as printed};
+use crate::commands::receipts::{receipt, verified};
+use crate::kubernetes::authors::Author;
 use crate::looks::{TARGET, text};
 use crate::publish::desk::Desk;
-use crate::receipts::{receipt, verified};
 use crate::shapes::{ONE_SERVER, TWO_BY_TWO};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
@@ -21,25 +21,31 @@ use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication};
 use publication_e2e::poll::{Seen, eventually};
 use serde_json::{Value, json};
 
-pub const CASES: &[(&str, usize, Case)] = &[
-    ("partitions_in_a_set", 2, |s| Box::pin(sets::in_a_set(s))),
-    ("partitions_bad_input", 2, |s| Box::pin(bad_input(s))),
-    ("partitions_publish_and_roll_back", 2, |s| Box::pin(publish_and_roll_back(s))),
-    ("partitions_lagging_replica", 2, |s| Box::pin(faults::lagging_replica(s))),
-    ("partitions_lost_answer", 2, |s| Box::pin(faults::lost_answers(s, SHARDED))),
-    ("partitions_lost_answer_on_one_server", ONE_SERVER, |s| Box::pin(faults::lost_answers(s, "MergeTree"))),
-    ("partitions_of_a_candidate_that_only_looks_alike", 2, |s| Box::pin(preconditions::lookalikes(s))),
-    ("partitions_with_a_pending_delete", 2, |s| Box::pin(preconditions::pending_delete(s))),
-    ("partitions_with_lightweight_updates", 2, |s| Box::pin(preconditions::patches(s, SHARDED))),
-    ("partitions_with_lightweight_updates_on_one_server", ONE_SERVER, |s| {
+pub const AREA: &[&[Case]] = &[CASES];
+
+const CASES: &[Case] = &[
+    case("partitions_in_a_set", 2, |s| Box::pin(sets::in_a_set(s))),
+    case("partitions_bad_input", 2, |s| Box::pin(bad_input(s))),
+    case("partitions_publish_and_roll_back", 2, |s| Box::pin(publish_and_roll_back(s))).by_default(),
+    case("partitions_lagging_replica", 2, |s| Box::pin(faults::lagging_replica(s))),
+    case("partitions_lost_answer", 2, |s| Box::pin(faults::lost_answers(s, SHARDED))).by_default(),
+    case("partitions_lost_answer_on_one_server", ONE_SERVER, |s| {
+        Box::pin(faults::lost_answers(s, "MergeTree"))
+    }),
+    case("partitions_of_a_candidate_that_only_looks_alike", 2, |s| Box::pin(preconditions::lookalikes(s))),
+    case("partitions_with_a_pending_delete", 2, |s| Box::pin(preconditions::pending_delete(s))),
+    case("partitions_with_lightweight_updates", 2, |s| Box::pin(preconditions::patches(s, SHARDED))),
+    case("partitions_with_lightweight_updates_on_one_server", ONE_SERVER, |s| {
         Box::pin(preconditions::patches(s, "MergeTree"))
     }),
-    ("partitions_that_the_server_refuses", 2, |s| Box::pin(preconditions::refused_statement(s))),
-    ("partitions_longest_list", ONE_SERVER, |s| Box::pin(longest_list(s))),
-    ("partitions_of_an_unusual_table_are_kept", 2, |s| Box::pin(twins::unusual_tables(s))),
-    ("partitions_on_shards", TWO_BY_TWO, |s| Box::pin(shapes::on_shards(s))),
-    ("partitions_in_a_replicated_database", 2, |s| Box::pin(shapes::replicated_database(s))),
-    ("partitions_in_a_sharded_replicated_database", TWO_BY_TWO, |s| Box::pin(shapes::replicated_database(s))),
+    case("partitions_that_the_server_refuses", 2, |s| Box::pin(preconditions::refused_statement(s))),
+    case("partitions_longest_list", ONE_SERVER, |s| Box::pin(longest_list(s))),
+    case("partitions_of_an_unusual_table_are_kept", 2, |s| Box::pin(twins::unusual_tables(s))),
+    case("partitions_on_shards", TWO_BY_TWO, |s| Box::pin(shapes::on_shards(s))),
+    case("partitions_in_a_replicated_database", 2, |s| Box::pin(shapes::replicated_database(s))),
+    case("partitions_in_a_sharded_replicated_database", TWO_BY_TWO, |s| {
+        Box::pin(shapes::replicated_database(s))
+    }),
 ];
 
 const SOURCE: &str = "orders__part_1";
@@ -236,7 +242,7 @@ async fn publish_and_roll_back(s: &mut Stage) -> Result<()> {
     grant(s).await?;
     let (untouched, publication) =
         (unlisted_parts(s).await?, usual(s, 4).with(json!({"retain": {"seconds": 3600}})));
-    let planned = crate::cli::run_until(
+    let planned = crate::commands::cli::run_until(
         s.env.control_plane.kubeconfig(),
         &["plan", "-f", "-"],
         &publication.manifest().to_string(),

@@ -4,8 +4,8 @@ use super::{
     AFTER, BEFORE, SOURCE, create, expect_published, expect_rows, grant, insert, retaining, roll_back, says,
     succeeds, tables, until_error, usual,
 };
+use crate::commands::receipts::{receipt, verified};
 use crate::looks::{TARGET, text};
-use crate::receipts::{receipt, verified};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::cluster::{COLUMNS, Lane, SHARDED};

@@ -1,7 +1,7 @@
 //! T-5, S-4: partitions of one table and the whole of another, in one set.
 
 use super::{AFTER, BEFORE, SHARDED, SOURCE, SPACE, TARGET, command, expect_rows, grant, tables, usual};
-use crate::setkind::ended;
+use crate::sets::kind::ended;
 use crate::stage::{SOON, Stage};
 use publication_e2e::Result;
 use publication_e2e::manifests::{self, CLUSTER_OBJECT, PLATFORM, Publication};

@@ -2,8 +2,8 @@
 
 use super::load::{Load, ROWS};
 use crate::looks::{TARGET, text, truth};
+use crate::recovery::verdicts::{applied, settled, verdicts};
 use crate::stage::{SOON, Stage, expect};
-use crate::verdicts::{applied, settled, verdicts};
 use publication_e2e::kubernetes::{GROUP, Kind};
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
 use publication_e2e::poll::{Seen, eventually};

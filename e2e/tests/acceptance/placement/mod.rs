@@ -2,8 +2,9 @@
 
 mod faults;
 mod load;
+mod placed;
 
-use crate::Case;
+use crate::case::{Case, case};
 use crate::looks::{TARGET, text, truth};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use load::{Load, ROWS};
@@ -13,23 +14,25 @@ use publication_e2e::manifests::{CLUSTER_OBJECT, CONTROL_DATABASE, PLATFORM, con
 use publication_e2e::{Error, Result};
 use serde_json::{Value, json};
 
-pub const CASES: &[(&str, usize, Case)] = &[
-    ("placement_shrinks_moves_and_grows_under_load", 3, |s| Box::pin(under_load(s))),
-    ("placement_bad_input_moves_nothing", 3, |s| Box::pin(bad_input(s))),
-    ("placement_of_a_replica_that_cannot_load", 3, |s| Box::pin(faults::unloadable(s))),
-    ("placement_on_shards", crate::shapes::TWO_BY_TWO, |s| Box::pin(on_shards(s))),
-    ("placement_operator_killed_at_every_step", 3, |s| Box::pin(faults::operator_killed(s))),
-    ("placement_server_killed_at_every_step", 3, |s| Box::pin(faults::server_killed(s))),
-    ("placement_operator_killed_while_the_count_changes", 3, |s| {
+pub const AREA: &[&[Case]] = &[CASES, placed::CASES];
+
+const CASES: &[Case] = &[
+    case("placement_shrinks_moves_and_grows_under_load", 3, |s| Box::pin(under_load(s))),
+    case("placement_bad_input_moves_nothing", 3, |s| Box::pin(bad_input(s))),
+    case("placement_of_a_replica_that_cannot_load", 3, |s| Box::pin(faults::unloadable(s))),
+    case("placement_on_shards", crate::shapes::TWO_BY_TWO, |s| Box::pin(on_shards(s))),
+    case("placement_operator_killed_at_every_step", 3, |s| Box::pin(faults::operator_killed(s))),
+    case("placement_server_killed_at_every_step", 3, |s| Box::pin(faults::server_killed(s))),
+    case("placement_operator_killed_while_the_count_changes", 3, |s| {
         Box::pin(faults::killed_while_the_count_changes(s, false))
     }),
-    ("placement_server_killed_while_the_count_changes", 3, |s| {
+    case("placement_server_killed_while_the_count_changes", 3, |s| {
         Box::pin(faults::killed_while_the_count_changes(s, true))
     }),
-    ("placement_under_a_distributed_table", 3, |s| Box::pin(under_a_distributed_table(s))),
-    ("placement_keeps_what_only_one_replica_has", 3, |s| Box::pin(faults::last_copies(s))),
-    ("placement_of_a_rebuilt_replica", 3, |s| Box::pin(faults::rebuilt(s))),
-    ("placement_of_a_lost_holder", 3, |s| Box::pin(faults::lost(s))),
+    case("placement_under_a_distributed_table", 3, |s| Box::pin(under_a_distributed_table(s))),
+    case("placement_keeps_what_only_one_replica_has", 3, |s| Box::pin(faults::last_copies(s))).by_default(),
+    case("placement_of_a_rebuilt_replica", 3, |s| Box::pin(faults::rebuilt(s))),
+    case("placement_of_a_lost_holder", 3, |s| Box::pin(faults::lost(s))),
 ];
 
 impl Stage {

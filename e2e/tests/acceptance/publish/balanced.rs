@@ -2,9 +2,9 @@
 
 use super::desk::{Desk, rows};
 use super::meaning::{no_candidate, on_every_replica};
-use crate::membership::{cluster_says, follow};
+use crate::clusters::membership::{cluster_says, follow};
+use crate::recovery::verdicts::applied;
 use crate::stage::{SOON, Stage, expect};
-use crate::verdicts::applied;
 use publication_e2e::Result;
 use publication_e2e::cluster::SHARDED;
 use publication_e2e::error::Context;

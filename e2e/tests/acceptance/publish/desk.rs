@@ -1,7 +1,7 @@
 //! An author who has the chart's role in one namespace and the ClickHouse grants of the guide, and nothing else.
 
-use crate::authors::Author;
-use crate::cli::text;
+use crate::commands::cli::text;
+use crate::kubernetes::authors::Author;
 use crate::stage::{SOON, Stage, expect};
 use publication_e2e::error::Context;
 use publication_e2e::manifests::PLATFORM;
@@ -85,7 +85,7 @@ impl Desk {
     pub async fn roll_back(&self, s: &Stage) -> Result<()> {
         let args =
             ["rollback", &self.target, "-n", &self.space, "--database", &s.database, "--timeout", "60s"];
-        let output = crate::cli::run(self.kubeconfig.as_ref(), &args, "").await?;
+        let output = crate::commands::cli::run(self.kubeconfig.as_ref(), &args, "").await?;
         expect(&format!("the exit code of\n{}", text(&output)), &output.status.code(), &Some(0))
     }
 

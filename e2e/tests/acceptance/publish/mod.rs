@@ -9,7 +9,7 @@ mod meaning;
 mod schedule;
 mod tables;
 
-use crate::Case;
+use crate::case::{Case, case};
 use crate::shapes::{ONE_SERVER, TWO_BY_TWO, UNEVEN};
 use crate::stage::{SOON, Stage, expect};
 use desk::{Desk, ENDLESS, candidates, ends, loads, rows};
@@ -21,46 +21,49 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tokio::io::AsyncReadExt;
 
-pub const CASES: &[(&str, usize, Case)] = &[
-    ("publish_sums_up_on_a_terminal", 2, |s| Box::pin(on_a_terminal(s))),
-    ("publish_loads_a_query_once", 2, |s| Box::pin(loads_once(s))),
-    ("publish_refuses_bad_input", 2, |s| Box::pin(bad_input(s))),
-    ("publish_never_publishes_a_cut_load", 2, |s| Box::pin(cut_load(s))),
-    ("publish_gives_each_outcome_an_exit_code", 2, |s| Box::pin(exit_codes(s))),
-    ("publish_with_checks_approval_and_retention", 2, |s| Box::pin(terms(s))),
-    ("publish_checks_the_cluster_first", 2, |s| Box::pin(cluster_first(s))),
-    ("publish_routes_rows_to_shards", TWO_BY_TWO, |s| Box::pin(shards(s))),
-    ("publish_in_a_replicated_database", TWO_BY_TWO, |s| Box::pin(replicated_database(s))),
-    ("publish_on_a_schedule_loads_the_scheduled_day", 2, |s| Box::pin(schedule::late_run(s))),
-    ("publish_on_a_schedule_refuses_bad_input", 2, |s| Box::pin(schedule::bad_input(s))),
-    ("publish_on_one_server", ONE_SERVER, |s| Box::pin(one_server(s))),
-    ("publish_file_in_each_format", 2, |s| Box::pin(file::formats(s))),
-    ("publish_file_never_publishes_a_cut_stream", 2, |s| Box::pin(file::cut_streams(s))),
-    ("publish_file_as_spreadsheets_save_it", 2, |s| Box::pin(file::spreadsheets(s))),
-    ("publish_file_in_further_variants", 2, |s| Box::pin(file::variants(s))),
-    ("publish_file_on_shards", TWO_BY_TWO, |s| Box::pin(file::shards(s))),
-    ("publish_file_with_each_type", 2, |s| Box::pin(file::types(s))),
-    ("publish_matches_plain_sql", 2, |s| Box::pin(differential::seeds(s))),
-    ("publish_keeps_the_targets_time_zone", 2, |s| Box::pin(meaning::time_zone(s))),
-    ("publish_waits_for_a_lagging_source", 2, |s| Box::pin(meaning::lagging_source(s))),
-    ("publish_reads_a_query_as_plain_sql_does", 2, |s| Box::pin(meaning::query_text(s))),
-    ("publish_passes_parameters", 2, |s| Box::pin(parameters(s))),
-    ("publish_table_is_created_once_it_has_passed", 2, |s| Box::pin(tables::new_table(s))),
-    ("publish_table_with_a_bad_design", 2, |s| Box::pin(tables::bad_design(s))),
-    ("publish_table_that_is_created_meanwhile", 2, |s| Box::pin(tables::created_meanwhile(s))),
-    ("publish_table_partitions_from_data", 2, |s| Box::pin(tables::from_data(s))),
-    ("publish_table_evolves", 2, |s| Box::pin(tables::evolves(s))),
-    ("publish_table_on_shards", TWO_BY_TWO, |s| Box::pin(tables::on_shards(s, false))),
-    ("publish_table_in_a_replicated_database", TWO_BY_TWO, |s| Box::pin(tables::on_shards(s, true))),
-    ("publish_table_on_one_server", ONE_SERVER, |s| Box::pin(tables::on_one_server(s))),
-    ("publish_refuses_to_change_a_value", 2, |s| Box::pin(meaning::conversions(s))),
-    ("publish_keeps_materialized_columns", 2, |s| Box::pin(meaning::materialized(s))),
-    ("publish_notices_changes_during_the_load", 2, |s| Box::pin(meaning::changes_meanwhile(s))),
-    ("publish_refuses_to_copy_a_target_with_hidden_rows", 2, |s| Box::pin(meaning::hidden_rows(s))),
-    ("publish_copies_unusual_tables", 2, |s| Box::pin(meaning::unusual_tables(s))),
-    ("publish_refuses_to_read_one_shard", TWO_BY_TWO, |s| Box::pin(meaning::one_shard(s))),
-    ("publish_behind_a_service_with_a_lagging_replica", 2, |s| Box::pin(balanced::lagging_replica(s))),
-    ("publish_behind_a_service_with_a_joining_shard", UNEVEN, |s| Box::pin(balanced::joining_shard(s))),
+pub const AREA: &[&[Case]] = &[CASES];
+
+const CASES: &[Case] = &[
+    case("publish_sums_up_on_a_terminal", 2, |s| Box::pin(on_a_terminal(s))),
+    case("publish_loads_a_query_once", 2, |s| Box::pin(loads_once(s))).by_default(),
+    case("publish_refuses_bad_input", 2, |s| Box::pin(bad_input(s))),
+    case("publish_never_publishes_a_cut_load", 2, |s| Box::pin(cut_load(s))).by_default(),
+    case("publish_gives_each_outcome_an_exit_code", 2, |s| Box::pin(exit_codes(s))),
+    case("publish_with_checks_approval_and_retention", 2, |s| Box::pin(terms(s))),
+    case("publish_checks_the_cluster_first", 2, |s| Box::pin(cluster_first(s))),
+    case("publish_routes_rows_to_shards", TWO_BY_TWO, |s| Box::pin(shards(s))),
+    case("publish_in_a_replicated_database", TWO_BY_TWO, |s| Box::pin(replicated_database(s))),
+    case("publish_on_a_schedule_loads_the_scheduled_day", 2, |s| Box::pin(schedule::late_run(s)))
+        .by_default(),
+    case("publish_on_a_schedule_refuses_bad_input", 2, |s| Box::pin(schedule::bad_input(s))),
+    case("publish_on_one_server", ONE_SERVER, |s| Box::pin(one_server(s))),
+    case("publish_file_in_each_format", 2, |s| Box::pin(file::formats(s))).by_default(),
+    case("publish_file_never_publishes_a_cut_stream", 2, |s| Box::pin(file::cut_streams(s))).by_default(),
+    case("publish_file_as_spreadsheets_save_it", 2, |s| Box::pin(file::spreadsheets(s))),
+    case("publish_file_in_further_variants", 2, |s| Box::pin(file::variants(s))),
+    case("publish_file_on_shards", TWO_BY_TWO, |s| Box::pin(file::shards(s))),
+    case("publish_file_with_each_type", 2, |s| Box::pin(file::types(s))),
+    case("publish_matches_plain_sql", 2, |s| Box::pin(differential::seeds(s))),
+    case("publish_keeps_the_targets_time_zone", 2, |s| Box::pin(meaning::time_zone(s))),
+    case("publish_waits_for_a_lagging_source", 2, |s| Box::pin(meaning::lagging_source(s))),
+    case("publish_reads_a_query_as_plain_sql_does", 2, |s| Box::pin(meaning::query_text(s))),
+    case("publish_passes_parameters", 2, |s| Box::pin(parameters(s))),
+    case("publish_table_is_created_once_it_has_passed", 2, |s| Box::pin(tables::new_table(s))),
+    case("publish_table_with_a_bad_design", 2, |s| Box::pin(tables::bad_design(s))),
+    case("publish_table_that_is_created_meanwhile", 2, |s| Box::pin(tables::created_meanwhile(s))),
+    case("publish_table_partitions_from_data", 2, |s| Box::pin(tables::from_data(s))),
+    case("publish_table_evolves", 2, |s| Box::pin(tables::evolves(s))),
+    case("publish_table_on_shards", TWO_BY_TWO, |s| Box::pin(tables::on_shards(s, false))),
+    case("publish_table_in_a_replicated_database", TWO_BY_TWO, |s| Box::pin(tables::on_shards(s, true))),
+    case("publish_table_on_one_server", ONE_SERVER, |s| Box::pin(tables::on_one_server(s))),
+    case("publish_refuses_to_change_a_value", 2, |s| Box::pin(meaning::conversions(s))),
+    case("publish_keeps_materialized_columns", 2, |s| Box::pin(meaning::materialized(s))),
+    case("publish_notices_changes_during_the_load", 2, |s| Box::pin(meaning::changes_meanwhile(s))),
+    case("publish_refuses_to_copy_a_target_with_hidden_rows", 2, |s| Box::pin(meaning::hidden_rows(s))),
+    case("publish_copies_unusual_tables", 2, |s| Box::pin(meaning::unusual_tables(s))),
+    case("publish_refuses_to_read_one_shard", TWO_BY_TWO, |s| Box::pin(meaning::one_shard(s))),
+    case("publish_behind_a_service_with_a_lagging_replica", 2, |s| Box::pin(balanced::lagging_replica(s))),
+    case("publish_behind_a_service_with_a_joining_shard", UNEVEN, |s| Box::pin(balanced::joining_shard(s))),
 ];
 
 async fn loads_once(s: &mut Stage) -> Result<()> {

@@ -92,7 +92,7 @@ async fn install(s: &Stage, desk: &Desk, args: &[&str]) -> Result<()> {
         .await?;
     let printing = desk.start(s, &[&SCHEDULED[..], &["--name", "nightly"], args].concat())?;
     let output = printing.wait_with_output().await.context("publish")?;
-    let said = crate::cli::text(&output);
+    let said = crate::commands::cli::text(&output);
     expect(
         &format!("success and no password in\n{said}"),
         &(output.status.success(), said.contains(PASSWORD)),

@@ -1,6 +1,6 @@
 //! A table with every kind of writer, and what a rebuild must leave of it.
 
-use crate::cli::{run, text};
+use crate::commands::cli::{run, text};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
 use publication_e2e::kubernetes::Kind;

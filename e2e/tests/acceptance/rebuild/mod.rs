@@ -1,11 +1,12 @@
 //! Y: a table is rebuilt while clients insert into it.
 
 mod bed;
+mod command;
 mod engines;
 mod faults;
 mod refusals;
 
-use crate::Case;
+use crate::case::{Case, case};
 use crate::shapes::{ONE_SERVER, TWO_BY_TWO};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::Result;
@@ -15,44 +16,46 @@ use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use publication_e2e::writers::{EVENTS, events};
 use serde_json::{Value, json};
 
-pub const CASES: &[(&str, usize, Case)] = &[
-    ("rebuild_under_writers", 2, |s| Box::pin(under_writers(s))),
-    ("rebuild_on_one_server", ONE_SERVER, |s| Box::pin(under_writers(s))),
-    ("rebuild_on_shards", TWO_BY_TWO, |s| Box::pin(under_writers(s))),
-    ("rebuild_in_a_replicated_database", TWO_BY_TWO, |s| Box::pin(in_a_replicated_database(s))),
-    ("rebuild_with_other_columns", ONE_SERVER, |s| Box::pin(with_other_columns(s))),
-    ("rebuild_keeps_later_settings_and_comments", 2, |s| Box::pin(later_settings_and_comments(s))),
-    ("rebuild_with_checks_and_approval", 2, |s| Box::pin(with_checks_and_approval(s))),
-    ("rebuild_of_merging_engines", ONE_SERVER, |s| Box::pin(engines::merging(s))),
-    ("rebuild_of_replicated_merging_engines", 2, |s| Box::pin(engines::merging(s))),
-    ("rebuild_that_would_change_rows", ONE_SERVER, |s| Box::pin(engines::would_change_rows(s))),
-    ("rebuild_with_foreign_block_numbers", ONE_SERVER, |s| Box::pin(engines::foreign_block_numbers(s))),
-    ("rebuild_refusals", ONE_SERVER, |s| Box::pin(refusals::before_the_start(s))),
-    ("rebuild_backs_out", 2, |s| Box::pin(faults::backs_out(s))),
-    ("rebuild_beside_a_hanging_replica", 2, |s| Box::pin(faults::beside_a_hanging_replica(s))),
-    ("rebuild_audit", 2, |s| Box::pin(faults::audit(s))),
-    ("rebuild_audit_of_a_dropped_part", 2, |s| {
+pub const AREA: &[&[Case]] = &[CASES, command::CASES];
+
+const CASES: &[Case] = &[
+    case("rebuild_under_writers", 2, |s| Box::pin(under_writers(s))).by_default(),
+    case("rebuild_on_one_server", ONE_SERVER, |s| Box::pin(under_writers(s))),
+    case("rebuild_on_shards", TWO_BY_TWO, |s| Box::pin(under_writers(s))),
+    case("rebuild_in_a_replicated_database", TWO_BY_TWO, |s| Box::pin(in_a_replicated_database(s))),
+    case("rebuild_with_other_columns", ONE_SERVER, |s| Box::pin(with_other_columns(s))),
+    case("rebuild_keeps_later_settings_and_comments", 2, |s| Box::pin(later_settings_and_comments(s))),
+    case("rebuild_with_checks_and_approval", 2, |s| Box::pin(with_checks_and_approval(s))),
+    case("rebuild_of_merging_engines", ONE_SERVER, |s| Box::pin(engines::merging(s))),
+    case("rebuild_of_replicated_merging_engines", 2, |s| Box::pin(engines::merging(s))),
+    case("rebuild_that_would_change_rows", ONE_SERVER, |s| Box::pin(engines::would_change_rows(s))),
+    case("rebuild_with_foreign_block_numbers", ONE_SERVER, |s| Box::pin(engines::foreign_block_numbers(s))),
+    case("rebuild_refusals", ONE_SERVER, |s| Box::pin(refusals::before_the_start(s))),
+    case("rebuild_backs_out", 2, |s| Box::pin(faults::backs_out(s))),
+    case("rebuild_beside_a_hanging_replica", 2, |s| Box::pin(faults::beside_a_hanging_replica(s))),
+    case("rebuild_audit", 2, |s| Box::pin(faults::audit(s))).by_default(),
+    case("rebuild_audit_of_a_dropped_part", 2, |s| {
         Box::pin(faults::dropped_part(s, "Replacing", ["SELECT 1"; 2]))
     }),
-    ("rebuild_audit_of_a_part_that_a_merge_hides", ONE_SERVER, |s| {
+    case("rebuild_audit_of_a_part_that_a_merge_hides", ONE_SERVER, |s| {
         let around = ["DELETE FROM {db}.events WHERE id % 2 = 1", "OPTIMIZE TABLE {db}.events FINAL"];
         Box::pin(faults::dropped_part(s, "", around))
     }),
-    ("rebuild_audit_of_a_replacing_part_that_a_merge_hides", ONE_SERVER, |s| {
+    case("rebuild_audit_of_a_replacing_part_that_a_merge_hides", ONE_SERVER, |s| {
         Box::pin(faults::dropped_part(s, "Replacing", ["SELECT 1", "OPTIMIZE TABLE {db}.events FINAL"]))
     }),
-    ("rebuild_audit_of_a_late_setting", 2, |s| {
+    case("rebuild_audit_of_a_late_setting", 2, |s| {
         let change = "MODIFY SETTING merge_with_ttl_timeout = 77";
         Box::pin(faults::late_alter(s, (StatementKind::Update, PAUSED), change))
     }),
-    ("rebuild_audit_of_a_late_comment", ONE_SERVER, |s| {
+    case("rebuild_audit_of_a_late_comment", ONE_SERVER, |s| {
         Box::pin(faults::late_alter(s, (StatementKind::Exchange, ""), "COMMENT COLUMN id 'pii'"))
     }),
-    ("rebuild_after_a_part_was_detached", 2, |s| Box::pin(faults::part_detached_after_the_proof(s))),
-    ("rebuild_audit_after_a_merge", ONE_SERVER, |s| Box::pin(faults::merge_during_the_switch(s))),
-    ("rebuild_operator_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, None))),
-    ("rebuild_copier_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, Some(0)))),
-    ("rebuild_replica_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, Some(1)))),
+    case("rebuild_after_a_part_was_detached", 2, |s| Box::pin(faults::part_detached_after_the_proof(s))),
+    case("rebuild_audit_after_a_merge", ONE_SERVER, |s| Box::pin(faults::merge_during_the_switch(s))),
+    case("rebuild_operator_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, None))),
+    case("rebuild_copier_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, Some(0)))),
+    case("rebuild_replica_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, Some(1)))),
 ];
 
 const ALL_WAYS: &[&str] = &["spread", "buffered", "stored", "nothing"];

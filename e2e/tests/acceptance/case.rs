@@ -1,0 +1,34 @@
+//! What a case declares about itself. Its folder is its area.
+
+use crate::stage::Stage;
+use futures::future::LocalBoxFuture;
+use publication_e2e::Result;
+
+pub type Play = fn(&mut Stage) -> LocalBoxFuture<'_, Result<()>>;
+
+#[derive(Clone, Copy)]
+pub struct Case {
+    pub name: &'static str,
+    /// The cluster that it needs: see `shapes.rs`.
+    pub shape: usize,
+    pub play: Play,
+    pub by_default: bool,
+    pub on_foreign_servers: bool,
+}
+
+/// A case that runs with its area, in CI's rotation and in `make test-full`.
+pub const fn case(name: &'static str, shape: usize, play: Play) -> Case {
+    Case { name, shape, play, by_default: false, on_foreign_servers: false }
+}
+
+impl Case {
+    /// Joins `make test`. That is for the scenarios, and for the main path and the worst fault of a feature.
+    pub const fn by_default(self) -> Self {
+        Self { by_default: true, ..self }
+    }
+
+    /// Also runs with `E2E_CLUSTER`. The case must not stop or reconfigure a server or Keeper.
+    pub const fn on_foreign_servers(self) -> Self {
+        Self { on_foreign_servers: true, ..self }
+    }
+}

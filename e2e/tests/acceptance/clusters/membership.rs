@@ -1,0 +1,232 @@
+//! X-1 to X-3: replicas and shards come and go under `discovery` and `membership: Follow`.
+
+use crate::case::{Case, case};
+use crate::recovery::verdicts::applied;
+use crate::shapes::UNEVEN;
+use crate::stage::{SOON, SPACE, Stage, expect};
+use publication_e2e::Result;
+use publication_e2e::cluster::{COLUMNS, SHARDED};
+use publication_e2e::kubernetes::Kind;
+use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, merge};
+use publication_e2e::membership::Discovered;
+use publication_e2e::poll::{Seen, eventually};
+use serde_json::{Value, json};
+
+pub const CASES: &[Case] = &[
+    case("replicas_are_followed", 2, |s| Box::pin(replicas(s))).by_default(),
+    case("shards_are_followed", UNEVEN, |s| Box::pin(shards(s))),
+    case("outdated_replica_is_followed", 2, |s| Box::pin(outdated(s))),
+    case("strangers_are_not_followed", 2, |s| Box::pin(strangers(s))),
+];
+
+pub async fn follow(s: &mut Stage) -> Result<Discovered> {
+    s.spoilt = true;
+    let cluster = Discovered::start(&s.env).await?;
+    // One server line has no grants on prefixes.
+    let databases = json!([{"name": s.database}]);
+    s.platform(|object| {
+        merge(&mut object["spec"], &cluster.spec);
+        object["spec"].as_object_mut().map(|spec| spec.remove("members"));
+        object["spec"]["access"][0]["databases"] = databases;
+    })
+    .await?;
+    let grants =
+        s.shell(&format!("publication-operator grants --cluster {CLUSTER_OBJECT} -n {PLATFORM}")).await?;
+    for grant in grants.split_terminator(";\n").filter(|grant| grant.contains("(X-3)")) {
+        s.env.cluster.sql_everywhere(grant).await?;
+    }
+    s.env.wait_cluster_ready(SOON).await?;
+    Ok(cluster)
+}
+
+/// The rows that generation `n` has in a shard.
+fn rows(n: u64, shard: usize) -> String {
+    format!("SELECT number + {} AS id, 'generation {n}' AS value FROM numbers({n})", 100 * shard)
+}
+
+/// Builds generation `n` on the listed servers. `shards` has the members of each shard that gets rows.
+async fn build(s: &Stage, n: u64, shards: &[&[usize]]) -> Result<Publication> {
+    let (cluster, table) = (&s.env.cluster, format!("{}.orders__pub_{n}", s.database));
+    cluster
+        .sql(0, &format!("CREATE TABLE {table} ON CLUSTER main ({COLUMNS}) ENGINE = {SHARDED} ORDER BY id"))
+        .await?;
+    for (shard, members) in shards.iter().enumerate() {
+        cluster.sql(members[0], &format!("INSERT INTO {table} {}", rows(n, shard))).await?;
+    }
+    let (name, total) = (format!("{}-{n}", s.database), n * shards.len() as u64);
+    Ok(Publication::new(SPACE, &name, &s.database, "orders", total).candidate(&format!("orders__pub_{n}")))
+}
+
+async fn is_live(s: &Stage, publication: &Publication, n: u64, shards: &[&[usize]]) -> Result<()> {
+    s.env.wait_outcome(SPACE, &publication.name, "Succeeded", SOON).await?;
+    for (shard, members) in shards.iter().enumerate() {
+        for member in *members {
+            let found = s
+                .env
+                .cluster
+                .sql(*member, &format!("SELECT * FROM {}.orders ORDER BY id", s.database))
+                .await?;
+            expect(
+                &format!("generation {n} on {member}"),
+                &found,
+                &s.env.cluster.sql(0, &rows(n, shard)).await?,
+            )?;
+        }
+    }
+    Ok(())
+}
+
+async fn publish(s: &Stage, n: u64, shards: &[&[usize]], fields: Value) -> Result<()> {
+    let publication = build(s, n, shards).await?.with(fields);
+    s.env.publish(&publication).await?;
+    is_live(s, &publication, n, shards).await
+}
+
+/// Waits until the cluster's error has these words. A change of its labels spares the wait for the next periodic check.
+pub async fn cluster_says(s: &Stage, words: &str) -> Result<()> {
+    let look = json!({"metadata": {"labels": {"look": uuid::Uuid::new_v4().to_string()}}});
+    s.env.control_plane.merge_patch(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, &look).await?;
+    let says = |it: &Value| it["status"]["error"]["message"].as_str()?.contains(words).then_some(());
+    s.env.wait_for(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, SOON, words, says).await
+}
+
+async fn binding(s: &Stage) -> Result<String> {
+    let row = "SELECT payload, _version FROM publication.publication_authority WHERE target_key = 'facade'";
+    s.env.cluster.sql(0, row).await
+}
+
+// proves: X-1, X-2, X-3
+async fn replicas(s: &mut Stage) -> Result<()> {
+    let cluster = follow(s).await?;
+    publish(s, 1, &[&[0, 1]], json!({})).await?;
+
+    // A replica goes for good while the EXCHANGE waits for it.
+    let second = build(s, 2, &[&[0, 1]]).await?.with(json!({"retain": {"seconds": 3600}}));
+    s.env.cluster.member(1)?.ddl_pause().await?;
+    s.env.publish(&second).await?;
+    s.wait(&second.name, "dispatched", |it| (it["status"]["phase"] == "InProgress").then_some(())).await?;
+    s.env.cluster.respec(|spec| spec.unlisted = vec![1])?;
+    s.env.cluster.kill9(1).await?;
+    s.env.cluster.sql(0, "SYSTEM RELOAD CONFIG").await?;
+    is_live(s, &second, 2, &[&[0]]).await?;
+    s.env.cluster.replace_disk(1).await?;
+    let dropped = || async { s.run_sql("drop-replica", 0).await.map(Seen::Done) };
+    eventually(SOON, "the old server's Keeper session has expired", dropped).await?;
+
+    // An empty server joins. Its installer copies neither the waiting candidate nor the retained table.
+    let third = build(s, 3, &[&[0]]).await?;
+    s.env.cluster.list_all_but(&[]).await?;
+    s.env.publish(&third).await?;
+    cluster_says(s, &format!("{}: ClickHouse refused the user", cluster.address(1))).await?;
+    cluster.install(&s.env, &["orders__pub_3", "orders__retired_"]).await?;
+    is_live(s, &third, 3, &[&[0, 1]]).await?;
+
+    // The fifth retained table pushes out the one that the new server lacks.
+    let tables =
+        format!("SELECT name FROM system.tables WHERE database = '{}' AND name != 'orders'", s.database);
+    let oldest = s.env.cluster.sql(0, &tables).await?;
+    expect("retained tables", &oldest.lines().count(), &1)?;
+    for n in 4..=7 {
+        publish(s, n, &[&[0, 1]], json!({"retain": {"seconds": 3600}})).await?;
+    }
+    eventually(SOON, "the oldest has expired", || async {
+        let left = s.env.cluster.sql(0, &tables).await?;
+        Ok(Seen::when(!left.contains(&oldest), left))
+    })
+    .await?;
+
+    // A volume is lost.
+    let eighth = build(s, 8, &[&[0, 1]]).await?;
+    s.env.cluster.replace_disk(1).await?;
+    s.env.publish(&eighth).await?;
+    cluster.install(&s.env, &[]).await?;
+    is_live(s, &eighth, 8, &[&[0, 1]]).await?;
+    let events = s.shell("kubectl -n platform get events --field-selector reason=MembershipChanged").await?;
+    let said = ["bound to 1 replica(s)", "bound to 2 replica(s)"].map(|words| events.contains(words));
+    expect(&format!("events in {events}"), &said, &[true; 2])
+}
+
+/// An installer copies the tables, and publications go on before the server is in the cluster.
+// proves: X-3
+async fn outdated(s: &mut Stage) -> Result<()> {
+    let _cluster = follow(s).await?;
+    publish(s, 1, &[&[0, 1]], json!({})).await?;
+    s.env.cluster.list_all_but(&[1]).await?;
+    let (cluster, database) = (&s.env.cluster, &s.database);
+    let with_uuid = [("show_table_uuid_in_table_create_query_if_not_nil", "1")];
+    let show = format!("SHOW CREATE TABLE {database}.orders FORMAT TSVRaw");
+    let copied = cluster.member(0)?.sql_with(&show, &with_uuid).await?;
+    cluster.sql(1, &format!("DROP TABLE {database}.orders SYNC")).await?;
+    publish(s, 2, &[&[0]], json!({"retain": {"seconds": 3600}})).await?;
+    cluster.sql(1, &copied).await?;
+
+    s.env.cluster.list_all_but(&[]).await?;
+    let (cluster, database) = (&s.env.cluster, &s.database);
+    let tables = format!("SELECT name, uuid FROM system.tables WHERE database = '{database}' ORDER BY name");
+    let (wanted, live) =
+        (cluster.sql(0, &tables).await?, format!("SELECT * FROM {database}.orders ORDER BY id"));
+    eventually(2 * SOON, "the same tables", || async {
+        let found = cluster.sql(1, &tables).await?;
+        Ok(Seen::when(found == wanted, found))
+    })
+    .await?;
+    expect("rows", &cluster.sql(1, &live).await?, &cluster.sql(0, &rows(2, 0)).await?)?;
+    publish(s, 3, &[&[0, 1]], json!({})).await
+}
+
+// proves: X-2, P-3
+async fn shards(s: &mut Stage) -> Result<()> {
+    let _cluster = follow(s).await?;
+    let (one, both): (&[&[usize]], &[&[usize]]) = (&[&[0, 1]], &[&[0, 1], &[2]]);
+    publish(s, 1, both, json!({})).await?;
+
+    let before = binding(s).await?;
+    s.env.cluster.list_all_but(&[2]).await?;
+    cluster_says(s, "has no server left").await?;
+    expect("the binding row", &binding(s).await?, &before)?;
+    applied(s, "rebound-cluster").await?;
+    s.env.wait_cluster_ready(SOON).await?;
+
+    // A shard joins in the middle of a swap, with a target and without the candidate.
+    s.env.cluster.sql(2, &format!("TRUNCATE TABLE {}.orders", s.database)).await?;
+    let second = build(s, 2, one).await?.with(json!({"retain": {"seconds": 1}}));
+    s.env.cluster.member(1)?.ddl_pause().await?;
+    s.env.publish(&second).await?;
+    s.wait(&second.name, "dispatched", |it| (it["status"]["phase"] == "InProgress").then_some(())).await?;
+    s.env.cluster.list_all_but(&[]).await?;
+    let waiting =
+        s.wait(&second.name, "drift", |it| (it["status"]["cause"] == "InventoryDrift").then(|| it.clone()));
+    expect("the outcome meanwhile", &waiting.await?["status"]["outcome"], &Value::Null)?;
+    s.env.cluster.member(1)?.ddl_resume().await?;
+    is_live(s, &second, 2, one).await?;
+    publish(s, 3, both, json!({})).await?;
+    eventually(SOON, "the retained table has expired", || async {
+        s.published_by_shard(&[3, 3]).await.map(Seen::Done)
+    })
+    .await
+}
+
+// proves: X-1, X-2
+async fn strangers(s: &mut Stage) -> Result<()> {
+    let cluster = follow(s).await?;
+    let before = binding(s).await?;
+    let with_host = |host: &str| {
+        let shard = format!("<shard><replica><host>{host}</host><port>1</port></replica></shard>");
+        format!(r#"<remote_servers><main replace="replace">{shard}</main></remote_servers>"#)
+    };
+    s.env.cluster.member(1)?.configure(&with_host("127.0.0.1")).await?;
+    cluster_says(s, "has a different system.clusters").await?;
+
+    // A server with another place in Keeper.
+    s.env.cluster.replace_disk(1).await?;
+    s.env.cluster.member(1)?.configure("<keeper_map_path_prefix>/elsewhere</keeper_map_path_prefix>").await?;
+    s.env.cluster.restart(1).await?;
+    cluster.install(&s.env, &[]).await?;
+    cluster_says(s, "reads a different binding row").await?;
+
+    s.env.cluster.member(0)?.configure(&with_host("127.0.0.1:9/")).await?;
+    let template = json!({"spec": {"discovery": {"memberUrl": "http://{host}:9"}}});
+    s.env.control_plane.merge_patch(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, &template).await?;
+    cluster_says(s, "127.0.0.1:9/:1 (replica 1) does not fit it").await?;
+    expect("the binding row", &binding(s).await?, &before)
+}

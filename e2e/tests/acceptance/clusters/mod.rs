@@ -1,0 +1,21 @@
+//! The PublicationCluster, its control table and its replicas.
+
+mod authority;
+mod edits;
+mod first_time;
+mod invalid;
+mod keeper_lost;
+pub mod membership;
+mod new_disk;
+
+use crate::case::Case;
+
+pub const AREA: &[&[Case]] = &[
+    authority::CASES,
+    edits::CASES,
+    first_time::CASES,
+    invalid::CASES,
+    keeper_lost::CASES,
+    membership::CASES,
+    new_disk::CASES,
+];

@@ -1,0 +1,13 @@
+//! The commands that plan, inspect and diagnose.
+
+mod asking;
+pub mod cli;
+pub mod doctor;
+mod error_pages;
+mod planned;
+pub mod receipts;
+
+use crate::case::Case;
+
+pub const AREA: &[&[Case]] =
+    &[asking::CASES, cli::CASES, doctor::CASES, error_pages::CASES, planned::CASES, receipts::CASES];
