@@ -19,13 +19,18 @@ pub use crate::verdict::follow::{Followed, MEMBERSHIP_KEY, is_behind};
 /// Y: rebuilding a live table.
 pub mod rebuild {
     pub use crate::driver::rebuild::site::{
-        Comparison, Description, Difference, MISFIT, Order, QUERY_PREFIX, Site, Statement,
+        Change, Deletion, Description, Effort, Keys, Logged, MISFIT, Order, QUERY_PREFIX, Question, Site,
+        Statement, Tally,
     };
     pub use crate::driver::rebuild::{Memory, Readiness, Report, Request, View, Wish, pass, plan, turn_key};
-    pub use crate::observation::rebuild::{Look, LookAsk, Part, Server, Table};
+    pub use crate::observation::rebuild::{Both, Ends, Look, LookAsk, Mutation, Part, Server, Table};
     pub use crate::rebuild::Risk;
-    pub use crate::rebuild::ledger::{Ranges, Scope};
-    pub use crate::rebuild::method::{Column, Method, Rows, Side, Structure};
+    pub use crate::rebuild::chunk::{Chunk, Ranges, Slice};
+    pub use crate::rebuild::identity::{Scan, Value};
+    pub use crate::rebuild::mapping::{Inserted, Mapping, Source};
+    pub use crate::rebuild::method::{Method, Unit};
+    pub use crate::rebuild::side::{Column, Expiry, Family, Side, Structure};
+    pub use crate::rebuild::storage::{Storage, Volume};
     pub use crate::rebuild::writers::Writer;
     pub use crate::record::rebuild::{Ending, REBUILD_PREFIX, Rebuild, Stage, rebuild_key};
     pub use crate::sql::marks::Mark;

@@ -81,13 +81,16 @@ pub(crate) fn request(
         },
         generation: object.metadata.generation.unwrap_or(0),
         wish: Wish::Lift,
-        publication: (publication.name_any(), Readiness::of(None)),
+        publication: publication.name_any(),
+        readiness: Readiness::of(None),
         databases: Vec::new(),
         dropped_columns: spec.drop_columns.clone(),
+        expressions: spec.columns.clone(),
         accepted: spec.accept.iter().map(risk).collect(),
         max_pause_ms: 1_000
             * spec.max_pause_seconds.and_then(|it| it.try_into().ok()).unwrap_or(PAUSE_SECONDS),
         bytes_per_second: spec.max_bytes_per_second.as_ref().and_then(bytes),
+        max_chunk_rows: spec.max_chunk_rows.and_then(|it| it.try_into().ok()),
         manual: spec.cutover == Some(Cutover::Manual),
     })
 }
@@ -149,12 +152,15 @@ pub(crate) fn from_record(record: &Rebuild, root: RootId, wish: Wish) -> Request
         owner: record.owner.clone(),
         generation: 0,
         wish,
-        publication: (record.publication.clone(), Readiness::of(None)),
+        publication: record.publication.clone(),
+        readiness: Readiness::of(None),
         databases: Vec::new(),
         dropped_columns: Vec::new(),
+        expressions: [].into(),
         accepted: [].into(),
         max_pause_ms: 0,
         bytes_per_second: None,
+        max_chunk_rows: None,
         manual: true,
     }
 }

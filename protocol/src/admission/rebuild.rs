@@ -3,7 +3,7 @@
 use crate::admission::preflight::PreflightAnswer;
 use crate::admission::{Terms, read_failures};
 use crate::authority::read::AuthorityRead;
-use crate::observation::rebuild::Look;
+use crate::observation::rebuild::{Both, Look, Table};
 use crate::record::rebuild::{Rebuild, Rebuilt, Stage};
 use crate::record::{Extension, Owner};
 use crate::sql::marks::Mark;
@@ -79,7 +79,7 @@ impl Gate {
     }
 
     pub(crate) fn sealed(&self) -> Result<Rebuilt, Finding> {
-        let sealed = self.record.as_deref().filter(|_| self.stage() == Some(Stage::Sealed));
+        let sealed = self.record.as_deref().filter(|it| it.ending.is_none() && it.is_sealed());
         sealed.map(Rebuild::rebuilt).ok_or_else(unpaused)
     }
 }
@@ -112,8 +112,7 @@ pub(crate) fn marked(names: &Names, facts: &PreflightAnswer) -> Option<Finding> 
 /// earlier end of the pause. A later one finds `Prepared`, and releases it.
 pub(crate) fn still_sealed(extension: &Extension, read: &AuthorityRead) -> Result<Rebuild, Finding> {
     read_failures(&read.failures).map_or(Ok(()), Err)?;
-    let is_sealed =
-        |it: &Rebuild| it.stage == Stage::Sealed && Some(&it.rebuilt()) == extension.rebuild.as_deref();
+    let is_sealed = |it: &Rebuild| it.is_sealed() && Some(&it.rebuilt()) == extension.rebuild.as_deref();
     let each = read.rows.iter().map(|(_, row)| Rebuild::decode(&row.as_ref()?.row).ok().filter(is_sealed));
     each.collect::<Option<Vec<_>>>().and_then(|mut all| all.pop()).ok_or_else(unpaused)
 }
@@ -123,19 +122,20 @@ pub(crate) fn unchanged(record: &Rebuild, look: &Look) -> Result<(), Finding> {
     read_failures(&look.failures).map_or(Ok(()), Err)?;
     let names = &record.names;
     for server in &look.servers {
-        for (side, name) in [&names.target, &names.candidate].into_iter().enumerate() {
-            let is_sealed = server.table(&names.database, name).is_some_and(|table| {
-                let group = record.groups.iter().find(|group| group.tables[side] == server.group_of(table));
-                let sealed = group.and_then(|group| group.sealed.as_ref()).map(|seal| seal.versions[side]);
-                table.has(Mark::Pause)
-                    && !table.mutating
-                    && table.definition() == record.definitions[side]
-                    && sealed == Some(table.version(record.counted))
-            });
-            if !is_sealed {
-                let message = format!("rebuild: {name} changed on {} during the pause", server.label);
-                return Err(Rule::Y8.waits(ErrorCode::IdentityDrift, message));
-            }
+        let table = |name: &String| server.table(&names.database, name);
+        let is_sealed = table(&names.target).zip(table(&names.candidate)).is_some_and(|(old, new)| {
+            let tables = Both { old, new };
+            let group =
+                record.groups.iter().find(|group| group.tables == tables.map(|it| server.group_of(it)));
+            let sealed = group.and_then(|group| group.sealed.as_ref()).map(|seal| seal.versions);
+            [old, new].iter().all(|table| table.has(Mark::Pause) && !table.mutating)
+                && tables.map(Table::definition) == record.definitions
+                && sealed == Some(tables.map(|table| table.version(record.counted)))
+        });
+        if !is_sealed {
+            let message =
+                format!("rebuild: the target or the candidate changed on {} during the pause", server.label);
+            return Err(Rule::Y8.waits(ErrorCode::IdentityDrift, message));
         }
     }
     Ok(())

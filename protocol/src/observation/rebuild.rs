@@ -6,7 +6,31 @@ use crate::sql::marks::{Mark, settings};
 use crate::sql::parse::{TableName, Token, fingerprint, render, split_list, table_elements, tokenize};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::{Names, ServerUuid};
+use serde::{Deserialize, Serialize, Serializer};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+/// A block number for each partition.
+pub type Ends = BTreeMap<String, u64>;
+
+/// Something of the target, and the same of the candidate. It is stored as a list of two.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Deserialize)]
+pub struct Both<T> {
+    pub old: T,
+    pub new: T,
+}
+
+impl<T> Both<T> {
+    pub fn map<U>(self, change: impl Fn(T) -> U) -> Both<U> {
+        Both { old: change(self.old), new: change(self.new) }
+    }
+}
+
+impl<T: Serialize> Serialize for Both<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        [&self.old, &self.new].serialize(serializer)
+    }
+}
 
 /// Asks for the target, for every table whose name begins with `<target>__`, and for `others`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -71,13 +95,18 @@ pub struct Table {
     pub in_replicated_database: bool,
     /// It has an unfinished mutation.
     pub mutating: bool,
-    /// Active parts with rows.
+    /// It rises with each mutation or patch that no rebuild has sent.
+    pub foreign_mutation: u64,
+    pub has_patches: bool,
+    /// Active parts with rows, ordered by partition and block.
     pub parts: Vec<Part>,
+    /// The block after each partition's last part, be that empty.
+    pub ends: Ends,
     /// The highest mutation or patch version in each partition that has one.
     pub mutations: BTreeMap<String, u64>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Part {
     pub partition: String,
     pub min_block: u64,
@@ -85,6 +114,51 @@ pub struct Part {
     pub rows: u64,
     /// Uncompressed.
     pub bytes: u64,
+    /// Of its files.
+    pub checksum: u64,
+    /// When the TTL of its last row ends, or 0.
+    pub expires_seconds: u64,
+}
+
+/// While a part keeps these numbers, each of its rows keeps its offset.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct RowsId {
+    pub(crate) min_block: u64,
+    pub(crate) max_block: u64,
+    pub(crate) rows: u64,
+}
+
+impl Part {
+    pub(crate) fn rows_id(&self) -> RowsId {
+        RowsId { min_block: self.min_block, max_block: self.max_block, rows: self.rows }
+    }
+
+    /// Whether it has blocks both below this one and from it on.
+    pub(crate) fn spans(&self, block: u64) -> bool {
+        self.min_block < block && block <= self.max_block
+    }
+}
+
+/// A row of `system.mutations`. Its command may have row values.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Mutation {
+    pub command: String,
+    /// It applies below these blocks. A table that is not replicated has one for all partitions, under an empty id.
+    pub blocks: Ends,
+}
+
+impl Mutation {
+    pub(crate) fn block(&self, id: &str) -> Option<u64> {
+        self.blocks.get(id).or(self.blocks.get("")).copied()
+    }
+
+    /// The condition, if it is a DELETE over all partitions.
+    pub(crate) fn deletes(&self) -> Option<&str> {
+        let inside = self.command.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
+        let command = inside.unwrap_or(&self.command);
+        command.strip_prefix("DELETE WHERE ").or(command.strip_prefix("UPDATE _row_exists = 0 WHERE "))
+    }
 }
 
 /// The parts of one partition, added up.
@@ -100,6 +174,83 @@ pub(crate) struct Partition {
 }
 
 impl Table {
+    /// Without a definition and without parts.
+    pub fn named(name: TableName) -> Self {
+        Self {
+            name,
+            uuid: String::new(),
+            engine: String::new(),
+            engine_full: String::new(),
+            create_query: String::new(),
+            keeper_path: None,
+            in_replicated_database: false,
+            mutating: false,
+            foreign_mutation: 0,
+            has_patches: false,
+            parts: Vec::new(),
+            ends: Ends::new(),
+            mutations: BTreeMap::new(),
+        }
+    }
+
+    /// Takes in a row of `system.parts`.
+    pub fn add_part(&mut self, part: Part, data_version: u64) {
+        let raise = |all: &mut Ends, id: &str, block: u64| {
+            let highest = all.entry(id.to_owned()).or_default();
+            *highest = block.max(*highest);
+        };
+        // A lightweight update is a part in the partition `patch-<hash>-<id>`.
+        if let Some((_, id)) = part.partition.strip_prefix("patch-").and_then(|rest| rest.split_once('-')) {
+            self.has_patches = true;
+            self.foreign_mutation = self.foreign_mutation.max(data_version + 1);
+            return raise(&mut self.mutations, id, data_version);
+        }
+        if data_version != part.min_block {
+            raise(&mut self.mutations, &part.partition, data_version);
+        }
+        raise(&mut self.ends, &part.partition, part.max_block + 1);
+        // An empty part goes away at any time.
+        if part.rows > 0 {
+            let at = self
+                .parts
+                .partition_point(|it| (&it.partition, it.min_block) < (&part.partition, part.min_block));
+            self.parts.insert(at, part);
+        }
+    }
+
+    pub(crate) fn parts_of(&self, id: &str) -> &[Part] {
+        self.parts_in(id, &(0..u64::MAX))
+    }
+
+    /// The parts of a partition that have any of these blocks.
+    pub(crate) fn parts_in(&self, id: &str, blocks: &Range<u64>) -> &[Part] {
+        let first =
+            self.parts.partition_point(|it| (it.partition.as_str(), it.max_block) < (id, blocks.start));
+        let end = self.parts.partition_point(|it| (it.partition.as_str(), it.min_block) < (id, blocks.end));
+        self.parts.get(first..end).unwrap_or_default()
+    }
+
+    pub(crate) fn has_part_across(&self, id: &str, block: u64) -> bool {
+        self.parts_of(id).iter().any(|part| part.spans(block))
+    }
+
+    /// Whether this part is still there, but with fewer rows.
+    pub(crate) fn has_thinned(&self, id: &str, part: RowsId) -> bool {
+        self.parts_of(id)
+            .iter()
+            .any(|it| it.rows < part.rows && it.rows_id() == RowsId { rows: it.rows, ..part })
+    }
+
+    /// Of the parts that begin below this block.
+    pub(crate) fn rows_below(&self, id: &str, end: u64) -> u64 {
+        self.parts_in(id, &(0..end)).iter().map(|part| part.rows).sum()
+    }
+
+    /// How many block numbers below this one are covered by a part.
+    pub(crate) fn blocks_below(&self, id: &str, end: u64) -> u64 {
+        self.parts_in(id, &(0..end)).iter().map(|part| end.min(part.max_block + 1) - part.min_block).sum()
+    }
+
     pub(crate) fn has(&self, mark: Mark) -> bool {
         mark.is_in(&self.engine_full)
     }
@@ -152,9 +303,11 @@ impl Table {
         self.options().symmetric_difference(&other.options()).map(|(name, _)| name.clone()).collect()
     }
 
-    /// The definition with its settings and comments, apart from the settings that a rebuild changes.
+    /// The definition with its settings and comments, apart from the settings that a rebuild gives a target.
     pub(crate) fn design(&self) -> Digest {
-        let is_own = |(name, _): &(String, String)| Mark::ALL.iter().all(|mark| mark.setting() != name);
+        let is_own = |(name, _): &(String, String)| {
+            [Mark::Pause, Mark::Numbering].iter().all(|mark| mark.setting() != name)
+        };
         let start = Canonical::new("rebuild-design/v1").bytes(self.definition().bytes());
         let add = |all: Canonical, (name, value): (String, String)| all.text(&name).text(&value);
         self.options().into_iter().filter(is_own).fold(start, add).digest()

@@ -1,200 +1,170 @@
-//! Y-1, Y-5: how two tables are copied and compared, or why that cannot be exact.
+//! Y-2, Y-5: how the rows of one table are copied into another, or why that cannot be exact.
 
-use super::Risk;
-use crate::observation::rebuild::Table;
-use crate::sql::parse::{TableName, Token, parenthesised, render, split_list, table_elements, tokenize};
+use super::expression::reads;
+use super::identity::{Identities, Scan};
+use super::mapping::Mapping;
+use super::side::{Column, Expiry, Family, Side, Structure};
+use crate::observation::rebuild::{Both, Table};
+use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-const FOLDING: [&str; 4] = ["Summing", "Aggregating", "Collapsing", "VersionedCollapsing"];
-
-/// What the catalog says of a table beyond its CREATE.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Structure {
-    pub columns: Vec<Column>,
-    pub sorting_key: String,
-    pub partition_key: String,
-}
-
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Column {
-    pub name: String,
-    pub data_type: String,
-    /// `system.columns.default_kind`.
-    pub kind: String,
-    pub in_partition_key: bool,
-}
-
-impl Column {
-    fn is_stored(&self) -> bool {
-        !matches!(self.kind.as_str(), "ALIAS" | "EPHEMERAL")
-    }
-}
-
-/// What merges do to the rows, which decides the unit of the copy.
+/// What the copy can tell apart in the target. If copied and uncopied rows meet in one unit, its partition is copied again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Rows {
-    /// Nothing. Ranges of blocks are copied, and both tables must have the same rows.
-    Kept,
-    /// They keep one row for each key. Ranges are copied in order, and both tables must agree with FINAL.
-    Replaced,
-    /// They combine rows of different blocks. Partitions are copied whole, and both tables must agree with FINAL.
-    Folded,
+pub enum Unit {
+    /// Each row keeps its block number through merges.
+    Block,
+    /// A merge combines or cancels the rows of different blocks.
+    Part,
+    /// The candidate would not merge the rows as the target does, so the copy reads them with FINAL.
+    Partition,
 }
 
-/// One of the two tables. Expressions are SQL, as the server prints them.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Side {
-    pub name: TableName,
-    /// The engine without `Replicated` and `MergeTree`, so empty for a plain table.
-    pub family: String,
-    /// The engine's own arguments.
-    pub arguments: Vec<String>,
-    pub sorting_key: String,
-    /// The elements of the partition key.
-    pub partition_key: Vec<String>,
-    /// When a row expires, and under which condition.
-    pub expiry: Vec<(String, String)>,
+/// What a TableRebuild says about the rows.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Terms<'a> {
+    pub(crate) dropped: &'a [String],
+    pub(crate) expressions: &'a BTreeMap<String, String>,
+    pub(crate) deduplicates: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Method {
-    pub old: Side,
-    pub new: Side,
-    pub rows: Rows,
-    /// The columns that are copied: name, old type and new type.
-    pub columns: Vec<(String, String, String)>,
-    /// A row of the candidate shows which partition of the target it came from, so one partition can be copied again.
-    pub located: bool,
-    /// [`Risk::Deduplication`] applies.
-    pub deduplicates: bool,
+    pub mapping: Mapping,
+    pub unit: Unit,
+    /// None of them may find a row.
+    pub(crate) scans: Vec<Scan>,
+    /// The id of the target's partition that a row of the candidate came from, as SQL. Without it, only the whole table can be
+    /// copied again.
+    pub old_partition: Option<String>,
+    /// If both tables must have the same number of rows: the TTLs of both, over the columns of each.
+    pub counted: Option<Both<Vec<Expiry>>>,
+    pub(crate) warnings: Vec<String>,
 }
 
 impl Method {
     pub(crate) fn of(
-        [old, new]: [(&Table, &Structure); 2],
-        dropped: &[String],
-        accepted: &BTreeSet<Risk>,
+        tables: Both<&Table>,
+        structures: &Both<Structure>,
+        terms: Terms<'_>,
     ) -> Result<Self, Finding> {
-        let columns = columns(old.1, new.1, dropped)?;
-        let is_kept = |key: &Column| columns.iter().any(|(name, from, to)| *name == key.name && from == to);
-        let keeps_key = old.1.columns.iter().filter(|it| it.in_partition_key).all(is_kept);
-        let old = side(old, ErrorCode::TargetInvalid)?;
-        let new = side(new, ErrorCode::CandidateInvalid)?;
-        let rows = match (old.family.as_str(), new.family.as_str()) {
-            ("", "") => Rows::Kept,
-            ("" | "Replacing", "Replacing") => Rows::Replaced,
-            ("Replacing", "") => Rows::Folded,
-            (from, to) if FOLDING.contains(&from) && (to == from || to.is_empty()) => Rows::Folded,
-            (from, to) => {
-                let message = format!(
-                    "candidate: a rebuild cannot prove that a {to}MergeTree has the rows of a {from}MergeTree; stop the writers and use publish"
-                );
-                return Err(Rule::Y5.blocks(ErrorCode::CandidateInvalid, message));
-            }
+        let old = Side::of(tables.old, &structures.old, ErrorCode::TargetInvalid)?;
+        let new = Side::of(tables.new, &structures.new, ErrorCode::CandidateInvalid)?;
+        let mapping = Mapping::of(old, new, terms.dropped, terms.expressions)?;
+        check_engines(&mapping)?;
+        let identities = Identities::of(&mapping, terms.deduplicates);
+        let split_scans = identities.split_scans();
+        let counted = counted(&mapping);
+        let unit = match mapping.old.family {
+            _ if split_scans.is_none() => Unit::Partition,
+            // An attached part can have wrong block numbers. A count shows that, and a ReplacingMergeTree may get a row twice.
+            Family::Plain if counted.is_some() || mapping.new.merges_rows() => Unit::Block,
+            Family::Replacing if keeps_newest_row(&mapping.old) => Unit::Block,
+            _ => Unit::Part,
         };
-        // Under another partition key, a merge can combine rows that came from different partitions.
-        let located = keeps_key && (rows == Rows::Kept || old.partition_key == new.partition_key);
-        let deduplicates =
-            rows == Rows::Replaced && old.family.is_empty() && accepted.contains(&Risk::Deduplication);
-        Ok(Self { old, new, rows, columns, located, deduplicates })
+        Ok(Self {
+            unit,
+            scans: [split_scans.unwrap_or_default(), identities.join_scans()].concat(),
+            old_partition: old_partition(&mapping).filter(|_| !identities.may_join_partitions()),
+            counted,
+            warnings: identities.warnings(),
+            mapping,
+        })
     }
 
-    /// Whether the row counts of the two tables must be equal.
-    pub(crate) fn is_counted(&self) -> bool {
-        self.rows == Rows::Kept && self.old.expiry.is_empty() && self.new.expiry.is_empty()
+    /// Whether no merge changes the row count of either table.
+    pub(crate) fn keeps_row_counts(&self) -> bool {
+        self.counted.as_ref().is_some_and(|expiry| expiry.old.is_empty())
     }
 
-    /// What a user can do if the same rows, copied twice, did not give the same table.
-    pub(crate) fn why_different(&self) -> &'static str {
-        match self.rows {
-            Rows::Kept => {
-                "if the target has an added column with a default such as now(), run MATERIALIZE COLUMN first; otherwise look for a lossy codec, or a writer to the candidate"
-            }
-            Rows::Replaced if self.deduplicates => {
-                "different rows have the same key and version; add a version column"
-            }
-            Rows::Replaced if self.old.family.is_empty() => {
-                "some rows have the same sorting key; start a new rebuild, and change the key or add Deduplication to spec.accept"
-            }
-            _ => {
-                "with FINAL, the new keys merge other rows than the old ones; keep every column of the old sorting key"
-            }
-        }
+    /// Whether the candidate must get the rows in the order of their inserts, because its merges prefer the first or the last.
+    pub fn is_ordered(&self) -> bool {
+        let new = &self.mapping.new;
+        let is_summed = |it: &Column| new.combines(it) && !it.data_type.contains("AggregateFunction(");
+        let is_key = |it: &Column| new.follows_from(&identifier(&it.name), &new.identity());
+        let needs_order = |it: &Column| it.is_stored() && !is_summed(it) && !is_key(it);
+        self.mapping.old.merges_rows()
+            && new.merges_rows()
+            && self.unit != Unit::Partition
+            && new.columns.iter().any(needs_order)
+    }
+
+    /// The candidate's new key columns, each with its default as SQL over a row of the target.
+    pub(crate) fn key_defaults(&self) -> Vec<(&str, String)> {
+        let new = &self.mapping.new;
+        let added = new.columns.iter().filter(|it| self.mapping.inserted(&it.name).is_none());
+        let in_keys = added.filter(|it| new.merges_rows() && new.has_in_keys(it));
+        in_keys.map(|it| (it.name.as_str(), self.mapping.on_old(&identifier(&it.name)))).collect()
+    }
+
+    /// Whether a key may have a NULL, which IN would not find.
+    pub fn has_nullable_key(&self) -> bool {
+        let sides = [&self.mapping.old, &self.mapping.new];
+        sides.iter().any(|side| {
+            let keys = side.identity().join(", ");
+            keys.to_lowercase().contains("null")
+                || reads(&keys, &side.columns).iter().any(|it| it.data_type.contains("Nullable"))
+        })
     }
 }
 
-fn columns(
-    old: &Structure,
-    new: &Structure,
-    dropped: &[String],
-) -> Result<Vec<(String, String, String)>, Finding> {
-    let in_new = |column: &Column| new.columns.iter().find(|it| it.name == column.name);
-    let is_lost = |column: &&Column| in_new(column).is_none_or(|it| column.is_stored() && !it.is_stored());
-    let lost: Vec<&String> = old.columns.iter().filter(is_lost).map(|column| &column.name).collect();
-    if let Some(name) = lost.iter().find(|name| !dropped.contains(name)) {
-        let message =
-            format!("candidate: it does not store column {name}; add the column, or list it in dropColumns");
-        return Err(Rule::Y1.blocks(ErrorCode::CandidateInvalid, message));
-    }
-    if let Some(name) = dropped.iter().find(|name| !lost.contains(name)) {
-        let message = format!(
-            "dropColumns: the target lacks {name}, or the candidate has it too; take it off the list"
+fn check_engines(mapping: &Mapping) -> Result<(), Finding> {
+    let Mapping { old, new, .. } = mapping;
+    let is_known = old.family == new.family
+        || matches!(
+            (old.family, new.family),
+            (_, Family::Plain)
+                | (Family::Plain, Family::Replacing)
+                | (Family::Collapsing, Family::VersionedCollapsing)
         );
-        return Err(Rule::Y1.blocks(ErrorCode::SpecInvalid, message));
+    if !is_known {
+        let message = format!(
+            "candidate: a rebuild cannot prove that a {}MergeTree has the rows of a {}MergeTree; stop the writers and use publish",
+            new.family, old.family
+        );
+        return Err(Rule::Y5.blocks(ErrorCode::CandidateInvalid, message));
     }
-    let copied = old.columns.iter().filter(|it| it.kind != "EPHEMERAL").filter_map(|column| {
-        let new = in_new(column).filter(|it| it.is_stored())?;
-        Some((column.name.clone(), column.data_type.clone(), new.data_type.clone()))
-    });
-    match copied.collect::<Vec<_>>() {
-        none if none.is_empty() => Err(Rule::Y1
-            .blocks(ErrorCode::CandidateInvalid, "candidate: it has no column of the target; use publish")),
-        copied => Ok(copied),
+    let was_a_key = |it: &&Column| mapping.origin(it).is_some_and(|origin| old.has_in_keys(origin));
+    let is_summed_unasked =
+        |it: &&Column| new.family == Family::Summing && new.arguments.is_empty() && new.combines(it);
+    if let Some(Column { name, .. }) = new.columns.iter().filter(is_summed_unasked).find(was_a_key) {
+        let message = format!(
+            "candidate: column {name} leaves the keys, so merges would add up its values; drop it, or list the summed columns in SummingMergeTree((…))"
+        );
+        return Err(Rule::Y11.blocks(ErrorCode::CandidateInvalid, message));
     }
+    Ok(())
 }
 
-fn side((table, structure): (&Table, &Structure), code: ErrorCode) -> Result<Side, Finding> {
-    let refused = |why: &str| Rule::Y5.blocks(code, format!("{}: {why}", table.name.table));
-    let family = table.engine.trim_start_matches("Replicated").strip_suffix("MergeTree");
-    let family = family.ok_or_else(|| refused("it is not a MergeTree table; name the local table"))?;
-    if table.keeper_path.as_ref().is_some_and(|path| !path.starts_with('/')) {
-        return Err(refused("it uses an auxiliary Keeper, whose uncommitted blocks cannot be read"));
-    }
-    let changes =
-        "changes values over time, so no two tables can be compared; remove that TTL for the rebuild";
-    if table_elements(&table.create_query).unwrap_or_default().contains(&Token::Word("TTL".into())) {
-        return Err(refused(&format!("a column's TTL {changes}")));
-    }
-    let engine = tokenize(&table.engine_full).unwrap_or_default();
-    let rules = engine.iter().position(|it| *it == Token::Word("TTL".into())).map(|at| &engine[at + 1..]);
-    let rules = rules.and_then(|rest| rest.split(|it| it.is_word("SETTINGS")).next()).unwrap_or_default();
-    let has = |rule: &[Token], word: &str| rule.contains(&Token::Word(word.into()));
-    if has(rules, "GROUP") {
-        return Err(refused(&format!("TTL … GROUP BY {changes}")));
-    }
-    let deletes = |rule: &&[Token]| !rule.is_empty() && !has(rule, "TO") && !has(rule, "RECOMPRESS");
-    let expiry = split_list(rules).into_iter().filter(deletes).map(|rule| {
-        let mut both = rule.splitn(2, |it| it.is_word("WHERE")).map(render);
-        (both.next().unwrap_or_default(), both.next().unwrap_or_else(|| "1".to_owned()))
-    });
-    let arguments = list(engine.get(1..).and_then(parenthesised).unwrap_or_default());
-    let key = tokenize(&structure.partition_key).unwrap_or_default();
-    let tuple = key.strip_prefix(&[Token::Word("tuple".into())]).unwrap_or(&key);
-    Ok(Side {
-        name: table.name.clone(),
-        family: family.to_owned(),
-        arguments: arguments.into_iter().skip(if table.keeper_path.is_some() { 2 } else { 0 }).collect(),
-        sorting_key: structure.sorting_key.clone(),
-        partition_key: list(
-            parenthesised(tuple).filter(|inner| inner.len() + 2 == tuple.len()).unwrap_or(&key),
-        ),
-        expiry: expiry.collect(),
-    })
+/// Otherwise a row can replace a copied one, and be removed before the copy has read it.
+fn keeps_newest_row(old: &Side) -> bool {
+    let key = old.identity();
+    let with_version = Vec::from_iter(key.iter().chain(old.version()).cloned());
+    let expires_last =
+        |it: &Expiry| old.follows_from(&it.at, &with_version) && old.follows_from(&it.condition, &key);
+    !old.cleans_up && old.expiry.iter().all(expires_last)
 }
 
-fn list(tokens: &[Token]) -> Vec<String> {
-    split_list(tokens).into_iter().filter(|item| !item.is_empty()).map(render).collect()
+fn counted(mapping: &Mapping) -> Option<Both<Vec<Expiry>>> {
+    let Mapping { old, new, .. } = mapping;
+    let mut both = Both { old: old.expiry.clone(), new: new.expiry.clone() };
+    for Expiry { at, condition } in &old.expiry {
+        both.new.push(Expiry { at: mapping.on_new(at)?, condition: mapping.on_new(condition)? });
+    }
+    for Expiry { at, condition } in &new.expiry {
+        both.old.push(Expiry { at: mapping.on_old(at), condition: mapping.on_old(condition) });
+    }
+    (!old.merges_rows() && !new.merges_rows()).then_some(both)
+}
+
+fn old_partition(mapping: &Mapping) -> Option<String> {
+    let key = &mapping.old.partition_key;
+    if key.is_empty() {
+        return Some("'all'".to_owned());
+    }
+    let id = format!("partitionId({})", key.join(", "));
+    let on_new = mapping.on_new(&id)?;
+    Some(if on_new == id && *key == mapping.new.partition_key { "_partition_id".to_owned() } else { on_new })
 }

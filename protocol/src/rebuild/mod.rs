@@ -1,8 +1,15 @@
 //! Y: the decisions of a rebuild that need no port: how the rows are copied and compared, who writes, and what is left.
 #![allow(missing_docs)]
 
-pub(crate) mod ledger;
+pub(crate) mod changes;
+pub(crate) mod chunk;
+mod expression;
+pub(crate) mod identity;
+pub(crate) mod mapping;
 pub(crate) mod method;
+pub(crate) mod side;
+pub(crate) mod storage;
+pub(crate) mod tails;
 pub(crate) mod writers;
 
 /// What a rebuild refuses unless its spec accepts it.
@@ -12,6 +19,6 @@ pub enum Risk {
     LostInserts,
     /// A writer gets an error for an insert of which a part was stored.
     RepeatedInserts,
-    /// A ReplacingMergeTree keeps one row of those that a MergeTree had for a key.
+    /// The candidate merges or hides rows that the target keeps.
     Deduplication,
 }

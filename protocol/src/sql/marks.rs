@@ -1,4 +1,4 @@
-//! Y-2, Y-4: the two table settings that a rebuild sets for a while.
+//! Y-2, Y-4: the table settings that a rebuild sets for a while.
 //!
 //! Their values are written as strings, which ClickHouse accepts and prints unchanged. That tells them from a user's own.
 
@@ -14,23 +14,26 @@ pub enum Mark {
     Pause,
     /// Merges keep each row's block number.
     Numbering,
+    /// No merge begins, so the parts of a chunk stay apart until they are proved.
+    Hold,
 }
 
 impl Mark {
-    pub(crate) const ALL: [Self; 2] = [Self::Pause, Self::Numbering];
+    pub(crate) const ALL: [Self; 3] = [Self::Pause, Self::Numbering, Self::Hold];
 
     /// The name of the setting.
     pub fn setting(self) -> &'static str {
         match self {
             Self::Pause => "max_parts_in_total",
             Self::Numbering => "enable_block_number_column",
+            Self::Hold => "max_bytes_to_merge_at_max_space_in_pool",
         }
     }
 
     /// Its value, as SQL.
     pub fn value(self) -> &'static str {
         match self {
-            Self::Pause => "'0'",
+            Self::Pause | Self::Hold => "'0'",
             Self::Numbering => "'1'",
         }
     }
@@ -82,7 +85,10 @@ mod tests {
         assert_eq!(Mark::strip(&marked), table("index_granularity = 8"));
         let own = table("index_granularity = 8, max_parts_in_total = 0, enable_block_number_column = 1");
         assert_eq!(Mark::strip(&own), own);
-        assert_eq!(Mark::ALL.map(|mark| (mark.is_in(&marked), mark.is_in(&own))), [(true, false); 2]);
+        assert_eq!(
+            [Mark::Pause, Mark::Numbering].map(|mark| (mark.is_in(&marked), mark.is_in(&own))),
+            [(true, false); 2]
+        );
         assert_eq!(Mark::Pause.value_in(&own).as_deref(), Some("0"));
     }
 }

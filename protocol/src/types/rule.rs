@@ -219,6 +219,8 @@ pub enum Rule {
     Y8,
     #[strum(serialize = "Y-9")]
     Y9,
+    #[strum(serialize = "Y-11")]
+    Y11,
 }
 
 impl Rule {

@@ -9,12 +9,13 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The object stays until the tables have their settings back.
 pub(crate) const REBUILD_FINALIZER: &str = "clickhouse.dpone.dev/rebuild";
 pub(crate) const REBUILD_WRITERS_MAX: usize = 16;
 
-/// One rebuild. `suspend`, `cutover`, `maxPauseSeconds`, `maxBytesPerSecond` and `accept` can be changed while it runs. Delete the object to cancel it.
+/// One rebuild. `suspend`, `cutover`, `maxPauseSeconds`, `maxBytesPerSecond`, `maxChunkRows` and `accept` can be changed while it runs. Delete the object to cancel it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, CustomResource, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[kube(
@@ -40,10 +41,10 @@ pub(crate) const REBUILD_WRITERS_MAX: usize = 16;
 )]
 #[x_kube(validation = Rule::new(
     "self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && \
-     self.candidate == oldSelf.candidate && [has(self.dropColumns), has(self.checks), has(self.retain)] == \
-     [has(oldSelf.dropColumns), has(oldSelf.checks), has(oldSelf.retain)]"
+     self.candidate == oldSelf.candidate && [has(self.dropColumns), has(self.columns), has(self.checks), has(self.retain)] == \
+     [has(oldSelf.dropColumns), has(oldSelf.columns), has(oldSelf.checks), has(oldSelf.retain)]"
 ).message(
-    "spec: only suspend, cutover, maxPauseSeconds, maxBytesPerSecond and accept can change: create a new TableRebuild for the rest"
+    "spec: only suspend, cutover, maxPauseSeconds, maxBytesPerSecond, maxChunkRows and accept can change: create a new TableRebuild for the rest"
 ))]
 #[x_kube(validation = Rule::new("self.candidate.startsWith(self.target + '__pub_')").field_path(".candidate").message(
     "candidate: must begin with the target's name followed by '__pub_' (A-8): create the empty table as TARGET__pub_SUFFIX"
@@ -68,16 +69,26 @@ pub(crate) struct TableRebuildSpec {
     #[schemars(length(max = 256), inner(length(min = 1, max = 200)))]
     #[x_kube(validation = rules::immutable("dropColumns", "create a new TableRebuild"))]
     pub drop_columns: Vec<String>,
+    /// Values for columns of the candidate, each a deterministic SQL expression over the target's row, such as `ended: "ifNull(ended, 0)"`.
+    /// The result is cast to the column's type, also where that changes it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(extend("maxProperties" = 256, "additionalProperties" = {"type": "string", "minLength": 1, "maxLength": 4096}))]
+    #[x_kube(validation = rules::immutable("columns", "create a new TableRebuild"))]
+    pub columns: BTreeMap<String, String>,
     /// If the switch has not begun this long after inserts were paused, the operator lets them in again and tries later. Defaults to 10.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 600))]
     pub max_pause_seconds: Option<i64>,
-    /// Limits the uncompressed bytes that the copy reads on each shard, such as `100Mi`. A change applies from the next statement.
+    /// Limits the uncompressed bytes that the copy and its proof read on each shard, such as `100Mi`. A change applies from the next statement.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = Rule::new(
         "type(self) == int ? self > 0 : self.matches('^[1-9][0-9]{0,8}([kMG]|[KMG]i)?$')"
     ).message("maxBytesPerSecond: must be a positive number of bytes: write it as 1000000, 100M or 100Mi"))]
     pub max_bytes_per_second: Option<IntOrString>,
+    /// Copies about this many rows at most with one statement. By default a chunk has up to 8 million rows or 1 GiB.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub max_chunk_rows: Option<i64>,
     /// The schema has the description of the type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cutover: Option<Cutover>,
@@ -109,7 +120,7 @@ pub(crate) enum Cutover {
 }
 
 /// `LostInserts`: writers that get no error lose the rows of the pause. `RepeatedInserts`: a writer's retry may double rows.
-/// `Deduplication`: a ReplacingMergeTree keeps one of the rows that a MergeTree had for each key.
+/// `Deduplication`: the new table merges or hides rows that the old one keeps apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub(crate) enum RebuildRisk {
     LostInserts,
@@ -117,7 +128,7 @@ pub(crate) enum RebuildRisk {
     Deduplication,
 }
 
-/// `Pending`: the target has not been touched. `Verifying`: the operator compares all rows. `CaughtUp`: it copies new rows as they
+/// `Pending`: the target has not been touched. `Verifying`: the operator scans the keys of all rows. `CaughtUp`: it copies new rows as they
 /// arrive. `Switching`: inserts may be paused. `Completed`: see `outcome`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::Display)]
 pub(crate) enum RebuildPhase {
@@ -126,7 +137,7 @@ pub(crate) enum RebuildPhase {
     Pending,
     /// Stage `Copying`.
     Copying,
-    /// The bulk is being compared.
+    /// The keys are being scanned.
     Verifying,
     /// Stage `Proved`.
     CaughtUp,
@@ -168,7 +179,7 @@ pub(crate) struct TableRebuildStatus {
     /// Bytes that are not copied yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bytes_left: Option<i64>,
-    /// Estimated time until the end of the copy, without the comparison that follows it.
+    /// Estimated time until the end of the copy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds_left: Option<i64>,
     /// The candidate has every row that the target had this long ago.
@@ -178,6 +189,10 @@ pub(crate) struct TableRebuildStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = REBUILD_WRITERS_MAX), inner(length(max = 256)))]
     pub writers: Vec<String>,
+    /// What to know before the switch, such as later inserts that the new keys would merge differently.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), inner(length(max = 256)))]
+    pub warnings: Vec<String>,
     /// Set while inserts are paused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused_since: Option<Time>,

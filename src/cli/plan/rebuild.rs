@@ -31,6 +31,7 @@ struct Report {
     rows: Option<u64>,
     bytes: Option<u64>,
     writers: Vec<String>,
+    warnings: Vec<String>,
     findings: Vec<Note>,
 }
 
@@ -54,13 +55,23 @@ pub(super) async fn answer(look: Look<'_>, document: &Value, namespace: Option<S
     text.extend(rows.map(|rows| format!("  rows to copy: {rows}\n")));
     text.extend(bytes.map(|bytes| format!("  uncompressed: {}\n", size(bytes.cast_signed()))));
     text.extend(view.writers.iter().map(|writer| format!("  writer: {writer}\n")));
+    text.extend(view.warnings.iter().map(|warning| format!("  warning: {warning}\n")));
     text.extend(objection.iter().map(|note| format!("\nFindings\n{}", note.shown(WIDTH))));
     text += &format!(
         "\n{verdict:?}: exit code {}. The admission of the rebuild's publication is checked when it starts.\n",
         verdict.exit_code()
     );
     let findings = objection.into_iter().map(|note| *note).collect();
-    let report = Report { verdict, rebuild, table, rows, bytes, writers: view.writers, findings };
+    let report = Report {
+        verdict,
+        rebuild,
+        table,
+        rows,
+        bytes,
+        writers: view.writers,
+        warnings: view.warnings,
+        findings,
+    };
     Answer::new(verdict, &report, screen(&text))
 }
 

@@ -30,9 +30,9 @@ const CONTROL: &str = "For a running rebuild";
 
 #[derive(Debug, clap::Args)]
 #[command(
-    group = ArgGroup::new("change").multiple(true).args(["order_by", "partition_by", "engine", "definition", "drop_column", "undo"]),
+    group = ArgGroup::new("change").multiple(true).args(["order_by", "partition_by", "engine", "definition", "drop_column", "set", "undo"]),
     group = ArgGroup::new("control").multiple(true).args(["suspend", "resume", "switch", "cancel", "lift"]).conflicts_with("change"),
-    group = ArgGroup::new("pace").multiple(true).args(["accept", "max_pause", "max_bytes_per_second", "manual", "suspend", "resume", "switch"]),
+    group = ArgGroup::new("pace").multiple(true).args(["accept", "max_pause", "max_bytes_per_second", "max_chunk_rows", "manual", "suspend", "resume", "switch"]),
     mut_args = Connection::always,
 )]
 pub(super) struct Args {
@@ -77,15 +77,21 @@ pub(super) struct Args {
     /// A column that the new table does not have. Repeatable.
     #[arg(long, value_name = "NAME", help_heading = CHANGE)]
     drop_column: Vec<String>,
+    /// The value of a column of the new table, as SQL over the old row, such as 'user_id=uid'. Repeatable.
+    #[arg(long, value_name = "COLUMN=SQL", value_parser = assignment, help_heading = CHANGE)]
+    set: Vec<(String, String)>,
     /// A risk that would otherwise block the rebuild. Repeat it, or separate risks with commas.
     #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = ["LostInserts", "RepeatedInserts", "Deduplication"], help_heading = PACE)]
     accept: Vec<String>,
     /// Let inserts in again and try later, if the switch has not begun this long after they were paused. Defaults to 10s.
     #[arg(long, value_name = "DURATION", value_parser = pause, help_heading = PACE)]
     max_pause: Option<u64>,
-    /// Limit the uncompressed bytes that the copy reads on each shard, such as 100Mi. `none` removes the limit.
+    /// Limit the uncompressed bytes that the copy and its proof read on each shard, such as 100Mi. `none` removes the limit.
     #[arg(long, value_name = "BYTES", value_parser = rate, help_heading = PACE)]
     max_bytes_per_second: Option<u64>,
+    /// Copy about this many rows at most with one statement.
+    #[arg(long, value_name = "ROWS", value_parser = clap::value_parser!(u32).range(1..), help_heading = PACE)]
+    max_chunk_rows: Option<u32>,
     /// Stay caught up, and switch only after --switch.
     #[arg(long, conflicts_with = "switch", help_heading = PACE)]
     manual: bool,
@@ -125,6 +131,10 @@ async fn rebuild(args: &Args) -> Result<u8, Stop> {
         return Err(Stop::Refused(
             "checks can be given only with a new definition, when a rebuild starts".to_owned(),
         ));
+    }
+    let mut assigned = BTreeSet::new();
+    if let Some((column, _)) = args.set.iter().find(|(column, _)| !assigned.insert(column)) {
+        return Err(Stop::Refused(format!("--set: the column {column:?} is given twice")));
     }
     let scene = Scene::find(args).await?;
     if args.lift {
@@ -174,6 +184,7 @@ impl Args {
             || self.definition.is_some()
             || self.undo
             || !self.drop_column.is_empty()
+            || !self.set.is_empty()
     }
 
     /// The spec fields that can change, as a merge patch of this object.
@@ -190,6 +201,7 @@ impl Args {
             ("accept", (!self.accept.is_empty()).then(|| json!(accepted))),
             ("maxPauseSeconds", self.max_pause.map(Value::from)),
             ("maxBytesPerSecond", self.max_bytes_per_second.map(quantity)),
+            ("maxChunkRows", self.max_chunk_rows.map(Value::from)),
             (
                 "cutover",
                 (self.manual || self.switch).then(|| json!(if self.manual { "Manual" } else { "Automatic" })),
@@ -207,6 +219,13 @@ fn has_ended(object: &TableRebuild) -> bool {
 async fn patch(scene: &Scene<'_>, object: &TableRebuild, spec: &Value) -> Result<TableRebuild, Stop> {
     let patch = Patch::Merge(json!({"metadata": {"uid": object.uid()}, "spec": spec}));
     Ok(scene.api().patch(&object.name_any(), &PatchParams::default(), &patch).await?)
+}
+
+fn assignment(text: &str) -> Result<(String, String), &'static str> {
+    match text.split_once('=').map(|(column, value)| (column.trim(), value.trim())) {
+        None | Some(("", _) | (_, "")) => Err("write COLUMN=SQL, such as 'ended=ifNull(ended, 0)'"),
+        Some((column, value)) => Ok((column.to_owned(), value.to_owned())),
+    }
 }
 
 fn pause(text: &str) -> Result<u64, String> {

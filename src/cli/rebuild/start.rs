@@ -92,6 +92,7 @@ fn manifest(scene: &Scene<'_>, candidate: &str, suffix: &str, checks: Vec<Value>
         ("candidate", json!(candidate)),
         ("suspend", json!(true)),
         ("dropColumns", json!(args.drop_column)),
+        ("columns", json!((!args.set.is_empty()).then(|| Value::from_iter(args.set.clone())))),
         ("checks", Value::Array(checks)),
         ("retain", json!(args.retain.map(|retain| json!({"seconds": retain.as_secs()})))),
     ];
@@ -163,13 +164,17 @@ fn replaced_table<'a>(scene: &'a Scene<'_>) -> Result<&'a str, Stop> {
 /// How the candidate differs, unless it cannot be what was meant.
 fn compare(scene: &Scene<'_>, old: &Target, new: &Target) -> Result<Vec<String>, Stop> {
     let (args, mut difference) = (scene.args, old.difference(new)?);
+    difference.extend(args.set.iter().map(|(column, value)| format!("copied rows get {column} = {value}")));
     if difference.is_empty() {
         return Err(Stop::Refused(format!("{} has this definition already", old.shown())));
     }
     let lost = old.columns_lost_in(new);
-    if let Some(column) = lost.iter().find(|lost| !args.drop_column.iter().any(|it| it == *lost)) {
+    // An EPHEMERAL column may pass its values on, which the operator judges.
+    if let Some(column) =
+        lost.iter().find(|lost| !new.has_column(lost) && !args.drop_column.iter().any(|it| it == *lost))
+    {
         return Err(Stop::Refused(format!(
-            "the new definition does not store the column {column:?}. If its values may be lost, name it with --drop-column"
+            "the new definition does not store the column {column:?}. If its values may be lost, name it with --drop-column. To rename it, also add --set NEW_NAME={column}"
         )));
     }
     if let Some(column) = args.drop_column.iter().find(|it| !lost.contains(&it.as_str())) {
@@ -180,17 +185,13 @@ fn compare(scene: &Scene<'_>, old: &Target, new: &Target) -> Result<Vec<String>,
     if let Some((option, column)) = args.checks.columns().find(|(_, column)| !new.has_column(column)) {
         return Err(Stop::Refused(format!("{option}: the new definition has no column {column:?}")));
     }
-    let back = new.columns_lost_in(old);
+    let mut back = new.columns_lost_in(old);
+    back.retain(|column| args.set.iter().all(|(set, _)| set != column));
     if args.undo && !back.is_empty() {
         difference.push(format!(
             "These columns come back with defaults only, not their old values: {}",
             back.join(", ")
         ));
-    }
-    if new.merges_otherwise_than(old)? {
-        difference.push(
-            "warning: rows merge only within a partition, so the new PARTITION BY changes which rows of a sorting key merge. Only a FINAL across partitions gives the same rows as before".to_owned(),
-        );
     }
     Ok(difference)
 }
@@ -231,8 +232,9 @@ async fn checked(scene: &Scene<'_>, object: &TableRebuild) -> Result<TableRebuil
 fn survey(status: &TableRebuildStatus, object: &TableRebuild) -> String {
     let (rows, bytes) = (status.rows_left.unwrap_or(0), size(status.bytes_left.unwrap_or(0)));
     let writers = if status.writers.is_empty() { "none".to_owned() } else { status.writers.join("\n  ") };
+    let warnings: String = status.warnings.iter().map(|it| ["warning: ", it, ".\n"].concat()).collect();
     format!(
-        "To copy: {rows} rows, {bytes} uncompressed.\nWriters of the last hour:\n  {writers}\n\
+        "{warnings}To copy: {rows} rows, {bytes} uncompressed.\nWriters of the last hour:\n  {writers}\n\
          Inserts are paused for the switch. If it has not begun after {} s, they are let in again.",
         object.spec.max_pause_seconds.unwrap_or(10)
     )

@@ -121,15 +121,6 @@ impl Target {
         })
     }
 
-    /// Rows merge only within a partition. So with another partition key that the sorting key does not determine, other rows merge.
-    pub(crate) fn merges_otherwise_than(&self, old: &Self) -> Result<bool> {
-        let (shape, before) = (self.definition.shape()?, old.definition.shape()?);
-        let mut columns = self.columns.iter().chain(&old.columns);
-        Ok(Engine::parse(shape.get("ENGINE =")).name != "MergeTree"
-            && shape.key("PARTITION BY") != before.key("PARTITION BY")
-            && columns.any(|it| it.is_in_partition_key > it.is_in_sorting_key))
-    }
-
     /// The columns that the other table lacks, or computes where this one stores them.
     pub(crate) fn columns_lost_in(&self, other: &Self) -> Vec<&str> {
         let lost = self.columns.iter().filter(|own| {

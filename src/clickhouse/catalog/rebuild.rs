@@ -10,6 +10,8 @@ use publication_protocol::unstable::rebuild::{Look, LookAsk, Part, Server, Table
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+type PartRow = (String, String, u64, u64, u64, u64, u64, u64, u64);
+
 const HURRIED: Duration = Duration::from_secs(3);
 
 pub(in crate::clickhouse) async fn look(connection: &Connection, ask: &LookAsk) -> Look {
@@ -29,37 +31,31 @@ async fn one(connection: &Connection, endpoint: &Endpoint, ask: &LookAsk) -> Res
     let tables: Vec<(String, String, String, String, String, String)> = stack.rows()?;
     let replicated: Vec<(String,)> = stack.rows()?;
     let paths: BTreeMap<String, String> = stack.rows::<(_, _)>()?.into_iter().collect();
-    let parts: Vec<(String, String, u64, u64, u64, u64, u64)> = stack.rows()?;
-    let mutating: Vec<(String,)> = stack.rows()?;
+    let parts: Vec<PartRow> = stack.rows()?;
+    let mutations: Vec<(String, u8, u64)> = stack.rows()?;
     let table = |(database, name, uuid, engine, engine_full, create_query): (String, String, _, _, _, _)| {
         let is_own = |table: &String| database == ask.target.database && *table == name;
-        let (mut own, mut mutations) = (Vec::new(), BTreeMap::new());
-        for (_, id, min_block, max_block, version, rows, bytes) in
-            parts.iter().filter(|it| is_own(&it.0)).cloned()
-        {
-            // A lightweight update is a part in the partition `patch-<hash>-<id>`.
-            let patched = id.strip_prefix("patch-").and_then(|rest| Some(rest.split_once('-')?.1));
-            if patched.is_some() || version != min_block {
-                let highest: &mut u64 = mutations.entry(patched.unwrap_or(&id).to_owned()).or_default();
-                *highest = version.max(*highest);
-            }
-            // An empty part goes away at any time, unless a merge hands its mutation on.
-            if patched.is_none() && rows > 0 {
-                own.push(Part { partition: id, min_block, max_block, rows, bytes });
-            }
-        }
-        Table {
-            keeper_path: paths.get(&name).filter(|_| database == ask.target.database).cloned(),
-            in_replicated_database: replicated.iter().any(|it| it.0 == database),
-            mutating: mutating.iter().any(|it| is_own(&it.0)),
-            name: TableName { database, table: name },
+        let mutations = mutations.iter().find(|(table, ..)| is_own(table));
+        let mut table = Table {
             uuid,
             engine,
             engine_full,
             create_query,
-            parts: own,
-            mutations,
+            keeper_path: paths.get(&name).filter(|_| database == ask.target.database).cloned(),
+            in_replicated_database: replicated.iter().any(|it| it.0 == database),
+            mutating: mutations.is_some_and(|(_, all_done, _)| *all_done == 0),
+            foreign_mutation: mutations.map_or(0, |(.., foreign)| *foreign),
+            ..Table::named(TableName { database: database.clone(), table: name.clone() })
+        };
+        for (_, partition, min_block, max_block, version, rows, bytes, checksum, expires_seconds) in
+            parts.iter().filter(|it| is_own(&it.0)).cloned()
+        {
+            table.add_part(
+                Part { partition, min_block, max_block, rows, bytes, checksum, expires_seconds },
+                version,
+            );
         }
+        table
     };
     let (label, tables) = (endpoint.label().to_owned(), tables.into_iter().map(table).collect());
     Ok(Server { uuid: stack.server, label, now_seconds, tables, running })

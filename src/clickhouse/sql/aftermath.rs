@@ -46,22 +46,24 @@ pub(in crate::clickhouse) fn uncovered_policies(target: &TableName, retained: &s
     ))
 }
 
+/// A size limit of the user's profile, or else of the server.
+pub(super) fn drop_limit(name: &str) -> String {
+    format!(
+        "ifNull(coalesce((SELECT toUInt64OrNull(any(value)) FROM system.settings WHERE name = '{name}' AND changed), \
+         (SELECT toUInt64OrNull(any(value)) FROM system.server_settings WHERE name = '{name}')), 0)"
+    )
+}
+
 /// The size of each table that a target may retain and of its largest partition, with the limits that hold for the user.
 pub(in crate::clickhouse) fn retained_sizes(database: &str, target: &str) -> Inner {
-    let limit = |name: &str| {
-        format!(
-            "ifNull(coalesce((SELECT toUInt64OrNull(any(value)) FROM system.settings WHERE name = '{name}' AND changed), \
-             (SELECT toUInt64OrNull(any(value)) FROM system.server_settings WHERE name = '{name}')), 0)"
-        )
-    };
     Inner(format!(
         "SELECT {SERVER}, table, sum(size) AS whole, {} AS whole_max, max(size) AS largest, {} AS largest_max, \
          toUInt8(table IN (SELECT name FROM system.tables WHERE database = {database} AND startsWith(name, {family}) \
          AND position(engine_full, {}) > 0)) AS unaudited \
          FROM (SELECT table, sum(bytes_on_disk) AS size FROM system.parts \
          WHERE database = {database} AND startsWith(table, {family}) AND active GROUP BY table, partition_id) GROUP BY table",
-        limit("max_table_size_to_drop"),
-        limit("max_partition_size_to_drop"),
+        drop_limit("max_table_size_to_drop"),
+        drop_limit("max_partition_size_to_drop"),
         literal(&Mark::Numbering.text()),
         database = literal(database),
         family = literal(&format!("{target}__"))

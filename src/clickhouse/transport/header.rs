@@ -3,16 +3,13 @@
 //! The client makes room for as many columns as the first bytes say, and takes nested types apart by recursion. Whatever
 //! stands at an endpoint could so end the process, and with it every team's publications.
 
+use super::heartbeat::{HEAD_BYTES_MAX, HEADERS_MAX};
 use httparse::Status;
 
 /// No answer that we ask for has as many columns, as long names and types, or types nested as deeply.
 const COLUMNS_MAX: u64 = 256;
 const TEXT_BYTES_MAX: u64 = 4 * 1024;
 const DEPTH_MAX: u32 = 16;
-/// An HTTP head, or the line with a chunk's size. The client's own limit for a head is lower.
-const PENDING_BYTES_MAX: usize = 512 * 1024;
-/// As many as the client accepts.
-const HEADERS_MAX: usize = 100;
 
 /// Reads along as far as the last column's type.
 #[derive(Debug)]
@@ -92,7 +89,7 @@ impl Header {
             }
             // Empty lines may come before a head.
             Http::Head if self.pending.is_empty() && matches!(byte, b'\r' | b'\n') => {}
-            Http::Head | Http::ChunkSize if self.pending.len() >= PENDING_BYTES_MAX => {
+            Http::Head | Http::ChunkSize if self.pending.len() >= HEAD_BYTES_MAX => {
                 return Err(Rejected::NotRows);
             }
             Http::Head => {
@@ -116,12 +113,16 @@ impl Header {
 
     fn head_ends(&mut self) -> Result<(), Rejected> {
         let head = std::mem::take(&mut self.pending);
-        let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
+        let mut headers = vec![httparse::EMPTY_HEADER; HEADERS_MAX.min(head.len())];
         let mut response = httparse::Response::new(&mut headers);
         response.parse(&head).ok().filter(Status::is_complete).ok_or(Rejected::NotHttp)?;
         let encoding =
             response.headers.iter().rfind(|header| header.name.eq_ignore_ascii_case("transfer-encoding"));
+        let has_failed =
+            response.headers.iter().any(|it| it.name.eq_ignore_ascii_case("x-clickhouse-exception-code"));
         match (response.code, encoding) {
+            // With a heartbeat, the status has left before the statement fails.
+            (Some(200), _) if has_failed => self.body = Body::Known,
             // Another head follows an interim one.
             (Some(100..200), _) => {}
             (Some(200), None) => self.http = Http::Plain,

@@ -9,8 +9,8 @@ use clickhouse::{RowOwned, RowRead};
 use publication_protocol::ports::{ReadFailure, Silence};
 use std::time::Duration;
 
-/// One row, or an exception that quotes the query.
-const ANSWER_BYTES_MAX: u64 = 256 * 1024;
+/// A head with heartbeats, and a few rows or an exception that quotes the query.
+const ANSWER_BYTES_MAX: u64 = 1024 * 1024;
 /// The server looks at its own time limit only between blocks.
 const GRACE: Duration = Duration::from_secs(5);
 

@@ -10,6 +10,7 @@ pub mod error;
 #[cfg(test)]
 mod error_fuzz;
 mod header;
+pub(in crate::clickhouse) mod heartbeat;
 mod idle;
 pub(crate) mod long;
 mod meter;
@@ -175,6 +176,7 @@ impl Transport {
             Connector { inner: self.connector.clone(), timeout: self.timeouts.connect, wire: wire.clone() };
         let http = legacy::Client::builder(TokioExecutor::new())
             .pool_max_idle_per_host(usize::from(keep_open))
+            .http1_max_headers(heartbeat::HEADERS_MAX)
             .retry_canceled_requests(false)
             .build(connector);
         let client =

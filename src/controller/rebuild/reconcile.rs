@@ -129,8 +129,8 @@ async fn run(
         Err(_) if is_over => return Ok(Report::Over),
         request => request?,
     };
-    let publication = ObjectRef::new(&request.publication.0).within(&request.owner.namespace);
-    request.publication.1 = readiness(shared.caches.publications.get(&publication).as_deref());
+    let publication = ObjectRef::new(&request.publication).within(&request.owner.namespace);
+    request.readiness = readiness(shared.caches.publications.get(&publication).as_deref());
 
     let now = || ctx.rebuilds.get(&ObjectRef::from_obj(object)).filter(|now| now.uid() == object.uid());
     let is_suspended = || shared.caches.clusters.get(&reference).is_none_or(|cluster| cluster.spec.suspend);

@@ -74,6 +74,9 @@ pub(in crate::controller) fn project(
         let shown = view.writers.iter().take(REBUILD_WRITERS_MAX);
         status.writers = shown.map(|writer| cut(writer, MESSAGE_BYTES_MAX)).collect();
     }
+    if !view.warnings.is_empty() {
+        status.warnings = view.warnings.iter().map(|warning| cut(warning, MESSAGE_BYTES_MAX)).collect();
+    }
     let rate = view.bytes_per_second.filter(|_| phase == RebuildPhase::Copying);
     status.seconds_left = rate.and_then(|rate| number(view.bytes_left.checked_div(rate)?));
     let lag = |since_ms: u64| Some((now.0.as_millisecond() - number(since_ms)?).max(0) / 1_000);

@@ -29,9 +29,11 @@ pub(super) fn of_query(query: &RunningQuery) -> Vec<TableName> {
     found.into_iter().flatten().collect()
 }
 
-/// The table of an ALTER.
+/// The table of an ALTER or a TRUNCATE.
 pub(crate) fn altered(query: &RunningQuery) -> Option<TableName> {
-    table(after(&lex(&query.head), &["ALTER", "TABLE"])?, &query.database)
+    let tokens = lex(&query.head);
+    let rest = after(&tokens, &["TABLE"]).or(strip(&tokens, &["TRUNCATE"]))?;
+    table(strip(rest, &["IF", "EXISTS"]).unwrap_or(rest), &query.database)
 }
 
 /// The table that a forwarder passes rows to. An empty database stands for any: it depends on the connection.

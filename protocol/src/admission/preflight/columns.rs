@@ -1,6 +1,6 @@
 //! The columns of a table or a view, as its CREATE statement shows them.
 
-use crate::sql::parse::{Token, fingerprint, parenthesised, split_list, table_elements};
+use crate::sql::parse::{Token, fingerprint, parenthesised, split_list, table_elements, tokenize};
 
 /// How a query can read a column, from least to most.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,6 +47,12 @@ pub(super) fn holds(wide: &Column, narrow: &Column) -> bool {
         bits > fewer && (family == other || (family, other) == ("Int", "UInt"))
     });
     (takes_null || !has_null) && (wide == narrow || wider)
+}
+
+/// The same for two types, as `system.columns` shows them.
+pub(crate) fn type_holds(wide: &str, narrow: &str) -> bool {
+    let of = |data_type: &str| column(&tokenize(&format!("value {data_type}"))?);
+    of(wide).zip(of(narrow)).is_some_and(|(wide, narrow)| holds(&wide, &narrow))
 }
 
 /// Whether a column's name is quoted depends on the user's profile, but one that is a keyword always is.

@@ -3,7 +3,7 @@
 
 pub(crate) mod aftermath;
 mod breakage;
-pub(super) mod columns;
+pub(crate) mod columns;
 mod dependents;
 pub(crate) mod drop_limit;
 mod facts;

@@ -205,7 +205,7 @@ impl<'l> Restoring<'_, 'l> {
         let is_feeder = |level: &[(String, String)], table: &Table| {
             level.iter().any(|(database, name)| (database, name) == (&table.name.database, &table.name.table))
         };
-        let is_old = |table: &Table| record.uuids[0].contains(&table.uuid);
+        let is_old = |table: &Table| record.uuids.old.contains(&table.uuid);
         let audit = match &record.ending {
             Some(Ending::Switched { late_rows, .. }) => Some(late_rows.is_none()),
             _ => None,
@@ -217,6 +217,8 @@ impl<'l> Restoring<'_, 'l> {
             Fate::Unchanged | Fate::Abandoned => true,
         };
         let mut steps = vec![self.changes(Mark::Pause, own)];
+        // A live table must merge, however long the other replicas take.
+        steps[0].extend(self.changes(Mark::Hold, |table| self.is_new_target(table)));
         steps.extend(
             record
                 .feeders
@@ -226,7 +228,8 @@ impl<'l> Restoring<'_, 'l> {
         );
         if record.ending.is_some() && fate != Fate::Dispatched && (fate != Fate::Switched || audit.is_some())
         {
-            let is_own = |table: &Table| record.uuids.iter().any(|side| side.contains(&table.uuid));
+            let is_own = |table: &Table| is_old(table) || record.uuids.new.contains(&table.uuid);
+            steps.push(self.changes(Mark::Hold, |table| is_own(table) && !self.is_new_target(table)));
             steps.push(
                 self.changes(Mark::Numbering, |table| {
                     is_own(table) && !(is_old(table) && audit == Some(false))
@@ -237,7 +240,7 @@ impl<'l> Restoring<'_, 'l> {
     }
 
     fn is_new_target(&self, table: &Table) -> bool {
-        table.name.table == self.record.names.target && self.record.uuids[1].contains(&table.uuid)
+        table.name.table == self.record.names.target && self.record.uuids.new.contains(&table.uuid)
     }
 
     fn changes(&self, mark: Mark, wanted: impl Fn(&Table) -> bool) -> Vec<Change<'l>> {
@@ -247,7 +250,7 @@ impl<'l> Restoring<'_, 'l> {
         let mut changes = Vec::new();
         for server in self.look.servers.iter().filter(is_clear) {
             for table in server.tables.iter().filter(|table| wanted(table)) {
-                // The publication knows the new table without either setting, so its own value has to wait.
+                // The publication knows the new table without these settings, so its own value has to wait.
                 let own = remembered(self.record, server, table, mark)
                     .filter(|_| !(is_dispatched && self.is_new_target(table)));
                 let is_missing = own.is_some()

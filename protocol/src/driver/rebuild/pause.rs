@@ -1,9 +1,10 @@
 //! Y-4 to Y-6: pauses the writers, copies the remainder, and lets the publication dispatch.
 
-use super::copy::{Copier, copiers, sync, uncommitted};
+use super::copy::{Copier, Round};
 use super::lift::{Fate, publication};
+use super::pair::{Pair, sync, sync_both, uncommitted};
 use super::site::Site;
-use super::survey::{Pair, Survey};
+use super::survey::Survey;
 use super::{Run, Step, settings};
 use crate::admission::activity::Inlets;
 use crate::admission::rebuild::unchanged;
@@ -17,9 +18,6 @@ use crate::types::finding::Finding;
 use crate::types::identity::{Names, ServerUuid};
 use crate::types::rule::Rule;
 use std::collections::BTreeSet;
-use std::future::poll_fn;
-use std::pin::pin;
-use std::task::Poll;
 
 pub(super) const POLL_MS: u64 = 15;
 
@@ -54,16 +52,6 @@ pub(super) async fn drain(site: &impl Site, names: &Names, has_buffer: bool) -> 
     Ok(())
 }
 
-/// None if the time runs out first. The work is then dropped, which is as safe as a crash.
-pub(super) async fn within<T>(site: &impl Site, ms: u64, work: impl Future<Output = T>) -> Option<T> {
-    let (mut work, mut timer) = (pin!(work), pin!(site.sleep(ms)));
-    poll_fn(|context| match work.as_mut().poll(context) {
-        Poll::Ready(result) => Poll::Ready(Some(result)),
-        Poll::Pending => timer.as_mut().poll(context).map(|()| None),
-    })
-    .await
-}
-
 /// The levels of feeding tables, then the target, and last the candidate.
 fn levels(names: &Names, feeders: &[Vec<(String, String)>]) -> Vec<Vec<TableName>> {
     let own = [&names.target, &names.candidate].map(|table| vec![(names.database.clone(), table.clone())]);
@@ -91,22 +79,20 @@ pub(super) async fn begin<S: Site>(run: &mut Run<'_, S>, survey: &Survey) -> Ste
     }
     let record = &mut run.record;
     let pairs = Pair::all(&record.names, &survey.look)?;
-    record.designs = pairs.iter().map(|pair| pair.tables[0].design()).collect();
+    record.designs = pairs.iter().map(|pair| pair.tables.old.design()).collect();
     for pair in pairs {
-        record
-            .uuids
-            .iter_mut()
-            .zip(pair.tables)
-            .for_each(|(known, table)| _ = known.insert(table.uuid.clone()));
+        record.uuids.old.insert(pair.tables.old.uuid.clone());
+        record.uuids.new.insert(pair.tables.new.uuid.clone());
     }
     record.feeders.clone_from(&survey.feeders);
     (record.stage, record.paused_ms) = (Stage::Paused, Some(run.site.now().wall_ms));
-    record.attempts.1 += 1;
+    record.attempts.pauses += 1;
     run.save().await?;
     let taken = run.journal.take_turn(turn.as_ref()).await;
     if taken.is_err() {
         // Another rebuild was faster. No table was paused, so this was no attempt.
-        (run.record.paused_ms, run.record.attempts.1) = (None, run.record.attempts.1 - 1);
+        run.record.paused_ms = None;
+        run.record.attempts.pauses -= 1;
     }
     taken
 }
@@ -128,8 +114,8 @@ pub(super) async fn switch<S: Site>(
         drain(site, &names, survey.has_buffer).await?;
     }
     *doing = "copying and comparing the remainder";
-    let (everywhere, groups) = (Pair::all(&names, &survey.look)?, copiers(&run.record, &survey.look)?);
-    sync(site, &groups, &[0]).await?;
+    let (everywhere, groups) = (Pair::all(&names, &survey.look)?, Pair::copiers(&run.record, &survey.look)?);
+    sync(site, groups.iter().map(Pair::target).collect()).await?;
     while !complete(run, copier, survey, (&everywhere, &groups)).await? {
         stay(site)?;
     }
@@ -183,14 +169,15 @@ async fn complete<S: Site>(
     survey: &Survey,
     (everywhere, groups): (&[Pair<'_>], &[Pair<'_>]),
 ) -> Step<bool> {
-    copier.round(run, &survey.method).await?;
+    if copier.round(run, &survey.method).await? == Round::Behind {
+        return Ok(false);
+    }
     if uncommitted(run.site, groups).await?.iter().any(|blocks| !blocks.is_empty()) {
         return Ok(false);
     }
-    sync(run.site, everywhere, &[0, 1]).await?;
+    sync_both(run.site, everywhere).await?;
     let look = run.site.look(&LookAsk::of(&run.record.names)).await;
-    let pairs = copiers(&run.record, &look)?;
-    copier.notice(run, &pairs)?;
+    let pairs = Pair::copiers(&run.record, &look)?;
     if !copier.is_complete(run, &survey.method, &pairs).await? {
         return Ok(false);
     }
@@ -199,7 +186,7 @@ async fn complete<S: Site>(
         group.sealed = Some(Seal {
             versions: pair.tables.map(|table| table.version(counted)),
             rows: pair.tables.map(Table::rows),
-            gaps: pair.tables[0].gaps(),
+            gaps: pair.tables.old.gaps(),
         });
     }
     Ok(true)

@@ -1,9 +1,10 @@
 //! Y-3, Y-9: what only the servers' query logs show.
 
-use super::copy::done;
-use super::site::Site;
-use crate::admission::activity::{RunningQuery, altered};
-use crate::record::rebuild::Rebuild;
+use super::failure::done;
+use super::site::{Logged, Site};
+use crate::admission::activity::altered;
+use crate::rebuild::changes::Partitions;
+use crate::record::rebuild::{Group, Rebuild};
 use crate::types::finding::Finding;
 
 /// A server keeps its last seconds of queries in memory.
@@ -12,19 +13,52 @@ pub(super) async fn flush(site: &impl Site) -> Result<(), Finding> {
     outcomes.into_iter().try_for_each(|(server, outcome)| done("SYSTEM FLUSH LOGS", &server, outcome))
 }
 
-/// Grows with each part that is dropped or detached from either table. A later merge hides that from `system.parts`, so it is
-/// needed wherever row counts cannot show it.
-pub(super) async fn dropped_parts(site: &impl Site, record: &Rebuild) -> Result<u64, Finding> {
-    if record.counted {
-        return Ok(0);
+/// The statements since the rebuild's start whose effect a merge or a later mutation can hide from `system.parts`.
+#[derive(Debug, Default)]
+pub(super) struct HiddenChanges {
+    /// Their rows in the logs. It grows with each new one.
+    pub(super) count: u64,
+    /// Where the target has lost a part.
+    partitions: Partitions,
+    /// An attached part may have wrong block numbers, or a killed mutation may have changed some parts before a DELETE.
+    doubts_inferred: bool,
+    doubts_all: bool,
+}
+
+impl HiddenChanges {
+    /// The logs must have been flushed.
+    pub(super) async fn read(site: &impl Site, record: &Rebuild) -> Result<Self, Finding> {
+        let names = &record.names;
+        let mut all = Self::default();
+        for Logged { query, verb, partitions, count } in
+            site.hidden_changes(names, record.started_seconds).await?
+        {
+            let alters = |table: &String| {
+                altered(&query).is_some_and(|it| it.database == names.database && it.table == *table)
+            };
+            match verb.as_str() {
+                "KILL MUTATION" => all.doubts_inferred = true,
+                // The row counts show the rest.
+                _ if record.counted => continue,
+                _ if alters(&names.candidate) => all.doubts_all = true,
+                "DROP PART" | "DETACH PART" if alters(&names.target) => {
+                    all.doubts_all |= partitions.is_empty();
+                    all.partitions.extend(partitions);
+                }
+                "ATTACH PART" | "ATTACH PARTITION" if alters(&names.target) => all.doubts_inferred = true,
+                "TO TABLE" | "RESTORE" => all.doubts_inferred = true,
+                _ => continue,
+            }
+            all.count += count;
+        }
+        Ok(all)
     }
-    flush(site).await?;
-    let names = &record.names;
-    let is_own = |(query, _): &(RunningQuery, u64)| {
-        altered(query).is_some_and(|it| {
-            it.database == names.database && [&names.target, &names.candidate].contains(&&it.table)
-        })
-    };
-    let logged = site.dropped_parts(names, record.started_seconds).await?;
-    Ok(logged.into_iter().filter(is_own).map(|(_, rows)| rows).sum())
+
+    /// The partitions whose copy they may have made wrong.
+    pub(super) fn doubted(&self, group: &Group) -> Partitions {
+        let doubted = group.copied.iter().filter(|(id, done)| {
+            self.doubts_all || self.partitions.contains(*id) || (self.doubts_inferred && done.is_inferred)
+        });
+        doubted.map(|(id, _)| id.clone()).collect()
+    }
 }

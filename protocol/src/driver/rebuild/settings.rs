@@ -1,8 +1,8 @@
 //! Y-2, Y-4, Y-7: sets the marks, and gives the tables their own settings back.
 
-use super::copy::done;
+use super::failure::done;
+use super::pair::Pair;
 use super::site::{Site, Statement};
-use super::survey::Pair;
 use super::{Run, Step};
 use crate::authority::local::LocalOutcome;
 use crate::observation::rebuild::{Look, Server, Table};
@@ -33,17 +33,43 @@ pub(super) fn remembered(record: &Rebuild, server: &Server, table: &Table, mark:
 
 /// Has merges keep the block numbers in both tables. True if they did not.
 pub(super) async fn number<S: Site>(run: &mut Run<'_, S>, look: &Look) -> Step<bool> {
-    let (mark, mut changes) = (Mark::Numbering, Vec::new());
-    for Pair { server, tables: [old, new] } in Pair::all(&run.record.names, look)? {
-        // The target always gets the mark, which later keeps it from expiring before its audit.
-        let is_on = mark.value_in(&new.engine_full).is_some_and(|own| own == "1" || own == "true");
-        for table in
-            [Some(old), (!is_on).then_some(new)].into_iter().flatten().filter(|table| !table.has(mark))
-        {
-            remember(&mut run.record, server, table, mark);
-            changes.push((server, table, mark, Some(mark.value().to_owned())));
-        }
+    let pairs = Pair::all(&run.record.names, look)?;
+    let is_on = |table: &Table| {
+        Mark::Numbering.value_in(&table.engine_full).is_some_and(|own| own == "1" || own == "true")
+    };
+    // The target always gets the mark, which later keeps it from expiring before its audit.
+    let mut tables = Vec::from_iter(pairs.iter().map(Pair::target));
+    tables.extend(pairs.iter().map(Pair::candidate).filter(|(_, table)| !is_on(table)));
+    mark(run, Mark::Numbering, tables).await
+}
+
+/// True if any of these tables did not have the mark yet.
+pub(super) async fn mark<S: Site>(
+    run: &mut Run<'_, S>,
+    mark: Mark,
+    tables: Vec<(&Server, &Table)>,
+) -> Step<bool> {
+    let mut changes = Vec::new();
+    for (server, table) in tables.into_iter().filter(|(_, table)| !table.has(mark)) {
+        remember(&mut run.record, server, table, mark);
+        changes.push((server, table, mark, Some(mark.value().to_owned())));
     }
+    save_and_alter(run, changes).await
+}
+
+pub(super) async fn unmark<S: Site>(
+    run: &mut Run<'_, S>,
+    mark: Mark,
+    tables: Vec<(&Server, &Table)>,
+) -> Step<()> {
+    let marked = tables.into_iter().filter(|(_, table)| table.has(mark));
+    let changes = marked
+        .map(|(server, table)| (server, table, mark, remembered(&run.record, server, table, mark)))
+        .collect();
+    save_and_alter(run, changes).await.map(drop)
+}
+
+async fn save_and_alter<S: Site>(run: &mut Run<'_, S>, changes: Vec<Change<'_>>) -> Step<bool> {
     if changes.is_empty() {
         return Ok(false);
     }

@@ -4,9 +4,12 @@ use super::View;
 use crate::admission::activity::{ActivityAnswer, RunningQuery};
 use crate::authority::local::{LocalOutcome, SyncAsk};
 use crate::driver::ports::{ControlTable, Environment};
-use crate::observation::rebuild::{Look, LookAsk};
-use crate::rebuild::ledger::{Ranges, Scope};
-use crate::rebuild::method::{Method, Structure};
+use crate::observation::rebuild::{Both, Ends, Look, LookAsk, Mutation};
+use crate::rebuild::chunk::{Chunk, Ranges};
+use crate::rebuild::identity::Scan;
+use crate::rebuild::method::Method;
+use crate::rebuild::side::Structure;
+use crate::rebuild::storage::Storage;
 use crate::rebuild::writers::Writer;
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
@@ -16,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// How the query ids of a rebuild's statements begin.
 pub const QUERY_PREFIX: &str = "chpub1-rebuild-";
-/// A copy fails with this code plus the column's place in [`Method::columns`] if a value does not fit its new type.
+/// A copy fails with this code plus the column's place among the inserted ones if a value does not fit its new type.
 pub const MISFIT: u32 = 20_000;
 
 /// The servers, and the process around the rebuild.
@@ -28,12 +31,18 @@ pub trait Site: Environment + Sync {
     fn describe(&self, names: &Names) -> impl Future<Output = Result<Description, Finding>> + Send;
     /// `SYSTEM FLUSH LOGS` on every server, with the name of each.
     fn flush_logs(&self) -> impl Future<Output = Vec<(String, LocalOutcome)>> + Send;
-    /// Y-3: the logged statements since this time that drop or detach a part and mention the target, each with its number of log rows.
-    fn dropped_parts(
+    /// Y-3: the logged statements since this time that kill a mutation, or that mention the target and move parts.
+    fn hidden_changes(
         &self,
         names: &Names,
         since_seconds: u64,
-    ) -> impl Future<Output = Result<Vec<(RunningQuery, u64)>, Finding>> + Send;
+    ) -> impl Future<Output = Result<Vec<Logged>, Finding>> + Send;
+    /// Y-3.
+    fn finished_mutations(
+        &self,
+        server: &ServerUuid,
+        table: &TableName,
+    ) -> impl Future<Output = Result<Vec<Mutation>, Finding>> + Send;
     /// Y-9: recent inserts that name one of the tables. None if a server has no query log.
     fn writers(
         &self,
@@ -48,12 +57,14 @@ pub trait Site: Environment + Sync {
         &self,
         paths: &[(ServerUuid, String)],
     ) -> impl Future<Output = Result<Vec<BTreeMap<String, u64>>, Finding>> + Send;
-    /// Y-5: the differences, or the code of the server's error. It is 0 if there was no answer.
-    fn compare(
+    /// Reads rows as the `rebuildUser`. It fails with the code of the server's error, or with 0 if there was no answer.
+    fn ask(
         &self,
         method: &Method,
-        asks: &[Comparison],
-    ) -> impl Future<Output = Vec<Result<Vec<Difference>, u32>>> + Send;
+        server: &ServerUuid,
+        question: Question,
+        effort: Effort,
+    ) -> impl Future<Output = Result<Vec<Tally>, u32>> + Send;
     /// Y-8: the rows that a SELECT sees, or an error code as above.
     fn count(&self, server: &ServerUuid, table: &TableName) -> impl Future<Output = Result<u64, u32>> + Send;
     /// Sends each statement once.
@@ -67,28 +78,81 @@ pub trait Site: Environment + Sync {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Description {
-    /// Of the target and the candidate.
-    pub structures: [Structure; 2],
-    /// For each server: its name, the bytes that the two tables have on disk, and the free bytes on the candidate's disks.
-    pub space: Vec<(String, [u64; 2], u64)>,
+    pub structures: Both<Structure>,
+    pub storage: Vec<Storage>,
     /// A row policy hides rows of the target from the user that copies them.
     pub hides_rows: bool,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Comparison {
-    pub server: ServerUuid,
-    pub scope: Scope,
-    /// Rows that expire before this time are left out.
-    pub alive_at_seconds: u64,
+/// Statements in a query log that differ only in their values.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Logged {
+    pub query: RunningQuery,
+    /// In upper case, such as `DROP PART`.
+    pub verb: String,
+    /// Of the parts that they name.
+    pub partitions: Vec<String>,
+    pub count: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Difference {
-    /// Of the target. Empty unless [`Method::located`].
+pub enum Question {
+    /// Y-5: the checksum of these rows of the target, as the candidate would store them.
+    Source(Chunk),
+    /// Y-5: the checksum of these blocks of the candidate.
+    Landed(Ranges),
+    /// Y-3: a row if the candidate has any of these.
+    Undeleted(Deletion),
+    /// Y-3: a row if the tables differ in the number of rows that are alive at this time. With ranges of the target, a row for each
+    /// of its partitions that differs.
+    Miscounted { ranges: Option<Ranges>, alive_at_seconds: u64 },
+    /// Y-11: a row if the scan finds a fault, in these ranges of the target or between them and its other rows below `ends`.
+    Scan { scan: Scan, ranges: Ranges, ends: Ends, keys: Keys },
+    /// Y-1: fails unless the expression has a value for each of these rows.
+    Values { expression: String, chunk: Chunk },
+    /// Y-1: fails unless this is a deterministic expression over a row of the target.
+    Trial(String),
+}
+
+/// The keys that one query of a scan looks at.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Keys {
+    OfNewRows,
+    Share { share: u64, shares: u64 },
+}
+
+/// A row of an answer.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Tally {
     pub partition: String,
-    /// Of the target and the candidate.
-    pub rows: [u64; 2],
+    pub rows: u64,
+    pub hash: u64,
+}
+
+/// What a statement may use.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Effort {
+    /// How often its threads and blocks are halved.
+    pub halvings: u32,
+    pub bytes_per_second: Option<u64>,
+    /// The server reports its progress this often, so that no proxy takes the connection for idle.
+    pub heartbeat_ms: Option<u64>,
+}
+
+/// The rows of the candidate that any of these select.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Deletion {
+    pub blocks: Ranges,
+    /// Of the target.
+    pub partitions: BTreeSet<String>,
+    pub condition: Option<String>,
+}
+
+/// What a statement does to the rows of the candidate.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Change {
+    Copy { chunk: Chunk, effort: Effort },
+    Delete(Deletion),
 }
 
 /// One statement, which a verified write of the rebuild's record has allowed.
@@ -102,27 +166,12 @@ pub struct Order {
     pub by_ms: u64,
 }
 
-/// A copy or a wipe has no effect if it starts after `until_seconds`, by its server's clock.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Statement {
     /// Sets the mark's setting to a value, or resets it.
-    Set {
-        table: TableName,
-        mark: Mark,
-        value: Option<String>,
-    },
-    Copy {
-        method: Box<Method>,
-        ranges: Ranges,
-        bytes_per_second: Option<u64>,
-        until_seconds: u64,
-    },
-    /// Deletes the candidate's rows of these partitions of the target, or all rows.
-    Wipe {
-        method: Box<Method>,
-        partitions: Option<BTreeSet<String>>,
-        until_seconds: u64,
-    },
+    Set { table: TableName, mark: Mark, value: Option<String> },
+    /// It has no effect if it starts after `until_seconds`, by its server's clock.
+    Rows { method: Box<Method>, change: Change, until_seconds: u64 },
     /// Stops the statement with this query id.
     Kill(String),
 }

@@ -1,8 +1,11 @@
 //! Y: what a rebuild reads of the system tables, and its statements that touch no row.
 
+mod blocks;
+mod keys;
 pub(in crate::clickhouse) mod rows;
 
 use super::activity::{HEAD, called};
+use super::aftermath::drop_limit;
 use super::{Inner, Sql, literal, literals, table};
 use publication_protocol::identity::Names;
 use publication_protocol::sqltext::TableName;
@@ -41,31 +44,52 @@ pub(in crate::clickhouse) fn look(ask: &LookAsk) -> Vec<Inner> {
             literals(ask.parts_of.iter().map(String::as_str))
         );
         reads.push(format!(
-            "SELECT table, partition_id, min_block_number, max_block_number, data_version, rows, data_uncompressed_bytes \
-             FROM system.parts WHERE {these} AND active"
+            "SELECT table, partition_id, min_block_number, max_block_number, data_version, rows, data_uncompressed_bytes, \
+             cityHash64(hash_of_all_files), toUInt64(delete_ttl_info_max) FROM system.parts WHERE {these} AND active"
         ));
-        reads.push(format!("SELECT table FROM system.mutations WHERE {these} AND NOT is_done"));
+        reads.push(format!(
+            "SELECT table, min(is_done), maxIf(toUInt64OrZero(extract(mutation_id, '[0-9]+')) + 1, position(command, '{QUERY_PREFIX}') = 0) \
+             FROM system.mutations WHERE {these} GROUP BY table"
+));
     }
     reads.into_iter().map(Inner).collect()
 }
 
-/// Columns, keys and sizes of both tables, the candidate's free space, and the row policies that could apply.
-pub(in crate::clickhouse) fn describe(names: &Names) -> [Inner; 4] {
+/// Y-3.
+pub(in crate::clickhouse) fn finished_mutations(name: &TableName) -> Inner {
+    // A command that is not text cannot be repeated.
+    Inner(format!(
+        "SELECT if(isValidUTF8(command), command, ''), block_numbers.partition_id, block_numbers.number FROM system.mutations \
+         WHERE database = {} AND table = {} AND is_done",
+        literal(&name.database),
+        literal(&name.table)
+    ))
+}
+
+/// Columns and keys of both tables, their bytes on each disk, the disks, the candidate's volumes, the limit on a DROP, and the row
+/// policies that could apply.
+pub(in crate::clickhouse) fn describe(names: &Names) -> [Inner; 7] {
     let (database, candidate) = (literal(&names.database), literal(&names.candidate));
     let both = literals([names.target.as_str(), names.candidate.as_str()]);
     [
         format!(
-            "SELECT table, position, name, type, default_kind, is_in_partition_key FROM system.columns \
+            "SELECT table, position, name, type, default_kind, default_expression FROM system.columns \
              WHERE database = {database} AND table IN ({both})"
         ),
         format!(
-            "SELECT name, sorting_key, partition_key, ifNull(total_bytes, 0) FROM system.tables \
+            "SELECT name, sorting_key, partition_key FROM system.tables \
              WHERE database = {database} AND name IN ({both})"
         ),
         format!(
-            "SELECT unreserved_space FROM system.disks WHERE name IN (SELECT arrayJoin(disks) FROM system.storage_policies \
-             WHERE policy_name IN (SELECT storage_policy FROM system.tables WHERE database = {database} AND name = {candidate}))"
+            "SELECT table, disk_name, sum(bytes_on_disk) FROM system.parts \
+             WHERE database = {database} AND table IN ({both}) AND active GROUP BY table, disk_name"
         ),
+        "SELECT name, unreserved_space FROM system.disks".to_owned(),
+        format!(
+            "SELECT volume_priority, volume_name, disks FROM system.storage_policies \
+             WHERE policy_name IN (SELECT storage_policy FROM system.tables WHERE database = {database} AND name = {candidate})"
+        ),
+        format!("SELECT {}", drop_limit("max_table_size_to_drop")),
         format!(
             "SELECT table FROM system.row_policies WHERE database = {database} AND table IN ('', {})",
             literal(&names.target)
@@ -77,17 +101,17 @@ pub(in crate::clickhouse) fn describe(names: &Names) -> [Inner; 4] {
 /// As the user that copies: a row if it sees fewer rows than the parts have. A merge during the query can cause one too.
 pub(in crate::clickhouse) fn hidden_rows(target: &TableName) -> Sql {
     Sql(format!(
-        "SELECT '' AS partition, toUInt64(ifNull((SELECT total_rows FROM system.tables WHERE database = {} AND name = {}), 0)) AS old_rows, \
-         toUInt64(ifNull((SELECT count() FROM {}), 0)) AS new_rows WHERE new_rows < old_rows",
+        "SELECT {} WHERE (SELECT total_rows FROM system.tables WHERE database = {} AND name = {}) > (SELECT count() FROM {})",
+        rows::FOUND,
         literal(&target.database),
         literal(&target.table),
         table(target)
     ))
 }
 
-/// With the columns of a comparison.
+/// With the columns of a checksum.
 pub(in crate::clickhouse) fn count(old: &TableName) -> Sql {
-    Sql(format!("SELECT '' AS partition, count() AS old_rows, toUInt64(0) AS new_rows FROM {}", table(old)))
+    Sql(format!("SELECT '' AS __partition, count() AS __rows, toUInt64(0) AS __hash FROM {}", table(old)))
 }
 
 pub(in crate::clickhouse) fn has_query_log() -> Inner {
@@ -104,13 +128,19 @@ fn mentions(table: &str) -> String {
 }
 
 /// Y-3. A statement that has failed counts too, because it may only have timed out. The candidate's name begins with the target's.
-pub(in crate::clickhouse) fn dropped_parts(target: &str, since_seconds: u64) -> Inner {
+pub(in crate::clickhouse) fn hidden_changes(target: &str, since_seconds: u64) -> Inner {
     Inner(format!(
-        "SELECT toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 1024)) AS head, count() FROM system.query_log \
-         WHERE event_date >= toDate(toDateTime({since_seconds})) - 1 AND event_time >= toDateTime({since_seconds}) AND query_kind = 'Alter' \
-         AND {} AND match({HEAD}, {}) GROUP BY place, head",
+        "SELECT toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 1024)) AS head, \
+         replaceRegexpOne(upper(extract({HEAD}, {})), {}, {}) AS verb, groupUniqArrayArray(extractAll(query, {})), count() FROM system.query_log \
+         WHERE event_date >= toDate(toDateTime({since_seconds})) - 1 AND event_time >= toDateTime({since_seconds}) \
+         AND (query_kind = 'KillQuery' OR (query_kind IN ('Alter', 'Drop', 'Restore') AND {})) AND verb != '' GROUP BY place, head, verb",
+        literal(
+            r"(?i)\b((?:DROP|DETACH|ATTACH)\s*PART(?:ITION)?|TO\s*TABLE|KILL\s*MUTATION|^\s*TRUNCATE|^\s*RESTORE)\b"
+        ),
+        literal(r"\s*(PART|TABLE|MUTATION)"),
+        literal(r" \1"),
+        literal(r"'([0-9a-z-]+)_[0-9]+_[0-9]+_[0-9_]+'"),
         mentions(target),
-        literal(r"(?i)\b(DROP|DETACH)\s*PART\b"),
     ))
 }
 

@@ -1,7 +1,12 @@
 //! Y: the row of the control table in which a target's rebuild keeps its progress and its pause.
 #![allow(missing_docs)]
 
+mod group;
+
+pub(crate) use group::{Group, Open, Proved, Seal, Sliced, Watermark};
+
 use super::{Owner, RawRow};
+use crate::observation::rebuild::Both;
 use crate::sql::marks::Mark;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
@@ -9,7 +14,7 @@ use crate::types::finding::Finding;
 use crate::types::identity::{Names, RootId, ServerUuid, target_key};
 use crate::types::rule::Rule;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// How the keys of these rows begin.
 pub const REBUILD_PREFIX: &str = "rebuild:";
@@ -29,8 +34,7 @@ pub struct Rebuild {
     /// The name of its ClusterPublication, in the owner's namespace.
     pub publication: String,
     pub stage: Stage,
-    /// Of the target and the candidate.
-    pub(crate) definitions: [Digest; 2],
+    pub(crate) definitions: Both<Digest>,
     /// The settings and comments that were meant to differ.
     #[serde(default)]
     pub(crate) unequal_options: BTreeSet<String>,
@@ -38,18 +42,18 @@ pub struct Rebuild {
     #[serde(default)]
     pub(crate) designs: BTreeSet<Digest>,
     /// Their UUIDs on all servers, by which they are found after the switch.
-    pub(crate) uuids: [BTreeSet<String>; 2],
+    pub(crate) uuids: Both<BTreeSet<String>>,
     /// No merge changes the row count of either table.
     pub(crate) counted: bool,
     pub(crate) groups: Vec<Group>,
-    /// How often the proof has found rows that had to be copied again.
+    /// How often proved rows have changed, and had to be copied again.
     pub(crate) corrections: u64,
     /// By the servers' clocks.
     #[serde(default)]
     pub(crate) started_seconds: u64,
-    /// The rows of the query logs since then that drop a part of either table, as far as the proof has seen their effect.
-    #[serde(default)]
-    pub(crate) dropped_parts: u64,
+    /// The rows of the query logs since then that change a table in a way that merges can hide, as far as the copy has followed them.
+    #[serde(default, rename = "droppedParts")]
+    pub(crate) hidden_changes: u64,
     /// The tables' own values of the settings that a mark has replaced.
     pub(crate) replaced: Vec<Replaced>,
     /// Database and name of the tables that are paused before the target, level by level.
@@ -58,8 +62,7 @@ pub struct Rebuild {
     pub paused_ms: Option<u64>,
     /// The lengths of the last pauses.
     pub pauses_ms: Vec<u64>,
-    /// A generation of the object, and the pauses that were begun under it.
-    pub(crate) attempts: (i64, u32),
+    pub(crate) attempts: Attempts,
     /// Decided before the settings are restored. It is final in [`Stage::Ended`].
     pub ending: Option<Ending>,
 }
@@ -81,56 +84,23 @@ pub enum Stage {
     Ended,
 }
 
+/// The pauses that were begun under one generation of the object. It is stored as a list of two.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Deserialize)]
+pub(crate) struct Attempts {
+    pub(crate) generation: i64,
+    pub(crate) pauses: u32,
+}
+
+impl Serialize for Attempts {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.generation, self.pauses).serialize(serializer)
+    }
+}
+
 impl Stage {
     pub fn may_pause(self) -> bool {
         matches!(self, Self::Paused | Self::Sealed | Self::Lifting)
     }
-}
-
-/// The replicas that share their rows.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(crate) struct Group {
-    /// What identifies the group's target and its candidate.
-    pub(crate) tables: [String; 2],
-    pub(crate) copied: BTreeMap<String, Copied>,
-    /// A statement whose result is not known yet.
-    pub(crate) open: Option<Open>,
-    pub(crate) sealed: Option<Seal>,
-}
-
-/// The target and the candidate at the end of the last pause.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Seal {
-    pub(crate) versions: [Digest; 2],
-    /// Stored rows. The target's include those that a lightweight DELETE hides.
-    pub(crate) rows: [u64; 2],
-    /// Of the target's partitions, in the order of their ids.
-    pub(crate) gaps: Vec<u64>,
-}
-
-/// The first block of a partition that is not copied, and the rows that were in the blocks before it.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Copied(pub(crate) u64, pub(crate) u64);
-
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(crate) struct Open {
-    pub(crate) server: ServerUuid,
-    pub(crate) query_id: String,
-    /// By that server's clock. The statement does nothing if it starts later.
-    pub(crate) until_seconds: u64,
-    pub(crate) work: Work,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(crate) enum Work {
-    /// `before` is the candidate's version.
-    Copy { to: BTreeMap<String, Copied>, before: Digest },
-    /// Deletes the candidate's rows of these partitions of the target, or all rows.
-    Wipe(Option<BTreeSet<String>>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -202,7 +172,12 @@ impl Rebuild {
     /// Y-5: what checks and approval are bound to. Rows that are copied after the proof do not change it.
     pub(crate) fn binding(&self) -> Digest {
         let start = Canonical::new("rebuild/v1").text(&self.owner.uid).number(self.corrections);
-        self.definitions.iter().fold(start, |all, table| all.bytes(table.bytes())).digest()
+        start.bytes(self.definitions.old.bytes()).bytes(self.definitions.new.bytes()).digest()
+    }
+
+    /// Y-6: whether the publication may dispatch. The proof of release 0.1.2 could agree with a wrong copy.
+    pub(crate) fn is_sealed(&self) -> bool {
+        self.stage == Stage::Sealed && self.groups.iter().all(|group| group.proved.is_some())
     }
 
     pub(crate) fn rebuilt(&self) -> Rebuilt {

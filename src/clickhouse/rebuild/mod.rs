@@ -1,5 +1,7 @@
 //! Y: the port of a rebuild. Whatever evaluates an author's expressions runs as the `rebuildUser`, and the rest as the operator.
 
+mod pinned;
+
 use super::authority::Authority;
 use super::catalog::MemberCatalog;
 use super::ddl::DistributedDdl;
@@ -22,8 +24,8 @@ use publication_protocol::identity::{Names, Random, ServerUuid};
 use publication_protocol::ports::{Catalog, ControlTable, Ddl, Environment, ReadFailure, Silence};
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
-    Column, Comparison, Description, Difference, Look, LookAsk, Method, Order, QUERY_PREFIX, Site, Statement,
-    View, Writer,
+    Both, Change, Column, Description, Effort, Logged, Look, LookAsk, Method, Mutation, Order, QUERY_PREFIX,
+    Question, Site, Statement, Storage, Structure, Tally, View, Volume, Writer,
 };
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -37,8 +39,6 @@ const LONG: Duration = Duration::from_secs(7 * 86_400);
 const ALTER_WAIT: Duration = Duration::from_secs(10);
 /// The server itself gives up after this time.
 const FLUSH_WAIT: Duration = Duration::from_secs(180);
-/// The lists of partitions exceed the default.
-const QUERY_BYTES_MAX: &str = "4194304";
 
 /// The servers of one pass.
 pub(crate) struct Servers<'a> {
@@ -54,13 +54,17 @@ pub(crate) struct Servers<'a> {
 }
 
 #[derive(Row, Deserialize)]
-struct DifferenceRow {
+struct TallyRow {
+    // A column of the table could have a plain name.
+    #[serde(rename = "__partition")]
     partition: String,
-    old_rows: u64,
-    new_rows: u64,
+    #[serde(rename = "__rows")]
+    rows: u64,
+    #[serde(rename = "__hash")]
+    hash: u64,
 }
 
-impl Read for DifferenceRow {
+impl Read for TallyRow {
     const OF: &'static str = "the comparison of two tables";
 }
 
@@ -95,49 +99,58 @@ impl Servers<'_> {
         Ok((stack.server, rows))
     }
 
-    async fn differences(
+    async fn endpoint(&self, server: &ServerUuid) -> Result<&Endpoint, Finding> {
+        self.connection
+            .endpoint_of(server)
+            .await
+            .ok_or_else(|| read_failure("a replica", ReadFailure::Unavailable))
+    }
+
+    /// As the `rebuildUser`.
+    async fn tallies(
         &self,
         endpoint: &Endpoint,
         query: &Sql,
-        setting: (&'static str, bool),
-    ) -> Result<Vec<DifferenceRow>, ReadFailure> {
-        let more = vec![
-            ("query_id", format!("{QUERY_PREFIX}{:032x}", rand::random::<u128>())),
-            ("max_query_size", QUERY_BYTES_MAX.to_owned()),
-            (setting.0, u8::from(setting.1).to_string()),
-        ];
+        effort: Effort,
+        more: &[(&'static str, &str)],
+    ) -> Result<Vec<Tally>, ReadFailure> {
+        let mut all = pinned::reading(effort);
+        all.push(("query_id", format!("{QUERY_PREFIX}{:032x}", rand::random::<u128>())));
+        // A scan groups twice.
+        all.push((
+            "max_bytes_before_external_group_by",
+            (self.memory_bytes >> (2 + effort.halvings.min(4))).to_string(),
+        ));
+        all.extend(more.iter().map(|(name, value)| (*name, (*value).to_owned())));
         let limits = QueryLimits { time: LONG, memory_bytes: self.memory_bytes };
-        self.user.as_ref().ok_or(ReadFailure::Credentials)?.read_long(endpoint, query, limits, more).await
+        let rows = self
+            .user
+            .as_ref()
+            .ok_or(ReadFailure::Credentials)?
+            .read_long(endpoint, query, limits, all)
+            .await?;
+        Ok(rows
+            .into_iter()
+            .map(|TallyRow { partition, rows, hash }| Tally { partition, rows, hash })
+            .collect())
     }
 
     async fn describe_at(&self, endpoint: &Endpoint, names: &Names) -> Result<Description, ReadFailure> {
         let mut stack = Stack::read(&self.connection, endpoint, &sql::describe(names)).await?;
-        let (mut found, mut bytes) = (Description::default(), [0; 2]);
-        let side = |table: &String| usize::from(*table != names.target);
-        let mut columns: Vec<(String, u64, String, String, String, u8)> = stack.rows()?;
-        columns.sort();
-        for (table, _, name, data_type, kind, in_key) in columns {
-            found.structures[side(&table)].columns.push(Column {
-                name,
-                data_type,
-                kind,
-                in_partition_key: in_key != 0,
-            });
-        }
-        for (table, sorting_key, partition_key, size) in stack.rows()? {
-            let structure = &mut found.structures[side(&table)];
-            (structure.sorting_key, structure.partition_key, bytes[side(&table)]) =
-                (sorting_key, partition_key, size);
-        }
-        let free = stack.rows::<(u64,)>()?.iter().fold(0, |sum: u64, disk| sum.saturating_add(disk.0));
-        found.space.push((endpoint.label().to_owned(), bytes, free));
+        let tables = Both { old: &names.target, new: &names.candidate };
+        let structures = structures(&mut stack, tables)?;
+        let storage = vec![storage(&mut stack, tables, endpoint)?];
+        let mut found = Description { structures, storage, hides_rows: false };
         found.hides_rows = !stack.rows::<(String,)>()?.is_empty();
         let query =
             sql::hidden_rows(&TableName { database: names.database.clone(), table: names.target.clone() });
         // An insert or a merge between the two counts looks the same, but not several times in a row.
         for _ in 0..5 {
             found.hides_rows = found.hides_rows
-                && !self.differences(endpoint, &query, ("apply_deleted_mask", false)).await?.is_empty();
+                && !self
+                    .tallies(endpoint, &query, Effort::default(), &[("apply_deleted_mask", "0")])
+                    .await?
+                    .is_empty();
         }
         Ok(found)
     }
@@ -161,34 +174,20 @@ impl Servers<'_> {
         let (user, timeouts) = (self.user.as_ref(), self.connection.timeouts());
         let on = |name: &'static str, on: bool| (name, u8::from(on).to_string());
         let mut all = settings::read(LONG, timeouts.ddl_wait);
-        all.extend([("query_id", order.query_id.clone()), ("max_query_size", QUERY_BYTES_MAX.to_owned())]);
+        all.push(("query_id", order.query_id.clone()));
         let (connection, statement, limit) = match &order.statement {
             Statement::Set { table, mark, value } => {
                 // In a `Replicated` database, a replica that is down must not delay the others.
                 all = vec![("query_id", order.query_id.clone()), on("distributed_ddl_task_timeout", false)];
                 (Some(self.connection.as_ref()), sql::set(table, *mark, value.as_deref()), ALTER_WAIT)
             }
-            Statement::Copy { method, ranges, bytes_per_second, until_seconds } => {
-                all.extend([
-                    on("insert_deduplicate", false),
-                    on("insert_allow_materialized_columns", true),
-                    on("insert_null_as_default", false),
-                    on("max_partitions_per_insert_block", false),
-                    on("allow_custom_error_code_in_throwif", true),
-                    on("do_not_merge_across_partitions_select_final", method.located),
-                    on("timeout_before_checking_execution_speed", false),
-                    ("max_execution_speed_bytes", bytes_per_second.unwrap_or(0).to_string()),
-                    ("max_bytes_before_external_sort", (self.memory_bytes / 2).to_string()),
-                ]);
-                all.extend(rows::is_ordered(method).then(|| on("max_insert_threads", true)));
-                (user, rows::copy(method, ranges, *until_seconds), LONG)
+            Statement::Rows { method, change: Change::Copy { chunk, effort }, until_seconds } => {
+                all.extend(pinned::copying(method, *effort, &order.query_id));
+                (user, rows::copy(method, chunk, *until_seconds), LONG)
             }
-            Statement::Wipe { method, partitions, until_seconds } => {
-                all.extend([
-                    on("mutations_execute_nondeterministic_on_initiator", true),
-                    on("mutations_sync", false),
-                ]);
-                (user, rows::wipe(method, partitions.as_ref(), *until_seconds), timeouts.mutation)
+            Statement::Rows { method, change: Change::Delete(deletion), until_seconds } => {
+                all.extend(pinned::deleting());
+                (user, rows::delete(method, deletion, &order.server, *until_seconds), timeouts.mutation)
             }
             // Unlike KILL QUERY, taking over the query's id needs no grant.
             Statement::Kill(query_id) => {
@@ -239,7 +238,7 @@ impl Site for Servers<'_> {
             return Err(read_failure(endpoint, *failure));
         }
         let together = |mut first: Description, other: Description| {
-            first.space.extend(other.space);
+            first.storage.extend(other.storage);
             first.hides_rows |= other.hides_rows;
             first
         };
@@ -255,15 +254,28 @@ impl Site for Servers<'_> {
         .await
     }
 
-    async fn dropped_parts(
+    async fn hidden_changes(&self, names: &Names, since_seconds: u64) -> Result<Vec<Logged>, Finding> {
+        let each = self.logged(|| sql::hidden_changes(&names.target, since_seconds)).await?;
+        let logged = |(database, head, verb, partitions, count): (_, _, String, _, _)| Logged {
+            query: RunningQuery { database, head, ..RunningQuery::default() },
+            verb: verb.trim().to_owned(),
+            partitions,
+            count,
+        };
+        Ok(each.into_iter().flatten().flatten().map(logged).collect())
+    }
+
+    async fn finished_mutations(
         &self,
-        names: &Names,
-        since_seconds: u64,
-    ) -> Result<Vec<(RunningQuery, u64)>, Finding> {
-        let each = self.logged(|| sql::dropped_parts(&names.target, since_seconds)).await?;
-        let statement =
-            |(database, head, rows)| (RunningQuery { database, head, ..RunningQuery::default() }, rows);
-        Ok(each.into_iter().flatten().flatten().map(statement).collect())
+        server: &ServerUuid,
+        table: &TableName,
+    ) -> Result<Vec<Mutation>, Finding> {
+        let (_, rows) = self.rows(self.endpoint(server).await?, sql::finished_mutations(table)).await?;
+        let mutation = |(command, ids, blocks): (String, Vec<String>, Vec<u64>)| Mutation {
+            command,
+            blocks: ids.into_iter().zip(blocks).collect(),
+        };
+        Ok(rows.into_iter().map(mutation).collect())
     }
 
     async fn writers(&self, tables: &[TableName]) -> Result<Option<Vec<Writer>>, Finding> {
@@ -297,8 +309,7 @@ impl Site for Servers<'_> {
         paths: &[(ServerUuid, String)],
     ) -> Result<Vec<BTreeMap<String, u64>>, Finding> {
         try_join_all(paths.iter().map(|(server, path)| async move {
-            let endpoint = self.connection.endpoint_of(server).await;
-            let endpoint = endpoint.ok_or_else(|| read_failure("a replica", ReadFailure::Unavailable))?;
+            let endpoint = self.endpoint(server).await?;
             let mut lowest = BTreeMap::new();
             for (path, node) in self.rows::<(String, String)>(endpoint, sql::uncommitted(path)).await?.1 {
                 // A node that is not understood holds back its whole partition.
@@ -312,25 +323,22 @@ impl Site for Servers<'_> {
         .await
     }
 
-    async fn compare(&self, method: &Method, asks: &[Comparison]) -> Vec<Result<Vec<Difference>, u32>> {
-        join_all(asks.iter().map(|ask| async move {
-            let endpoint = self.connection.endpoint_of(&ask.server).await.ok_or(0_u32)?;
-            let setting = ("do_not_merge_across_partitions_select_final", method.located);
-            let found =
-                self.differences(endpoint, &rows::compare(method, ask), setting).await.map_err(code)?;
-            let difference = |row: DifferenceRow| Difference {
-                partition: row.partition,
-                rows: [row.old_rows, row.new_rows],
-            };
-            Ok(found.into_iter().map(difference).collect())
-        }))
-        .await
+    async fn ask(
+        &self,
+        method: &Method,
+        server: &ServerUuid,
+        question: Question,
+        effort: Effort,
+    ) -> Result<Vec<Tally>, u32> {
+        let endpoint = self.connection.endpoint_of(server).await.ok_or(0_u32)?;
+        let more: &[_] = if matches!(question, Question::Trial(_)) { &pinned::DETERMINISTIC } else { &[] };
+        self.tallies(endpoint, &rows::ask(method, &question), effort, more).await.map_err(code)
     }
 
     async fn count(&self, server: &ServerUuid, table: &TableName) -> Result<u64, u32> {
         let endpoint = self.connection.endpoint_of(server).await.ok_or(0_u32)?;
-        let found = self.differences(endpoint, &sql::count(table), ("apply_deleted_mask", true)).await;
-        Ok(found.map_err(code)?.iter().map(|row| row.old_rows).sum())
+        let found = self.tallies(endpoint, &sql::count(table), Effort::default(), &[]).await;
+        Ok(found.map_err(code)?.iter().map(|row| row.rows).sum())
     }
 
     async fn send(&self, orders: &[Order]) -> Vec<LocalOutcome> {
@@ -348,6 +356,44 @@ impl Site for Servers<'_> {
     fn is_interrupted(&self) -> bool {
         (self.is_interrupted)()
     }
+}
+
+fn structures(stack: &mut Stack, tables: Both<&String>) -> Result<Both<Structure>, ReadFailure> {
+    let mut columns: Vec<(String, u64, String, String, String, String)> = stack.rows()?;
+    columns.sort();
+    let keys: Vec<(String, String, String)> = stack.rows()?;
+    Ok(tables.map(|table| {
+        let own = columns.iter().filter(|(of, ..)| of == table).cloned();
+        let columns = own
+            .map(|(_, _, name, data_type, kind, default)| Column { name, data_type, kind, default })
+            .collect();
+        let (_, sorting_key, partition_key) =
+            keys.iter().find(|(of, ..)| of == table).cloned().unwrap_or_default();
+        Structure { columns, sorting_key, partition_key }
+    }))
+}
+
+fn storage(stack: &mut Stack, tables: Both<&String>, endpoint: &Endpoint) -> Result<Storage, ReadFailure> {
+    let used: Vec<(String, String, u64)> = stack.rows()?;
+    let free: BTreeMap<String, u64> = stack.rows::<(_, _)>()?.into_iter().collect();
+    let mut volumes: Vec<(u64, String, Vec<String>)> = stack.rows()?;
+    volumes.sort();
+    let (drop_bytes_max,) = stack.rows()?.pop().unwrap_or_default();
+    let used_on = |table: &String, disks: &[String]| -> u64 {
+        used.iter().filter(|(of, disk, _)| of == table && disks.contains(disk)).map(|(.., bytes)| bytes).sum()
+    };
+    let volume = |(_, name, disks): (u64, String, Vec<String>)| Volume {
+        name,
+        // Object storage reports the largest number.
+        free: disks.iter().filter_map(|disk| free.get(disk).copied()).fold(0, u64::saturating_add),
+        used: tables.map(|table| used_on(table, &disks)),
+    };
+    Ok(Storage {
+        server: endpoint.label().to_owned(),
+        volumes: volumes.into_iter().map(volume).collect(),
+        target_bytes: used_on(tables.old, &Vec::from_iter(free.keys().cloned())),
+        drop_bytes_max,
+    })
 }
 
 /// The server's error code, or 0.

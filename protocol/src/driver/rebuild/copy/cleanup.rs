@@ -1,0 +1,258 @@
+//! Y-3: before each chunk, the candidate loses every row that is not proved, or that the target no longer has.
+//!
+//! A DELETE counts as done only when a query finds none of its rows, so it does not matter what became of the statement.
+
+use super::open;
+use super::pace::Pace;
+use super::snapshot::Snapshot;
+use crate::driver::rebuild::failure::{done, is_transient, refused};
+use crate::driver::rebuild::pair::Pair;
+use crate::driver::rebuild::site::{Change, Deletion, Effort, Question, Site};
+use crate::driver::rebuild::together::join_all;
+use crate::driver::rebuild::{Run, Step, Stop};
+use crate::observation::rebuild::{Both, Table};
+use crate::rebuild::changes::{self, Partitions, Replay, is_candidate_intact};
+use crate::rebuild::chunk::Ranges;
+use crate::rebuild::method::Method;
+use crate::rebuild::tails::Tails;
+use crate::record::rebuild::{Group, Rebuild, Stage};
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Corrections without getting further than before.
+const SETBACKS_MAX: usize = 10;
+/// A row that expires this soon after the look might be gone from one table when the count starts.
+const EXPIRY_MARGIN_SECONDS: u64 = 60;
+
+#[derive(Debug, Clone, Default)]
+pub(in crate::driver::rebuild) struct Cleaner {
+    /// By group: the target when the candidate last agreed with it.
+    agreed: BTreeMap<usize, Table>,
+    /// The groups whose two tables had different row counts in a pause.
+    miscounted: BTreeSet<usize>,
+    setbacks: usize,
+    /// The fewest rows that were left at a correction.
+    rows_left: Option<u64>,
+}
+
+/// Whether neither table has changed since the last round.
+pub(super) fn is_clean(group: &Group, method: &Method, pair: &Pair<'_>) -> bool {
+    let Both { old, new } = pair.tables;
+    !(old.mutating || new.mutating)
+        && group.open.is_none()
+        && group.proved.as_ref().is_some_and(|it| it.void.is_empty() && !it.is_deleting)
+        && group.unproved(new).is_empty()
+        && is_candidate_intact(group, method, new)
+        && changes::changed(group, old, None, 0).is_empty()
+}
+
+impl Cleaner {
+    /// True if some of those rows are still there.
+    pub(super) async fn delete_unproved<S: Site>(
+        &mut self,
+        run: &mut Run<'_, S>,
+        method: &Method,
+        snapshot: &Snapshot,
+        pace: &mut Pace,
+        tails: &mut [Tails],
+    ) -> Step<bool> {
+        let pairs = Pair::copiers(&run.record, &snapshot.look)?;
+        let mut deletes = Vec::new();
+        for (at, pair) in pairs.iter().enumerate() {
+            let Both { old, new } = pair.tables;
+            if !is_candidate_intact(&run.record.groups[at], method, new) {
+                self.correct(run, at, changes::void_all)?;
+            }
+            let group = &mut run.record.groups[at];
+            pace.lost_slices +=
+                u32::from(group.sliced.as_ref().is_some_and(|it| old.has_thinned(&it.partition, it.part)));
+            changes::undo_lost_slices(group, method, pair.tables);
+            let mixed = changes::mixed(group, method, old);
+            tails[at].overruns += u32::from(!mixed.is_empty());
+            changes::void(group, method, &mixed);
+
+            let condition = self.follow_target(run, method, at, pair).await?;
+            let group = &mut run.record.groups[at];
+            let partitions = group.proved.iter().flat_map(|it| it.void.clone()).collect();
+            let deletion = Deletion { blocks: group.unproved(new), partitions, condition };
+            if deletion != Deletion::default()
+                && !ask(run.site, method, pair, Question::Undeleted(deletion.clone()), pace).await?.is_empty()
+            {
+                group.proved.get_or_insert_default().is_deleting = true;
+                deletes.push((at, Change::Delete(deletion)));
+                continue;
+            }
+            group.copied.iter_mut().for_each(|(id, watermark)| watermark.accept(old, id));
+            group.accept_candidate(new);
+            self.agreed.insert(at, old.clone());
+            if self.recount(run, method, at, pair, pace).await? {
+                return Ok(true);
+            }
+        }
+        if deletes.is_empty() {
+            return Ok(false);
+        }
+        let groups = Vec::from_iter(deletes.iter().map(|(at, _)| *at));
+        let statements = open::record(run, method, snapshot, deletes).await?;
+        for (at, outcome) in groups.into_iter().zip(run.journal.send(statements).await?) {
+            open::answered(&mut run.record.groups[at], outcome);
+            done("ALTER TABLE … DELETE on the candidate", &pairs[at].server.label, outcome)?;
+        }
+        Ok(true)
+    }
+
+    /// Voids the partitions whose copied rows have changed. Gives the condition of the DELETEs that are repeated instead.
+    async fn follow_target<S: Site>(
+        &mut self,
+        run: &mut Run<'_, S>,
+        method: &Method,
+        at: usize,
+        pair: &Pair<'_>,
+    ) -> Step<Option<String>> {
+        let (group, old, server) = (&mut run.record.groups[at], pair.tables.old, pair.server);
+        let mut changed = changes::changed(group, old, self.agreed.get(&at), server.now_seconds);
+        if changed.is_empty() {
+            return Ok(None);
+        }
+        let finished = run.site.finished_mutations(&server.uuid, &old.name).await?;
+        let mut condition = None;
+        if let Some(replay) = Replay::of(group, method, old, &changed, &finished) {
+            match run
+                .site
+                .ask(method, &server.uuid, Question::Trial(replay.condition.old), Effort::default())
+                .await
+            {
+                Ok(_) => {
+                    group
+                        .copied
+                        .iter_mut()
+                        .for_each(|(id, it)| it.is_inferred |= replay.explained.contains(id));
+                    changed = &changed - &replay.explained;
+                    condition = Some(replay.condition.new);
+                }
+                Err(code) if is_transient(code) => return Err(refused("a query", &server.label, code).into()),
+                Err(_) => {}
+            }
+        }
+        self.correct(run, at, |group| changes::void(group, method, &changed))?;
+        Ok(condition)
+    }
+
+    /// A merge can hide a dropped part, and put the rows of an attached one into no chunk or into two.
+    pub(super) async fn counts_agree(
+        &mut self,
+        site: &impl Site,
+        method: &Method,
+        pairs: &[Pair<'_>],
+    ) -> Step<bool> {
+        if method.counted.is_none() {
+            return Ok(true);
+        }
+        let counts = pairs
+            .iter()
+            .map(|pair| site.ask(method, &pair.server.uuid, count(pair, None), Effort::default()))
+            .collect();
+        for (at, found) in join_all(counts).await.into_iter().enumerate() {
+            if !found
+                .map_err(|code| refused("the count of both tables", &pairs[at].server.label, code))?
+                .is_empty()
+            {
+                self.miscounted.insert(at);
+            }
+        }
+        Ok(self.miscounted.is_empty())
+    }
+
+    /// Finds the partitions behind a wrong count. True if it has voided any.
+    async fn recount<S: Site>(
+        &mut self,
+        run: &mut Run<'_, S>,
+        method: &Method,
+        at: usize,
+        pair: &Pair<'_>,
+        pace: &mut Pace,
+    ) -> Step<bool> {
+        let group = &run.record.groups[at];
+        if !self.miscounted.contains(&at) || group.sliced.is_some() {
+            return Ok(false);
+        }
+        outside_of_a_pause(&run.record)?;
+        let copied = group.copied.iter().map(|(id, done)| (id.clone(), 0..done.end)).collect();
+        let differing = ask(run.site, method, pair, count(pair, Some(copied)), pace).await?;
+        self.miscounted.remove(&at);
+        self.correct(run, at, |group| {
+            if differing.iter().all(|id| group.copied.contains_key(id)) {
+                changes::void(group, method, &differing);
+            } else {
+                changes::void_all(group);
+            }
+        })?;
+        Ok(!differing.is_empty())
+    }
+
+    /// Has proved rows copied again. Checks and an approval that have seen them no longer count.
+    pub(in crate::driver::rebuild) fn correct<S>(
+        &mut self,
+        run: &mut Run<'_, S>,
+        at: usize,
+        void: impl FnOnce(&mut Group),
+    ) -> Step<()> {
+        let record = &mut run.record;
+        let mut group = record.groups[at].clone();
+        void(&mut group);
+        if group.copied != record.groups[at].copied {
+            outside_of_a_pause(record)?;
+            let is_further =
+                record.stage == Stage::Proved || self.rows_left.is_none_or(|best| run.view.rows_left < best);
+            if is_further {
+                self.rows_left = Some(run.view.rows_left);
+                self.setbacks = 0;
+            }
+            self.setbacks += 1;
+            record.corrections += 1;
+            record.stage = Stage::Copying;
+        }
+        record.groups[at] = group;
+        // One mutation sets every shard back.
+        if self.setbacks > SETBACKS_MAX * record.groups.len() {
+            let message = format!(
+                "the copy did not catch up in {SETBACKS_MAX} tries, and the target is as it was: its copied rows keep changing; stop UPDATEs, and DELETEs that the candidate cannot repeat"
+            );
+            return Err(Stop::Fail(Rule::Y3.blocks(ErrorCode::CandidateNotConverged, message)));
+        }
+        Ok(())
+    }
+}
+
+fn outside_of_a_pause(record: &Rebuild) -> Result<(), Finding> {
+    if record.stage == Stage::Paused {
+        return Err(Rule::Y3.waits(
+            ErrorCode::CandidateNotConverged,
+            "copied rows have changed, and have to be copied again",
+        ));
+    }
+    Ok(())
+}
+
+fn count(pair: &Pair<'_>, ranges: Option<Ranges>) -> Question {
+    Question::Miscounted { ranges, alive_at_seconds: pair.server.now_seconds + EXPIRY_MARGIN_SECONDS }
+}
+
+/// The partitions in the answer.
+async fn ask(
+    site: &impl Site,
+    method: &Method,
+    pair: &Pair<'_>,
+    question: Question,
+    pace: &mut Pace,
+) -> Step<Partitions> {
+    let begun_ms = site.now().boot_ms;
+    match site.ask(method, &pair.server.uuid, question, pace.effort(None)).await {
+        Ok(found) => Ok(found.into_iter().map(|it| it.partition).collect()),
+        Err(code) => Err(pace
+            .failed("a query of the candidate", pair.server, code, site.now().boot_ms - begun_ms)
+            .into()),
+    }
+}

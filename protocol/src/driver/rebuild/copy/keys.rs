@@ -1,0 +1,129 @@
+//! Y-11: scans the keys of all uncopied rows before any of them is copied. Merges only remove rows, so the copy then finds no
+//! row that the scan has not seen.
+
+use super::pace::Pace;
+use crate::driver::rebuild::failure::{is_about_a_row, misfit};
+use crate::driver::rebuild::pair::Pair;
+use crate::driver::rebuild::site::{Effort, Keys, Question, Site};
+use crate::driver::rebuild::together::join_all;
+use crate::driver::rebuild::{Run, Step, Stop};
+use crate::observation::rebuild::{Ends, LookAsk};
+use crate::rebuild::chunk::{Chunk, border_below, left};
+use crate::rebuild::identity::Scan;
+use crate::rebuild::method::Method;
+use crate::record::rebuild::Group;
+
+/// Up to so many new rows, a scan keeps their keys in memory and skips all other rows.
+const FEW_ROWS: u64 = 1 << 20;
+/// Otherwise one query takes a share of the keys with about this many rows, and spills them to disk.
+const SHARE_ROWS: u64 = 128 << 20;
+
+/// The scans of one group.
+struct Search<'a> {
+    group: usize,
+    pair: Pair<'a>,
+    /// The uncopied rows. Each is compared with all rows below `ends`.
+    rows: Chunk,
+    ends: Ends,
+    queries: Vec<Keys>,
+    effort: Effort,
+}
+
+/// Gives each group's goal as far as it is scanned.
+pub(super) async fn scan<S: Site>(
+    run: &mut Run<'_, S>,
+    method: &Method,
+    pairs: &[Pair<'_>],
+    goals: &[Ends],
+    pace: &mut Pace,
+) -> Step<Vec<Ends>> {
+    if method.scans.is_empty() {
+        return Ok(goals.to_vec());
+    }
+    let site = run.site;
+    let scanned = |at: usize, group: &Group| -> Ends {
+        let below = |id: &str, end: u64| {
+            border_below(pairs[at].tables.old, id, end.min(group.watermark(id).scanned), method.unit)
+        };
+        goals[at].iter().map(|(id, end)| (id.clone(), below(id, *end))).collect()
+    };
+    let mut searches = Vec::new();
+    for (at, group) in run.record.groups.iter().enumerate() {
+        let has_rows_below =
+            |ends: &Ends| Chunk::all(group, ends).parts(pairs[at].tables.old).next().is_some();
+        // New rows are compared with the candidate, so that must first get all rows of the last scan.
+        if group.sliced.is_none() && !has_rows_below(&scanned(at, group)) && has_rows_below(&goals[at]) {
+            searches.push(Search::new(at, group, pairs[at], &goals[at], pace.effort(run.throttle())));
+        }
+    }
+    run.view.is_proving = searches.iter().any(|it| it.queries != [Keys::OfNewRows]);
+    run.announce();
+    let results = join_all(searches.iter().map(|it| it.run(site, method)).collect()).await;
+    run.view.is_proving = false;
+
+    for (Search { group, pair, rows, .. }, result) in searches.into_iter().zip(results) {
+        match result {
+            Err((code, _)) if is_about_a_row(code) => {
+                return Err(Stop::Fail(misfit(site, method, pair.server, &rows, code).await));
+            }
+            Err((code, elapsed_ms)) => {
+                return Err(pace.failed("the scan of the keys", pair.server, code, elapsed_ms).into());
+            }
+            Ok(Some(scan)) => {
+                // A row may seem uncancelled only because a merge or a DELETE has just taken its partner away.
+                let look = site.look(&LookAsk::of(&run.record.names)).await;
+                let now = Pair::copiers(&run.record, &look)?[group].tables.old;
+                let is_mutated = now.mutating || now.mutations != pair.tables.old.mutations;
+                if !matches!(scan, Scan::Uncancelled { .. })
+                    || (rows.is_intact(now, method.unit) && !is_mutated)
+                {
+                    return Err(Stop::Fail(scan.finding(&method.mapping, &pair.server.label)));
+                }
+            }
+            Ok(None) => {
+                for (id, range) in rows.ranges {
+                    let watermark = run.record.groups[group].copied.entry(id.clone()).or_default();
+                    watermark.scanned = range.end;
+                    watermark.accept(pair.tables.old, &id);
+                }
+            }
+        }
+    }
+    Ok(run.record.groups.iter().enumerate().map(|(at, group)| scanned(at, group)).collect())
+}
+
+impl<'a> Search<'a> {
+    fn new(at: usize, group: &Group, pair: Pair<'a>, goal: &Ends, mut effort: Effort) -> Self {
+        let rows = Chunk::all(group, goal);
+        let mut ends: Ends = group.copied.iter().map(|(id, done)| (id.clone(), done.end)).collect();
+        ends.extend(rows.ranges.iter().map(|(id, range)| (id.clone(), range.end)));
+        let shares = pair.tables.old.rows().div_ceil(SHARE_ROWS) << effort.halvings.min(4);
+        let mut queries = Vec::from_iter((0..shares).map(|share| Keys::Share { share, shares }));
+        if pair.tables.new.rows() > 0 && left(group, pair.tables.old).rows <= FEW_ROWS >> effort.halvings {
+            queries = vec![Keys::OfNewRows];
+            // Its reads do not shrink with the new rows, so under a limit the copy might never catch up.
+            effort.bytes_per_second = None;
+        }
+        Self { group: at, pair, rows, ends, queries, effort }
+    }
+
+    /// The first scan that finds rows. A query that fails gives its error code and its duration.
+    async fn run<'m>(&self, site: &impl Site, method: &'m Method) -> Result<Option<&'m Scan>, (u32, u64)> {
+        for keys in &self.queries {
+            for scan in &method.scans {
+                let question = Question::Scan {
+                    scan: scan.clone(),
+                    ranges: self.rows.ranges.clone(),
+                    ends: self.ends.clone(),
+                    keys: *keys,
+                };
+                let begun_ms = site.now().boot_ms;
+                let found = site.ask(method, &self.pair.server.uuid, question, self.effort).await;
+                if !found.map_err(|code| (code, site.now().boot_ms - begun_ms))?.is_empty() {
+                    return Ok(Some(scan));
+                }
+            }
+        }
+        Ok(None)
+    }
+}

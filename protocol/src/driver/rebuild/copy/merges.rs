@@ -1,0 +1,98 @@
+//! Y-2: the candidate's merges are held, so that a chunk stays in parts of its own. When parts pile up, the copy rests and lets
+//! them merge.
+
+use crate::driver::rebuild::pair::Pair;
+use crate::driver::rebuild::site::Site;
+use crate::driver::rebuild::{Run, Step, settings};
+use crate::observation::rebuild::{Look, Table};
+use crate::record::rebuild::{Group, Stage};
+use crate::sql::marks::Mark;
+use crate::types::code::ErrorCode;
+use crate::types::rule::Rule;
+
+/// The copy rests when the pile has grown by this much, until half of that is gone.
+const PILE_MAX: usize = 128;
+/// An idle table looks for merges only once a minute.
+const PATIENCE_MS: u64 = 120_000;
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Merges {
+    /// The pile that merges do not reduce.
+    settled: usize,
+    rest: Option<Rest>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Rest {
+    pile: usize,
+    /// When the pile last shrank.
+    since_ms: u64,
+}
+
+impl Merges {
+    /// True if it had to set the mark. It waits while the copy rests.
+    pub(super) async fn hold<S: Site>(&mut self, run: &mut Run<'_, S>, look: &Look) -> Step<bool> {
+        let pairs = Pair::all(&run.record.names, look)?;
+        let is_proved = |pair: &Pair<'_>| {
+            let has_only_proved =
+                |it: &Group| it.tables == pair.group() && it.unproved(pair.tables.new).is_empty();
+            run.record.groups.iter().any(has_only_proved)
+        };
+        let may_rest =
+            run.record.stage != Stage::Paused && Pair::first_of_groups(&pairs).iter().all(is_proved);
+        let pile = pairs.iter().map(|pair| pile(pair.tables.new)).max().unwrap_or(0);
+        let candidates = Vec::from_iter(pairs.iter().map(Pair::candidate));
+        if !(may_rest && self.needs_rest(pile, run.site.now().boot_ms)) {
+            return settings::mark(run, Mark::Hold, candidates).await;
+        }
+        settings::unmark(run, Mark::Hold, candidates).await?;
+        Err(Rule::Y2
+            .waits(ErrorCode::CandidateNotConverged, "waiting for the candidate's parts to merge")
+            .into())
+    }
+
+    fn needs_rest(&mut self, pile: usize, now_ms: u64) -> bool {
+        self.settled = self.settled.min(pile);
+        self.rest = match self.rest {
+            None if pile < self.settled + PILE_MAX => None,
+            Some(_) if pile <= self.settled + PILE_MAX / 2 => None,
+            Some(rest) if pile >= rest.pile && now_ms > rest.since_ms + PATIENCE_MS => {
+                self.settled = pile;
+                None
+            }
+            Some(rest) if pile >= rest.pile => Some(rest),
+            _ => Some(Rest { pile, since_ms: now_ms }),
+        };
+        self.rest.is_some()
+    }
+}
+
+/// The parts of the fullest partition, or a sixteenth of those that all partitions have beyond their first 8.
+fn pile(table: &Table) -> usize {
+    let counts = table.parts.chunk_by(|one, next| one.partition == next.partition).map(<[_]>::len);
+    let surplus: usize = counts.clone().map(|parts| parts.saturating_sub(8)).sum();
+    counts.max().unwrap_or(0).max(surplus / 16)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // proves: Y-2
+    #[test]
+    fn the_copy_rests_until_half_the_pile_is_gone_or_merges_make_no_progress() {
+        let mut merges = Merges::default();
+        let merging = [(127, 0, false), (128, 1, true), (65, 2, true), (64, 3, false), (100, 4, false)];
+        let stuck = [
+            (130, 5, true),
+            (129, 100, true),
+            (129, 220, true),
+            (129, 221, false),
+            (256, 222, false),
+            (257, 223, true),
+        ];
+        for (pile, seconds, rests) in merging.into_iter().chain(stuck) {
+            assert_eq!(merges.needs_rest(pile, seconds * 1_000), rests, "at {seconds} s");
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! Y-2: the record has each statement that changes the candidate, from before it is sent until it cannot run any more.
+
+use super::snapshot::Snapshot;
+use crate::authority::local::LocalOutcome;
+use crate::driver::rebuild::pair::Pair;
+use crate::driver::rebuild::site::{Change, Site, Statement};
+use crate::driver::rebuild::{Run, Step};
+use crate::observation::rebuild::{Look, Server};
+use crate::rebuild::method::Method;
+use crate::record::rebuild::{Group, Open, Rebuild};
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::ServerUuid;
+use crate::types::limits::DISPATCH_PERMIT_MS_MAX;
+use crate::types::rule::Rule;
+
+/// A proxy has sent the statement twice, or the server does not know whether Keeper has committed its part.
+const MAY_STILL_ARRIVE: [u32; 2] = [216, 319];
+
+/// Records a change for each of these groups, and gives the statements to send.
+pub(super) async fn record<S: Site>(
+    run: &mut Run<'_, S>,
+    method: &Method,
+    snapshot: &Snapshot,
+    changes: Vec<(usize, Change)>,
+) -> Step<Vec<(ServerUuid, String, Statement)>> {
+    let pairs = Pair::copiers(&run.record, &snapshot.look)?;
+    let ahead_ms = run.site.now().boot_ms - snapshot.taken_ms + DISPATCH_PERMIT_MS_MAX;
+    let mut statements = Vec::new();
+    for (at, change) in changes {
+        let server = pairs[at].server.uuid.clone();
+        let query_id = run.journal.query_id();
+        let until_seconds = pairs[at].server.now_seconds + ahead_ms / 1_000;
+        run.record.groups[at].open =
+            Some(Open { server: server.clone(), query_id: query_id.clone(), until_seconds, work: None });
+        statements.push((
+            server,
+            query_id,
+            Statement::Rows { method: Box::new(method.clone()), change, until_seconds },
+        ));
+    }
+    run.save().await?;
+    Ok(statements)
+}
+
+pub(super) fn answered(group: &mut Group, outcome: LocalOutcome) {
+    group.open.take_if(|_| match outcome {
+        LocalOutcome::Done | LocalOutcome::NotSent => true,
+        LocalOutcome::Failed(code) => !MAY_STILL_ARRIVE.contains(&code),
+        _ => false,
+    });
+}
+
+/// What such a statement has done need not be known: its rows are unproved, and a DELETE is repeated while its rows are there.
+pub(super) fn wait_for_unanswered(record: &mut Rebuild, look: &Look) -> Result<(), Finding> {
+    for group in &mut record.groups {
+        let Some(open) = &group.open else { continue };
+        let may_run =
+            |it: &&Server| it.now_seconds <= open.until_seconds || it.running.contains_key(&open.query_id);
+        if let Some(server) = look.servers.iter().find(|it| it.uuid == open.server).filter(may_run) {
+            let message = format!("waiting for the end of query {} on {}", open.query_id, server.label);
+            return Err(Rule::Y2.waits(ErrorCode::CandidateNotConverged, message));
+        }
+        group.open = None;
+    }
+    Ok(())
+}

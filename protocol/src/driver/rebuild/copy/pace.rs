@@ -1,0 +1,121 @@
+//! Y-2: how much a statement may do and when the next may begin, as the spec and the last failures say.
+
+use crate::driver::rebuild::failure::refused;
+use crate::driver::rebuild::site::Effort;
+use crate::observation::rebuild::Server;
+use crate::rebuild::chunk::{Limit, Size, scaled};
+use crate::rebuild::method::Method;
+use crate::types::code::ErrorCode;
+use crate::types::finding::{Finding, Severity};
+use crate::types::rule::Rule;
+use crate::types::server_error::server_error;
+
+const CHUNK: Size = Size { rows: 8 << 20, bytes: 1 << 30 };
+/// An ordered chunk is sorted in memory.
+const ORDERED_CHUNK: Size = Size { rows: 4 << 20, bytes: 256 << 20 };
+/// The copy reads a row once, and the proof once in each table.
+const READS_PER_ROW: u64 = 3;
+/// A throttled chunk takes about this long, so that a new limit applies soon.
+const CHUNK_SECONDS: u64 = 10;
+/// Small copies are all overhead, and say nothing about the speed of a large one.
+const BYTES_PER_SECOND_MIN: u64 = 10_000_000;
+/// The limits on rows, memory and bytes.
+const TOO_LARGE: [u32; 3] = [158, 241, 307];
+const HALVINGS_MAX: u32 = 8;
+/// After so many chunks without a failure, the size is doubled again.
+const RECOVERY_CHUNKS: u32 = 64;
+const FAILURES_MAX: u32 = 16;
+const HEARTBEAT_MS_MIN: u64 = 1_000;
+
+#[derive(Debug, Clone, Default)]
+pub(in crate::driver::rebuild) struct Pace {
+    effort: Effort,
+    /// How often a DELETE has taken rows out of the part that is being sliced. Larger slices get through between two of them.
+    pub(super) lost_slices: u32,
+    /// These three count since the last chunk that was proved, or the last failure.
+    failures: u32,
+    pub(super) mismatches: u32,
+    successes: u32,
+    /// When the last chunk began, and its bytes in the largest group.
+    last_begun_ms: u64,
+    last_bytes: u64,
+    /// Of the fastest chunk, with its proof.
+    bytes_per_second: u64,
+}
+
+impl Pace {
+    pub(super) fn limit(&self, method: &Method, max_rows: Option<u64>, throttle: Option<u64>) -> Limit {
+        let grown = |value: u64| value.saturating_mul(4_u64.saturating_pow(self.lost_slices));
+        let read = if method.is_ordered() { ORDERED_CHUNK } else { CHUNK };
+        let throttled = throttle.map_or(u64::MAX, |rate| scaled(rate, CHUNK_SECONDS, READS_PER_ROW));
+        Limit {
+            read: Size {
+                rows: grown(read.rows) >> self.effort.halvings,
+                bytes: grown(read.bytes) >> self.effort.halvings,
+            },
+            written: Size { rows: grown(max_rows.unwrap_or(u64::MAX)), bytes: grown(throttled) },
+        }
+    }
+
+    pub(super) fn effort(&self, bytes_per_second: Option<u64>) -> Effort {
+        Effort { bytes_per_second, ..self.effort }
+    }
+
+    /// How long the throttle holds back the next chunk.
+    pub(in crate::driver::rebuild) fn wait_ms(&self, throttle: Option<u64>, now_ms: u64) -> u64 {
+        let takes_ms = throttle.map_or(0, |rate| scaled(self.last_bytes, READS_PER_ROW * 1_000, rate));
+        self.last_begun_ms.saturating_add(takes_ms).saturating_sub(now_ms)
+    }
+
+    /// How long these bytes would take without a throttle.
+    pub(in crate::driver::rebuild) fn estimate_ms(&self, bytes: u64) -> u64 {
+        scaled(bytes, 1_000, self.bytes_per_second.max(BYTES_PER_SECOND_MIN))
+    }
+
+    pub(super) fn bytes_per_second(&self, throttle: Option<u64>) -> Option<u64> {
+        Some(self.bytes_per_second.min(throttle.unwrap_or(u64::MAX) / READS_PER_ROW)).filter(|it| *it > 0)
+    }
+
+    pub(super) fn copied(&mut self, bytes: u64, begun_ms: u64, now_ms: u64) {
+        self.last_begun_ms = begun_ms;
+        self.last_bytes = bytes;
+        self.bytes_per_second = self.bytes_per_second.max(scaled(bytes, 1_000, now_ms - begun_ms));
+        self.failures = 0;
+        self.successes += 1;
+        if self.successes.is_multiple_of(RECOVERY_CHUNKS) {
+            self.effort.halvings = self.effort.halvings.saturating_sub(1);
+        }
+    }
+
+    pub(super) fn forget_failures(&mut self) {
+        self.failures = 0;
+    }
+
+    /// Learns from a statement that has failed after this time.
+    pub(super) fn failed(&mut self, what: &str, server: &Server, code: u32, elapsed_ms: u64) -> Finding {
+        self.failures += 1;
+        self.successes = 0;
+        if code == 0 && elapsed_ms > HEARTBEAT_MS_MIN {
+            // A proxy may have closed the silent connection. Others cannot take many headers, so there are none until then.
+            self.effort.heartbeat_ms = Some(HEARTBEAT_MS_MIN.max(elapsed_ms / 4));
+        }
+        let error = if code == 0 { "no answer".to_owned() } else { server_error(code).to_string() };
+        let message = format!(
+            "{what} has failed {} times in a row on {}, the last with {error}",
+            self.failures, server.label
+        );
+        let blocks = Rule::Y2.blocks(ErrorCode::CapabilityMissing, message);
+        if TOO_LARGE.contains(&code) && self.effort.halvings == HALVINGS_MAX {
+            return blocks.remedied(
+                "Smaller statements did not help. Raise the limits in the rebuildUser's profile, or checks.maxMemoryBytes of the PublicationCluster.",
+            );
+        }
+        self.effort.halvings += u32::from(TOO_LARGE.contains(&code));
+        match refused(what, &server.label, code) {
+            why if why.severity == Severity::Block || self.failures < FAILURES_MAX => why,
+            _ => blocks.remedied(
+                "The server's message is in system.query_log, under a query_id that begins with chpub1-rebuild-. The rebuild continues when the cause is fixed.",
+            ),
+        }
+    }
+}

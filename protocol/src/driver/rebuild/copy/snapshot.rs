@@ -1,0 +1,62 @@
+//! Y-2: a look at the tables from which a chunk can be planned.
+
+use crate::driver::rebuild::pair::{Pair, sync, uncommitted};
+use crate::driver::rebuild::site::Site;
+use crate::driver::rebuild::{Run, Step};
+use crate::observation::rebuild::{Ends, Look, LookAsk};
+use crate::rebuild::chunk::committed;
+use crate::types::code::ErrorCode;
+use crate::types::rule::Rule;
+
+/// Most mutations of a few rows end within these looks.
+const LOOKS_MAX: u32 = 20;
+const POLL_MS: u64 = 50;
+
+#[derive(Debug)]
+pub(super) struct Snapshot {
+    /// No copier has an unfinished mutation.
+    pub(super) look: Look,
+    /// When the look ended, by the monotonic clock.
+    pub(super) taken_ms: u64,
+    /// For each group: below these blocks, the copier has every row that the target will ever get.
+    pub(super) committed: Vec<Ends>,
+}
+
+impl Snapshot {
+    pub(super) async fn after<S: Site>(run: &Run<'_, S>, first: &Look) -> Step<Self> {
+        let (site, record) = (run.site, &run.record);
+        let pairs = Pair::copiers(record, first)?;
+        // The parts were read first. So each block below their end is either listed here, or committed and then fetched.
+        let uncommitted = uncommitted(site, &pairs).await?;
+        let committed =
+            pairs.iter().zip(&uncommitted).map(|(pair, held)| committed(pair.tables.old, held)).collect();
+        // Waiting for every replica of the candidate slows the copy down to the slowest of them.
+        let mut tables = Vec::from_iter(Pair::all(&record.names, first)?.iter().map(Pair::candidate));
+        tables.extend(pairs.iter().map(Pair::target));
+        sync(site, tables).await?;
+
+        let mut earlier = first.clone();
+        let mut message = String::new();
+        for _ in 0..LOOKS_MAX {
+            let look = site.look(&LookAsk::of(&record.names)).await;
+            match unfinished_mutation(&Pair::copiers(record, &earlier)?, &Pair::copiers(record, &look)?) {
+                Some(found) => message = found,
+                None => return Ok(Self { look, taken_ms: site.now().boot_ms, committed }),
+            }
+            earlier = look;
+            site.sleep(POLL_MS).await;
+        }
+        Err(Rule::Y3.waits(ErrorCode::CandidateNotConverged, message).into())
+    }
+}
+
+/// A look reads parts and mutations at different moments, so only a later look shows that a part's mutation has finished.
+fn unfinished_mutation(earlier: &[Pair<'_>], later: &[Pair<'_>]) -> Option<String> {
+    earlier.iter().zip(later).find_map(|(before, now)| {
+        let both = [(before.tables.old, now.tables.old), (before.tables.new, now.tables.new)];
+        let (_, table) = both
+            .iter()
+            .find(|(before, now)| before.mutating || now.mutating || before.mutations != now.mutations)?;
+        Some(format!("{}: waiting for a mutation on {}", table.name.table, now.server.label))
+    })
+}

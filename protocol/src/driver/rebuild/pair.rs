@@ -1,0 +1,128 @@
+//! The two tables of a rebuild on one server, and the replicas that copy them.
+
+use super::failure::done;
+use super::site::Site;
+use super::{Step, Stop, settings};
+use crate::authority::local::SyncAsk;
+use crate::observation::rebuild::{Both, Ends, Look, Server, Table};
+use crate::observation::unread::read_failures;
+use crate::record::rebuild::Rebuild;
+use crate::sql::marks::Mark;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::Names;
+use crate::types::rule::Rule;
+
+const SYNC_SECONDS: u64 = 10;
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Pair<'a> {
+    pub(super) server: &'a Server,
+    pub(super) tables: Both<&'a Table>,
+}
+
+impl<'a> Pair<'a> {
+    /// On every server.
+    pub(super) fn all(names: &Names, look: &'a Look) -> Result<Vec<Self>, Finding> {
+        read_failures(&look.failures).map_or(Ok(()), Err)?;
+        let on = |server: &'a Server| {
+            let table = |field: &str, name: &str, code: ErrorCode| {
+                let message = format!(
+                    "{field}: {name} does not exist on {}; a rebuild needs both tables on every replica",
+                    server.label
+                );
+                server.table(&names.database, name).ok_or_else(|| Rule::Y1.blocks(code, message))
+            };
+            let old = table("target", &names.target, ErrorCode::TargetInvalid)?;
+            let new = table("candidate", &names.candidate, ErrorCode::CandidateInvalid)?;
+            Ok(Self { server, tables: Both { old, new } })
+        };
+        look.servers.iter().map(on).collect()
+    }
+
+    /// The first server of each replica group, which copies its rows.
+    pub(super) fn first_of_groups(all: &[Self]) -> Vec<Self> {
+        let is_first =
+            |(at, pair): &(usize, &Self)| all[..*at].iter().all(|other| other.group() != pair.group());
+        all.iter().enumerate().filter(is_first).map(|(_, pair)| *pair).collect()
+    }
+
+    /// The same in the order of the record's groups, if the tables are still the recorded ones.
+    pub(super) fn copiers(record: &Rebuild, look: &'a Look) -> Step<Vec<Self>> {
+        let changed = |what: &str| {
+            let message = format!(
+                "{what} during the rebuild; the target is as it was, so start again with a new candidate"
+            );
+            Stop::Fail(Rule::Y3.blocks(ErrorCode::IdentityDrift, message))
+        };
+        let pairs = Self::all(&record.names, look)?;
+        if pairs.iter().any(|pair| record.groups.iter().all(|group| group.tables != pair.group())) {
+            return Err(changed("the target or the candidate was replaced, or a shard was added,"));
+        }
+        if pairs.iter().any(|pair| pair.tables.map(Table::definition) != record.definitions) {
+            return Err(changed(
+                "a column, index, projection, constraint, key or TTL of the target or the candidate changed",
+            ));
+        }
+        let first =
+            record.groups.iter().map(|group| pairs.iter().find(|pair| pair.group() == group.tables).copied());
+        first.collect::<Option<_>>().ok_or_else(|| changed("a shard was removed"))
+    }
+
+    pub(super) fn group(&self) -> Both<String> {
+        self.tables.map(|table| self.server.group_of(table))
+    }
+
+    pub(super) fn target(&self) -> (&'a Server, &'a Table) {
+        (self.server, self.tables.old)
+    }
+
+    pub(super) fn candidate(&self) -> (&'a Server, &'a Table) {
+        (self.server, self.tables.new)
+    }
+
+    /// Y-3: the switch must not undo a setting or a comment that the target has got since the start.
+    pub(super) fn keeps_options(&self, record: &Rebuild) -> Result<(), Finding> {
+        let Both { old, new } = self.tables;
+        let mut unequal = old.unequal_options(new);
+        if settings::remembered(record, self.server, new, Mark::Hold) == Mark::Hold.value_in(&old.engine_full)
+        {
+            unequal.remove(Mark::Hold.setting());
+        }
+        unequal.difference(&record.unequal_options).next().map_or(Ok(()), |option| {
+            let Names { target, candidate, .. } = &record.names;
+            let message = format!(
+                "{option} has changed on {}, and now differs between {target} and {candidate}; run the same ALTER on both, and the rebuild continues",
+                self.server.label
+            );
+            Err(Rule::Y3.blocks(ErrorCode::IdentityDrift, message))
+        })
+    }
+}
+
+/// Waits until these replicas have all that is committed.
+pub(super) async fn sync(site: &impl Site, mut tables: Vec<(&Server, &Table)>) -> Result<(), Finding> {
+    tables.retain(|(_, table)| table.keeper_path.is_some());
+    let asks = tables.iter().map(|(server, table)| SyncAsk {
+        server: server.uuid.clone(),
+        table: table.name.clone(),
+        wait_seconds: SYNC_SECONDS,
+    });
+    let outcomes = site.sync(&Vec::from_iter(asks)).await;
+    for ((server, table), outcome) in tables.iter().zip(outcomes) {
+        done(&format!("SYSTEM SYNC REPLICA {}", table.name.table), &server.label, outcome)?;
+    }
+    Ok(())
+}
+
+pub(super) async fn sync_both(site: &impl Site, pairs: &[Pair<'_>]) -> Result<(), Finding> {
+    sync(site, pairs.iter().flat_map(|pair| [pair.target(), pair.candidate()]).collect()).await
+}
+
+/// The lowest uncommitted block of each of the target's partitions, for each pair.
+pub(super) async fn uncommitted(site: &impl Site, pairs: &[Pair<'_>]) -> Result<Vec<Ends>, Finding> {
+    let path = |pair: &Pair<'_>| Some((pair.server.uuid.clone(), pair.tables.old.keeper_path.clone()?));
+    let mut found = site.uncommitted(&Vec::from_iter(pairs.iter().filter_map(path))).await?.into_iter();
+    // A table that is not replicated numbers a block as it commits it.
+    Ok(pairs.iter().map(|pair| path(pair).and_then(|_| found.next()).unwrap_or_default()).collect())
+}

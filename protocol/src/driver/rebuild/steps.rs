@@ -1,0 +1,208 @@
+//! The way of a rebuild from its record to its pause. [`Steps::advance`] lists the steps.
+
+use super::copy::{Copier, Round};
+use super::pair::Pair;
+use super::pause::{self, waits};
+use super::query_log::HiddenChanges;
+use super::site::Site;
+use super::survey::{Survey, survey};
+use super::together::within;
+use super::{IDLE_MS, RETRY_MS, Readiness, Run, Step, Stop, Wish};
+use crate::observation::rebuild::LookAsk;
+use crate::rebuild::changes::void;
+use crate::rebuild::method::Method;
+use crate::record::rebuild::{Attempts, Stage};
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+
+/// Pauses under one generation of the object.
+const ATTEMPTS_MAX: u32 = 6;
+/// The disks and the writers are checked this often during the copy.
+const SURVEY_EVERY_MS: u64 = 60_000;
+
+/// What the steps keep between passes.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Steps {
+    pub(super) copier: Copier,
+    surveyed: Option<Surveyed>,
+    backoff: Option<Backoff>,
+}
+
+#[derive(Debug, Clone)]
+struct Surveyed {
+    method: Method,
+    generation: i64,
+    until_ms: u64,
+}
+
+/// The last pause has ended without a switch.
+#[derive(Debug, Clone)]
+struct Backoff {
+    why: Finding,
+    until_ms: u64,
+}
+
+impl Steps {
+    /// One round of the copy, and the switch if it is due. The caller lifts the pause.
+    pub(super) async fn advance<S: Site>(&mut self, run: &mut Run<'_, S>) -> Step<()> {
+        self.follow_the_spec(run);
+        wait_for_admission(run)?;
+        let method = self.method(run).await?;
+        wait_while_suspended(run)?;
+        self.catch_up(run, &method).await?;
+        wait_for_checks_and_cutover(run)?;
+        self.wait_until_a_pause_can_succeed(run)?;
+        let survey = survey_for_the_pause(run).await?;
+        self.follow_hidden_changes(run, &method).await?;
+        self.catch_up(run, &method).await?;
+        self.pause_and_switch(run, &survey).await
+    }
+
+    /// What the status says between two pauses.
+    pub(super) fn retrying(&self) -> Option<Finding> {
+        let why = self.backoff.as_ref()?.why.message.trim_end_matches("; retrying");
+        let message = format!("the last pause ended without a switch, because {why}; retrying");
+        Some(Rule::Y7.waits(ErrorCode::CandidateNotConverged, message))
+    }
+
+    fn follow_the_spec<S>(&mut self, run: &mut Run<'_, S>) {
+        let generation = run.request.generation;
+        if run.record.attempts.generation != generation {
+            run.record.attempts = Attempts { generation, pauses: 0 };
+            self.backoff = None;
+            self.copier.start_afresh();
+        }
+    }
+
+    /// From a survey that is at most a minute old.
+    async fn method<S: Site>(&mut self, run: &mut Run<'_, S>) -> Step<Method> {
+        let (site, request) = (run.site, run.request);
+        let is_current =
+            |it: &&Surveyed| site.now().boot_ms < it.until_ms && it.generation == request.generation;
+        if let Some(surveyed) = self.surveyed.as_ref().filter(is_current) {
+            return Ok(surveyed.method.clone());
+        }
+        // A table that was replaced or altered ends the rebuild, whatever else the survey would say of it.
+        Pair::copiers(&run.record, &site.look(&LookAsk::of(&request.names)).await)?;
+        let method = survey(site, request, run.view).await?.method;
+        let until_ms = site.now().boot_ms + SURVEY_EVERY_MS;
+        self.surveyed = Some(Surveyed { method: method.clone(), generation: request.generation, until_ms });
+        Ok(method)
+    }
+
+    /// One round. It passes if that has caught up, and was short enough for a pause to hold another.
+    async fn catch_up<S: Site>(&mut self, run: &mut Run<'_, S>, method: &Method) -> Step<()> {
+        match self.copier.pace.wait_ms(run.throttle(), run.site.now().boot_ms) {
+            0 => {}
+            ms if ms <= IDLE_MS => run.site.sleep(ms).await,
+            ms => return Err(Stop::Later(IDLE_MS.min(ms - IDLE_MS), None)),
+        }
+        if run.record.stage == Stage::Pending {
+            run.record.stage = Stage::Copying;
+        }
+        let begun = run.site.now();
+        if run.site.is_interrupted() || self.copier.round(run, method).await? == Round::Behind {
+            return Err(Stop::Later(0, None));
+        }
+        run.view.caught_up_ms = Some(begun.wall_ms);
+        let needed_ms = 2 * (run.site.now().boot_ms - begun.boot_ms);
+        if needed_ms > run.request.max_pause_ms {
+            let message = format!(
+                "copying and checking the newest rows needs a pause of {} s; if that lasts, raise maxPauseSeconds or maxBytesPerSecond",
+                needed_ms.div_ceil(1_000)
+            );
+            return Err(Stop::Later(0, Some(waits(message))));
+        }
+        run.record.stage = Stage::Proved;
+        Ok(())
+    }
+
+    fn wait_until_a_pause_can_succeed<S: Site>(&self, run: &Run<'_, S>) -> Step<()> {
+        let blocks = |message: String| Err(Rule::Y7.blocks(ErrorCode::CandidateNotConverged, message).into());
+        if run.record.attempts.pauses >= ATTEMPTS_MAX {
+            let last = self.backoff.as_ref().map_or("the operator restarted", |it| &it.why.message);
+            return blocks(format!(
+                "{ATTEMPTS_MAX} pauses ended without a switch, the last because {last}; change maxPauseSeconds to try again"
+            ));
+        }
+        let needed_ms = 2 * self.copier.pace.estimate_ms(self.copier.tail_bytes);
+        if needed_ms > run.request.max_pause_ms {
+            return blocks(format!(
+                "the rows that merge with new inserts are copied during the pause, which needs about {} s; raise maxPauseSeconds, or stop their writers",
+                needed_ms.div_ceil(1_000)
+            ));
+        }
+        if self.backoff.as_ref().is_some_and(|it| run.site.now().boot_ms < it.until_ms) {
+            return Err(Stop::Later(RETRY_MS * 2, None));
+        }
+        Ok(())
+    }
+
+    async fn follow_hidden_changes<S: Site>(&mut self, run: &mut Run<'_, S>, method: &Method) -> Step<()> {
+        let hidden = HiddenChanges::read(run.site, &run.record).await?;
+        if hidden.count != run.record.hidden_changes {
+            for at in 0..run.record.groups.len() {
+                self.copier.cleaner.correct(run, at, |group| void(group, method, &hidden.doubted(group)))?;
+            }
+            run.record.hidden_changes = hidden.count;
+        }
+        if run.record.stage == Stage::Proved { Ok(()) } else { Err(Stop::Later(0, None)) }
+    }
+
+    async fn pause_and_switch<S: Site>(&mut self, run: &mut Run<'_, S>, survey: &Survey) -> Step<()> {
+        let (site, max_pause_ms) = (run.site, run.request.max_pause_ms);
+        if site.is_interrupted() {
+            return Ok(());
+        }
+        pause::begin(run, survey).await?;
+        let mut doing = "";
+        let why = match within(site, max_pause_ms, pause::switch(run, &mut self.copier, survey, &mut doing))
+            .await
+        {
+            Some(Ok(())) => waits("the statement was not sent"),
+            Some(Err(Stop::Wait(why))) => why,
+            Some(Err(stop)) => return Err(stop),
+            None => waits(format!("maxPauseSeconds ran out while {doing}")),
+        };
+        self.backoff =
+            Some(Backoff { why, until_ms: site.now().boot_ms + (1_000 << run.record.attempts.pauses) });
+        Ok(())
+    }
+}
+
+fn wait_for_admission<S>(run: &Run<'_, S>) -> Step<()> {
+    match &run.request.readiness {
+        Readiness::Failed(why) => Err(Stop::Fail(why.clone())),
+        Readiness::Objects(why) if run.record.stage == Stage::Pending => Err(why.clone().into()),
+        _ => Ok(()),
+    }
+}
+
+fn wait_while_suspended<S>(run: &mut Run<'_, S>) -> Step<()> {
+    run.view.is_suspended = run.request.wish == Wish::Suspend;
+    if run.view.is_suspended { Err(Stop::Later(IDLE_MS, None)) } else { Ok(()) }
+}
+
+fn wait_for_checks_and_cutover<S>(run: &Run<'_, S>) -> Step<()> {
+    match &run.request.readiness {
+        Readiness::Objects(why) => Err(Stop::Later(IDLE_MS, Some(why.clone()))),
+        Readiness::Ready if run.request.manual => Err(Stop::Later(IDLE_MS, None)),
+        Readiness::Ready => Ok(()),
+        _ => Err(Stop::Later(RETRY_MS, None)),
+    }
+}
+
+async fn survey_for_the_pause<S: Site>(run: &mut Run<'_, S>) -> Step<Survey> {
+    let (site, request) = (run.site, run.request);
+    // A long insert would use up the pause, so it is waited for before.
+    let drained = within(site, request.max_pause_ms, pause::drain(site, &request.names, false)).await;
+    drained.ok_or_else(|| waits("waiting for a long insert into the target"))??;
+    let survey = survey(site, request, run.view).await?;
+    survey.unpausable.clone().map_or(Ok(()), Err)?;
+    Pair::all(&request.names, &survey.look)?.iter().try_for_each(|pair| pair.keeps_options(&run.record))?;
+    if site.has_backlog().await? {
+        return Err(waits("the DDL queue has an unfinished entry, which the switch would wait for").into());
+    }
+    Ok(survey)
+}

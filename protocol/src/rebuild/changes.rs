@@ -1,0 +1,154 @@
+//! Y-3: what has happened to proved rows since their proof, in either table, and what has to be copied again.
+//!
+//! The numbers in the record show that something has changed, also after a restart. The last look, which only the running
+//! process has, can show that the change was harmless.
+
+use super::chunk::is_border;
+use super::expression::{objection, reads};
+use super::method::{Method, Unit};
+use crate::observation::rebuild::{Both, Mutation, Part, Table};
+use crate::record::rebuild::{Group, Proved, Watermark};
+use crate::sql::marks::settings;
+use std::collections::BTreeSet;
+
+/// The default of `finished_mutations_to_keep`.
+const MUTATIONS_KEPT: usize = 100;
+
+/// Partitions of the target.
+pub(crate) type Partitions = BTreeSet<String>;
+
+/// Forgets all that was copied. The candidate's rows are unproved from then on, so they are deleted.
+pub(crate) fn void_all(group: &mut Group) {
+    group.copied.clear();
+    group.sliced = None;
+    group.proved = Some(Proved::default());
+}
+
+/// Has these partitions deleted from the candidate and copied again.
+pub(crate) fn void(group: &mut Group, method: &Method, partitions: &Partitions) {
+    for id in partitions {
+        group.sliced.take_if(|it| it.partition == *id);
+        let had_rows = group.copied.remove(id).is_some_and(|it| it.end > 0);
+        if had_rows && method.old_partition.is_none() {
+            void_all(group);
+        } else if had_rows {
+            group.proved.get_or_insert_default().void.insert(id.clone());
+        }
+    }
+}
+
+/// Whether the candidate's proved rows are as the proofs have left them.
+pub(crate) fn is_candidate_intact(group: &Group, method: &Method, new: &Table) -> bool {
+    // Release 0.1.2 has recorded what it copied, but not what it proved.
+    let Some(proved) = &group.proved else { return false };
+    let side = &method.mapping.new;
+    let blocks: u64 = proved.ends.iter().map(|(id, end)| new.blocks_below(id, *end)).sum();
+    let below = new.parts.iter().filter(|part| proved.ends.get(&part.partition) > Some(&part.max_block));
+    let may_lose = proved.is_deleting || (side.may_empty_parts() && blocks > 0);
+    let is_mixed = proved.ends.iter().any(|(id, end)| new.has_part_across(id, *end));
+    new.foreign_mutation <= proved.foreign_mutation
+        && (blocks >= proved.blocks || may_lose)
+        && below.map(|part| part.rows).sum::<u64>() <= proved.rows
+        && !(is_mixed && side.merges_rows())
+}
+
+/// Takes back the slices of a part that has been merged or has lost rows, because their offsets mean nothing any more.
+pub(crate) fn undo_lost_slices(group: &mut Group, method: &Method, Both { old, new }: Both<&Table>) {
+    let Some(sliced) = group.sliced.take_if(|it| it.part_in(old).is_none()) else { return };
+    let is_mixed = sliced.candidate_ends.iter().any(|(id, end)| new.has_part_across(id, *end));
+    if is_mixed && method.mapping.new.merges_rows() {
+        return void(group, method, &[sliced.partition].into());
+    }
+    let now = group.watermark(&sliced.partition);
+    let Watermark { end, rows, blocks, scanned, .. } = sliced.before;
+    group.copied.insert(sliced.partition, Watermark { end, rows, blocks, scanned, ..now });
+    let proved = group.proved.get_or_insert_default();
+    proved.ends.extend(sliced.candidate_ends);
+    proved.is_deleting = true;
+}
+
+/// The partitions in which copied and uncopied rows can no longer be told apart.
+pub(crate) fn mixed(group: &Group, method: &Method, old: &Table) -> Partitions {
+    let mixed = group.copied.iter().filter(|(id, done)| !is_border(old, id, done.end, method.unit));
+    mixed.map(|(id, _)| id.clone()).collect()
+}
+
+/// The partitions whose copied or scanned rows were mutated or dropped. `before` is the target when they last had not.
+pub(crate) fn changed(group: &Group, old: &Table, before: Option<&Table>, now_seconds: u64) -> Partitions {
+    let has_changed = |(id, done): &(&String, &Watermark)| {
+        let is_mutated = old.mutations.get(*id) > Some(&done.mutation);
+        let is_kept = |part: &Part| match old.parts_in(id, &(part.min_block..part.max_block + 1)) {
+            [] => (1..=now_seconds).contains(&part.expires_seconds),
+            // A mutation renames the parts that it does not change.
+            [now] if is_mutated => now.checksum == part.checksum && !may_have_patches(old),
+            [now] => now.min_block <= part.min_block && part.max_block <= now.max_block,
+            _ => false,
+        };
+        let reached = 0..done.end.max(done.scanned);
+        let is_harmless = || before.is_some_and(|it| it.parts_in(id, &reached).iter().all(is_kept));
+        (is_mutated || old.blocks_below(id, done.end) < done.blocks) && !is_harmless()
+    };
+    group.copied.iter().filter(has_changed).map(|(id, _)| id.clone()).collect()
+}
+
+/// A lightweight UPDATE needs this setting. It changes no part, and `system.mutations` does not list it.
+fn may_have_patches(table: &Table) -> bool {
+    table.has_patches || settings(&table.engine_full).contains_key("enable_block_offset_column")
+}
+
+/// DELETEs of the target that the candidate can repeat.
+#[derive(Debug)]
+pub(crate) struct Replay {
+    /// Over the target's columns, and over the candidate's.
+    pub(crate) condition: Both<String>,
+    /// The changed partitions that need nothing else.
+    pub(crate) explained: Partitions,
+}
+
+impl Replay {
+    /// `finished` has the target's mutations, the oldest first.
+    pub(crate) fn of(
+        group: &Group,
+        method: &Method,
+        old: &Table,
+        changed: &Partitions,
+        finished: &[Mutation],
+    ) -> Option<Self> {
+        let is_new_in = |it: &Mutation, id: &String| it.block(id) > Some(group.watermark(id).mutation);
+        let new = Vec::from_iter(finished.iter().filter(|it| changed.iter().any(|id| is_new_in(it, id))));
+        let kept =
+            settings(&old.engine_full).get("finished_mutations_to_keep").and_then(|it| it.parse().ok());
+        if new.is_empty() || new.len() >= kept.unwrap_or(MUTATIONS_KEPT) || may_have_patches(old) {
+            return None;
+        }
+        // It would also delete the rows that were inserted after it.
+        let is_overtaken =
+            |it: &&Mutation| group.copied.iter().any(|(id, done)| it.block(id).unwrap_or(0) < done.end);
+        if new.iter().any(is_overtaken) {
+            return None;
+        }
+        let conditions = new.iter().map(|it| Some(format!("({})", it.deletes()?)));
+        let on_old = conditions.collect::<Option<Vec<_>>>()?.join(" OR ");
+        let on_new = method.mapping.on_new(&on_old)?;
+        let condition = Both { old: on_old, new: on_new };
+        let is_explained = |id: &&String| {
+            let end = group.watermark(id).end;
+            // A dropped partition looks like one that a DELETE has emptied, and so does a last part that later rows have cancelled.
+            let remaining = if method.unit == Unit::Block { 0..end } else { end.saturating_sub(1)..end };
+            let is_last =
+                |it: &&Mutation| is_new_in(it, id) && it.block(id) >= old.mutations.get(*id).copied();
+            new.iter().any(is_last) && (end == 0 || !old.parts_in(id, &remaining).is_empty())
+        };
+        let explained = changed.iter().filter(is_explained).cloned().collect();
+        deletes_alike(method, &condition).then_some(Self { condition, explained })
+    }
+}
+
+/// The two tables are at different points of their merges, so a condition must hold for all rows of an identity or for none.
+fn deletes_alike(method: &Method, condition: &Both<String>) -> bool {
+    let (old, new) = (&method.mapping.old, &method.mapping.new);
+    objection(&condition.old, &old.columns).is_none()
+        && reads(&condition.old, &old.columns).iter().all(|it| it.is_stored())
+        && (!old.merges_rows() || old.follows_from(&condition.old, &old.identity()))
+        && (!new.merges_rows() || new.follows_from(&condition.new, &new.identity()))
+}

@@ -1,0 +1,185 @@
+//! Y-2: which rows the next statement copies, and what the record says once they are proved.
+
+use super::method::Unit;
+use crate::observation::rebuild::{Both, Ends, Part, Table};
+use crate::record::rebuild::{Group, Sliced, Watermark};
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+/// A statement lists them.
+const PARTITIONS_MAX: usize = 500;
+/// The load of a full chunk.
+const FULL: u64 = 1 << 20;
+
+/// Block numbers, by partition.
+pub type Ranges = BTreeMap<String, Range<u64>>;
+
+/// Rows of the target.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Chunk {
+    pub ranges: Ranges,
+    /// Only these rows of the ranges.
+    pub slice: Option<Slice>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Slice {
+    pub part: Part,
+    pub offsets: Range<u64>,
+}
+
+/// An amount of data. Bytes are uncompressed.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Size {
+    pub(crate) rows: u64,
+    pub(crate) bytes: u64,
+}
+
+impl Size {
+    pub(crate) fn of<'a>(parts: impl Iterator<Item = &'a Part>) -> Self {
+        parts.fold(Self::default(), |sum, part| Self {
+            rows: sum.rows + part.rows,
+            bytes: sum.bytes + part.bytes,
+        })
+    }
+
+    fn rows_like(self, part: &Part) -> u64 {
+        self.rows.min(scaled(self.bytes, part.rows, part.bytes))
+    }
+}
+
+/// How large a chunk may be.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Limit {
+    /// What it reads. A merged part may be mostly copied already.
+    pub(crate) read: Size,
+    /// What it is expected to write.
+    pub(crate) written: Size,
+}
+
+impl Limit {
+    /// How many rows of this part fill a chunk.
+    fn rows_of(self, part: &Part, old: &Table, done: Watermark) -> u64 {
+        let mut written = self.written.rows_like(part);
+        if part.spans(done.end) {
+            let new_rows = old.rows_below(&part.partition, done.end).saturating_sub(done.rows);
+            written = scaled(written, part.rows, new_rows);
+        }
+        self.read.rows_like(part).min(written).max(1)
+    }
+}
+
+impl Chunk {
+    /// Everything between the watermarks and `goal`.
+    pub(crate) fn all(group: &Group, goal: &Ends) -> Self {
+        let ranges = goal.iter().map(|(id, end)| (id.clone(), group.watermark(id).end..*end));
+        Self { ranges: ranges.filter(|(_, range)| !range.is_empty()).collect(), slice: None }
+    }
+
+    /// The first rows of that: whole parts, or one slice of a part that is too large.
+    pub(crate) fn next(group: &Group, old: &Table, goal: &Ends, unit: Unit, limit: Limit) -> Option<Self> {
+        if let Some(sliced) = &group.sliced {
+            let part = sliced.part_in(old)?;
+            let blocks = sliced.before.end..group.watermark(&part.partition).end;
+            return Some(Self::slice(part, blocks, sliced.offset, limit.rows_of(part, old, sliced.before)));
+        }
+        let mut chunk = Self::default();
+        let mut load = 0;
+        for (id, range) in Self::all(group, goal).ranges.into_iter().take(PARTITIONS_MAX) {
+            for part in old.parts_in(&id, &range) {
+                let rows_max = limit.rows_of(part, old, group.watermark(&id));
+                let blocks = range.start..range.end.min(part.max_block + 1);
+                load += scaled(FULL, part.rows, rows_max);
+                let may_end_here = unit != Unit::Partition || !chunk.ranges.contains_key(&id);
+                if load > FULL && may_end_here && !chunk.ranges.is_empty() {
+                    return Some(chunk);
+                }
+                if part.rows > rows_max && unit != Unit::Partition {
+                    return Some(Self::slice(part, blocks, 0, rows_max));
+                }
+                chunk.ranges.insert(id.clone(), blocks);
+            }
+        }
+        (!chunk.ranges.is_empty()).then_some(chunk)
+    }
+
+    fn slice(part: &Part, blocks: Range<u64>, offset: u64, rows: u64) -> Self {
+        let slice = Slice { part: part.clone(), offsets: offset..part.rows.min(offset.saturating_add(rows)) };
+        Self { ranges: [(part.partition.clone(), blocks)].into(), slice: Some(slice) }
+    }
+
+    pub(crate) fn parts<'a>(&'a self, old: &'a Table) -> impl Iterator<Item = &'a Part> {
+        self.ranges.iter().flat_map(|(id, range)| old.parts_in(id, range))
+    }
+
+    /// Whether the target still has these rows apart from all others. Then it had when they were read.
+    pub(crate) fn is_intact(&self, old: &Table, unit: Unit) -> bool {
+        let has_part = |slice: &Slice| self.parts(old).any(|part| part.rows_id() == slice.part.rows_id());
+        let has_borders = |(id, range): (&String, &Range<u64>)| {
+            is_border(old, id, range.start, unit) && is_border(old, id, range.end, unit)
+        };
+        self.slice.as_ref().is_none_or(has_part) && self.ranges.iter().all(has_borders)
+    }
+
+    /// Moves the watermarks past the proved chunk. `old` is the target before the copy.
+    pub(crate) fn commit(&self, group: &mut Group, old: &Table, now: Both<&Table>) {
+        for (id, range) in &self.ranges {
+            let before = group.watermark(id);
+            let mut after = Watermark { end: range.end, rows: old.rows_below(id, range.end), ..before };
+            after.is_inferred |= now.old.has_part_across(id, range.start);
+            after.accept(old, id);
+            if let Some(Slice { part, offsets }) = &self.slice {
+                let mut sliced = group.sliced.take().unwrap_or_else(|| Sliced::new(part, before));
+                for (id, blocks) in group.unproved(now.new) {
+                    sliced.candidate_ends.entry(id).or_insert(blocks.start);
+                }
+                sliced.offset = offsets.end;
+                after.rows -= part.rows - offsets.end;
+                group.sliced = (offsets.end < part.rows).then_some(sliced);
+            }
+            group.copied.insert(id.clone(), after);
+        }
+        group.accept_candidate(now.new);
+    }
+}
+
+/// Whether the copy can tell the rows below this block from the others.
+pub(crate) fn is_border(old: &Table, id: &str, block: u64, unit: Unit) -> bool {
+    match unit {
+        Unit::Block => true,
+        Unit::Part => !old.has_part_across(id, block),
+        Unit::Partition => block == 0 || old.parts_of(id).iter().all(|part| part.max_block < block),
+    }
+}
+
+/// The highest border up to this block.
+pub(crate) fn border_below(old: &Table, id: &str, block: u64, unit: Unit) -> u64 {
+    let ends = old.parts_in(id, &(0..block)).iter().map(|part| block.min(part.max_block + 1));
+    ends.rev().find(|end| is_border(old, id, *end, unit)).unwrap_or(0)
+}
+
+/// For each partition, the end of its parts below the first block that an insert has not committed.
+pub(crate) fn committed(old: &Table, uncommitted: &Ends) -> Ends {
+    let is_below =
+        |part: &&Part| uncommitted.get(&part.partition).is_none_or(|first| part.max_block < *first);
+    old.parts.iter().filter(is_below).map(|part| (part.partition.clone(), part.max_block + 1)).collect()
+}
+
+/// What is not copied yet. It is an estimate where merges remove rows, but 0 only if nothing is left.
+pub(crate) fn left(group: &Group, old: &Table) -> Size {
+    let mut left = Size::default();
+    for (id, now) in old.partitions() {
+        let done = group.watermark(id);
+        if now.end > done.end || group.sliced.as_ref().is_some_and(|it| it.partition == id) {
+            let rows = now.rows.saturating_sub(done.rows).max(1);
+            left.rows += rows;
+            left.bytes += scaled(now.bytes, rows, now.rows);
+        }
+    }
+    left
+}
+
+/// `value * times / by`, without overflow.
+pub(crate) fn scaled(value: u64, times: u64, by: u64) -> u64 {
+    u64::try_from(u128::from(value) * u128::from(times) / u128::from(by.max(1))).unwrap_or(u64::MAX)
+}

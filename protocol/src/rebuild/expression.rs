@@ -1,0 +1,114 @@
+//! What the text of a SQL expression shows: the columns that it reads, and whether it reads anything else.
+
+use super::side::Column;
+use crate::sql::parse::{Token, split_list, tokenize};
+use crate::sql::quoting::identifier;
+
+/// A table's name may stand for the set on their right.
+const SET_TESTS: [&str; 8] =
+    ["in", "notIn", "globalIn", "globalNotIn", "nullIn", "notNullIn", "globalNullIn", "globalNotNullIn"];
+
+/// Every word that is not the name of a function. Keywords and the parameters of lambdas are among them.
+pub(super) fn names(expression: &str) -> Vec<String> {
+    let tokens = tokenize(expression).unwrap_or_default();
+    let name = |(at, token): (usize, &Token)| match token {
+        Token::Word(name) | Token::Quoted(name) if tokens.get(at + 1) != Some(&Token::Symbol('(')) => {
+            Some(name.clone())
+        }
+        _ => None,
+    };
+    tokens.iter().enumerate().filter_map(name).collect()
+}
+
+/// The columns that an expression may read.
+pub(super) fn reads<'a>(expression: &str, columns: &'a [Column]) -> Vec<&'a Column> {
+    let names = names(expression);
+    let has = |name: &str| names.iter().any(|it| it == name);
+    // The name of a nested column need not be quoted.
+    columns.iter().filter(|column| has(&column.name) || column.name.split('.').all(has)).collect()
+}
+
+/// The name, if the expression is nothing but a column.
+pub(super) fn bare(expression: &str) -> Option<String> {
+    match tokenize(expression)?.as_slice() {
+        [Token::Word(name) | Token::Quoted(name)] => Some(name.clone()),
+        _ => None,
+    }
+}
+
+/// The expression with these values for these names. A lambda binds them, because a mutation can have no subquery.
+pub(super) fn bind(expression: &str, mut values: Vec<(&str, String)>) -> String {
+    if let Some((_, value)) = values.iter().find(|(name, _)| bare(expression).as_deref() == Some(name)) {
+        return value.clone();
+    }
+    values.retain(|(name, value)| identifier(name) != *value);
+    if values.is_empty() {
+        return expression.to_owned();
+    }
+    let names = Vec::from_iter(values.iter().map(|(name, _)| identifier(name))).join(", ");
+    let arrays = Vec::from_iter(values.iter().map(|(_, value)| format!("[{value}]"))).join(", ");
+    format!("arrayMap(({names}) -> ({expression}), {arrays})[1]")
+}
+
+/// Why a text is not one expression over one row. Only a server knows whether its functions are deterministic.
+pub(super) fn objection(expression: &str, columns: &[Column]) -> Option<&'static str> {
+    // A comment at the end would swallow the bracket.
+    let tokens = tokenize(&format!("{expression})")).unwrap_or_default();
+    let is_foreign =
+        |token: &Token| matches!(token, Token::Symbol(it) if "#$;{".contains(*it) || !it.is_ascii());
+    let first = split_list(&tokens)[0];
+    if first.is_empty() || tokens[first.len()..] != [Token::Symbol(')')] || tokens.iter().any(is_foreign) {
+        return Some("it is not a single SQL expression");
+    }
+    if (0..tokens.len()).any(|at| reads_elsewhere(&tokens[at..])) {
+        return Some("it reads another table or a file");
+    }
+    let is_virtual = |name: &String| name.starts_with('_') && columns.iter().all(|it| it.name != *name);
+    names(expression).iter().any(is_virtual).then_some("it reads a virtual column")
+}
+
+fn reads_elsewhere(tokens: &[Token]) -> bool {
+    match tokens {
+        [word, ..] if word.is_word("SELECT") => true,
+        [word, Token::Symbol('('), ..] if word.is_word("file") => true,
+        [word, rest @ ..] if SET_TESTS.iter().any(|test| word.is_word(test)) => {
+            match &rest[rest.iter().take_while(|it| **it == Token::Symbol('(')).count()..] {
+                [_, Token::Symbol('('), ..] => false,
+                [name @ (Token::Word(_) | Token::Quoted(_)), ..] => {
+                    !["NULL", "true", "false"].iter().any(|value| name.is_word(value))
+                }
+                _ => false,
+            }
+        }
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // proves: Y-1
+    #[test]
+    fn only_one_expression_over_the_row_passes() {
+        for good in ["a", "ifNull(a, 0)", "a IN (1, 2)", "a IN (toDate('2020-01-01'))", "concat(a, ') -- #')"]
+        {
+            assert_eq!(objection(good, &[]), None, "{good}");
+        }
+        for bad in [
+            "",
+            "a, b",
+            "a) + (b",
+            "(a",
+            "a -- b",
+            "'a",
+            "a # b",
+            "(SELECT 1)",
+            "a IN t",
+            "a IN (d.t)",
+            "_part",
+        ] {
+            assert!(objection(bad, &[]).is_some(), "{bad}");
+        }
+    }
+}

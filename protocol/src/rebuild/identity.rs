@@ -1,0 +1,259 @@
+//! Y-11: whether the candidate merges other rows than the target does. A row's *identity* is its partition and its sorting key.
+//!
+//! The definitions show what could go wrong, and a [`Scan`] of the keys shows whether it does.
+
+use super::expression::reads;
+use super::mapping::Mapping;
+use super::side::{Column, Family};
+use crate::admission::preflight::columns::type_holds;
+use crate::observation::rebuild::Both;
+use crate::sql::quoting::identifier;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+
+/// Their results do not depend on the width of their argument's type.
+const CALENDAR_FUNCTIONS: [&str; 4] = ["toYYYYMM (", "toYYYYMMDD (", "toYear (", "toDate ("];
+
+/// One value of a row, as SQL over each table.
+pub type Value = Both<String>;
+
+/// A search for rows that the candidate would merge wrongly. Plain texts are SQL over a row of the target.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Scan {
+    /// Rows of two old identities have one new identity.
+    Joined { identity: Both<Vec<String>> },
+    /// Such rows differ, and both have the highest version.
+    Tied { identity: Both<Vec<String>>, version: String },
+    /// A row that the target shows would be a tombstone.
+    Hidden { tombstone: String },
+    /// Rows with one old key differ in an element of the new keys, so that one no longer replaces the other.
+    Split { key: Vec<Value>, element: Value },
+    /// Rows with one old key differ in these elements, and do not cancel out. `keeps_twins`: unlike the target, the candidate
+    /// also keeps two equal rows of the same sign.
+    Uncancelled { key: Vec<Value>, elements: Vec<Value>, sign: Value, keeps_twins: bool },
+    /// Of the rows with one old key, the two version columns choose different ones.
+    Reordered { key: Vec<Value>, old_version: Value, new_version: Value },
+}
+
+impl Scan {
+    /// Why the rebuild fails if the scan finds rows.
+    pub(crate) fn finding(&self, mapping: &Mapping, server: &str) -> Finding {
+        let accept = "add Deduplication to spec.accept";
+        let why = match self {
+            Self::Joined { .. } if mapping.new.sign().is_some() => {
+                "rows with different old keys would cancel each other, also with Deduplication; keep every column of the old keys".to_owned()
+            }
+            Self::Joined { .. } if mapping.old.merges_rows() => format!(
+                "rows with different old keys would merge; keep every column of the old sorting key and partition key, or {accept}"
+            ),
+            Self::Joined { .. } => format!("some rows have the same sorting key; change the key, or {accept}"),
+            Self::Tied { .. } => "different rows have the same key and version; add a version column that tells them apart".to_owned(),
+            Self::Hidden { .. } => format!("the new is_deleted column would hide rows that the target shows; if that is meant, {accept}"),
+            Self::Split { element, .. } => format!(
+                "rows with the same old key differ in {}, so an update or a tombstone would miss its row; leave that out of the new keys",
+                columns_in(mapping, [&element.new])
+            ),
+            Self::Uncancelled { elements, .. } => format!(
+                "rows that collapse in the target would both stay, because of {}; a cancelling row needs its row's keys and version",
+                columns_in(mapping, elements.iter().map(|it| &it.new))
+            ),
+            Self::Reordered { .. } => format!("the new version column would keep another row of a key than the target does; if that is meant, {accept}"),
+        };
+        Rule::Y11.blocks(ErrorCode::RowCountMismatch, format!("candidate: on {server}, {why}"))
+    }
+}
+
+fn columns_in<'a>(mapping: &Mapping, expressions: impl IntoIterator<Item = &'a String>) -> String {
+    let all = Vec::from_iter(expressions.into_iter().map(String::as_str)).join(", ");
+    Vec::from_iter(reads(&all, &mapping.new.columns).iter().map(|it| it.name.as_str())).join(", ")
+}
+
+/// How the identities of the two tables relate.
+#[derive(Debug)]
+pub(super) struct Identities<'a> {
+    mapping: &'a Mapping,
+    /// Elements of the new keys in which the rows of one old identity can differ.
+    gained: Vec<String>,
+    /// Elements of the old keys in which the rows of one new identity can differ.
+    lost: Vec<String>,
+    deduplicates: bool,
+}
+
+impl<'a> Identities<'a> {
+    pub(super) fn of(mapping: &'a Mapping, deduplicates: bool) -> Self {
+        let Mapping { old, new, .. } = mapping;
+        let keys = Both { old: old.identity(), new: new.identity() };
+        let is_shared =
+            |it: &String| keys.old.contains(it) && keys.new.contains(it) && is_same_date(mapping, it);
+        let is_gained = |it: &&String| !is_shared(it) && !old.follows_from(&mapping.on_old(it), &keys.old);
+        let is_lost = |it: &&String| {
+            !is_shared(it) && !mapping.on_new(it).is_some_and(|value| new.follows_from(&value, &keys.new))
+        };
+        let both_merge = old.merges_rows() && new.merges_rows();
+        Self {
+            mapping,
+            gained: keys.new.iter().filter(|_| both_merge).filter(is_gained).cloned().collect(),
+            lost: keys.old.iter().filter(|_| new.merges_rows()).filter(is_lost).cloned().collect(),
+            deduplicates,
+        }
+    }
+
+    fn may_join(&self) -> bool {
+        self.mapping.new.merges_rows() && !(self.mapping.old.merges_rows() && self.lost.is_empty())
+    }
+
+    /// Whether the candidate can merge rows that came from different partitions.
+    pub(super) fn may_join_partitions(&self) -> bool {
+        self.mapping.old.partition_key.iter().any(|it| self.lost.contains(it))
+    }
+
+    /// The scans for rows that the target keeps apart, and the candidate would not.
+    pub(super) fn join_scans(&self) -> Vec<Scan> {
+        let (mapping, mut scans) = (self.mapping, Vec::new());
+        let Mapping { old, new, .. } = mapping;
+        let own_place = vec!["_part".to_owned(), "_part_offset".to_owned()];
+        let identity = Both {
+            old: if old.merges_rows() { old.identity() } else { own_place },
+            new: new.identity().iter().map(|it| mapping.on_old(it)).collect(),
+        };
+        if self.may_join() && (!self.deduplicates || new.sign().is_some()) {
+            scans.push(Scan::Joined { identity });
+        } else if self.may_join() && new.family == Family::Replacing {
+            scans.push(Scan::Tied { identity, version: self.of_new(new.version().map_or("0", |it| it)).old });
+        }
+        if !self.deduplicates && !mapping.is_same_argument(old.tombstone(), new.tombstone()) {
+            scans.extend(new.tombstone().map(|it| Scan::Hidden { tombstone: mapping.on_old(it) }));
+        }
+        scans
+    }
+
+    /// The scans for rows that the target merges, and the candidate would merge otherwise or not at all.
+    /// None if no scan can show that, so that the copy has to merge them first.
+    pub(super) fn split_scans(&self) -> Option<Vec<Scan>> {
+        let Mapping { old, new, .. } = self.mapping;
+        match (old.family, new.family) {
+            (Family::Plain, _) => Some(Vec::new()),
+            (_, Family::Plain) => None,
+            (Family::Replacing, _) => self.replacing_scans(),
+            (Family::Collapsing | Family::VersionedCollapsing, _) => self.collapsing_scans(),
+            (Family::Summing | Family::Aggregating, _) => {
+                let mut stored = new.columns.iter().filter(|it| it.is_stored());
+                (self.gained.is_empty() && stored.all(|it| self.combines_alike(it))).then(Vec::new)
+            }
+        }
+    }
+
+    fn replacing_scans(&self) -> Option<Vec<Scan>> {
+        let Mapping { old, new, .. } = self.mapping;
+        if old.tombstone().is_some() && !self.mapping.is_same_argument(old.tombstone(), new.tombstone()) {
+            return None;
+        }
+        // FINAL lets a row replace one in another partition, unless the new sorting key is meant to tell them apart.
+        let sorts_by_partition = old.partition_key.iter().all(|element| {
+            self.mapping.on_new(element).is_some_and(|it| new.follows_from(&it, &new.sorting_key))
+        });
+        let mut scans = Vec::new();
+        for element in &self.gained {
+            let crosses_partitions = new.sorting_key.contains(element) && !sorts_by_partition;
+            let key = if crosses_partitions { old.sorting_key.clone() } else { old.identity() };
+            scans.push(Scan::Split { key: self.old_key(&key)?, element: self.of_new(element) });
+        }
+        if !self.deduplicates && !self.mapping.is_same_argument(old.version(), new.version()) {
+            scans.push(Scan::Reordered {
+                key: self.old_key(&old.identity())?,
+                old_version: self.of_old(old.version().map_or("0", |it| it))?,
+                new_version: self.of_new(new.version().map_or("0", |it| it)),
+            });
+        }
+        Some(scans)
+    }
+
+    fn collapsing_scans(&self) -> Option<Vec<Scan>> {
+        let Mapping { old, new, .. } = self.mapping;
+        if !self.mapping.is_same_argument(old.sign(), new.sign()) {
+            return None;
+        }
+        let keeps_twins = old.family != new.family;
+        if self.gained.is_empty() && !keeps_twins {
+            return Some(Vec::new());
+        }
+        let elements = self.gained.iter().chain(new.arguments.get(1).filter(|_| keeps_twins));
+        Some(vec![Scan::Uncancelled {
+            key: self.old_key(&old.identity())?,
+            elements: elements.map(|it| self.of_new(it)).collect(),
+            sign: self.of_old(old.sign()?)?,
+            keeps_twins,
+        }])
+    }
+
+    /// Whether a column of the candidate gets the same value if the rows are summed after the copy instead of before it.
+    fn combines_alike(&self, column: &Column) -> bool {
+        let Mapping { old, new, .. } = self.mapping;
+        match self.mapping.origin(column) {
+            Some(origin) if old.combines(origin) => {
+                new.combines(column) && type_holds(&column.data_type, &origin.data_type)
+            }
+            None if self.mapping.inserted(&column.name).is_none()
+                && ["", "0"].contains(&column.default.as_str()) =>
+            {
+                true
+            }
+            _ => {
+                let value = self.mapping.on_old(&identifier(&column.name));
+                !new.combines(column) && !reads(&value, &old.columns).iter().any(|it| old.combines(it))
+            }
+        }
+    }
+
+    /// What later inserts could do that no scan of today's rows can rule out.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let Mapping { old, new, .. } = self.mapping;
+        let mut warnings = Vec::new();
+        if !self.gained.is_empty() {
+            warnings.push(format!(
+                "from now on, a row that updates, deletes or adds to another must have the same {} too",
+                columns_in(self.mapping, &self.gained)
+            ));
+        }
+        if self.may_join() {
+            warnings.push(
+                "the new table merges rows with the same new keys, which the old one kept apart".to_owned(),
+            );
+        }
+        let spans_partitions = old.partition_key.iter().any(|it| !old.follows_from(it, &old.sorting_key));
+        if old.merges_rows() && !new.merges_rows() && spans_partitions {
+            warnings.push(
+                "rows with the same sorting key in different partitions are all kept, as merges keep them"
+                    .to_owned(),
+            );
+        }
+        warnings
+    }
+
+    fn old_key(&self, elements: &[String]) -> Option<Vec<Value>> {
+        elements.iter().map(|it| self.of_old(it)).collect()
+    }
+
+    fn of_old(&self, expression: &str) -> Option<Value> {
+        Some(Value { old: expression.to_owned(), new: self.mapping.on_new(expression)? })
+    }
+
+    fn of_new(&self, expression: &str) -> Value {
+        Value { old: self.mapping.on_old(expression), new: expression.to_owned() }
+    }
+}
+
+/// Whether a key such as `toYYYYMM(at)` is the same in both tables, although `at` may have become wider.
+fn is_same_date(mapping: &Mapping, element: &str) -> bool {
+    let zone = |it: &Column| {
+        it.data_type.starts_with("Date").then(|| it.data_type.split('\'').nth(1).map(str::to_owned))
+    };
+    let is_same = |new: &&Column| {
+        mapping
+            .origin(new)
+            .is_some_and(|old| old.name == new.name && zone(old).is_some() && zone(old) == zone(new))
+    };
+    CALENDAR_FUNCTIONS.iter().any(|name| element.starts_with(name))
+        && reads(element, &mapping.new.columns).iter().all(is_same)
+}

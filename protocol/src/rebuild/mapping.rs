@@ -1,0 +1,178 @@
+//! Y-1: where each column of the candidate gets its value, and how an expression over one table is evaluated on the other.
+
+use super::expression::{bare, bind, objection, reads};
+use super::side::{Column, Side};
+use crate::admission::preflight::columns::type_holds;
+use crate::sql::quoting::{identifier, literal};
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+use std::collections::BTreeMap;
+
+/// A column that the copy's INSERT names.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Inserted {
+    pub column: Column,
+    pub source: Source,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Source {
+    /// The target's column of the same name. The copy fails on a value that the new type would change.
+    Namesake { data_type: String },
+    /// An entry of `spec.columns`.
+    Expression(String),
+}
+
+impl Inserted {
+    /// As SQL over a row of the target.
+    pub fn value(&self) -> String {
+        match &self.source {
+            Source::Namesake { data_type } if *data_type == self.column.data_type => {
+                identifier(&self.column.name)
+            }
+            Source::Namesake { .. } => cast(&identifier(&self.column.name), &self.column),
+            Source::Expression(expression) => cast(&format!("({expression})"), &self.column),
+        }
+    }
+
+    pub(crate) fn is_unchanged(&self) -> bool {
+        self.value() == identifier(&self.column.name)
+    }
+}
+
+/// The target, the candidate, and the way from a row of the one to a row of the other.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Mapping {
+    pub old: Side,
+    pub new: Side,
+    /// The other columns of the candidate get their defaults.
+    pub inserted: Vec<Inserted>,
+}
+
+impl Mapping {
+    pub(super) fn of(
+        old: Side,
+        new: Side,
+        dropped: &[String],
+        expressions: &BTreeMap<String, String>,
+    ) -> Result<Self, Finding> {
+        check_dropped(&old, &new, dropped)?;
+        for (name, expression) in expressions {
+            let is_unknown = new.column(name).is_none_or(Column::is_alias);
+            let why = is_unknown.then_some("the candidate stores no such column");
+            if let Some(why) = why.or(objection(expression, &old.columns)) {
+                return Err(invalid_expression(name, why));
+            }
+        }
+        let inserted = new.columns.iter().filter(|it| !it.is_alias()).filter_map(|column| {
+            let namesake = old.column(&column.name).filter(|it| !it.is_ephemeral());
+            let source = match expressions.get(&column.name) {
+                Some(expression) => Source::Expression(expression.clone()),
+                None => Source::Namesake { data_type: namesake?.data_type.clone() },
+            };
+            Some(Inserted { column: column.clone(), source })
+        });
+        let inserted = Vec::from_iter(inserted);
+        if inserted.is_empty() {
+            let message = "candidate: it has no column of the target; use publish";
+            return Err(Rule::Y1.blocks(ErrorCode::CandidateInvalid, message));
+        }
+        Ok(Self { old, new, inserted })
+    }
+
+    pub(super) fn inserted(&self, name: &str) -> Option<&Inserted> {
+        self.inserted.iter().find(|it| it.column.name == name)
+    }
+
+    /// The target's column whose values this column of the candidate has, without loss.
+    pub(super) fn origin(&self, column: &Column) -> Option<&Column> {
+        let fits = |from: &&Column| type_holds(&column.data_type, &from.data_type);
+        let is_float = |it: &Column| it.data_type.contains("Float");
+        match self.inserted(&column.name).map(|it| &it.source) {
+            // 0.29 prints the same as a float, but comes back as the decimal 0.28.
+            Some(Source::Namesake { .. }) => {
+                self.old.column(&column.name).filter(|it| is_float(it) || !is_float(column))
+            }
+            Some(Source::Expression(expression)) => self.old.column(&bare(expression)?).filter(fits),
+            None => self.origin(self.new.column(&bare(&column.default)?).filter(fits)?),
+        }
+    }
+
+    /// An expression over the candidate's columns, for a row of the target.
+    pub(super) fn on_old(&self, expression: &str) -> String {
+        self.on_old_within(expression, &self.new.columns)
+    }
+
+    fn on_old_within(&self, expression: &str, columns: &[Column]) -> String {
+        let value = |column: &Column| match self.inserted(&column.name) {
+            Some(inserted) => inserted.value(),
+            None if column.default.is_empty() => {
+                format!("defaultValueOfTypeName({})", literal(&column.data_type))
+            }
+            None => {
+                // A default may have its own column's name as a keyword or a parameter.
+                let others = Vec::from_iter(columns.iter().filter(|it| *it != column).cloned());
+                cast(&self.on_old_within(&column.default, &others), column)
+            }
+        };
+        bind(
+            expression,
+            reads(expression, columns).into_iter().map(|it| (it.name.as_str(), value(it))).collect(),
+        )
+    }
+
+    /// An expression over the target's columns, for a row of the candidate. None if that has lost one of the values.
+    pub(super) fn on_new(&self, expression: &str) -> Option<String> {
+        let mut values = Vec::new();
+        for old in reads(expression, &self.old.columns) {
+            let holders = self.new.columns.iter().filter(|it| it.is_stored() && self.origin(it) == Some(old));
+            let new = holders.min_by_key(|it| it.name != old.name)?;
+            let name = identifier(&new.name);
+            values.push((
+                old.name.as_str(),
+                if new.data_type == old.data_type { name } else { cast(&name, old) },
+            ));
+        }
+        Some(bind(expression, values))
+    }
+
+    /// Whether two arguments of the engines are both absent, or name the same values.
+    pub(super) fn is_same_argument(&self, old: Option<&String>, new: Option<&String>) -> bool {
+        let origin = |new: &String| Some(self.origin(self.new.column(&bare(new)?)?)?.name.clone());
+        old.map(|it| bare(it)) == new.map(origin)
+    }
+}
+
+fn cast(value: &str, to: &Column) -> String {
+    format!("CAST({value}, {})", literal(&to.data_type))
+}
+
+pub(crate) fn invalid_expression(column: &str, why: &str) -> Finding {
+    let message = format!(
+        "columns.{column}: {why}; spec.columns (--set) takes a column of the candidate and a deterministic expression over the target's row"
+    );
+    Rule::Y1.blocks(ErrorCode::SpecInvalid, message)
+}
+
+/// No column's values are lost unless the spec says so.
+fn check_dropped(old: &Side, new: &Side, dropped: &[String]) -> Result<(), Finding> {
+    let is_lost = |it: &&Column| new.column(&it.name).is_none_or(|new| it.is_stored() && !new.is_stored());
+    let lost = Vec::from_iter(old.columns.iter().filter(is_lost).map(|it| &it.name));
+    let feeds_a_default = |name: &str| {
+        let added = new.columns.iter().filter(|it| it.is_stored() && old.column(&it.name).is_none());
+        added.flat_map(|it| reads(&it.default, &new.columns)).any(|it| it.name == name && it.is_ephemeral())
+    };
+    if let Some(name) = lost.iter().find(|name| !dropped.contains(name) && !feeds_a_default(name)) {
+        let message =
+            format!("candidate: it does not store column {name}; add the column, or list it in dropColumns");
+        return Err(Rule::Y1.blocks(ErrorCode::CandidateInvalid, message));
+    }
+    if let Some(name) = dropped.iter().find(|name| !lost.contains(name)) {
+        let message = format!(
+            "dropColumns: the target lacks {name}, or the candidate has it too; take it off the list"
+        );
+        return Err(Rule::Y1.blocks(ErrorCode::SpecInvalid, message));
+    }
+    Ok(())
+}

@@ -1,0 +1,190 @@
+//! Y-1, Y-5: what the definition of the target, or of the candidate, says about its rows.
+
+use super::expression::{bare, names, reads};
+use crate::observation::rebuild::Table;
+use crate::sql::marks::settings;
+use crate::sql::parse::{TableName, Token, parenthesised, render, split_list, table_elements, tokenize};
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+
+/// What the catalog says of a table beyond its CREATE.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Structure {
+    pub columns: Vec<Column>,
+    pub sorting_key: String,
+    pub partition_key: String,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Column {
+    pub name: String,
+    pub data_type: String,
+    /// `system.columns.default_kind`.
+    pub kind: String,
+    /// Empty if it has none.
+    pub default: String,
+}
+
+impl Column {
+    pub fn is_stored(&self) -> bool {
+        !self.is_alias() && !self.is_ephemeral()
+    }
+
+    pub(super) fn is_alias(&self) -> bool {
+        self.kind == "ALIAS"
+    }
+
+    pub(super) fn is_ephemeral(&self) -> bool {
+        self.kind == "EPHEMERAL"
+    }
+}
+
+/// An engine's name without `Replicated` and `MergeTree`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display, strum::EnumString)]
+pub enum Family {
+    #[strum(serialize = "")]
+    Plain,
+    Replacing,
+    Summing,
+    Aggregating,
+    Collapsing,
+    VersionedCollapsing,
+}
+
+/// A TTL that deletes rows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Expiry {
+    pub at: String,
+    pub condition: String,
+}
+
+/// One of the two tables. Expressions are SQL over its own columns.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Side {
+    pub name: TableName,
+    pub family: Family,
+    pub(super) columns: Vec<Column>,
+    /// The engine's own arguments.
+    pub(super) arguments: Vec<String>,
+    pub(super) sorting_key: Vec<String>,
+    pub(super) partition_key: Vec<String>,
+    pub(super) expiry: Vec<Expiry>,
+    /// A merge may remove tombstones.
+    pub(super) cleans_up: bool,
+}
+
+impl Side {
+    pub(super) fn of(table: &Table, structure: &Structure, code: ErrorCode) -> Result<Self, Finding> {
+        let refused = |why: &str| Rule::Y5.blocks(code, format!("{}: {why}", table.name.table));
+        let family = table.engine.trim_start_matches("Replicated").strip_suffix("MergeTree");
+        let family = family.ok_or_else(|| refused("it is not a MergeTree table; name the local table"))?;
+        let unknown = format!(
+            "a rebuild cannot prove the rows of a {family}MergeTree; stop the writers and use publish"
+        );
+        let family = family.parse().map_err(|_| refused(&unknown))?;
+        if table.keeper_path.as_ref().is_some_and(|path| !path.starts_with('/')) {
+            return Err(refused("it uses an auxiliary Keeper, whose uncommitted blocks cannot be read"));
+        }
+        let changes =
+            "changes values over time, so no two tables can be compared; remove that TTL for the rebuild";
+        let has = |tokens: &[Token], word: &str| tokens.contains(&Token::Word(word.into()));
+        if has(&table_elements(&table.create_query).unwrap_or_default(), "TTL") {
+            return Err(refused(&format!("a column's TTL {changes}")));
+        }
+        let engine = tokenize(&table.engine_full).unwrap_or_default();
+        let rules = engine.iter().position(|it| *it == Token::Word("TTL".into())).map(|at| &engine[at + 1..]);
+        let rules = rules.and_then(|rest| rest.split(|it| it.is_word("SETTINGS")).next()).unwrap_or_default();
+        if has(rules, "GROUP") {
+            return Err(refused(&format!("TTL … GROUP BY {changes}")));
+        }
+        let deletes = |rule: &&[Token]| !rule.is_empty() && !has(rule, "TO") && !has(rule, "RECOMPRESS");
+        let expiry = split_list(rules).into_iter().filter(deletes).map(|rule| {
+            let mut both = rule.splitn(2, |it| it.is_word("WHERE")).map(render);
+            Expiry {
+                at: both.next().unwrap_or_default(),
+                condition: both.next().unwrap_or_else(|| "1".to_owned()),
+            }
+        });
+        let arguments = list(engine.get(1..).and_then(parenthesised).unwrap_or_default());
+        Ok(Self {
+            name: table.name.clone(),
+            family,
+            columns: structure.columns.clone(),
+            arguments: arguments.into_iter().skip(if table.keeper_path.is_some() { 2 } else { 0 }).collect(),
+            sorting_key: key_elements(&structure.sorting_key),
+            partition_key: key_elements(&structure.partition_key),
+            expiry: expiry.collect(),
+            cleans_up: settings(&table.engine_full).keys().any(|name| name.contains("merge_with_cleanup")),
+        })
+    }
+
+    pub(super) fn column(&self, name: &str) -> Option<&Column> {
+        self.columns.iter().find(|it| it.name == name)
+    }
+
+    pub fn merges_rows(&self) -> bool {
+        self.family != Family::Plain
+    }
+
+    /// Merges combine the rows that agree in these expressions.
+    pub(super) fn identity(&self) -> Vec<String> {
+        [self.sorting_key.as_slice(), &self.partition_key].concat()
+    }
+
+    /// Whether rows that agree in `key` agree in the expression too.
+    pub(super) fn follows_from(&self, expression: &str, key: &[String]) -> bool {
+        let is_in_key = |column: &&Column| key.iter().any(|it| bare(it).as_ref() == Some(&column.name));
+        key.iter().any(|it| it == expression) || reads(expression, &self.columns).iter().all(is_in_key)
+    }
+
+    /// Of a ReplacingMergeTree.
+    pub(super) fn version(&self) -> Option<&String> {
+        self.arguments.first().filter(|_| self.family == Family::Replacing)
+    }
+
+    /// The `is_deleted` column of a ReplacingMergeTree.
+    pub fn tombstone(&self) -> Option<&String> {
+        self.arguments.get(1).filter(|_| self.family == Family::Replacing)
+    }
+
+    pub fn sign(&self) -> Option<&String> {
+        self.arguments
+            .first()
+            .filter(|_| matches!(self.family, Family::Collapsing | Family::VersionedCollapsing))
+    }
+
+    pub(super) fn has_in_keys(&self, column: &Column) -> bool {
+        self.identity().iter().any(|it| reads(it, &self.columns).contains(&column))
+    }
+
+    /// Whether merges add up, or aggregate, this column's values.
+    pub(super) fn combines(&self, column: &Column) -> bool {
+        let is_state = column.data_type.contains("AggregateFunction(");
+        let number = column.data_type.trim_start_matches("Nullable(");
+        let is_number =
+            ["Int", "UInt", "Float", "BFloat", "Decimal", "Bool"].iter().any(|it| number.starts_with(it));
+        let is_listed = self.arguments.first().is_none_or(|list| names(list).contains(&column.name));
+        let is_combined = match self.family {
+            Family::Summing => column.name.contains("Map.") || (is_listed && (is_number || is_state)),
+            Family::Aggregating => is_state,
+            _ => false,
+        };
+        is_combined && column.is_stored() && !self.has_in_keys(column)
+    }
+
+    /// Whether a merge can leave nothing of its parts.
+    pub(super) fn may_empty_parts(&self) -> bool {
+        !self.expiry.is_empty() || self.cleans_up || self.family == Family::Summing || self.sign().is_some()
+    }
+}
+
+fn key_elements(key: &str) -> Vec<String> {
+    let key = tokenize(key).unwrap_or_default();
+    let tuple = key.strip_prefix(&[Token::Word("tuple".into())]).unwrap_or(&key);
+    list(parenthesised(tuple).filter(|inner| inner.len() + 2 == tuple.len()).unwrap_or(&key))
+}
+
+fn list(tokens: &[Token]) -> Vec<String> {
+    split_list(tokens).into_iter().filter(|item| !item.is_empty()).map(render).collect()
+}

@@ -1,0 +1,59 @@
+//! Y-2: whether a server has room for the copy, and can drop the old table later.
+
+use crate::observation::rebuild::Both;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+
+/// Of one server. Bytes are those on disk.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Storage {
+    pub server: String,
+    /// Of the candidate's storage policy, in their order.
+    pub volumes: Vec<Volume>,
+    pub target_bytes: u64,
+    /// `max_table_size_to_drop`, or 0.
+    pub drop_bytes_max: u64,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Volume {
+    pub name: String,
+    pub free: u64,
+    pub used: Both<u64>,
+}
+
+impl Storage {
+    /// Each volume needs room for what the target has on it, and the first also for what the target has on other disks.
+    pub(crate) fn check_room(&self) -> Result<(), Finding> {
+        let mut elsewhere = self.target_bytes.saturating_sub(self.volumes.iter().map(|it| it.used.old).sum());
+        let uncopied =
+            with_margin(self.target_bytes).saturating_sub(self.volumes.iter().map(|it| it.used.new).sum());
+        for Volume { name, free, used } in &self.volumes {
+            let share = with_margin(used.old + std::mem::take(&mut elsewhere));
+            let needed = share.saturating_sub(used.new).min(uncopied);
+            if needed > *free {
+                let message = format!(
+                    "candidate: the copy needs about {needed} more bytes on volume {name} of {}, and {free} are free; add disk space",
+                    self.server
+                );
+                return Err(Rule::Y2.blocks(ErrorCode::CapabilityMissing, message));
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn drop_warning(&self) -> Option<String> {
+        (1..self.target_bytes).contains(&self.drop_bytes_max).then(|| {
+            format!(
+                "the old table will not expire, because it is larger than max_table_size_to_drop ({} bytes on {}); raise that setting, or drop the table yourself",
+                self.drop_bytes_max, self.server
+            )
+        })
+    }
+}
+
+/// Another order may compress worse, and merges need room.
+fn with_margin(bytes: u64) -> u64 {
+    bytes + bytes / 5
+}

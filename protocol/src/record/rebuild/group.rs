@@ -1,0 +1,175 @@
+//! Y-2: how far the copy has come in one replica group.
+
+use crate::observation::rebuild::{Both, Ends, Part, RowsId, Table};
+use crate::types::canonical::Digest;
+use crate::types::identity::ServerUuid;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+/// The replicas that share their rows.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Group {
+    /// What identifies the group's target and its candidate.
+    pub(crate) tables: Both<String>,
+    /// By partition of the target.
+    pub(crate) copied: BTreeMap<String, Watermark>,
+    /// A statement that may still run.
+    pub(crate) open: Option<Open>,
+    pub(crate) sealed: Option<Seal>,
+    /// None in a record of release 0.1.2.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) proved: Option<Proved>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) sliced: Option<Sliced>,
+}
+
+impl Group {
+    pub(crate) fn watermark(&self, id: &str) -> Watermark {
+        self.copied.get(id).copied().unwrap_or_default()
+    }
+
+    /// The blocks of the candidate that no proof covers.
+    pub(crate) fn unproved(&self, new: &Table) -> BTreeMap<String, Range<u64>> {
+        let proved = |id: &String| self.proved.as_ref().and_then(|it| it.ends.get(id)).copied().unwrap_or(0);
+        let ranges = new.ends.iter().map(|(id, end)| (id.clone(), proved(id)..*end));
+        ranges.filter(|(_, range)| !range.is_empty()).collect()
+    }
+
+    /// Every row of this candidate is proved.
+    pub(crate) fn accept_candidate(&mut self, new: &Table) {
+        self.proved = Some(Proved {
+            ends: new.ends.clone(),
+            rows: new.rows(),
+            blocks: new.ends.iter().map(|(id, end)| new.blocks_below(id, *end)).sum(),
+            foreign_mutation: new.foreign_mutation,
+            ..Proved::default()
+        });
+    }
+}
+
+/// The copied part of one partition of the target. It is stored as a list, because a record can have thousands.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(try_from = "Vec<u64>", into = "Vec<u64>")]
+pub(crate) struct Watermark {
+    /// The first block that is not copied.
+    pub(crate) end: u64,
+    /// The stored rows below it.
+    pub(crate) rows: u64,
+    /// How many block numbers the parts cover below it. Only a lost part lowers that.
+    pub(crate) blocks: u64,
+    /// The copy has the effects of the mutations up to this block.
+    pub(crate) mutation: u64,
+    /// The copy rests on block numbers inside a merged part, or on a repeated DELETE.
+    pub(crate) is_inferred: bool,
+    /// Y-11: the keys are scanned below this block, as they are below `end`.
+    pub(crate) scanned: u64,
+}
+
+impl Watermark {
+    /// The copy agrees with the target as it is now.
+    pub(crate) fn accept(&mut self, old: &Table, id: &str) {
+        let first_block = old.parts_of(id).first().map(|part| part.min_block);
+        self.blocks = old.blocks_below(id, self.end);
+        self.mutation = old.mutations.get(id).copied().max(first_block).unwrap_or(0).max(self.mutation);
+        if self.scanned <= self.end {
+            self.scanned = 0;
+        }
+    }
+}
+
+impl From<Watermark> for Vec<u64> {
+    fn from(it: Watermark) -> Self {
+        let mut list = vec![it.end, it.rows, it.blocks, it.mutation, it.is_inferred.into(), it.scanned];
+        while list.len() > 2 && list.last() == Some(&0) {
+            list.pop();
+        }
+        list
+    }
+}
+
+impl TryFrom<Vec<u64>> for Watermark {
+    type Error = &'static str;
+
+    fn try_from(mut list: Vec<u64>) -> Result<Self, Self::Error> {
+        list.resize(list.len().max(6), 0);
+        let [end, rows, blocks, mutation, inferred, scanned] = list[..] else {
+            return Err("too many numbers");
+        };
+        Ok(Self { end, rows, blocks, mutation, is_inferred: inferred != 0, scanned })
+    }
+}
+
+/// The proved part of the candidate. Whatever else it has is deleted before the next chunk.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Proved {
+    pub(crate) ends: Ends,
+    /// Merges never raise this number, and never lower the next.
+    pub(crate) rows: u64,
+    pub(crate) blocks: u64,
+    pub(crate) foreign_mutation: u64,
+    /// Partitions of the target whose rows no longer count.
+    pub(crate) void: BTreeSet<String>,
+    /// The rebuild's own DELETE may empty parts.
+    pub(crate) is_deleting: bool,
+}
+
+/// A part that is copied up to an offset. Its partition's watermark is past it already.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Sliced {
+    pub(crate) partition: String,
+    pub(crate) part: RowsId,
+    pub(crate) offset: u64,
+    /// The watermark before the first slice, and where the partitions that the slices went to ended then.
+    pub(crate) before: Watermark,
+    pub(crate) candidate_ends: Ends,
+}
+
+impl Sliced {
+    pub(crate) fn new(part: &Part, before: Watermark) -> Self {
+        Self {
+            partition: part.partition.clone(),
+            part: part.rows_id(),
+            offset: 0,
+            before,
+            candidate_ends: Ends::new(),
+        }
+    }
+
+    pub(crate) fn part_in<'a>(&self, old: &'a Table) -> Option<&'a Part> {
+        old.parts_of(&self.partition).iter().find(|part| part.rows_id() == self.part)
+    }
+}
+
+/// The target and the candidate at the end of the last pause.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Seal {
+    pub(crate) versions: Both<Digest>,
+    /// Stored rows. The target's include those that a lightweight DELETE hides.
+    pub(crate) rows: Both<u64>,
+    /// Of the target's partitions, in the order of their ids.
+    pub(crate) gaps: Vec<u64>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Open {
+    pub(crate) server: ServerUuid,
+    pub(crate) query_id: String,
+    /// By that server's clock. The statement does nothing if it starts later.
+    pub(crate) until_seconds: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) work: Option<ReleasedWork>,
+}
+
+/// What release 0.1.2 has stored of an open statement.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) enum ReleasedWork {
+    Copy { to: BTreeMap<String, Watermark>, before: Digest },
+    Wipe(Option<BTreeSet<String>>),
+}

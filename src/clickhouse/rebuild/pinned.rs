@@ -1,0 +1,86 @@
+//! Y-2: the settings of a rebuild's statements. Neither their result nor their memory depends on the profile or on the server's cores.
+
+use crate::clickhouse::transport::heartbeat;
+use publication_protocol::unstable::rebuild::{Effort, Method};
+
+type Settings = Vec<(&'static str, String)>;
+
+const THREADS: u64 = 4;
+const INSERT_THREADS: u64 = 2;
+const READ_BLOCK_ROWS: u64 = 65_536;
+/// Each block becomes a part in each of its partitions.
+const INSERT_BLOCK_ROWS: u64 = 1 << 20;
+const INSERT_BLOCK_BYTES: u64 = 128 << 20;
+
+/// Fails a query that has a function which is not deterministic. Nothing is stored in the cache, or taken from it.
+pub(super) const DETERMINISTIC: [(&str, &str); 5] = [
+    ("use_query_cache", "1"),
+    ("enable_reads_from_query_cache", "0"),
+    ("enable_writes_to_query_cache", "1"),
+    ("query_cache_min_query_duration", "86400000"),
+    ("query_cache_nondeterministic_function_handling", "throw"),
+];
+
+fn numbers(all: &[(&'static str, u64)]) -> Settings {
+    all.iter().map(|(name, value)| (*name, value.to_string())).collect()
+}
+
+fn halved(value: u64, effort: Effort) -> u64 {
+    (value >> effort.halvings).max(1)
+}
+
+/// Of every statement that reads rows.
+pub(super) fn reading(effort: Effort) -> Settings {
+    let mut all = numbers(&[
+        // The lists of partitions exceed the default.
+        ("max_query_size", 4 << 20),
+        ("max_threads", halved(THREADS, effort)),
+        ("max_final_threads", halved(THREADS, effort)),
+        ("max_block_size", halved(READ_BLOCK_ROWS, effort)),
+        ("max_execution_speed_bytes", effort.bytes_per_second.unwrap_or(0)),
+        ("timeout_before_checking_execution_speed", 0),
+        // Merges never combine the rows of two partitions.
+        ("do_not_merge_across_partitions_select_final", 1),
+        ("optimize_move_to_prewhere_if_final", 0),
+        ("use_skip_indexes_if_final", 0),
+        // A projection has other offsets than its part.
+        ("optimize_use_projections", 0),
+        ("cast_keep_nullable", 0),
+        // The candidate has these types already.
+        ("allow_suspicious_low_cardinality_types", 1),
+        ("allow_suspicious_fixed_string_types", 1),
+    ]);
+    all.extend(effort.heartbeat_ms.into_iter().flat_map(heartbeat::settings));
+    all
+}
+
+pub(super) fn copying(method: &Method, effort: Effort, query_id: &str) -> Settings {
+    let mut all = reading(effort);
+    all.extend(numbers(&[
+        ("max_insert_threads", if method.is_ordered() { 1 } else { halved(INSERT_THREADS, effort) }),
+        ("min_insert_block_size_rows", halved(INSERT_BLOCK_ROWS, effort)),
+        ("min_insert_block_size_bytes", halved(INSERT_BLOCK_BYTES, effort)),
+        // The proof needs the rows as they were read.
+        ("optimize_on_insert", 0),
+        ("insert_deduplicate", 0),
+        ("insert_allow_materialized_columns", 1),
+        ("insert_null_as_default", 0),
+        ("max_partitions_per_insert_block", 0),
+        // The copy itself rests when parts pile up. Under a lower limit of the table it would never get there.
+        ("parts_to_delay_insert", 100_000),
+        ("parts_to_throw_insert", 100_000),
+        ("allow_custom_error_code_in_throwif", 1),
+    ]));
+    // `deduplicate_insert_select` overrides `insert_deduplicate`, and older servers refuse it. No two statements share this token.
+    all.push(("insert_deduplication_token", query_id.to_owned()));
+    all
+}
+
+pub(super) fn deleting() -> Settings {
+    let own = [
+        ("mutations_execute_nondeterministic_on_initiator", 1),
+        ("mutations_sync", 0),
+        ("distributed_ddl_task_timeout", 0),
+    ];
+    [reading(Effort::default()), numbers(&own)].concat()
+}

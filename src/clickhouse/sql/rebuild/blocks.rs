@@ -1,0 +1,70 @@
+//! Y-2: selects rows by their block numbers. Conditions on a part's name let the server skip the other parts.
+
+use crate::clickhouse::sql::{literals, table};
+use publication_protocol::unstable::rebuild::{Chunk, Family, Method, Ranges, Slice, Unit};
+use std::ops::Range;
+
+// Unlike `splitByChar`, `extract` keeps `_part` LowCardinality, so it does not run for each row.
+pub(super) const FIRST_BLOCK: &str = "toUInt64(extract(_part, '_([0-9]+)'))";
+const LAST_BLOCK: &str = "toUInt64(extract(_part, '_[0-9]+_([0-9]+)'))";
+
+/// What follows FROM for these rows of the target. It ends in a condition.
+pub(super) fn rows_of(method: &Method, Chunk { ranges, slice }: &Chunk) -> String {
+    let old = &method.mapping.old;
+    let name = table(&old.name);
+    let mut rows = match method.unit {
+        Unit::Block => format!("{name} WHERE {}", within(ranges)),
+        Unit::Part => {
+            let Range { start, end } = bounds(ranges);
+            format!(
+                "{name} WHERE {} AND {FIRST_BLOCK} >= {start} AND {LAST_BLOCK} < {end}",
+                partitions(ranges)
+            )
+        }
+        Unit::Partition => {
+            // FINAL passes a partition of one merged part through as it is.
+            let alive = old.tombstone().map(|column| format!("{column} = 0"));
+            let uncancelled =
+                old.sign().filter(|_| old.family == Family::Collapsing).map(|sign| format!("{sign} = 1"));
+            format!(
+                "{name} FINAL WHERE {} AND {}",
+                partitions(ranges),
+                alive.or(uncancelled).as_deref().unwrap_or("1")
+            )
+        }
+    };
+    if let Some(Slice { part, offsets }) = slice {
+        rows += &format!(
+            " AND {FIRST_BLOCK} = {} AND {LAST_BLOCK} = {} AND _part_offset >= {} AND _part_offset < {}",
+            part.min_block, part.max_block, offsets.start, offsets.end
+        );
+    }
+    rows
+}
+
+/// A part that was attached from another table has that table's block numbers, so they count only in a part that reaches beyond a range.
+pub(super) fn within(ranges: &Ranges) -> String {
+    let Range { start, end } = bounds(ranges);
+    format!(
+        "{} AND {LAST_BLOCK} >= {start} AND {FIRST_BLOCK} < {end} \
+         AND ({FIRST_BLOCK} >= {start} OR _block_number >= {start}) AND ({LAST_BLOCK} < {end} OR _block_number < {end})",
+        partitions(ranges)
+    )
+}
+
+fn partitions(ranges: &Ranges) -> String {
+    format!("_partition_id IN ({})", literals(ranges.keys().map(String::as_str).chain([""])))
+}
+
+/// The range of a row's partition.
+fn bounds(ranges: &Ranges) -> Range<String> {
+    let bound = |of: fn(&Range<u64>) -> u64| {
+        let blocks = Vec::from_iter(ranges.values().map(|it| of(it).to_string()));
+        if blocks.iter().all(|it| *it == blocks[0]) {
+            return blocks.first().map_or("0", |it| it).to_owned();
+        }
+        let ids = literals(ranges.keys().map(String::as_str));
+        format!("transform(_partition_id, [{ids}], [{}], toUInt64(0))", blocks.join(", "))
+    };
+    bound(|it| it.start)..bound(|it| it.end)
+}

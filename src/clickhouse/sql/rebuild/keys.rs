@@ -1,0 +1,134 @@
+//! Y-11: the SQL of the scans. Each groups rows by a key, and within that into *variants*, and looks for one group with a fault.
+
+use super::blocks::{FIRST_BLOCK, rows_of};
+use super::rows::{FOUND, new_hash, old_hash};
+use crate::clickhouse::sql::table;
+use publication_protocol::unstable::rebuild::{Both, Chunk, Ends, Keys, Method, Ranges, Scan, Unit, Value};
+
+pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &Ends, keys: Keys) -> String {
+    let rows =
+        Rows { method, keys, new_rows: rows_of(method, &Chunk { ranges: ranges.clone(), slice: None }) };
+    let place = if method.unit == Unit::Partition {
+        "0".to_owned()
+    } else {
+        format!("({FIRST_BLOCK}, _part_offset)")
+    };
+    let nothing = Value { old: "0".to_owned(), new: "0".to_owned() };
+    match scan {
+        Scan::Hidden { tombstone } => {
+            format!("SELECT {FOUND} FROM {} AND {tombstone} != 0 LIMIT 1", rows.new_rows)
+        }
+        Scan::Joined { identity } => faulty(&rows.of_target(ends, identity, "0"), "count()", "count() > 1"),
+        Scan::Tied { identity, version } => faulty(
+            &rows.of_target(ends, identity, &format!("({version}, {place}, {})", old_hash(method))),
+            "max(__value)",
+            // The highest and the lowest hash of the highest version.
+            "max((__variant.1, __variant.3)).2 != bitNot(max((__variant.1, bitNot(__variant.3))).2)",
+        ),
+        Scan::Split { key, element } => faulty(
+            &rows.with_candidate(key, std::slice::from_ref(element), &nothing),
+            "count()",
+            "count() > 1",
+        ),
+        Scan::Uncancelled { key, elements, sign, keeps_twins } => {
+            let fault = if *keeps_twins { "sum(abs(__variant)) > 1" } else { "countIf(__variant != 0) > 1" };
+            faulty(&rows.with_candidate(key, elements, sign), "sum(__value)", fault)
+        }
+        Scan::Reordered { key, old_version, new_version } => {
+            // The target's new rows come after all rows of the candidate.
+            let value = Value {
+                old: format!(
+                    "({}, {}, (1, {place}), {})",
+                    old_version.old,
+                    new_version.old,
+                    old_hash(method)
+                ),
+                new: format!(
+                    "({}, {}, (0, {place}), {})",
+                    old_version.new,
+                    new_version.new,
+                    new_hash(method)
+                ),
+            };
+            let differs =
+                "argMax(__value.4, (__value.1, __value.3)) != argMax(__value.4, (__value.2, __value.3))";
+            faulty(&rows.with_candidate(key, &[], &value), differs, "max(__variant)")
+        }
+    }
+}
+
+/// `variant` aggregates the values of one variant, and `fault` the results of one key.
+fn faulty(rows: &str, variant: &str, fault: &str) -> String {
+    format!(
+        "SELECT {FOUND} FROM (SELECT __key, {variant} AS __variant FROM ({rows}) GROUP BY __key, __by) \
+         GROUP BY __key HAVING {fault} LIMIT 1"
+    )
+}
+
+/// The rows of one query.
+struct Rows<'a> {
+    method: &'a Method,
+    keys: Keys,
+    /// The uncopied rows of the target.
+    new_rows: String,
+}
+
+impl Rows<'_> {
+    /// Old identities stay apart only in the target.
+    fn of_target(&self, ends: &Ends, identity: &Both<Vec<String>>, value: &str) -> String {
+        let ranges =
+            ends.iter().filter(|(_, end)| **end > 0).map(|(id, end)| (id.clone(), 0..*end)).collect();
+        let all = rows_of(self.method, &Chunk { ranges, slice: None });
+        let identity = identity.clone().map(|key| list(key.iter()));
+        select(
+            &identity.new,
+            &identity.old,
+            value,
+            &format!("{all} AND {}", self.has_key(&identity.new, &identity.new)),
+        )
+    }
+
+    /// A row that the target has replaced or cancelled may be left only in the candidate.
+    fn with_candidate(&self, key: &[Value], by: &[Value], value: &Value) -> String {
+        let lists = |values: &[Value]| Both {
+            old: list(values.iter().map(|it| &it.old)),
+            new: list(values.iter().map(|it| &it.new)),
+        };
+        let (key, by) = (lists(key), lists(by));
+        let share =
+            if self.keys == Keys::OfNewRows { "1".to_owned() } else { self.has_key(&key.old, &key.old) };
+        let copied =
+            format!("{} WHERE {}", table(&self.method.mapping.new.name), self.has_key(&key.new, &key.old));
+        let old = select(&key.old, &by.old, &value.old, &format!("{} AND {share}", self.new_rows));
+        format!("{old} UNION ALL {}", select(&key.new, &by.new, &value.new, &copied))
+    }
+
+    fn has_key(&self, key: &str, in_target: &str) -> String {
+        match self.keys {
+            Keys::Share { shares: 1, .. } => "1".to_owned(),
+            Keys::Share { share, shares } => {
+                format!("cityHash64(toString(tuple({key}))) % {shares} = {share}")
+            }
+            // Only IN uses the primary key.
+            Keys::OfNewRows => {
+                let test = if self.method.has_nullable_key() { "nullIn" } else { "in" };
+                format!("{test}(({key}), (SELECT {in_target} FROM {}))", self.new_rows)
+            }
+        }
+    }
+}
+
+fn select(key: &str, by: &str, value: &str, rows: &str) -> String {
+    format!("SELECT tuple({key}) AS __key, tuple({by}) AS __by, {value} AS __value FROM {rows}")
+}
+
+/// A column may be in the sorting key and in the partition key, and a key may be empty.
+fn list<'a>(expressions: impl Iterator<Item = &'a String>) -> String {
+    let mut all: Vec<&str> = Vec::new();
+    for expression in expressions {
+        if !all.contains(&expression.as_str()) {
+            all.push(expression);
+        }
+    }
+    if all.is_empty() { "materialize(0)".to_owned() } else { all.join(", ") }
+}
