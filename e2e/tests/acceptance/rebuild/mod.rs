@@ -4,7 +4,11 @@ mod bed;
 mod command;
 mod engines;
 mod faults;
+mod migrations;
+mod model;
 mod refusals;
+mod scale;
+mod trial;
 
 use crate::case::{Case, case};
 use crate::shapes::{ONE_SERVER, TWO_BY_TWO};
@@ -16,7 +20,7 @@ use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use publication_e2e::writers::{EVENTS, events};
 use serde_json::{Value, json};
 
-pub const AREA: &[&[Case]] = &[CASES, command::CASES];
+pub const AREA: &[&[Case]] = &[CASES, command::CASES, scale::CASES];
 
 const CASES: &[Case] = &[
     case("rebuild_under_writers", 2, |s| Box::pin(under_writers(s))).by_default(),
@@ -30,6 +34,14 @@ const CASES: &[Case] = &[
     case("rebuild_of_replicated_merging_engines", 2, |s| Box::pin(engines::merging(s))),
     case("rebuild_that_would_change_rows", ONE_SERVER, |s| Box::pin(engines::would_change_rows(s))),
     case("rebuild_with_foreign_block_numbers", ONE_SERVER, |s| Box::pin(engines::foreign_block_numbers(s))),
+    case("rebuild_matches_the_model", 2, |s| Box::pin(model::seeds(s))).by_default(),
+    case("rebuild_on_one_server_matches_the_model", ONE_SERVER, |s| Box::pin(model::seeds(s))),
+    case("rebuild_migrations", 2, |s| Box::pin(migrations::of_keys_and_columns(s))),
+    case("rebuild_with_bad_expressions", 2, |s| Box::pin(migrations::with_bad_expressions(s))),
+    case("rebuild_with_a_deduplicating_profile", 2, |s| {
+        Box::pin(migrations::with_a_deduplicating_profile(s))
+    }),
+    case("rebuild_throttled_under_writes", 2, |s| Box::pin(migrations::throttled(s))),
     case("rebuild_refusals", ONE_SERVER, |s| Box::pin(refusals::before_the_start(s))),
     case("rebuild_backs_out", 2, |s| Box::pin(faults::backs_out(s))),
     case("rebuild_beside_a_hanging_replica", 2, |s| Box::pin(faults::beside_a_hanging_replica(s))),

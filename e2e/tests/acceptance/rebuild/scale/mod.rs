@@ -1,0 +1,56 @@
+//! What a table of terabytes needs, shown on small tables.
+
+mod idle;
+mod interrupted;
+mod query_log;
+mod room;
+mod work;
+
+use super::trial::{Table, Trial, has_outcome};
+use crate::case::{Case, case};
+use crate::shapes::ONE_SERVER;
+use interrupted::Victim;
+use publication_e2e::Result;
+
+pub const CASES: &[Case] = &[
+    case("rebuild_resumes_after_killed_statements", 2, |s| {
+        Box::pin(interrupted::ten_times(s, Victim::Statement))
+    }),
+    case("rebuild_resumes_after_killed_servers", 2, |s| Box::pin(interrupted::ten_times(s, Victim::Server))),
+    case("rebuild_resumes_after_killed_operators", 2, |s| {
+        Box::pin(interrupted::ten_times(s, Victim::Operator))
+    }),
+    case("rebuild_work_follows_new_rows", ONE_SERVER, |s| Box::pin(work::new_rows(s))),
+    case("rebuild_work_follows_merged_rows", ONE_SERVER, |s| Box::pin(work::merged_rows(s))),
+    case("rebuild_work_with_many_threads", ONE_SERVER, |s| Box::pin(work::many_threads(s))),
+    case("rebuild_work_on_a_large_part", ONE_SERVER, |s| Box::pin(work::large_part(s))),
+    case("rebuild_room_on_the_first_volume", ONE_SERVER, |s| Box::pin(room::full_first_volume(s))),
+    case("rebuild_room_kept_by_the_drop_limit", 2, |s| Box::pin(room::above_the_drop_limit(s))),
+    case("rebuild_behind_an_idle_timeout", ONE_SERVER, |s| Box::pin(idle::rebuild(s))),
+    case("publish_behind_an_idle_timeout", 2, |s| Box::pin(idle::publish(s))),
+];
+
+const OLD: Table = Table {
+    columns: "id UInt64, account UInt64, amount UInt64",
+    engine: "MergeTree",
+    keys: "ORDER BY (id, account)",
+};
+const NEW: Table = Table { keys: "ORDER BY (account, id)", ..OLD };
+
+/// Rows with even ids, so that new ones fit between them.
+fn rows(count: u64) -> String {
+    format!(
+        "SELECT number * 2 AS id, toUInt64(number % 97) AS account, number + 1 AS amount FROM numbers({count})"
+    )
+}
+
+async fn load(trial: &Trial<'_>, rows: &str) -> Result<()> {
+    trial.sql(&format!("INSERT INTO {{table}} {rows}")).await.map(drop)
+}
+
+/// Switches, and expects these rows on every replica. No key occurs twice, so they need no FINAL.
+async fn succeeds_with(trial: &Trial<'_>, rows: &str) -> Result<()> {
+    has_outcome(&trial.switch().await?, &["Succeeded"])?;
+    let checksum = "SELECT count(), sum(cityHash64(toString(tuple(*))))";
+    trial.has_rows(&format!("{checksum} FROM {{table}}"), &format!("{checksum} FROM ({rows})")).await
+}

@@ -1,0 +1,98 @@
+//! A statement's work must not grow with the table, with a part, or with the server's cores.
+
+use super::query_log::{Work, at_most, now};
+use super::{NEW, OLD, load, rows, succeeds_with};
+use crate::rebuild::trial::{Table, Trial, set_profile};
+use crate::stage::Stage;
+use publication_e2e::Result;
+use serde_json::json;
+
+const ROWS: u64 = 1_000_000;
+const NEW_ROWS: u64 = 2_000;
+
+// proves: Y-5
+pub async fn new_rows(s: &mut Stage) -> Result<()> {
+    let work = remainder(s, "SYSTEM STOP MERGES {table}").await?;
+    at_most("rows read for the remainder", work.read_rows, ROWS / 10)
+}
+
+/// Finding these rows takes a scan of the part's block numbers, but no set of its keys.
+// proves: Y-5
+pub async fn merged_rows(s: &mut Stage) -> Result<()> {
+    let work = remainder(s, "OPTIMIZE TABLE {table} FINAL").await?;
+    at_most("rows written for the remainder", work.written_rows, NEW_ROWS)?;
+    at_most("bytes of memory for the remainder", work.peak_memory, 32 << 20)
+}
+
+/// The work for a few scattered keys that arrive after the bulk copy, and are followed by the statement `then`.
+async fn remainder(s: &mut Stage, then: &str) -> Result<Work> {
+    s.allow_rebuilds(|_| {}).await?;
+    let trial = Trial::new(s, "accounts");
+    let engine = "ReplacingMergeTree(amount)";
+    trial.create(Table { engine, ..OLD }, Table { engine, ..NEW }).await?;
+    load(&trial, &rows(ROWS)).await?;
+    trial.start(json!({})).await?;
+    trial.caught_up().await?;
+    trial.change(json!({"suspend": true})).await?;
+    trial.wait("suspended", |status| status["conditions"].to_string().contains("Suspended")).await?;
+
+    let begun = now(&trial).await?;
+    let scattered = format!("SELECT id * {} + 1, account, amount FROM ({})", ROWS / NEW_ROWS, rows(NEW_ROWS));
+    load(&trial, &scattered).await?;
+    trial.sql(then).await?;
+    trial.change(json!({"suspend": false})).await?;
+    succeeds_with(&trial, &format!("{} UNION ALL {scattered}", rows(ROWS))).await?;
+    Work::since(&trial, begun).await
+}
+
+// proves: Y-5
+pub async fn many_threads(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    let few = wide_table(s, 8).await?;
+    let many = wide_table(s, 64).await?;
+    set_profile(s, "NONE").await?;
+    at_most("bytes of memory with 64 threads", many.peak_memory, few.peak_memory * 3 / 2)
+}
+
+async fn wide_table(s: &Stage, threads: u32) -> Result<Work> {
+    // The last two settings give each thread a share of so small a table.
+    let profile = format!(
+        "max_threads = {threads}, max_insert_threads = {threads}, \
+         merge_tree_min_rows_for_concurrent_read = 1, merge_tree_min_bytes_for_concurrent_read = 1"
+    );
+    set_profile(s, &profile).await?;
+    let trial = Trial::new(s, &format!("threads_{threads}"));
+    let attributes: String = (0..100).map(|n| format!(", attribute_{n} Nullable(String)")).collect();
+    let columns = &format!("{}{attributes}", OLD.columns);
+    let keys = "ORDER BY (id, account) SETTINGS index_granularity = 128";
+    trial.create(Table { columns, keys, ..OLD }, Table { columns, ..NEW }).await?;
+    let values: String = (0..100).map(|n| format!(", if(account = {n}, NULL, hex(id + {n}))")).collect();
+    let rows = format!("SELECT *{values} FROM ({})", rows(100_000));
+    load(&trial, &rows).await?;
+    trial.start(json!({})).await?;
+    succeeds_with(&trial, &rows).await?;
+    Work::of(&trial).await
+}
+
+// proves: Y-2
+pub async fn large_part(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    let small = ordered_copy(s, ROWS / 5).await?;
+    let large = ordered_copy(s, ROWS).await?;
+    at_most("bytes of memory for five times the rows", large.peak_memory, small.peak_memory * 2)?;
+    at_most("rows read by one statement", large.largest_read, small.largest_read * 2)
+}
+
+/// Without a version column, the order of the copy decides which row wins.
+async fn ordered_copy(s: &Stage, count: u64) -> Result<Work> {
+    let trial = Trial::new(s, &format!("rows_{count}"));
+    let columns = &format!("{}, body String", OLD.columns);
+    let engine = "ReplacingMergeTree";
+    trial.create(Table { columns, engine, ..OLD }, Table { columns, engine, ..NEW }).await?;
+    let rows = format!("SELECT *, repeat(hex(id), 16) FROM ({})", rows(count));
+    load(&trial, &rows).await?;
+    trial.sql("OPTIMIZE TABLE {table} FINAL").await?;
+    trial.start(json!({"maxChunkRows": ROWS / 10})).await?;
+    succeeds_with(&trial, &rows).await?;
+    Work::of(&trial).await
+}

@@ -1,0 +1,268 @@
+//! The rebuild of one table, beside others in the same database.
+
+use super::bed::{LONG, USER};
+use crate::stage::{SPACE, Stage, expect};
+use futures::StreamExt;
+use publication_e2e::kubernetes::Kind;
+use publication_e2e::proxy::{Fault, Installed, Rule, StatementKind};
+use publication_e2e::{Error, Result};
+use serde_json::{Value, json};
+use uuid::Uuid;
+
+/// One copies while the other switches. More would only poll for their turn to pause.
+const AT_ONCE: usize = 2;
+const SETTINGS: &[(&str, &str)] = &[
+    ("insert_deduplicate", "0"),
+    ("async_insert", "0"),
+    ("mutations_sync", "2"),
+    ("do_not_merge_across_partitions_select_final", "1"),
+];
+
+#[derive(Clone, Copy, Debug)]
+pub struct Table<'a> {
+    pub columns: &'a str,
+    /// Without `Replicated`, such as `ReplacingMergeTree(version)`.
+    pub engine: &'a str,
+    pub keys: &'a str,
+}
+
+pub struct Trial<'a> {
+    pub stage: &'a Stage,
+    pub target: String,
+    pub candidate: String,
+    object: String,
+}
+
+impl<'a> Trial<'a> {
+    pub fn new(stage: &'a Stage, name: &str) -> Self {
+        // Tables and statements are found by this name, so it must not be part of another.
+        let target = format!("the_{name}_table");
+        let object = format!("{}-{}", stage.database, name.replace('_', "-"));
+        Self { stage, candidate: format!("{target}__pub_new"), target, object }
+    }
+
+    /// Not `ON CLUSTER`, because the other rebuilds wait for an idle DDL queue.
+    pub async fn create(&self, old: Table<'_>, new: Table<'_>) -> Result<()> {
+        let cluster = &self.stage.env.cluster;
+        for (name, Table { columns, engine, keys }) in [(&self.target, old), (&self.candidate, new)] {
+            let engine = if cluster.members.len() == 1 { engine.to_owned() } else { replicated(engine) };
+            let table = format!("{}.{name} UUID '{}'", self.stage.database, Uuid::new_v4());
+            for member in &cluster.members {
+                member.sql(&format!("CREATE TABLE {table} ({columns}) ENGINE = {engine} {keys}")).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// `{table}` stands for the target, and `{db}` for its database.
+    pub async fn sql_on(&self, member: usize, statement: &str) -> Result<String> {
+        let database = &self.stage.database;
+        let statement =
+            statement.replace("{table}", &format!("{database}.{}", self.target)).replace("{db}", database);
+        self.stage.env.cluster.member(member)?.sql_with(&statement, SETTINGS).await
+    }
+
+    pub async fn sql(&self, statement: &str) -> Result<String> {
+        self.sql_on(0, statement).await
+    }
+
+    /// The answer of each replica, once it has fetched the target's parts.
+    pub async fn read_everywhere(&self, query: &str) -> Result<Vec<String>> {
+        let members = self.stage.env.cluster.members.len();
+        let mut answers = Vec::new();
+        for member in 0..members {
+            if members > 1 {
+                self.sql_on(member, "SYSTEM SYNC REPLICA {table} LIGHTWEIGHT").await?;
+            }
+            answers.push(self.sql_on(member, query).await?);
+        }
+        Ok(answers)
+    }
+
+    /// On every replica, `read` gives the rows that the query `wanted` gives, in any order.
+    pub async fn has_rows(&self, read: &str, wanted: &str) -> Result<()> {
+        let wanted = self.sql(wanted).await?;
+        for (member, found) in self.read_everywhere(read).await?.iter().enumerate() {
+            same_rows(member, found.lines(), wanted.lines())?;
+        }
+        Ok(())
+    }
+
+    /// The UUID and the definition of a table on each replica, without its name.
+    pub async fn definitions(&self, table: &str) -> Result<Vec<String>> {
+        let query = format!(
+            "SELECT uuid, substring(create_table_query, position(create_table_query, '(')) \
+             FROM system.tables WHERE database = '{{db}}' AND name = '{table}'"
+        );
+        let members = 0..self.stage.env.cluster.members.len();
+        futures::future::try_join_all(members.map(|member| self.sql_on(member, &query))).await
+    }
+
+    /// The target has these [`Self::definitions`], and no staging table is left.
+    pub async fn ends_as(&self, definitions: &[String]) -> Result<()> {
+        expect("the target's definition", &self.definitions(&self.target).await?.as_slice(), &definitions)?;
+        for member in 0..self.stage.env.cluster.members.len() {
+            let mut staging = self.tables_on(member).await?;
+            staging.retain(|name| name.starts_with(&self.candidate) && *name != self.candidate);
+            expect("staging tables", &staging, &Vec::new())?;
+        }
+        Ok(())
+    }
+
+    async fn tables_on(&self, member: usize) -> Result<Vec<String>> {
+        let query = format!(
+            "SELECT name FROM system.tables WHERE database = '{{db}}' AND startsWith(name, '{}')",
+            self.target
+        );
+        Ok(self.sql_on(member, &query).await?.lines().map(str::to_owned).collect())
+    }
+
+    /// Starts a rebuild with these further fields. It waits for [`Self::switch`].
+    pub async fn start(&self, mut spec: Value) -> Result<()> {
+        spec["target"] = json!(self.target);
+        spec["candidate"] = json!(self.candidate);
+        spec["cutover"] = json!("Manual");
+        self.stage.rebuild_as(&self.object, spec).await
+    }
+
+    pub async fn change(&self, spec: Value) -> Result<()> {
+        self.stage
+            .env
+            .control_plane
+            .merge_patch(Kind::Rebuild, SPACE, &self.object, &json!({ "spec": spec }))
+            .await
+    }
+
+    /// The status, as soon as it passes the test or has any outcome.
+    pub async fn wait(&self, what: &str, test: impl Fn(&Value) -> bool + Sync) -> Result<Value> {
+        let found = |object: &Value| {
+            let status = &object["status"];
+            let is_current = status["observedGeneration"] == object["metadata"]["generation"];
+            (status["outcome"].is_string() || is_current && test(status)).then(|| status.clone())
+        };
+        self.stage.env.control_plane.wait_for(Kind::Rebuild, SPACE, &self.object, LONG, what, found).await
+    }
+
+    pub async fn caught_up(&self) -> Result<Value> {
+        self.wait("caught up", |status| status["phase"] == "CaughtUp").await
+    }
+
+    pub async fn outcome(&self) -> Result<Value> {
+        self.wait("an outcome", |_| false).await
+    }
+
+    /// Allows the switch, and waits for any outcome.
+    pub async fn switch(&self) -> Result<Value> {
+        self.change(json!({"cutover": "Automatic"})).await?;
+        self.outcome().await
+    }
+
+    /// How a statement that copies a chunk begins, whether into the candidate or into a staging table.
+    pub fn chunk_statement(&self) -> String {
+        format!("INSERT INTO `{}`.`{}", self.stage.database, self.candidate)
+    }
+
+    /// Holds the answer to the `nth` chunk from now on.
+    pub fn hold_chunk(&self, nth: usize) -> Result<Installed> {
+        let rule = Rule::new(Fault::HoldAnswer).kind(StatementKind::Insert);
+        self.stage.env.rule(rule.containing(self.chunk_statement()).nth(nth))
+    }
+
+    /// Waits until the chunk is held. Gives the status instead if the copy ends before that.
+    pub async fn copied_until(&self, held: &Installed) -> Result<Option<Value>> {
+        tokio::select! {
+            status = self.caught_up() => status.map(Some),
+            reached = held.reached(1, LONG * 2) => reached.map(|()| None),
+        }
+    }
+
+    /// Removes the object and the tables, which would slow down later trials.
+    pub async fn remove(&self) -> Result<()> {
+        let plane = &self.stage.env.control_plane;
+        if plane.object(Kind::Rebuild, SPACE, &self.object).await?.is_some() {
+            plane.delete(Kind::Rebuild, SPACE, &self.object).await?;
+            plane.wait_gone(Kind::Rebuild, SPACE, &self.object, LONG).await?;
+        }
+        for member in 0..self.stage.env.cluster.members.len() {
+            for table in self.tables_on(member).await? {
+                self.sql_on(member, &format!("DROP TABLE IF EXISTS {{db}}.`{table}`")).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn replicated(engine: &str) -> String {
+    let keeper = "'/clickhouse/tables/{uuid}/{shard}', '{replica}'";
+    match engine.split_once('(') {
+        Some((family, arguments)) => format!("Replicated{family}({keeper}, {arguments}"),
+        None => format!("Replicated{engine}({keeper})"),
+    }
+}
+
+/// Replaces the settings of the `rebuildUser`. `NONE` removes them.
+pub async fn set_profile(s: &Stage, settings: &str) -> Result<()> {
+    s.env.cluster.sql_everywhere(&format!("ALTER USER {USER} SETTINGS {settings}")).await
+}
+
+pub fn has_outcome(status: &Value, allowed: &[&str]) -> Result<()> {
+    if allowed.iter().any(|outcome| status["outcome"] == *outcome) {
+        return Ok(());
+    }
+    let found = format!("found {} with the error {}", status["outcome"], status["error"]);
+    Err(Error::other(format!("expected {}", allowed.join(" or ")), found))
+}
+
+pub fn error_names(status: &Value, word: &str) -> bool {
+    ["message", "remedy"]
+        .iter()
+        .filter_map(|field| status["error"][field].as_str())
+        .any(|text| text.contains(word))
+}
+
+/// Compares rows in any order, and shows the first that differ.
+pub fn same_rows<T: Ord + std::fmt::Debug>(
+    member: usize,
+    found: impl Iterator<Item = T>,
+    wanted: impl Iterator<Item = T>,
+) -> Result<()> {
+    let mut surplus = std::collections::BTreeMap::<T, i64>::new();
+    found.for_each(|row| *surplus.entry(row).or_default() += 1);
+    wanted.for_each(|row| *surplus.entry(row).or_default() -= 1);
+    surplus.retain(|_, count| *count != 0);
+    if surplus.is_empty() {
+        return Ok(());
+    }
+    let shown: Vec<String> =
+        surplus.iter().take(8).map(|(row, count)| format!("{count:+} {row:?}")).collect();
+    let what = format!("{} wrong rows on member {member} (+ surplus, - missing)", surplus.len());
+    Err(Error::other(what, format!("\n{}", shown.join("\n"))))
+}
+
+/// Plays several named trials at a time. Prints each failure at once, and goes on.
+pub async fn play_all<T>(
+    s: &Stage,
+    inputs: impl Iterator<Item = (String, T)>,
+    play: impl AsyncFn(&Trial, T) -> Result<()>,
+) -> Result<()> {
+    let play = &play;
+    let trials = inputs.map(|(name, input)| async move {
+        let trial = Trial::new(s, &name);
+        let report = |error: &Error| eprintln!("\nFAILED {name}: {error}");
+        let played = play(&trial, input).await.inspect_err(report);
+        let removed = trial.remove().await.inspect_err(report);
+        played.and(removed).map_err(|_| name)
+    });
+    let results: Vec<_> = futures::stream::iter(trials).buffer_unordered(AT_ONCE).collect().await;
+    let count = results.len();
+    if count == 0 {
+        return Err(Error::other("rebuilds", "the selection matches none"));
+    }
+    let failed: Vec<String> = results.into_iter().filter_map(Result::err).collect();
+    expect(&format!("the failures among {count} rebuilds"), &failed, &Vec::new())
+}
+
+/// `REBUILD_ONLY=TEXT` selects the trials that have this text in their name.
+pub fn is_selected(name: &str) -> bool {
+    name.contains(&std::env::var("REBUILD_ONLY").unwrap_or_default())
+}
