@@ -1,8 +1,9 @@
 //! An object that a release worked on must find its own Keeper record after an upgrade.
 
 use super::intent;
-use crate::api::{ExtendedPublication, PublicationCluster};
+use crate::api::{ExtendedPublication, PublicationCluster, PublicationPlan, PublicationPrune, TableRebuild};
 use publication_protocol::record::Payload;
+use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
 const CLUSTERS: &str = include_str!("../../tests/fixtures/0.1.0/publicationclusters.jsonl");
@@ -69,4 +70,18 @@ fn a_new_spec_field_makes_another_operation() {
     assert_eq!(by("a"), by("a"));
     assert_ne!(by("a"), by("b"));
     assert_ne!(by("a"), operation(Value::Null));
+}
+
+/// These types are private, so `tests/released` cannot open them.
+#[test]
+fn the_kinds_of_0_1_2_keep_every_field() {
+    fn round_trip<T: DeserializeOwned + Serialize>(lines: &str) {
+        for line in lines.lines() {
+            let typed: T = serde_json::from_str(line).unwrap();
+            assert_eq!(serde_json::to_value(typed).unwrap(), serde_json::from_str::<Value>(line).unwrap());
+        }
+    }
+    round_trip::<PublicationPlan>(include_str!("../../tests/fixtures/0.1.2/publicationplans.jsonl"));
+    round_trip::<PublicationPrune>(include_str!("../../tests/fixtures/0.1.2/publicationprunes.jsonl"));
+    round_trip::<TableRebuild>(include_str!("../../tests/fixtures/0.1.2/tablerebuilds.jsonl"));
 }

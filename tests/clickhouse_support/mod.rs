@@ -2,9 +2,6 @@
 
 #![allow(clippy::unwrap_used, dead_code)]
 
-pub mod in_process;
-
-use publication_e2e::cluster::{CLUSTER, ClickHouseCluster, PUBLISHER};
 use publication_operator::clickhouse::{Connection, ConnectionSpec, Endpoint, Timeouts, TlsMaterial};
 use publication_protocol::canonical::Digest;
 use publication_protocol::identity::{Names, RootId, RowExpectation, ServerUuid, plan_digest};
@@ -244,23 +241,6 @@ pub fn spec(url: &str) -> ConnectionSpec {
         cluster: "main".to_owned(),
         control_database: "control".to_owned(),
         known_servers,
-    }
-}
-
-/// For the harness's servers, as the operator's user.
-pub fn live_spec(cluster: &ClickHouseCluster, control_database: &str) -> ConnectionSpec {
-    let url = |port: u16| Endpoint::parse(&format!("http://127.0.0.1:{port}")).unwrap();
-    let mut timeouts = Timeouts::with_send_deadline(Duration::from_secs(60));
-    timeouts.ddl_wait = Duration::from_secs(20);
-    ConnectionSpec {
-        endpoints: cluster.members.iter().map(|m| url(m.spec.http_port)).collect(),
-        user: PUBLISHER.to_owned(),
-        password: cluster.publisher_password().to_owned(),
-        tls: TlsMaterial::default(),
-        timeouts,
-        cluster: CLUSTER.to_owned(),
-        control_database: control_database.to_owned(),
-        known_servers: BTreeMap::new(),
     }
 }
 

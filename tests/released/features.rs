@@ -1,7 +1,7 @@
-//! What release 0.1.1 stored: records in format 2, with every feature of that release, and their receipts.
+//! What releases 0.1.1 and 0.1.2 stored: records in format 2, with the features of each, and their receipts.
 
 use super::records::raw;
-use super::{FEATURES, stored_by, text};
+use super::{FEATURES, REBUILDS, stored_by, text};
 use publication_operator::receipts::DOCUMENT_KEY;
 use publication_protocol::facade::FacadeBinding;
 use publication_protocol::receipt::{ExtendedDocument, account, verify_extended};
@@ -9,40 +9,46 @@ use publication_protocol::record::{Extension, Record};
 use std::collections::BTreeSet;
 
 /// Each with its version.
-fn records() -> Vec<(Record, Extension, u64)> {
+fn records(release: &str) -> Vec<(Record, Extension, u64)> {
     let open = |row: &serde_json::Value| {
         let (record, extension) = Record::decode_extended(&raw(row)).unwrap_or_else(|e| panic!("{e}: {row}"));
         (record, extension, row["_version"].as_u64().unwrap())
     };
-    stored_by(FEATURES, "records").iter().map(open).collect()
+    stored_by(release, "records").iter().map(open).collect()
+}
+
+/// Writes each record back, and returns the fields of their extensions.
+fn written_back(release: &str) -> BTreeSet<String> {
+    let mut fields = BTreeSet::new();
+    for (row, (record, extension, _)) in stored_by(release, "records").iter().zip(records(release)) {
+        assert_eq!(record.encode_extended(&extension), raw(row));
+        assert_eq!(record.payload.receipt, Some(account(&record).digest_with(&extension)), "{row}");
+        fields.extend(serde_json::to_value(extension).unwrap().as_object().unwrap().keys().cloned());
+    }
+    fields
 }
 
 // proves: O-1
 #[test]
 fn a_record_of_any_feature_opens_and_is_written_back_unchanged() {
-    let mut fields = BTreeSet::new();
-    for (row, (record, extension, _)) in stored_by(FEATURES, "records").iter().zip(records()) {
-        assert_eq!(record.encode_extended(&extension), raw(row));
-        assert_eq!(record.payload.receipt, Some(account(&record).digest_with(&extension)), "{row}");
-        fields.extend(serde_json::to_value(extension).unwrap().as_object().unwrap().keys().cloned());
-    }
     let all = "byMember checked database others partial placement references repair retained retention set spans transition";
-    assert_eq!(Vec::from_iter(fields).join(" "), all);
+    assert_eq!(Vec::from_iter(written_back(FEATURES)).join(" "), all);
+    assert!(written_back(REBUILDS).contains("rebuild"));
 }
 
 // proves: B-5, O-2
 #[test]
 fn the_binding_row_binds_its_servers_and_needs_no_upgrade() {
     let row = raw(&stored_by(FEATURES, "bindings")[0]);
-    let (last, extension, _) = records().pop().unwrap();
+    let (last, extension, _) = records(FEATURES).pop().unwrap();
     assert_eq!(FacadeBinding::of(&extension.whole(&last.payload.inventory)).matches(&row), Ok(()));
     assert!(FacadeBinding::is_current_format(&row));
 }
 
-#[test]
-fn every_receipt_verifies_and_matches_its_record() {
-    let (records, mut schemas) = (records(), BTreeSet::new());
-    for map in stored_by(FEATURES, "configmaps").iter().filter(|map| map["data"][DOCUMENT_KEY].is_string()) {
+/// Verifies each receipt, and returns their schemas.
+fn verified(release: &str) -> BTreeSet<u32> {
+    let (records, mut schemas) = (records(release), BTreeSet::new());
+    for map in stored_by(release, "configmaps").iter().filter(|map| map["data"][DOCUMENT_KEY].is_string()) {
         let stored = text(&map["data"][DOCUMENT_KEY]);
         let receipt = ExtendedDocument::parse(stored).unwrap();
         assert_eq!((receipt.to_json().as_str(), verify_extended(&receipt)), (stored, vec![]));
@@ -51,5 +57,11 @@ fn every_receipt_verifies_and_matches_its_record() {
         assert_eq!(record.payload.receipt, Some(receipt.account_digest));
         schemas.insert(receipt.schema);
     }
-    assert_eq!(schemas, [1, 2].into());
+    schemas
+}
+
+#[test]
+fn every_receipt_verifies_and_matches_its_record() {
+    assert_eq!(verified(FEATURES), [1, 2].into());
+    assert!(verified(REBUILDS).contains(&2));
 }

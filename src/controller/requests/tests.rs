@@ -1,14 +1,16 @@
 //! What takes lost records, verdicts or days to see on servers.
 
 use super::expiry::{expired_objects, expired_rows};
-use super::object::Requested;
+use super::object::{Requested, name};
 use super::reply;
+use super::spec::Spec;
 use crate::api::set_tables::tests::set;
 use crate::api::{ExtendedCluster, ExtendedPublication, REQUEST_TABLE_LABEL};
 use crate::clickhouse::requests::RequestRow;
 use crate::cluster_access::terms::terms;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
+use kube::runtime::reflector::ObjectRef;
 use publication_protocol::admission::checks::ApprovalNeed;
 use publication_protocol::record::Retention;
 use serde_json::{Value, json};
@@ -107,4 +109,32 @@ fn objects_are_bounded_but_a_rollback_keeps_its_own() {
     assert_eq!(expired(objects.clone()), ["failed-yesterday"]);
     objects.extend((0..1000).map(|age| ended("newer", "items", "Succeeded", age, &[])));
     assert_eq!(expired(objects), ["failed", "failed-yesterday", "pushed-out"]);
+}
+
+/// With another name or spec, a request that is open during an upgrade would be published twice or refused.
+// proves: W-2
+#[test]
+fn a_row_of_release_0_1_2_finds_its_object() {
+    let cluster = ObjectRef::new("analytics").within("platform");
+    let objects = include_str!("../../../tests/fixtures/0.1.2/clusterpublications.jsonl").lines();
+    let objects: Vec<Arc<ExtendedPublication>> =
+        objects.map(|line| Arc::new(serde_json::from_str(line).unwrap())).collect();
+    let mut compared = 0;
+    for line in include_str!("../../../tests/fixtures/0.1.2/requests.jsonl").lines() {
+        let stored: Value = serde_json::from_str(line).unwrap();
+        let column = |name: &str| stored[name].as_str().unwrap();
+        let Some(object) = objects.iter().find(|it| column("object").ends_with(&it.name_any())) else {
+            continue;
+        };
+        let object = Requested::from(Arc::clone(object));
+        let key = column("id").bytes().map(|byte| format!("{byte:02X}")).collect();
+        let name =
+            name(&cluster, &RequestRow { table: object.table().to_owned(), key, ..RequestRow::default() });
+        assert_eq!(name, object.whole.name_any());
+        let spec = Spec::parse(column("spec").as_bytes(), &cluster, &name).unwrap();
+        let reuses_an_id = column("code") == "SPEC_INVALID";
+        assert_eq!(spec.is_that_of(&object), !reuses_an_id, "{line}");
+        compared += 1;
+    }
+    assert!(compared >= 3, "{compared}");
 }

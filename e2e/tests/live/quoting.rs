@@ -1,11 +1,8 @@
 //! Names as an author may choose them, quoted by us and read by the engines' own parsers.
 
-#![allow(clippy::unwrap_used, clippy::panic)] // helpers of tests are tests as well
-
-#[path = "clickhouse_support/in_process.rs"]
-mod in_process;
-
+use super::in_process;
 use publication_e2e::cluster::{ClickHouseCluster, Lane};
+use publication_e2e::paths;
 use publication_e2e::workdir::WorkDir;
 use publication_e2e::zookeeper::ZooKeeper;
 use publication_operator::clickhouse::sql::statement;
@@ -15,7 +12,6 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeSet;
-use std::path::Path;
 
 const NAMES: usize = 6_000;
 const A_QUERY: usize = 200;
@@ -148,7 +144,7 @@ async fn agree(name: &str, cluster: &ClickHouseCluster) {
         statements(cluster, names).await;
     }
     println!("{name}: {NAMES} names");
-    let parts = Path::new(env!("CARGO_MANIFEST_DIR")).join("target/proof-parts");
+    let parts = paths::root().join("target/proof-parts");
     std::fs::create_dir_all(&parts).unwrap();
     let figures = format!("{{\"quoted_names\": {NAMES}, \"violations\": 0}}");
     std::fs::write(parts.join(format!("{name}.json")), figures).unwrap();

@@ -3,7 +3,7 @@
 
 #![allow(clippy::unwrap_used, clippy::panic)] // helpers of tests are tests as well
 
-#[path = "../clickhouse_support/mod.rs"]
+#[path = "../../../tests/clickhouse_support/mod.rs"]
 mod clickhouse_support;
 
 mod absence;
@@ -12,24 +12,28 @@ mod catalog;
 mod contract;
 mod failures;
 mod health;
+mod in_process;
 mod keeper_queue;
 mod newest_engine;
 mod newest_partitions;
 mod newest_publications;
+mod preflight;
 mod publish;
+mod quoting;
+mod released;
 
-use clickhouse_support::live_spec;
-use publication_e2e::cluster::{CLUSTER, ClickHouseCluster, Lane};
+use publication_e2e::cluster::{CLUSTER, ClickHouseCluster, Lane, PUBLISHER};
 use publication_e2e::manifests::CONTROL_DATABASE as CONTROL;
 use publication_e2e::proxy::FaultProxy;
 use publication_e2e::workdir::WorkDir;
 use publication_e2e::zookeeper::ZooKeeper;
-use publication_operator::clickhouse::{Clock, Connection, ConnectionSpec, Endpoint};
+use publication_operator::clickhouse::{Clock, Connection, ConnectionSpec, Endpoint, Timeouts, TlsMaterial};
 use publication_protocol::authority::{MutationAnswer, MutationOutcome, Now};
 use publication_protocol::canonical::Digest;
 use publication_protocol::identity::{Action, CorrelationToken, Random, ServerUuid};
 use publication_protocol::ports::{MembersAsk, Scope};
 use publication_protocol::record::RawRow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -70,6 +74,23 @@ impl Live {
     fn servers(&self) -> Vec<ServerUuid> {
         let members = self.cluster.spec.members.iter();
         members.map(|m| ServerUuid::parse(&m.server_uuid.to_string()).unwrap()).collect()
+    }
+}
+
+/// For the harness's servers, as the operator's user.
+fn live_spec(cluster: &ClickHouseCluster, control_database: &str) -> ConnectionSpec {
+    let url = |port: u16| Endpoint::parse(&format!("http://127.0.0.1:{port}")).unwrap();
+    let mut timeouts = Timeouts::with_send_deadline(Duration::from_secs(60));
+    timeouts.ddl_wait = Duration::from_secs(20);
+    ConnectionSpec {
+        endpoints: cluster.members.iter().map(|m| url(m.spec.http_port)).collect(),
+        user: PUBLISHER.to_owned(),
+        password: cluster.publisher_password().to_owned(),
+        tls: TlsMaterial::default(),
+        timeouts,
+        cluster: CLUSTER.to_owned(),
+        control_database: control_database.to_owned(),
+        known_servers: BTreeMap::new(),
     }
 }
 

@@ -1,7 +1,7 @@
 //! The operator's reads and KeeperMap writes on the in-process 26.x engine, which has no replication, DDL worker or logins.
 
 use super::authority::{compare_and_swap, probes};
-use super::clickhouse_support::in_process;
+use super::in_process;
 use super::{CONTROL, Live, clock, contract, random, token};
 use publication_e2e::cluster::CLUSTER;
 use publication_e2e::workdir::WorkDir;

@@ -1,7 +1,8 @@
 //! A publication of partitions on the in-process 26.x engine, up to the cleanup, which needs a DDL worker.
 
 use super::authority::{inventory, probes};
-use super::clickhouse_support::{in_process, intent};
+use super::clickhouse_support::intent;
+use super::in_process;
 use super::publish::World;
 use super::{CONTROL, Live, clock, random};
 use publication_e2e::cluster::CLUSTER;

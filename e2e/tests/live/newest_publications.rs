@@ -1,7 +1,7 @@
 //! The operator and its commands on the in-process 26.x engine, as a cluster of one server with plain MergeTree tables.
 //! To cover another statement, add a step that sends it: the last step fails on any statement that the engine refused.
 
-use super::clickhouse_support::in_process;
+use super::in_process;
 use publication_e2e::cluster::ClickHouseCluster;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, condition, secret, set};

@@ -1,10 +1,7 @@
 //! Preflight against real servers of both lines: what the catalogs say arrives as the protocol's facts.
 
-#![allow(clippy::unwrap_used, clippy::panic)] // the whole target is tests
-
-mod clickhouse_support;
-
-use clickhouse_support::{Script, Server, live_spec};
+use super::clickhouse_support::{Script, Server};
+use super::live_spec;
 use publication_e2e::cluster::{CLUSTER, ClickHouseCluster, Lane, PUBLISHER};
 use publication_e2e::manifests::CONTROL_DATABASE;
 use publication_e2e::poll::{Seen, eventually};

@@ -1,0 +1,9 @@
+//! What the releases stored, on a real API server and real ClickHouse servers.
+
+mod crds;
+#[path = "../../../../tests/released/fixtures.rs"]
+mod fixtures;
+mod objects;
+mod upgrade;
+
+use fixtures::{FEATURES, FIRST, REBUILDS, assert_keeps, fixture, stored, stored_by, text};
