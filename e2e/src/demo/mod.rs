@@ -21,7 +21,7 @@ use crate::cluster::{Client, External};
 use crate::environment::Environment;
 use crate::error::{Context, Error, Result};
 use crate::{paths, workdir};
-pub use rebuild::allow as allow_rebuilds;
+pub use rebuild::{allow as allow_rebuilds, allow_with as allow_rebuilds_with};
 use terminal::{BAD, GOOD, STRONG, Terminal, seconds};
 
 const TAIL_LINES: usize = 12;

@@ -1,16 +1,18 @@
 //! The chapter in which a table gets another sorting key while clients insert into it.
 
+use std::path::Path;
 use std::time::Duration;
 
 use serde_json::json;
 
-use super::plugin::{answer, run_with};
+use super::plugin::run_with;
 use super::proof::{called, expect};
 use super::terminal::{Terminal, grouped};
 use crate::environment::Environment;
 use crate::error::Result;
 use crate::kubernetes::Kind;
 use crate::manifests::{CLUSTER_OBJECT, PLATFORM, condition};
+use crate::paths;
 use crate::writers::{EVENTS, FIRST_ID, Writer, Writers, events};
 
 const TABLE: &str = "shop.events";
@@ -80,6 +82,11 @@ pub async fn play(ui: &Terminal, env: &Environment) -> Result<()> {
 
 /// The platform team's part.
 pub async fn allow(env: &Environment) -> Result<()> {
+    allow_with(env, &paths::operator()?).await
+}
+
+/// The same, with the grants that this operator binary prints.
+pub async fn allow_with(env: &Environment, program: &Path) -> Result<()> {
     let password = env.cluster.publisher_password();
     env.cluster.sql_everywhere(&format!("CREATE USER {USER} IDENTIFIED BY '{password}'")).await?;
     env.apply(&json!({
@@ -93,7 +100,9 @@ pub async fn allow(env: &Environment) -> Result<()> {
     env.control_plane
         .kubectl(["patch", "publicationcluster", CLUSTER_OBJECT, "-n", PLATFORM, "--type=json", "-p", &patch])
         .await?;
-    let grants = answer(env, &["grants", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM]).await?;
+    let mut command = tokio::process::Command::new(program);
+    command.args(["grants", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM]);
+    let grants = paths::output(command.env("KUBECONFIG", env.control_plane.kubeconfig()), None).await?;
     let is_needed = |line: &&str| line.contains("shop") || line.contains("FLUSH LOGS");
     for grant in grants.lines().filter(|line| line.starts_with("GRANT")).filter(is_needed) {
         env.cluster.sql_everywhere(grant).await?;

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::panic)] // the whole target is tests
 
 mod phases;
+mod rebuild;
 
 use phases::STOPS;
 use publication_e2e::ddl::count_kind;
@@ -78,7 +79,7 @@ async fn binding_format(env: &Environment) -> String {
     env.cluster.sql(0, read).await.unwrap().trim().to_owned()
 }
 
-/// The released operator, a Ready cluster, and a target and a candidate in each database.
+/// The released operator and a Ready cluster.
 async fn start_released() -> Environment {
     let mut env = Environment::start(Options { name: "upgrade".into(), ..Options::default() }).await.unwrap();
     env.apply_platform().await.unwrap();
@@ -90,10 +91,6 @@ async fn start_released() -> Environment {
     let program = Some(paths::released_operator().unwrap());
     env.launch_operator(OperatorLaunch { program, ..launch }).await.unwrap();
     env.wait_cluster_ready(SOON).await.unwrap();
-    for (database, _) in STOPS {
-        env.cluster.table_with_rows(database, TARGET, 3, 0).await.unwrap();
-        env.cluster.table_with_rows(database, &publication(database).candidate, 5, 100).await.unwrap();
-    }
     env
 }
 
@@ -154,6 +151,10 @@ async fn assert_released_operator_refuses(env: &mut Environment) {
 #[tokio::test(flavor = "multi_thread")]
 async fn todays_operator_finishes_what_the_release_left_in_each_phase() {
     let mut env = start_released().await;
+    for (database, _) in STOPS {
+        env.cluster.table_with_rows(database, TARGET, 3, 0).await.unwrap();
+        env.cluster.table_with_rows(database, &publication(database).candidate, 5, 100).await.unwrap();
+    }
     phases::reach_all(&env).await;
     env.operator(0).unwrap().kill9().await.unwrap();
     let mut left = Vec::new();
