@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::spec::{ClusterSpec, MemberSpec, OTHER_CLUSTER};
-use crate::error::{Context, Result};
+use crate::error::{Context, Error, Result};
 use crate::keeper::DDL_QUEUE;
 
 pub(super) fn main_file(member: &MemberSpec) -> PathBuf {
@@ -14,6 +14,11 @@ pub(super) fn main_file(member: &MemberSpec) -> PathBuf {
 pub(super) fn write(cluster: &ClusterSpec, member: &MemberSpec) -> Result<()> {
     put(&main_file(member), include_str!("server.xml"))?;
     put(&member.dir.join("users.xml"), include_str!("users.xml"))?;
+    match std::env::var("E2E_SETTINGS").unwrap_or_default().as_str() {
+        "" => {}
+        "newer" => put(&member.dir.join("users.d/newer.xml"), include_str!("newer.xml"))?,
+        other => return Err(Error::other("E2E_SETTINGS", format!("expected newer, found {other}"))),
+    }
     put(&member.dir.join("config.d/cluster.xml"), &settings(cluster, member)?)?;
     put(&member.dir.join("data/uuid"), &member.server_uuid.to_string())
 }
