@@ -2,13 +2,14 @@
 SHELL := /bin/bash
 export CARGO_TERM_COLOR ?= auto
 
-.PHONY: help demo test test-full acceptance e2e-binary e2e-kind e2e-pods node node-down chaos soak mutants lint rules crds chart tools build image bench clean-tools
+.PHONY: help demo test test-share test-full acceptance e2e-binary e2e-kind e2e-pods node node-down chaos soak mutants lint rules crds chart tools build image bench clean-tools
 
 help:
 	@printf '%s\n' \
 	  'make demo        a publication end to end on real ClickHouse servers; KEEP=1 leaves them running; BACKEND=pods runs it in pods' \
-	  'make test        every layer at a size that suits each commit (ONLY="protocol acceptance" runs some suites)' \
-	  'make test-full   the same at full size, with acceptance on both server lines, plus planted bugs, mutants, the image, the upgrade, Airflow and dlt (PART=model runs one part)' \
+	  'make test        lint, the pure tests, the demo and the main cases on real servers (AREA=rebuild runs all cases of an area, ONLY="lint model" some suites)' \
+	  'make test-share  the share of the other cases that CI adds for this commit (TURN=7 runs another)' \
+	  'make test-full   every suite at full size, with acceptance on both server lines, plus planted bugs, mutants, the image, the upgrade, Airflow and dlt (PART=model runs one part)' \
 	  'make acceptance  every scenario and field case on both server lines; writes target/acceptance-report.json' \
 	  'make e2e-binary  make acceptance on your own server, CLICKHOUSE_BINARY=/path/to/clickhouse' \
 	  'make e2e-pods    the operator and a cluster as pods of a local node, then under the Altinity operator (root; Linux with namespaces)' \
@@ -48,7 +49,11 @@ demo: tools build
 test:
 	@tools/setup test
 	@env -u E2E_FULL tools/test $(ONLY)
-	@$(if $(ONLY),,tools/check-suites target/suites.ran tools/suites.expected)
+	@$(if $(ONLY)$(AREA),,tools/check-suites target/suites.ran tools/suites.expected)
+
+test-share:
+	@tools/setup test
+	@env -u E2E_FULL tools/test build share
 
 test-full:
 	@tools/setup all
@@ -57,7 +62,7 @@ test-full:
 acceptance:
 	@tools/setup servers
 	@tools/setup image
-	@tools/test --full build static protocol operator acceptance report
+	@tools/test --full build static protocol operator live acceptance report
 
 e2e-binary:
 	@[ -x "$(CLICKHOUSE_BINARY)" ] || { echo 'e2e-binary: set CLICKHOUSE_BINARY to the path of a clickhouse program' >&2; exit 64; }

@@ -1,4 +1,4 @@
-# `make test` on every pull request. The workflow has not yet been run on GitHub.
+# `make test` and a rotating share of the other cases, on every pull request. The workflow has not yet been run on GitHub.
 name: test
 on:
   pull_request: {}
@@ -19,7 +19,7 @@ jobs:
       CARGO_PROFILE_DEV_DEBUG: "false"
     steps:
       - uses: actions/checkout@v4
-        # The suite semver reads the last release from the history.
+        # The suite semver reads the releases from the history.
         with: {persist-credentials: false, fetch-depth: 0}
       # Rust, Python and Java are on the runner.
       - uses: actions/setup-go@v5
@@ -39,9 +39,10 @@ jobs:
       # tools/setup unpacks ZooKeeper and promtool from the distribution's packages.
       - run: sudo apt-get update
       - run: make test
+      - run: tools/test --append share
       - run: tools/ci-cache save
       - uses: actions/upload-artifact@v4
         if: always()
         with:
           name: reports
-          path: target/*-report.json
+          path: target/*.ran

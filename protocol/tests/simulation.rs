@@ -1,6 +1,6 @@
 //! Long mixed runs of the async shell over the in-memory world, each scheduled by a seed.
 //!
-//! `SEED=n` replays one with its log; `SEEDS=n` sets how many run (a few by default, 2,000 in `make test`).
+//! `SEED=n` replays one with its log; `SEEDS=n` sets how many run (a few by default, 2,000 in `make test AREA=simulation`).
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 mod placing;

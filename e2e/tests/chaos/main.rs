@@ -11,13 +11,13 @@ mod storm;
 mod work;
 
 use judge::Ledger;
-use libtest_mimic::{Arguments, Failed, Trial};
-use publication_e2e::cluster::PUBLISHER;
+use libtest_mimic::Arguments;
+use publication_e2e::cluster::{Lane, PUBLISHER};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
 use publication_e2e::membership::Discovered;
 use publication_e2e::paths::root;
-use publication_e2e::{Environment, Error, Options, Result};
+use publication_e2e::{Environment, Error, Options, Result, trial};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use serde_json::json;
@@ -44,13 +44,11 @@ fn main() {
     let trials = seeds
         .into_iter()
         .map(|seed| {
-            Trial::test(format!("seed_{seed}"), move || {
+            trial::timed(Lane::V25_8.name(), &format!("seed_{seed}"), move || {
                 let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
-                runtime.block_on(run(seed)).map_err(|error| {
-                    Failed::from(format!(
-                        "{error}\nreplay: CHAOS_SEEDS={seed} cargo test -p publication-e2e --test chaos"
-                    ))
-                })
+                runtime
+                    .block_on(run(seed))
+                    .map_err(|error| Error::other(format!("CHAOS_SEEDS={seed} make chaos"), error))
             })
         })
         .collect();

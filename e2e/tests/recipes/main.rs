@@ -9,9 +9,10 @@ mod waiting;
 
 use futures::future::LocalBoxFuture;
 use libtest_mimic::{Arguments, Trial};
+use publication_e2e::cluster::Lane;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::condition;
-use publication_e2e::{Environment, Options, Result, paths};
+use publication_e2e::{Environment, Options, Result, paths, trial};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -58,8 +59,8 @@ fn main() -> ExitCode {
     let bed = Arc::new(OnceCell::new());
     trials.extend(cases.into_iter().map(|(name, case)| {
         let (handle, bed) = (runtime.handle().clone(), Arc::clone(&bed));
-        Trial::test(name, move || {
-            Ok(handle.block_on(async { case(bed.get_or_try_init(Bed::new).await?).await })?)
+        trial::timed(Lane::V25_8.name(), name, move || {
+            handle.block_on(async { case(bed.get_or_try_init(Bed::new).await?).await })
         })
     }));
     let conclusion = libtest_mimic::run(&arguments, trials);

@@ -6,9 +6,10 @@ mod guards;
 use futures::future::LocalBoxFuture;
 use kube::api::ListParams;
 use libtest_mimic::Trial;
+use publication_e2e::cluster::Lane;
 use publication_e2e::dbt::{self, NAMESPACE};
 use publication_e2e::kubernetes::Kind;
-use publication_e2e::{Environment, Options, Result};
+use publication_e2e::{Environment, Options, Result, trial};
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
@@ -36,7 +37,7 @@ const FULL_ONLY: &[Case] = &[
 pub fn trials(runtime: &Handle, full: bool) -> Vec<Trial> {
     let trial = |&(name, case): &Case| {
         let runtime = runtime.clone();
-        Trial::test(name, move || Ok(runtime.block_on(case())?))
+        trial::timed(Lane::V25_8.name(), name, move || runtime.block_on(case()))
     };
     if full { FULL_ONLY } else { CASES }.iter().map(trial).collect()
 }
