@@ -30,6 +30,8 @@ pub async fn full_first_volume(s: &mut Stage) -> Result<()> {
         </storage_configuration>"
     );
     server.configure(&storage).await?;
+    s.env.kill_member(0).await?;
+    s.env.restart_member(0).await?;
     let trial = Trial::new(s, "tiered");
     trial
         .create(OLD, Table { keys: &format!("{} SETTINGS storage_policy = 'tiered'", NEW.keys), ..NEW })
