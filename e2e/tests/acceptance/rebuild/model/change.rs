@@ -33,7 +33,7 @@ const EDITS: &[Edit] = &[
     Edit {
         weight: 1,
         apply: |change, _| {
-            change.add("twice", "UInt64 DEFAULT id * 2", |row| (number(row, "id") * 2).to_string())
+            change.add("twice", "UInt64 DEFAULT id * 2", |row| (number(row, "id") * 2).to_string());
         },
     },
     // The stored values stay.
