@@ -153,13 +153,10 @@ fn stops(rows: &[[String; 3]]) -> BTreeSet<String> {
 fn tests_of_stops() -> BTreeMap<String, Vec<String>> {
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for folder in ["protocol/tests", "e2e/tests/acceptance"] {
-        let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
-        for path in std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
-            if path.extension().is_some_and(|extension| extension == "rs") {
-                let text = std::fs::read_to_string(&path).unwrap();
-                for (stop, test) in named(&text) {
-                    found.entry(stop).or_default().push(format!("{}: {test}", path.display()));
-                }
+        for path in publication_e2e::paths::rust_files(folder).unwrap() {
+            let text = std::fs::read_to_string(&path).unwrap();
+            for (stop, test) in named(&text) {
+                found.entry(stop).or_default().push(format!("{}: {test}", path.display()));
             }
         }
     }

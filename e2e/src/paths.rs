@@ -47,6 +47,20 @@ pub fn existing(path: PathBuf, remedy: &str) -> Result<PathBuf> {
     Err(Error::Missing { what: path.display().to_string(), remedy: remedy.to_owned() })
 }
 
+/// The Rust files in this folder of the checkout, and in those below it.
+pub fn rust_files(folder: impl AsRef<Path>) -> std::io::Result<Vec<PathBuf>> {
+    let mut files = Vec::new();
+    for entry in root().join(folder).read_dir()? {
+        let path = entry?.path();
+        if path.is_dir() {
+            files.extend(rust_files(path)?);
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            files.push(path);
+        }
+    }
+    Ok(files)
+}
+
 /// The last lines of a log, for error messages.
 pub fn tail(path: &Path, lines: usize) -> String {
     let Ok(bytes) = std::fs::read(path) else { return format!("(no log at {})", path.display()) };

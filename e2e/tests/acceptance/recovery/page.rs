@@ -87,13 +87,9 @@ impl Stage {
 
 /// Every block of the page is run by some case: nothing else names it.
 pub fn nothing_is_left_out() -> Result<()> {
-    let cases = paths::root().join("e2e/tests/acceptance");
     let mut sources = String::new();
-    for file in std::fs::read_dir(&cases).context("the cases")? {
-        let path = file.context("a case")?.path();
-        if path.is_file() {
-            sources += &std::fs::read_to_string(path).context("a case")?;
-        }
+    for path in paths::rust_files("e2e/tests/acceptance").context("the cases")? {
+        sources += &std::fs::read_to_string(path).context("a case")?;
     }
     // The first argument of a call, or of a table's row; of `applied` the second.
     let run = |name: &String| ["(", "(s, "].iter().any(|call| sources.contains(&format!("{call}\"{name}\"")));
