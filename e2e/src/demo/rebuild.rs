@@ -35,7 +35,8 @@ pub async fn play(ui: &Terminal, env: &Environment) -> Result<()> {
             table: TABLE.to_owned(),
             settings: &[],
         });
-        let writers = Writers::start(each.collect(), Duration::from_millis(100));
+        // Each insert is a part, which the other replica must fetch in time even on a busy machine.
+        let writers = Writers::start(each.collect(), Duration::from_millis(500));
         writers.acknowledged(4).await?;
         Ok(writers)
     };
