@@ -34,6 +34,24 @@ pub(super) async fn build_and_create(
     session: &Session,
     query: &str,
 ) -> Result<(ClusterPublication, Option<String>), Stop> {
+    match attempt(args, submission, session, query).await {
+        // A file keeps its connection busy, and a pipe can be read only once.
+        Err(Stop::Unknown(why)) if session.was_cut() && args.file.is_none() => {
+            note(&format!(
+                "warning: {why}. A proxy may close idle connections, so the load starts again and keeps its connection busy."
+            ));
+            attempt(args, submission, session, query).await
+        }
+        ended => ended,
+    }
+}
+
+async fn attempt(
+    args: &Args,
+    submission: &Submission<'_>,
+    session: &Session,
+    query: &str,
+) -> Result<(ClusterPublication, Option<String>), Stop> {
     let (target, route, query, mut sources) =
         submission.unless_interrupted(check(args, submission, session, query)).await?;
     let name = fresh_name(args, args.terms.is_partial() && !target.is_missing())?;

@@ -19,7 +19,8 @@ use publication_protocol::identity::{CANDIDATE_INFIX, PARTITION_INFIX};
 use publication_protocol::quoting::{identifier, literal};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::sync::OnceLock;
+use std::time::{Duration, Instant};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// A load sends nothing until it ends.
@@ -27,6 +28,11 @@ const KEEPALIVE: Duration = Duration::from_secs(30);
 /// Of every statement but a load.
 const TIMEOUT: Duration = Duration::from_secs(90);
 const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// A load that loses its connection sooner was not cut for being idle.
+const IDLE_MIN: Duration = Duration::from_secs(2);
+const HEARTBEAT_MIN: Duration = Duration::from_secs(1);
+/// Each heartbeat is a header. These last three days behind a proxy that allows a minute of silence.
+const HEADERS_MAX: usize = 20_000;
 
 /// Whatever the user's profile says, a statement does all of its work or fails.
 const ALL_OR_NOTHING: &[(&str, &str)] = &[
@@ -109,6 +115,8 @@ pub(crate) struct Session {
     url: url::Url,
     label: String,
     authorization: String,
+    /// How often a load reports its progress. Unset until one is cut, because nginx refuses more than 4 KB of headers.
+    heartbeat: OnceLock<Duration>,
 }
 
 /// An error that the server reported.
@@ -154,16 +162,23 @@ impl Session {
         let http = Client::builder(TokioExecutor::new())
             .pool_max_idle_per_host(0)
             .retry_canceled_requests(false)
+            .http1_max_headers(HEADERS_MAX)
+            .http1_max_buf_size(ANSWER_BYTES_MAX)
             .build(connector);
         let basic =
             base64::engine::general_purpose::STANDARD.encode(format!("{}:{}", login.user, login.password));
-        Ok(Self { http, url, label, authorization: format!("Basic {basic}") })
+        Ok(Self { http, url, label, authorization: format!("Basic {basic}"), heartbeat: OnceLock::new() })
     }
 
     /// Sends these HTTP parameters with every statement.
     pub(crate) fn with_parameters(mut self, parameters: &BTreeMap<String, String>) -> Self {
         self.url.query_pairs_mut().extend_pairs(parameters);
         self
+    }
+
+    /// Whether a load lost its connection after a silence. Later loads keep theirs busy.
+    pub(crate) fn was_cut(&self) -> bool {
+        self.heartbeat.get().is_some()
     }
 
     /// Host and port.
@@ -202,7 +217,7 @@ impl Session {
         columns: &[Column],
         with_values: bool,
     ) -> Result<()> {
-        let mut exception = match self.send(sql, settings).await? {
+        let mut exception = match self.send_long(sql, settings).await? {
             Ok(body) if body.trim().is_empty() => return Ok(()),
             Ok(body) => self.exception(&body, http::StatusCode::OK)?,
             Err(exception) => exception,
@@ -236,6 +251,25 @@ impl Session {
             exception.message += ". Narrow the query, or raise --max-source-bytes";
         }
         Err(error(exception.message))
+    }
+
+    async fn send_long(
+        &self,
+        sql: Body,
+        settings: &[(&str, &str)],
+    ) -> Result<std::result::Result<String, Exception>> {
+        let interval = self.heartbeat.get().map(|interval| interval.as_millis().to_string());
+        let mut settings = settings.to_vec();
+        if let Some(interval) = &interval {
+            settings.push(("send_progress_in_http_headers", "1"));
+            settings.push(("http_headers_progress_interval_ms", interval));
+        }
+        let begun = Instant::now();
+        let answer = self.send(sql, &settings).await;
+        if answer.is_err() && begun.elapsed() >= IDLE_MIN {
+            self.heartbeat.get_or_init(|| (begun.elapsed() / 4).max(HEARTBEAT_MIN));
+        }
+        answer
     }
 
     async fn bounded(&self, sql: &str, settings: &[(&str, &str)]) -> Result<String> {
