@@ -66,6 +66,8 @@ spec:
   membership: Follow
   # A candidate that is older than the live table is not published.
   staleCandidates: Refuse
+  # Nor is one whose target was written to after the candidate was created.
+  targetWrites: Refuse
   declare:
     # Say true only if it is: no proxy or mesh between the operator and ClickHouse repeats a request.
     noRetryingProxy: true

@@ -2,7 +2,7 @@
 
 use crate::api::{
     AccessAdditions, COPIED_FROM_ANNOTATION, ExtendedCluster, ExtendedPublication, PartitionId,
-    StaleCandidates,
+    StaleCandidates, TargetWrites,
 };
 use kube::ResourceExt;
 use publication_protocol::admission::Terms;
@@ -27,6 +27,8 @@ pub(crate) fn terms(
     terms.unreplicated_targets = cluster.additions().accept.unreplicated_targets;
     terms.automatic_repair = cluster.repairs_automatically();
     terms.refuses_stale = cluster.additions().stale_candidates == Some(StaleCandidates::Refuse);
+    terms.refuses_writes = cluster.additions().target_writes == Some(TargetWrites::Refuse);
+    terms.discards_writes = object.additions().discard_writes;
     terms.invocation.clone_from(&object.spec.invocation_id);
     terms.distribute_by = object.additions().distribute_by.as_ref().map(|by| by.table.clone());
     terms.copied_from = object.annotations().get(COPIED_FROM_ANNOTATION).cloned();

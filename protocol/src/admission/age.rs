@@ -9,11 +9,13 @@ use crate::types::identity::Names;
 use crate::types::remedies;
 use crate::types::rule::Rule;
 
-/// When the tables were created, as every member tells it.
+/// When the tables were created and last written to, as every member tells it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Creations {
     /// One for each table on each member.
     pub tables: Vec<Creation>,
+    /// one for each partition of each table on each member.
+    pub writes: Vec<super::writes::LastWrite>,
     /// Endpoints that gave nothing, with why.
     pub failures: Vec<(String, ReadFailure)>,
 }

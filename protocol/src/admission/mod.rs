@@ -17,6 +17,7 @@ pub mod references;
 pub(crate) mod retention;
 pub mod revalidation;
 mod terms;
+pub(crate) mod writes;
 
 use crate::observation::database::{LAZY_TABLES, ReplicatedDatabase, is_replicated};
 use crate::observation::generation::{GenerationIdentity, NotAGeneration, TableFact};
@@ -73,6 +74,8 @@ pub struct Admitted {
     pub(crate) assessed: Option<Box<references::Assessment>>,
     /// T-2: the partitions to replace. The driver adds them, because judging them takes another read.
     pub(crate) partial: Option<Box<crate::record::Partial>>,
+    /// what the two tables hold. None if it was not read, and the record then keeps its list.
+    pub(crate) loads: Option<Vec<crate::record::Load>>,
 }
 
 impl Deref for Admitted {
@@ -157,6 +160,7 @@ pub fn admit_with(
         checked: None,
         assessed: None,
         partial: None,
+        loads: None,
         retention: terms.retention.clone(),
     })
 }

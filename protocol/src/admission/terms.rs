@@ -30,6 +30,12 @@ pub struct Terms {
     /// `staleCandidates: Refuse`.
     #[doc(hidden)]
     pub refuses_stale: bool,
+    /// `targetWrites: Refuse`.
+    #[doc(hidden)]
+    pub refuses_writes: bool,
+    /// `discardWrites`.
+    #[doc(hidden)]
+    pub discards_writes: bool,
     /// H-2: `invocationId`, from which the operation's id in another Kubernetes cluster follows.
     #[doc(hidden)]
     pub invocation: Option<String>,

@@ -80,8 +80,9 @@ impl Intent {
             return Err(invariant());
         }
         self.check_slot(over)?;
-        let Admitted { bound, by_member, others, database, checked, retention, assessed, partial, .. } =
-            admitted;
+        let Admitted {
+            bound, by_member, others, database, checked, retention, assessed, partial, loads, ..
+        } = admitted;
         let before = over.map(|slot| earlier.tables(&slot.record.payload)).unwrap_or_default();
         let is_own = over.is_some_and(|slot| slot.record.operation == self.operation);
         self.check_direction(if is_own { &before } else { &[] }, &by_member)?;
@@ -117,6 +118,7 @@ impl Intent {
         let retained = over.map(|slot| slot.record.generations(earlier)).unwrap_or_default();
         let mut extension = Extension { retained, retention, database, checked, ..Extension::default() };
         extension.partial = partial;
+        extension.loads = loads.unwrap_or_else(|| earlier.loads.clone());
         extension.spans = over.map(|slot| slot.record.spans(earlier)).unwrap_or_default();
         if let Some(slot) = over {
             extension.placement.clone_from(&earlier.placement);

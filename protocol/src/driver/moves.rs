@@ -91,6 +91,7 @@ impl PlannedMove {
         extension.placement.clone_from(&inherited.placement);
         extension.references = last.references_after(inherited);
         extension.spans = last.spans(inherited);
+        extension.loads.clone_from(&inherited.loads);
         extension.realign(&last.payload.inventory, &inventory);
         let operation =
             Canonical::new("move/v1").bytes(last.key().bytes()).number(*version).bytes(&random.0).digest();

@@ -127,6 +127,7 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
             identities,
             partitions: Vec::new(),
             placed: false,
+            rebuilt: false,
         };
         let planned = PlannedMove { over: last, generation, to: Destination::Dropped, leftover: true };
         let write = planned.record((&intent, &inherited), (cluster, database), &answer, (now, &random))?;

@@ -62,6 +62,20 @@ pub struct Extension {
     /// Y-6: the rebuild that this publication ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) rebuild: Option<Box<super::rebuild::Rebuilt>>,
+    /// the last candidate, and the table before it. Later operations inherit the list.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) loads: Vec<Load>,
+}
+
+/// A table as it was admitted. While it has this version, nobody has written to it since.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Load {
+    /// Of the last write to each partition.
+    pub(crate) version: Digest,
+    /// The operation, if a rebuild has filled the table.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) rebuild: Option<Digest>,
 }
 
 /// The two tables of an operation on one member.
@@ -101,6 +115,9 @@ pub struct Retained {
     /// V-4: only the holders of a placed table have it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) placed: bool,
+    /// a rebuild replaced it, so it lacks the rows that were inserted since.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) rebuilt: bool,
 }
 
 impl Extension {

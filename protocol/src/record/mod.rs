@@ -33,6 +33,7 @@ pub use crate::observation::others::Others;
 pub(crate) use absent::Absent;
 pub use checked::{Approval, CheckKind, CheckOutcome, CheckResult, Checked};
 pub use codec::{RecordError, SCHEMA_VERSION};
+pub(crate) use extension::Load;
 pub use extension::{Extension, MemberTables, Retained};
 pub(crate) use partial::{Group, Mark, Stage};
 pub use partial::{Partial, Span, Twin};

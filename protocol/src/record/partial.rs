@@ -178,6 +178,7 @@ impl Record {
             identities: twin.identities.clone(),
             partitions: partial.partitions.clone(),
             placed: false,
+            rebuilt: false,
         })
     }
 

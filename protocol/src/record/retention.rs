@@ -143,6 +143,7 @@ impl Record {
                         .collect(),
                     partitions: Vec::new(),
                     placed: !extension.others.is_empty(),
+                    rebuilt: extension.rebuild.is_some(),
                 }
             }));
         } else if let Some(repair) = extension.repair.as_deref().filter(|repair| repair.is_reverted()) {

@@ -88,6 +88,8 @@ pub(super) struct Stored {
     absent: Option<Box<super::Absent>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     rebuild: Option<Box<super::rebuild::Rebuilt>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    loads: Vec<super::Load>,
     #[serde(flatten)]
     unknown: UnknownFields,
 }
@@ -136,6 +138,8 @@ struct Retained {
     partitions: Vec<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     placed: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    rebuilt: bool,
 }
 
 impl Stored {
@@ -155,6 +159,7 @@ impl Stored {
             name: kept.name.clone(),
             partitions: kept.partitions.clone(),
             placed: kept.placed,
+            rebuilt: kept.rebuilt,
             until_ms: kept.until_ms,
             identities: kept.identities.iter().map(|identity| identity.as_ref().map(&mut index)).collect(),
         });
@@ -195,6 +200,7 @@ impl Stored {
             spans: extension.spans.clone(),
             absent: extension.absent.clone(),
             rebuild: extension.rebuild.clone(),
+            loads: extension.loads.clone(),
             unknown: UnknownFields::new(),
         }
     }
@@ -227,6 +233,7 @@ impl TryFrom<Stored> for (Payload, Extension) {
             name: kept.name,
             partitions: kept.partitions,
             placed: kept.placed,
+            rebuilt: kept.rebuilt,
             until_ms: kept.until_ms,
             identities: kept.identities.into_iter().map(|index| index.map(generation)).collect(),
         });
@@ -246,6 +253,7 @@ impl TryFrom<Stored> for (Payload, Extension) {
             spans: stored.spans,
             absent: stored.absent,
             rebuild: stored.rebuild,
+            loads: stored.loads,
         };
         let payload = Payload {
             schema: stored.schema,
@@ -305,6 +313,7 @@ impl Stored {
                 until_ms: u64::MAX,
                 partitions: Vec::new(),
                 placed: !self.others.is_empty(),
+                rebuilt: self.rebuild.is_some(),
                 identities: vec![self.generations.len().checked_sub(1); self.desired.len()],
             });
         }

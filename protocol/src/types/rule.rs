@@ -201,6 +201,8 @@ pub enum Rule {
     X4,
     #[strum(serialize = "X-5")]
     X5,
+    #[strum(serialize = "X-6")]
+    X6,
     #[strum(serialize = "Y-1")]
     Y1,
     #[strum(serialize = "Y-2")]

@@ -36,6 +36,9 @@ pub struct PublicationAdditions {
     /// Makes this a rollback, which publishes a retained table. `candidate` must then be a name that no table has. The table that it replaces is retained, for a day unless `retain` applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<Restore>,
+    /// Publishes although that drops what was written to the target, which `targetWrites: Refuse` of the PublicationCluster otherwise prevents.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub discard_writes: bool,
     /// Further fields of `rows`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub rows: RowAdditions,
@@ -113,6 +116,20 @@ pub struct ClusterAdditions {
     /// The schema has the description of the type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale_candidates: Option<StaleCandidates>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub target_writes: Option<TargetWrites>,
+}
+
+/// What happens if a table or partition was written to after its candidate was created, or after the rebuild that a rollback undoes.
+/// `Allow` (the default): those writes are dropped. `Refuse`: the publication fails with `SUPERSEDED`, unless it has `discardWrites`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[non_exhaustive]
+pub enum TargetWrites {
+    /// The writes go with the old table.
+    Allow,
+    /// The publication fails.
+    Refuse,
 }
 
 /// What happens to a whole-table candidate that was created before the live table. `Allow` (the default): it is published.

@@ -97,7 +97,11 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
                 note(&format!("warning: {hidden}."));
             }
             note(&format!("Rolling {} back to {restored}.", table.name()));
-            submission.create(restore(&table.target, &operation, partitions)).await?
+            let mut fields = restore(&table.target, &operation, partitions);
+            if args.hide_new_rows {
+                submission.discard_writes(&mut fields).await;
+            }
+            submission.create(fields).await?
         };
         match verdicts {
             Some(verdicts) => verdicts.follow(&object).await,

@@ -91,6 +91,9 @@ async fn attempt(
     if !partitions.is_empty() && !target.is_missing() {
         fields["partitions"] = json!(partitions);
     }
+    if args.discard_writes {
+        submission.discard_writes(&mut fields).await;
+    }
     let copied_from = target.structure().map(|digest| (COPIED_FROM_ANNOTATION, digest));
     let created = submission.create_annotated(fields, copied_from.as_slice()).await;
     match &created {
@@ -202,7 +205,7 @@ async fn load(
     {
         if !args.discard_writes {
             return Err(Stop::Refused(format!(
-                "{change}, and the publication would undo that. Stop its writers and run the command again, or pass --discard-writes"
+                "{change}, and the publication would undo that. To change a table that takes inserts, use `rebuild`. Otherwise stop its writers and run the command again, or pass --discard-writes"
             )));
         }
         note(&format!("warning: {change}. The publication undoes that."));

@@ -48,7 +48,7 @@ pub(super) struct Args {
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = SOURCE)]
     query_file: Option<PathBuf>,
     /// A file with the new rows: CSV, TSV, JSON lines or Parquet, plain, gzip or zstd; `-` reads standard input.
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with_all = ["params", "max_source_bytes", "discard_writes"], help_heading = SOURCE)]
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with_all = ["params", "max_source_bytes"], help_heading = SOURCE)]
     file: Option<PathBuf>,
     /// The value of {NAME:Type} in the query, such as day=2026-11-30. Repeatable.
     #[arg(long = "param", value_name = "NAME=VALUE", value_parser = parameter, conflicts_with = "candidate", help_heading = SOURCE)]
@@ -56,8 +56,8 @@ pub(super) struct Args {
     /// Fail if the query reads more uncompressed bytes than this, such as 500M or 20Gi.
     #[arg(long, value_name = "BYTES", value_parser = bytes, conflicts_with = "candidate", help_heading = SOURCE)]
     max_source_bytes: Option<u64>,
-    /// If the query reads the target, publish although that undoes what was written to the target during the load.
-    #[arg(long, conflicts_with = "candidate", help_heading = SOURCE)]
+    /// Publish although that undoes what was written to the target after the candidate was created.
+    #[arg(long, help_heading = SOURCE)]
     discard_writes: bool,
     #[command(flatten)]
     spelling: file::Spelling,
@@ -86,6 +86,9 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
     let mut fields = args.terms.fields()?;
     if let Some(candidate) = &args.candidate {
         fields["candidate"] = json!(candidate);
+        if args.discard_writes {
+            fields["discardWrites"] = true.into();
+        }
     }
     let text = query.as_deref().unwrap_or_default();
     let scheduled = args.schedule.parameters(text, args.options.invocation_id.as_deref())?;

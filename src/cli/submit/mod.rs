@@ -183,6 +183,14 @@ impl<'a, K: Followed> Submission<'a, K> {
         }
     }
 
+    /// Adds `discardWrites`, unless the CRD is too old to have it. Such an operator refuses no writes either.
+    pub(super) async fn discard_writes(&self, fields: &mut Value) {
+        fields["discardWrites"] = true.into();
+        if matches!(self.rehearse(fields.clone()).await, Err(Stop::Refused(_))) {
+            fields["discardWrites"] = Value::Null;
+        }
+    }
+
     /// Creates the object with these further spec fields, or returns the one that another run has just created.
     /// After [`Stop::Refused`] no object has these fields. After [`Stop::Unknown`] one may.
     pub(super) async fn create(&self, fields: Value) -> Result<K, Stop> {
@@ -325,6 +333,8 @@ pub(super) fn interrupt() -> std::io::Result<BoxFuture<'static, ()>> {
 fn name_of(spec: &Value) -> String {
     let identity = match (spec.get("invocationId"), spec.get("candidate")) {
         (Some(id), _) => format!("invocation {id}"),
+        // It follows a publication of the same candidate that was refused.
+        (None, Some(candidate)) if spec["discardWrites"] == true => format!("discarding {candidate}"),
         (None, Some(candidate)) => format!("candidate {candidate}"),
         (None, None) => format!("random {}", rand::random::<u128>()),
     };

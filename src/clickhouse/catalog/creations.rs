@@ -1,10 +1,10 @@
-//! reads when a target and its candidate were created.
+//! reads when a target and its candidate were created and last written to.
 
 use crate::clickhouse::rows::Read;
-use crate::clickhouse::sql::creations::creations;
+use crate::clickhouse::sql::creations::{creations, last_writes};
 use crate::clickhouse::transport::connection::Connection;
 use clickhouse::Row;
-use publication_protocol::unstable::{Creation, Creations};
+use publication_protocol::unstable::{Creation, Creations, LastWrite};
 use serde::Deserialize;
 
 /// [`creations`]
@@ -21,14 +21,49 @@ impl Read for CreationRow {
     const OF: &'static str = "system.zookeeper";
 }
 
+/// [`last_writes`]
+#[derive(Row, Deserialize)]
+struct WriteRow {
+    server: String,
+    id: String,
+    keeper_path: String,
+    partition_id: String,
+    written_by: i64,
+    block: i64,
+    seconds: i64,
+}
+
+impl Read for WriteRow {
+    const OF: &'static str = "system.zookeeper";
+}
+
+impl WriteRow {
+    fn into_write(self) -> LastWrite {
+        LastWrite {
+            group: if self.keeper_path.is_empty() { self.server + &self.id } else { self.keeper_path },
+            uuid: self.id,
+            partition: self.partition_id,
+            transaction: (self.written_by > 0).then_some(self.written_by),
+            block: self.block,
+            seconds: self.seconds,
+        }
+    }
+}
+
 pub(super) async fn read(connection: &Connection, database: &str, tables: &[&str]) -> Creations {
-    let sql = creations(database, tables).here();
-    let (rows, failures) =
-        connection.at_each(|endpoint| connection.read_any::<CreationRow>(endpoint, &sql)).await;
+    let (created, written) = (creations(database, tables).here(), last_writes(database, tables).here());
+    let ((rows, failures), (writes, unread)) = futures::join!(
+        connection.at_each(|endpoint| connection.read_any::<CreationRow>(endpoint, &created)),
+        connection.at_each(|endpoint| connection.read_any::<WriteRow>(endpoint, &written)),
+    );
     let creation = |row: CreationRow| Creation {
         seconds: row.seconds,
         transaction: (row.created_by > 0).then_some(row.created_by),
         uuid: row.id,
     };
-    Creations { tables: rows.into_iter().flatten().map(creation).collect(), failures }
+    Creations {
+        tables: rows.into_iter().flatten().map(creation).collect(),
+        writes: writes.into_iter().flatten().map(WriteRow::into_write).collect(),
+        failures: if failures.is_empty() { unread } else { failures },
+    }
 }

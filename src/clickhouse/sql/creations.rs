@@ -1,13 +1,11 @@
-//! X-5: the read that tells when tables were created.
+//! X-5, X-6: the reads that tell when tables were created and last written to.
 
 use super::{Inner, SERVER, literal, literals};
 
 /// Keeper keeps the creation of a replicated table's nodes through every ALTER, and `system.zookeeper` shows the default
 /// ensemble only. Any other table is at least as old as its definition and its oldest part, and has the transaction 0.
 pub(in crate::clickhouse) fn creations(database: &str, tables: &[&str]) -> Inner {
-    let among = |column: &str| {
-        format!("database = {} AND {column} IN ({})", literal(database), literals(tables.iter().copied()))
-    };
+    let among = |column: &str| among(database, tables, column);
     let replicas = format!("FROM system.replicas WHERE {} AND zookeeper_name = 'default'", among("table"));
     Inner(format!(
         "SELECT {SERVER}, id, toInt64(if(max(zxid) > 0, maxIf(at, zxid > 0), min(at))) AS seconds, max(zxid) AS created_by \
@@ -20,4 +18,29 @@ pub(in crate::clickhouse) fn creations(database: &str, tables: &[&str]) -> Inner
         names = among("name"),
         parts = among("table"),
     ))
+}
+
+/// Whatever changes the rows of a partition first creates a child of its node in `block_numbers`, and Keeper remembers the last
+/// such transaction. Merges and fetches create none. Inactive parts count, because they are older than what they were merged into.
+pub(in crate::clickhouse) fn last_writes(database: &str, tables: &[&str]) -> Inner {
+    let (names, own) = (among(database, tables, "name"), among(database, tables, "table"));
+    let numbers = format!(
+        "concat(zookeeper_path, '/block_numbers') AS numbers FROM system.replicas WHERE {own} AND zookeeper_name = 'default'"
+    );
+    Inner(format!(
+        "SELECT {SERVER}, id, ifNull(any(zookeeper_path), '') AS keeper_path, partition_id, max(zxid) AS written_by, \
+         max(number) AS block, argMax(at, (number, -at)) AS seconds \
+         FROM (SELECT table AS owner, partition_id, greatest(max_block_number, toInt64(data_version)) AS number, \
+         toInt64(modification_time) AS at, toInt64(0) AS zxid FROM system.parts WHERE {own} \
+         UNION ALL SELECT table, name, toInt64(-1), toInt64(0), toInt64(pzxid) FROM (SELECT path, name, pzxid FROM system.zookeeper \
+         WHERE path IN (SELECT {numbers} UNION ALL SELECT '/')) AS nodes \
+         INNER JOIN (SELECT table, {numbers}) AS paths ON path = numbers) AS writes \
+         INNER JOIN (SELECT name, toString(uuid) AS id FROM system.tables WHERE {names}) AS ids ON owner = name \
+         LEFT JOIN (SELECT table, zookeeper_path FROM system.replicas WHERE {own}) AS replicas ON owner = table \
+         GROUP BY id, partition_id"
+    ))
+}
+
+fn among(database: &str, tables: &[&str], column: &str) -> String {
+    format!("database = {} AND {column} IN ({})", literal(database), literals(tables.iter().copied()))
 }

@@ -57,6 +57,7 @@ impl Subject {
             checked: None,
             assessed: None,
             partial: None,
+            loads: None,
         })
     }
 

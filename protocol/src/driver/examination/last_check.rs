@@ -14,7 +14,7 @@ use crate::observation::rebuild::LookAsk;
 use crate::record::Record;
 use crate::record::rebuild::{Rebuild, rebuild_key};
 use crate::types::code::ErrorCode;
-use crate::types::finding::Finding;
+use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
 
 /// The order of the last check. It scans no rows, because it holds the record. `warnings` gets the target's writers.
@@ -31,7 +31,12 @@ pub(crate) fn last_check(
     same_contents(it, record)?;
     same_rebuild(it, rebuild)?;
     // Once a set has committed, its other tables change as they should.
-    if set_has_committed { Ok(()) } else { same_references(it, record) }
+    if set_has_committed {
+        return Ok(());
+    }
+    same_references(it, record)?;
+    // Last, so that a write has the least time to go unnoticed.
+    no_new_writes(it, record, warnings)
 }
 
 /// Why the statement is not sent now.
@@ -149,6 +154,15 @@ fn same_references(it: &Examination<'_>, record: &Record) -> Result<(), Objectio
         Err(Objection::Changed(finding)) => Err(Objection::Unreadable(finding)),
         Err(other) => Err(other),
     }
+}
+
+/// The next admission decides whether the publication fails.
+fn no_new_writes(it: &Examination<'_>, record: &Record, writers: &[Finding]) -> Result<(), Objection> {
+    let judged = it.keeps_writes(&it.intent.names, &it.extension.tables(&record.payload), writers);
+    judged.map_err(|stop| match stop.into() {
+        Objection::Changed(finding) => Objection::Changed(Finding { severity: Severity::Wait, ..finding }),
+        other => other,
+    })
 }
 
 fn holds(judged: Revalidation, changed: fn(Finding) -> Objection) -> Result<(), Objection> {

@@ -37,7 +37,7 @@ use crate::types::identity::{Names, ServerUuid};
 
 /// The order of admission. The operator stops at the first stage that objects. `plan` goes on, to report everything at once.
 pub(crate) fn admission(publication: &Examination<'_>) -> Examined {
-    let order: [(Stage, Judge); 16] = [
+    let order: [(Stage, Judge); 17] = [
         (Stage::History, stages::history),
         (Stage::Replicas, stages::replicas),
         // A recovering replica seems to lack tables that it has, so its database is judged before them.
@@ -48,6 +48,7 @@ pub(crate) fn admission(publication: &Examination<'_>) -> Examined {
         // The stages below may scan rows, which is wasted on a publication that has to wait anyway.
         (Stage::Turn, stages::turn),
         (Stage::Age, stages::age),
+        (Stage::Age, stages::target_writes),
         (Stage::CandidateName, stages::candidate_name),
         (Stage::Partitions, stages::partitions),
         (Stage::Distribution, stages::distribution),
@@ -89,7 +90,7 @@ pub enum Stage {
     ControlTable,
     /// The publication is not suspended, no older one is waiting, and no surplus copy has to go first.
     Turn,
-    /// The candidate was created after the live table.
+    /// The candidate was created after the live table, and after the last write to it.
     Age,
     /// A candidate of partitions is not a target itself, because it will be dropped (T-1).
     CandidateName,

@@ -10,6 +10,7 @@ use crate::admission::partitions::{self, PartitionAnswer, PartitionAsk, is_a_tar
 use crate::admission::placed::{in_force, locate};
 use crate::admission::rebuild::{self, Gate};
 use crate::admission::references::{self, Survey};
+use crate::admission::writes::{Protected, Writes, in_flight};
 use crate::admission::{Admitted, admit_with, age, inventory, preflight, retention};
 use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
@@ -17,7 +18,7 @@ use crate::driver::intent::Intent;
 use crate::driver::read_record;
 use crate::observation::database::{DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::inventory::Inventory;
-use crate::record::{Recent, Retained, Slot};
+use crate::record::{MemberTables, Recent, Retained, Slot};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{Names, target_key};
@@ -165,6 +166,18 @@ pub(super) fn age(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop
     Ok(age::judge(&found.names, admitted, creations)?)
 }
 
+pub(super) fn target_writes(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
+    let Some(admitted) = &mut found.admitted else { return Ok(()) };
+    it.keeps_writes(&found.names, &admitted.by_member, &found.warnings)?;
+    // A rollback may have to do without a replica, and partitions do not become the live table.
+    let is_new_table = it.terms.retention.restores.is_none() && !it.terms.partitions.apply();
+    if it.terms.refuses_writes && is_new_table && !it.terms.is_filling() {
+        let rebuild = it.terms.rebuild.is_some().then_some(it.intent.operation);
+        admitted.loads = Some(it.writes(&found.names, &admitted.by_member)?.loads(rebuild));
+    }
+    Ok(())
+}
+
 pub(super) fn candidate_name(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
     match found.admitted.is_some() && it.terms.partitions.apply() {
         true => it.is_no_target(&found.names),
@@ -255,6 +268,25 @@ impl<'a> Examination<'a> {
 
     fn generations(&self) -> Vec<Retained> {
         self.slot.map(|slot| slot.record.generations(self.extension)).unwrap_or_default()
+    }
+
+    fn writes(&self, names: &Names, tables: &[MemberTables]) -> Result<Writes<'a>, Stop> {
+        let answer = self.facts.creations.as_ref().ok_or_else(|| Read::Creations(names.clone()))?;
+        Ok(Writes::of(tables, self.extension, answer)?)
+    }
+
+    /// `warnings` has the writers that are in flight.
+    pub(super) fn keeps_writes(
+        &self,
+        names: &Names,
+        tables: &[MemberTables],
+        warnings: &[Finding],
+    ) -> Result<(), Stop> {
+        let Some(protected) = Protected::by(self.terms, &self.generations()) else { return Ok(()) };
+        self.writes(names, tables)?.judge(protected, names, &self.terms.partitions.list)?;
+        // Nothing tells which partitions a running INSERT will reach.
+        let writers = warnings.iter().filter(|it| it.is_about(Rule::N3) && !names.is_partial());
+        pass_unless(writers.cloned().map(in_flight).collect())
     }
 
     pub(super) fn is_no_target(&self, names: &Names) -> Result<(), Stop> {

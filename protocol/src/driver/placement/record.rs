@@ -172,7 +172,8 @@ impl Change {
         let transition = Some(Box::new(self.transition.clone()));
         let references = last.map(|slot| slot.record.references_after(&held.extension)).unwrap_or_default();
         let spans = last.map(|slot| slot.record.spans(&held.extension)).unwrap_or_default();
-        let extension = Extension { retained, transition, references, spans, ..Extension::default() };
+        let loads = held.extension.loads.clone();
+        let extension = Extension { retained, transition, references, spans, loads, ..Extension::default() };
         if !record.can_store(&extension) {
             let message = "the operator has not yet upgraded the control table's binding row; retrying";
             return Err(Rule::O2.waits(ErrorCode::AuthorityUnavailable, message));

@@ -53,6 +53,8 @@ pub(super) fn recorded_terms(extension: &Extension) -> Terms {
         distribute_by: None,
         copied_from: None,
         refuses_stale: false,
+        refuses_writes: false,
+        discards_writes: false,
         invocation: None,
         references: ReferenceTerms::default(),
         guests: Vec::new(),

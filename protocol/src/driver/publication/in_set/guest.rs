@@ -72,6 +72,7 @@ impl Driver {
             |live: GenerationIdentity| MemberTables { predecessor: Some(live.clone()), desired: live };
         let bound = Admitted {
             partial: None,
+            loads: None,
             bound: Bound { inventory, predecessor: Some(first.clone()), desired: first, row_count: 0 },
             by_member: tables.into_iter().map(unchanged).collect(),
             others: self.extension.others.clone(),
