@@ -133,10 +133,18 @@ async fn check(
     check_values(session, query, &args.params).await?;
     let mut target = platform::target(args, submission, session).await?;
     platform::check_placement(&args.options, submission, &args.target, &target.lacking()).await?;
-    if args.file.is_some() && (target.is_missing() || args.table.evolve) {
+    let file = match &args.file {
+        Some(path) => Some(args.spelling.of(path, &args.terms).open(session).await?),
+        None => None,
+    };
+    let stated = file.as_ref().and_then(|file| file.columns(&target));
+    if file.is_some() && (args.table.evolve || (target.is_missing() && stated.is_none())) {
         return Err(file::has_no_types());
     }
-    let fields = async |target: &Target| Ok(Query::describe(session, target, query).await?);
+    let fields = async |target: &Target| match stated {
+        Some(columns) => Ok(columns),
+        None => Ok(Query::describe(session, target, query).await?),
+    };
     args.table.define(session, &mut target, fields).await?;
     args.terms.check_partitions(&target, args.table.partition_by.is_some())?;
     if let Some((option, column)) = args.terms.checks.columns().find(|(_, column)| !target.has_column(column))
@@ -150,8 +158,8 @@ async fn check(
         args.table.sharding_key.as_deref(),
     )
     .await?;
-    if let Some(path) = &args.file {
-        let query = args.spelling.of(path, &args.terms).check(session, &target).await?;
+    if let Some(file) = file {
+        let query = file.check(session, &target).await?;
         return Ok((target, route, query, Sources::default()));
     }
     let mut query = Query::check(session, &target, query).await?;
@@ -189,7 +197,7 @@ async fn load(
         never = progress::show(candidate, query.upload.as_ref()) => match never {},
     }
     let mut loaded = candidate.count().await?;
-    if let Some(warning) = query.upload.as_ref().map_or(Ok(None), |upload| upload.check_count(&loaded))? {
+    for warning in query.upload.as_ref().map_or(Ok(Vec::new()), |upload| upload.check_count(&loaded))? {
         note(&format!("warning: {warning}."));
     }
     note(&format!("Loaded {} rows.", loaded.rows));

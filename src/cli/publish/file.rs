@@ -14,7 +14,7 @@ const HEADING: &str = "How the file is written (only with --file)";
 #[derive(Debug, Args)]
 #[group(skip)]
 #[command(group = ArgGroup::new("spelling").multiple(true).conflicts_with_all(["candidate", "query", "query_file"])
-    .args(["skip_lines", "ignore_column", "decimal_mark", "date_order", "dialect"]))]
+    .args(["skip_lines", "ignore_column", "decimal_mark", "date_order", "dialect", "null", "keep_spaces"]))]
 pub(super) struct Spelling {
     /// Skip this many lines above the header, such as a title.
     #[arg(long, value_name = "N", help_heading = HEADING)]
@@ -31,12 +31,18 @@ pub(super) struct Spelling {
     /// Whether fields between tabs have quotes (csv) or backslash escapes (tsv).
     #[arg(long, value_parser = ["csv", "tsv"], help_heading = HEADING)]
     dialect: Option<String>,
+    /// A word that stands for NULL in CSV or TSV, such as NULL or NA. Repeatable.
+    #[arg(long, value_name = "WORD", help_heading = HEADING)]
+    null: Vec<String>,
+    /// Keep the spaces around text that has no quotes in CSV.
+    #[arg(long, help_heading = HEADING)]
+    keep_spaces: bool,
 }
 
 /// Types that were guessed from some rows would turn a postcode into a number.
 pub(super) fn has_no_types() -> Stop {
     Stop::Refused(
-        "--file takes its types from the target, so it cannot create the target or --evolve it. Check --target and your grants on it, \
+        "--file takes its types from the target, so it cannot --evolve it, and only Parquet can create it. Check --target and your grants on it, \
          or define the columns first, for example with --query \"SELECT 0::UInt64 AS id, '' AS name WHERE 0\" --min-rows 0 --order-by id"
             .to_owned(),
     )
@@ -53,6 +59,8 @@ impl Spelling {
             day_first: is(&self.date_order, "dmy"),
             skip_lines: self.skip_lines.unwrap_or(0),
             ignored: self.ignore_column.clone(),
+            nulls: self.null.clone(),
+            keeps_spaces: self.keep_spaces,
             has_least_rows: rows.get("exact").or(rows.get("min")).is_some(),
         }
     }
@@ -60,9 +68,19 @@ impl Spelling {
     /// What tells this request from another. A run that may resume an earlier one must have the same file. A pipe cannot be
     /// read twice, so its rows are no part of it, as with a query.
     pub(super) fn request(&self, path: &Path, may_resume: bool) -> String {
-        let Self { skip_lines, ignore_column, decimal_mark, date_order, dialect } = self;
+        let Self { skip_lines, ignore_column, decimal_mark, date_order, dialect, null, keep_spaces } = self;
         let content = (may_resume && path.is_file()).then(|| digest(path).ok());
-        json!([path.to_string_lossy(), skip_lines, ignore_column, decimal_mark, date_order, dialect, content])
+        let request = json!([
+            path.to_string_lossy(),
+            skip_lines,
+            ignore_column,
+            decimal_mark,
+            date_order,
+            dialect,
+            content
+        ]);
+        // Without these options, the publications of older releases still resume.
+        if null.is_empty() && !keep_spaces { request } else { json!([request, null, keep_spaces]) }
             .to_string()
     }
 }

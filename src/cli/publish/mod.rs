@@ -118,7 +118,14 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
                 "a publication with this --name has already succeeded. Pass a new --name or --invocation-id to publish again".to_owned(),
             ));
         }
-        (Some(object), _) => (object, None),
+        (Some(object), _) => {
+            if args.file.as_ref().is_some_and(|path| !path.is_file()) {
+                note(
+                    "warning: the input was not loaded, because this run has a publication already. To publish other rows, pass a new --invocation-id.",
+                );
+            }
+            (object, None)
+        }
         (None, Some(query)) => build::build_and_create(args, &submission, &session()?, query).await?,
         (None, None) => (submission.create(json!({})).await?, None),
     };

@@ -1,5 +1,6 @@
 //! CSV and TSV: finds the delimiter and the header, and passes on only rows that have the header's shape.
 
+use super::fields::Fields;
 use super::lines::{Lines, ROW_BYTES_MAX};
 use super::upload::{Rows, Step};
 use super::values::{Field, Kind};
@@ -97,15 +98,16 @@ struct Table {
     lines: Lines,
     row: Row,
     header: Vec<u8>,
-    width: usize,
-    /// The columns that the header leaves without a name.
+    names: Vec<String>,
+    fields: Fields,
+    /// The columns that the header leaves without a name, unless they are ignored.
     unnamed: Vec<usize>,
 }
 
 /// The current line is the header.
 pub(super) fn layout(mut lines: Lines, file: &File, header: &mut Header) -> Result<Layout> {
     let (place, (known, mut row)) = (format!("line {}", lines.number), split(&lines, file, header));
-    if known == 0 {
+    if known == 0 || is_data(&row, header) {
         if lines.current().trim_ascii_start().starts_with(b"[") {
             return Err(refused(
                 "it looks like a JSON array. Write one object on each line, as `jq -c '.[]'` does",
@@ -114,7 +116,7 @@ pub(super) fn layout(mut lines: Lines, file: &File, header: &mut Header) -> Resu
         // The line is not repeated, because it may be a row.
         let remedy = match later_header(&mut lines, file, header) {
             Some(line) => format!("Line {line} looks like the header: pass --skip-lines {}", line - 1),
-            None => "Add a header".to_owned(),
+            None => "Add a first line that names the columns".to_owned(),
         };
         return Err(refused(format!("{place} is not a header, because {}. {remedy}", header.takes())));
     }
@@ -139,6 +141,7 @@ pub(super) fn layout(mut lines: Lines, file: &File, header: &mut Header) -> Resu
         });
     }
     let has_tabs = row.delimiter == b'\t';
+    let written = Fields::new(&fields, file, !has_tabs);
     Ok(Layout {
         format: if is_csv { "CSV" } else { "TabSeparated" },
         settings: vec![
@@ -153,8 +156,9 @@ pub(super) fn layout(mut lines: Lines, file: &File, header: &mut Header) -> Resu
             lines,
             header: row.text.clone(),
             row,
-            width: names.len(),
-            unnamed: (0..names.len()).filter(|at| names[*at].is_empty()).collect(),
+            unnamed: (0..names.len()).filter(|at| names[*at].is_empty() && !header.ignores("")).collect(),
+            names,
+            fields: written,
         }),
     })
 }
@@ -179,14 +183,31 @@ fn split(lines: &Lines, file: &File, header: &Header) -> (usize, Row) {
     best
 }
 
+/// The fields that neither name a column nor are left out.
+fn unknown(row: &Row, header: &Header) -> Vec<String> {
+    let is_known = |name: &String| name.is_empty() || header.column(name).is_some() || header.ignores(name);
+    row.names().into_iter().filter(|name| !is_known(name)).collect()
+}
+
+/// A value may happen to be the name of a column. Its row still leaves most columns unnamed.
+fn names_few(row: &Row, header: &Header) -> bool {
+    let needed = header.columns.iter().filter(|column| column.default_kind.is_empty()).count();
+    row.names().iter().filter(|name| header.column(name).is_some()).count() * 2 <= needed
+}
+
+fn is_data(row: &Row, header: &Header) -> bool {
+    names_few(row, header)
+        && unknown(row, header).iter().any(|name| name.starts_with(|c: char| c.is_ascii_digit()))
+}
+
 fn later_header(lines: &mut Lines, file: &File, header: &Header) -> Option<u64> {
     let mut best = (0, None);
     for _ in 0..TITLE_LINES_MAX {
         if lines.advance() != Ok(true) {
             break;
         }
-        let (known, _) = split(lines, file, header);
-        if known > best.0 {
+        let (known, row) = split(lines, file, header);
+        if known > best.0 && !names_few(&row, header) {
             best = (known, Some(lines.number));
         }
     }
@@ -194,6 +215,10 @@ fn later_header(lines: &mut Lines, file: &File, header: &Header) -> Option<u64> 
 }
 
 impl Rows for Table {
+    fn warnings(&self) -> Vec<String> {
+        self.fields.warnings()
+    }
+
     fn next(&mut self, out: &mut Vec<u8>) -> Result<Step> {
         let Self { lines, row, .. } = self;
         if !lines.advance()? {
@@ -204,7 +229,16 @@ impl Rows for Table {
         row.clear();
         loop {
             if !row.push(lines.current()) {
-                return Err(wrong("has text after a closing quote. Write a quote inside quotes twice"));
+                let column = self.names.get(row.ends.len()).map(|name| format!(" in {}", identifier(name)));
+                let remedy = if lines.current().windows(2).any(|two| two == br#"\""#) {
+                    "CSV has no backslash escapes: write a quote inside quotes twice, or export with tabs and pass --dialect tsv"
+                } else {
+                    "Write a quote inside quotes twice"
+                };
+                return Err(wrong(&format!(
+                    "has text after a closing quote{}. {remedy}",
+                    column.unwrap_or_default()
+                )));
             }
             if !matches!(row.state, State::Quoted | State::Escape) {
                 break;
@@ -218,7 +252,7 @@ impl Rows for Table {
             }
         }
         if row.text.iter().all(|byte| *byte == row.delimiter || byte.is_ascii_whitespace()) {
-            return match self.width {
+            return match self.names.len() {
                 1 => Err(wrong(
                     "is empty, which may or may not be a row of one column. Remove it, or write \"\" or \\N",
                 )),
@@ -232,11 +266,11 @@ impl Rows for Table {
                 "has a quote or a backslash. Pass --dialect csv if a spreadsheet wrote the file, or --dialect tsv if a backslash begins an escape",
             ));
         }
-        if row.ends.len() + 1 != self.width {
+        if row.ends.len() + 1 != self.names.len() {
             return Err(wrong(&format!(
                 "has {} field(s), but the header has {}. A value that contains the delimiter needs quotes",
                 row.ends.len() + 1,
-                self.width
+                self.names.len()
             )));
         }
         if row.text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&row.text) == self.header {
@@ -246,13 +280,15 @@ impl Rows for Table {
             |at: &&usize| row.fields().nth(**at).is_some_and(|it| !matches!(it.trim_ascii(), b"" | b"\"\""));
         if let Some(at) = self.unnamed.iter().find(is_filled) {
             return Err(wrong(&format!(
-                "has a value in field {}, which has no name in the header. Name that column, or remove it",
+                "has a value in field {}, which has no name in the header. Name that column, or pass --ignore-column ''",
                 at + 1
             )));
         }
         write!(out, "{line}").map_err(unreadable)?;
-        out.push(row.delimiter);
-        out.extend_from_slice(&row.text);
+        for (at, field) in row.fields().enumerate() {
+            out.push(row.delimiter);
+            self.fields.write(line, at, field, out);
+        }
         out.push(b'\n');
         Ok(Step::Row)
     }

@@ -4,11 +4,13 @@
 //! value before it stores it.
 
 mod delimited;
+mod fields;
 mod header;
 mod json;
 mod lines;
 mod parquet;
 mod stream;
+mod text;
 mod upload;
 mod values;
 mod zstd;
@@ -37,6 +39,9 @@ pub(crate) struct File {
     pub day_first: Option<bool>,
     pub skip_lines: u64,
     pub ignored: Vec<String>,
+    /// The words that stand for NULL between delimiters.
+    pub nulls: Vec<String>,
+    pub keeps_spaces: bool,
     /// The author gave the least number of rows, which a pipe that ends early would miss.
     pub has_least_rows: bool,
 }
@@ -52,18 +57,44 @@ struct Layout {
     rows: Box<dyn Rows>,
 }
 
+/// A file whose format is known.
+pub(crate) struct Opened {
+    file: File,
+    meter: Arc<Meter>,
+    content: Content<parquet::Parquet>,
+}
+
 impl File {
-    /// Reads the header, and matches its columns to the target's.
-    pub(crate) async fn check(&self, session: &Session, target: &Target) -> Result<Query> {
-        let (file, meter) = (self.clone(), Arc::new(Meter::default()));
-        let mut header = Header::new(target, &self.ignored);
+    pub(crate) async fn open(self, session: &Session) -> Result<Opened> {
+        let meter = Arc::new(Meter::default());
         let content = in_thread({
-            let (path, meter) = (file.path.clone(), meter.clone());
+            let (path, meter) = (self.path.clone(), meter.clone());
             move || stream::open(&path, &meter)
         });
-        let (layout, mut header) = match content.await? {
-            Content::Parquet(data) => (parquet::layout(session, data, &mut header).await?, header),
+        let content = match content.await? {
+            Content::Parquet(data) => Content::Parquet(parquet::open(session, data).await?),
+            Content::Text(lines) => Content::Text(lines),
+        };
+        Ok(Opened { file: self, meter, content })
+    }
+}
+
+impl Opened {
+    /// The columns for a new target. None unless the file states their types.
+    pub(crate) fn columns(&self, target: &Target) -> Option<Vec<super::Field>> {
+        let Content::Parquet(parquet) = &self.content else { return None };
+        let header = Header::new(target, &self.file.ignored);
+        Some(parquet.columns().filter(|column| !header.ignores(&column.name)).collect())
+    }
+
+    /// Reads the header, and matches its columns to the target's.
+    pub(crate) async fn check(self, session: &Session, target: &Target) -> Result<Query> {
+        let Self { file, meter, content } = self;
+        let mut header = Header::new(target, &file.ignored);
+        let (layout, mut header) = match content {
+            Content::Parquet(parquet) => (parquet.layout(&mut header)?, header),
             Content::Text(mut lines) => {
+                let file = file.clone();
                 let read = in_thread(move || {
                     if lines.may_be_cut() && !file.has_least_rows {
                         return Err(refused(
@@ -81,7 +112,7 @@ impl File {
             }
         };
         header.check_complete(&layout.fields)?;
-        let select = values::select(&layout, self, &mut header.warnings);
+        let select = values::select(&layout, &file, &mut header.warnings);
         // A time without a zone is one of the target's zone, whatever the user's profile says.
         let zone = settings_of_a_copy(session, target).await?;
         let upload = Upload::new(layout, zone, select.complaints, meter);

@@ -5,12 +5,55 @@ use super::upload::{Rows, Step};
 use super::values::{Field, Kind};
 use super::{Header, Layout, Result, Session, refused, unreadable};
 use crate::clickhouse::author::Field as Described;
+use crate::clickhouse::conversion::Type;
+use serde::Deserialize;
 use std::io::Read;
 use std::os::unix::fs::FileExt;
 
 const FOOTER_BYTES_MAX: u64 = 4 << 20;
+/// ClickHouse reads Parquet's UUID as its bytes. Our own name for that type tells it from other bytes.
+pub(super) const UUID_BYTES: &str = "ParquetUUID";
+pub(super) const UUID_STORED: &str = "FixedString(16)";
 
-pub(super) async fn layout(session: &Session, data: Metered, header: &mut Header) -> Result<Layout> {
+/// A file whose footer has been read.
+pub(super) struct Parquet {
+    data: Metered,
+    columns: Vec<Described>,
+}
+
+/// A column of the file, or a value inside one.
+#[derive(Deserialize)]
+struct Leaf {
+    path: String,
+    physical_type: String,
+    logical_type: String,
+    max_definition_level: u64,
+}
+
+impl Parquet {
+    /// As a new table gets them.
+    pub(super) fn columns(&self) -> impl Iterator<Item = Described> {
+        let column = |it: &Described| Described {
+            name: it.name.clone(),
+            r#type: it.r#type.replace(UUID_BYTES, "UUID"),
+        };
+        self.columns.iter().map(column)
+    }
+
+    pub(super) fn layout(self, header: &mut Header) -> Result<Layout> {
+        let mut fields = Vec::new();
+        for Described { name, r#type } in self.columns {
+            // ClickHouse skips a column of Parquet that it is not asked for.
+            if let Some(column) = header.take(&name, "the file")? {
+                fields.push(Field { name, column: Some(column), kind: Kind::Typed(r#type) });
+            }
+        }
+        let rows = Box::new(self.data);
+        Ok(Layout { format: "Parquet", settings: Vec::new(), fields, may_group_digits: false, rows })
+    }
+}
+
+pub(super) async fn open(session: &Session, data: Metered) -> Result<Parquet> {
     let digits = without_rows(&data.file)?.into_iter().flat_map(|byte| [byte >> 4, byte & 15]);
     let footer: String = digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect();
     let describe = format!("DESCRIBE format(Parquet, unhex('{footer}'))");
@@ -23,21 +66,43 @@ pub(super) async fn layout(session: &Session, data: Metered, header: &mut Header
         ("schema_inference_make_columns_nullable", "1"),
         ("input_format_parquet_skip_columns_with_unsupported_types_in_schema_inference", "0"),
     ];
-    let described = session.rows::<Described>(&describe, &settings).await;
-    let mut fields = Vec::new();
-    for Described { name, r#type } in described.map_err(|error| error.within("--file"))? {
-        // ClickHouse skips a column of Parquet that it is not asked for.
-        if let Some(column) = header.take(&name, "the file")? {
-            fields.push(Field { name, column: Some(column), kind: Kind::Typed(r#type) });
+    let leaves = format!(
+        "SELECT c.path AS path, c.physical_type AS physical_type, c.logical_type AS logical_type, \
+         c.max_definition_level AS max_definition_level FROM format(ParquetMetadata, unhex('{footer}')) ARRAY JOIN columns AS c"
+    );
+    let read =
+        tokio::try_join!(session.rows::<Described>(&describe, &settings), session.rows(&leaves, &settings));
+    let (mut columns, leaves) = read.map_err(|error| error.within("--file"))?;
+    for column in &mut columns {
+        column.r#type = stated_type(column, &leaves);
+    }
+    Ok(Parquet { data, columns })
+}
+
+/// The type with what ClickHouse leaves out. Whether it gives a time a zone depends on its version, so the footer decides.
+fn stated_type(Described { name, r#type }: &Described, leaves: &[Leaf]) -> String {
+    let plain = leaves.iter().find(|leaf| leaf.path == *name);
+    let own: Vec<&Leaf> = match plain {
+        Some(leaf) => vec![leaf],
+        None => leaves.iter().filter(|leaf| leaf.path.starts_with(&format!("{name}."))).collect(),
+    };
+    let has = |logical: &str| own.iter().any(|leaf| leaf.logical_type.contains(logical));
+    let is_required = plain.is_some_and(|leaf| leaf.max_definition_level == 0);
+    let mut stated = if is_required { Type::parse(r#type).text } else { r#type.clone() };
+    if has("UUID") {
+        stated = stated.replace(UUID_STORED, UUID_BYTES);
+    }
+    // Spark writes instants as INT96.
+    let has_instants = has("isAdjustedToUTC=true") || own.iter().any(|leaf| leaf.physical_type == "INT96");
+    for places in [3, 6, 9] {
+        let (clock, instant) = (format!("DateTime64({places})"), format!("DateTime64({places}, 'UTC')"));
+        match (has_instants, has("isAdjustedToUTC=false")) {
+            (true, false) => stated = stated.replace(&clock, &instant),
+            (false, true) => stated = stated.replace(&instant, &clock),
+            _ => {}
         }
     }
-    Ok(Layout {
-        format: "Parquet",
-        settings: Vec::new(),
-        fields,
-        may_group_digits: false,
-        rows: Box::new(data),
-    })
+    stated
 }
 
 /// The file's first mark and its footer, which ends in its length and the mark.

@@ -30,9 +30,9 @@ pub(super) struct Meter {
     pub size: OnceLock<u64>,
 }
 
-pub(super) enum Content {
+pub(super) enum Content<P = Metered> {
     Text(Lines),
-    Parquet(Metered),
+    Parquet(P),
 }
 
 /// Counts what is read, and fails at the end of a file that was written to meanwhile.

@@ -43,6 +43,11 @@ const STRICT: &[(&str, &str)] = &[
 pub(super) trait Rows: Send {
     /// Appends the next piece as the server gets it.
     fn next(&mut self, out: &mut Vec<u8>) -> Result<Step>;
+
+    /// About the rows so far.
+    fn warnings(&self) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 pub(super) enum Step {
@@ -57,6 +62,7 @@ pub(super) enum Step {
 struct Sent {
     rows: Option<u64>,
     empty: u64,
+    warnings: Vec<String>,
 }
 
 pub(crate) struct Upload {
@@ -86,16 +92,18 @@ impl Upload {
         (self.meter.read.load(Relaxed), self.meter.size.get().copied())
     }
 
-    /// Fails unless the candidate has each row that was sent. Gives a warning about the rows that were not.
-    pub(crate) fn check_count(&self, loaded: &Loaded) -> Result<Option<String>> {
-        let Sent { rows, empty } = self.sent.get().ok_or_else(|| refused("it was not sent to its end"))?;
+    /// Fails unless the candidate has each row that was sent. Gives the warnings about the rows.
+    pub(crate) fn check_count(&self, loaded: &Loaded) -> Result<Vec<String>> {
+        let Sent { rows, empty, warnings } =
+            self.sent.get().ok_or_else(|| refused("it was not sent to its end"))?;
         if let Some(rows) = rows.filter(|rows| loaded.exact && *rows != loaded.rows) {
             return Err(Error::Unavailable(format!(
                 "the file has {rows} rows, but the candidate has {}",
                 loaded.rows
             )));
         }
-        Ok((*empty > 0).then(|| format!("{empty} empty row(s) of the file were left out")))
+        let left_out = (*empty > 0).then(|| format!("{empty} empty row(s) of the file were left out"));
+        Ok(warnings.iter().cloned().chain(left_out).collect())
     }
 
     /// Like [`Session::load`].
@@ -147,7 +155,7 @@ impl Upload {
 
 /// None if the request ended first.
 fn pump(mut rows: Box<dyn Rows>, mut chunk: Vec<u8>, chunks: &mpsc::Sender<Bytes>) -> Result<Option<Sent>> {
-    let mut sent = Sent { rows: Some(0), empty: 0 };
+    let mut sent = Sent { rows: Some(0), empty: 0, warnings: Vec::new() };
     loop {
         match rows.next(&mut chunk)? {
             Step::Row => sent.rows = sent.rows.map(|rows| rows + 1),
@@ -162,6 +170,7 @@ fn pump(mut rows: Box<dyn Rows>, mut chunk: Vec<u8>, chunks: &mpsc::Sender<Bytes
             }
         }
     }
+    sent.warnings = rows.warnings();
     let is_sent = chunk.is_empty() || chunks.blocking_send(chunk.into()).is_ok();
     Ok((is_sent && chunks.blocking_send(Bytes::new()).is_ok()).then_some(sent))
 }
