@@ -1,6 +1,6 @@
 //! Creates, loads, counts and drops one candidate.
 
-use super::definition::{setting_to_allow, settings_of_a_copy};
+use super::definition::{setting_to_allow, settings_of_a_copy, with_table_setting};
 use super::session::{ELSEWHERE, only_on, text};
 use super::target::{Replica, columns, groups, replicas};
 use super::{Error, Query, Result, Route, Session, Target, Upload};
@@ -19,6 +19,14 @@ const LOAD: &[(&str, &str)] = &[
     ("insert_null_as_default", "0"),
     ("insert_allow_materialized_columns", "1"),
 ];
+/// For an engine that merges rows. Of two with one key the later part wins, so parts must be written in the order of the rows.
+const IN_ORDER: &[(&str, &str)] = &[
+    ("max_insert_threads", "1"),
+    ("parallelize_output_from_storages", "0"),
+    ("input_format_parquet_preserve_order", "1"),
+];
+/// From 26.7 an AggregatingMergeTree with a plain column outside its key needs this table setting, which an older table lacks.
+const LOOSE_DIMENSIONS: &str = "allow_dimensions_outside_sorting_key";
 /// Where the server has these settings, they override `insert_deduplicate`.
 const DEDUPLICATION: &str =
     "SELECT name FROM system.settings WHERE name IN ('deduplicate_insert', 'deduplicate_insert_select')";
@@ -147,10 +155,12 @@ impl<'a> Candidate<'a> {
         };
         let newer = self.session.names(DEDUPLICATION).await?;
         let newer = newer.iter().map(|name| (name.as_str(), "disable"));
+        let is_ordered = self.target.engine.name.trim_start_matches("Replicated") != "MergeTree";
         // With a parallel INSERT each shard may keep the rows that it read, whatever the sharding key says.
         let settings = |parallel| {
             let all = LOAD
                 .iter()
+                .chain(IN_ORDER.iter().filter(|_| is_ordered))
                 .copied()
                 .chain(newer.clone())
                 .chain([("parallel_distributed_insert_select", parallel)]);
@@ -178,7 +188,8 @@ impl<'a> Candidate<'a> {
         );
         // The staging table has no partitions, so the query's own limit on them has not counted yet.
         let limit = query.statement.settings.contains(PARTITION_LIMIT).then_some((PARTITION_LIMIT, "0"));
-        self.insert(&copy, None, &self.copy_id(), limit.as_slice(), with_values).await?;
+        let settings: Vec<_> = limit.into_iter().chain(is_ordered.then_some(("max_threads", "1"))).collect();
+        self.insert(&copy, None, &self.copy_id(), &settings, with_values).await?;
         self.drop_table(&staging).await
     }
 
@@ -312,7 +323,7 @@ impl<'a> Candidate<'a> {
         definition: &str,
         settings: &mut Vec<(String, String)>,
     ) -> Result<()> {
-        let sql =
+        let mut sql =
             format!("CREATE TABLE {}{} {definition}", self.target.sibling(table), self.target.on_cluster());
         loop {
             let sent: Vec<(&str, &str)> =
@@ -322,6 +333,13 @@ impl<'a> Candidate<'a> {
                 false => execute_on_holders(self.session, &sql, &sent).await,
             };
             let Err(error) = created else { return Ok(()) };
+            if matches!(&error, Error::Refused(why) if why.contains(LOOSE_DIMENSIONS))
+                && self.target.definition.engine_full.contains("AggregatingMergeTree")
+                && let Some(allowed) = with_table_setting(&sql, LOOSE_DIMENSIONS)
+            {
+                sql = allowed;
+                continue;
+            }
             match setting_to_allow(&error).filter(|name| sent.iter().all(|(sent, _)| sent != name)) {
                 Some(name) => settings.push((name.to_owned(), "1".to_owned())),
                 None => return Err(error.within(&format!("cannot create {}.{table}", self.target.database))),

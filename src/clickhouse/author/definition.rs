@@ -1,7 +1,7 @@
 //! The target's definition, and how to create a true copy of it.
 
 use super::shape::Shape;
-use super::statement::from_first_bracket;
+use super::statement::{from_first_bracket, outer_parts};
 use super::{Error, Result, Session, Target};
 use crate::clickhouse::engine::Engine;
 use publication_protocol::generation::{Replication, TableRow, identify};
@@ -126,4 +126,25 @@ pub(super) fn setting_to_allow(error: &Error) -> Option<&str> {
     let mut words = message.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let starts = ["allow_suspicious_", "allow_experimental_", "enable_", "database_replicated_allow_"];
     words.find(|word| starts.iter().any(|start| word.starts_with(start)))
+}
+
+/// The CREATE with this table setting turned on. None if it has the setting, or no SETTINGS clause.
+pub(super) fn with_table_setting(create: &str, name: &str) -> Option<String> {
+    let clause = outer_parts(create).into_iter().rfind(|part| &create[part.clone()] == "SETTINGS")?;
+    let (before, settings) = create.split_at(clause.end);
+    (!settings.contains(name)).then(|| format!("{before} {name} = 1,{settings}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::with_table_setting;
+
+    #[test]
+    fn a_table_setting_is_added_once_and_outside_of_names_and_texts() {
+        let create =
+            "CREATE TABLE `SETTINGS` AS t ENGINE = MergeTree ORDER BY a SETTINGS b = 2 COMMENT ' SETTINGS '";
+        let allowed = with_table_setting(create, "allow").unwrap();
+        assert_eq!(allowed, create.replace("b = 2", "allow = 1, b = 2"));
+        assert_eq!(with_table_setting(&allowed, "allow"), None);
+    }
 }

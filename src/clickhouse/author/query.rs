@@ -4,7 +4,7 @@ use super::session::OWN_MESSAGE;
 use super::statement::Statement;
 use super::target::Column;
 use super::{Error, Field, Result, Session, Target, Upload};
-use crate::clickhouse::conversion::Conversion;
+use crate::clickhouse::conversion::{Conversion, Kind, Type};
 use publication_protocol::quoting::{identifier, literal};
 use publication_protocol::sqltext::{Token, tokenize};
 
@@ -139,12 +139,27 @@ impl Query {
         let message = literal(&format!(
             "{OWN_MESSAGE}{types}, which cannot hold one of its values. Correct the value, convert it in the query, or pass --evolve with a type that holds the column's values and this one{OWN_MESSAGE}"
         ));
+        let value = by_printed_digits(&quoted, &from, to).unwrap_or(quoted);
         // Not a WHERE clause, which the server could apply to rows that the query itself filters out later.
         self.values.push(match changes.is_empty() {
-            true => quoted,
-            false => format!("if(throwIf({}, {message}), {quoted}, {quoted})", changes.join(" OR ")),
+            true => value,
+            false => format!("if(throwIf({}, {message}), {value}, {value})", changes.join(" OR ")),
         });
         self.columns.push(name);
         Ok(())
     }
+}
+
+/// Floats for a column of decimals. The INSERT would cut the binary fraction, which makes 19.98 of 19.99.
+fn by_printed_digits(value: &str, from: &str, to: &str) -> Option<String> {
+    let (from, to) = (Type::parse(from), Type::parse(to));
+    if from.name == "Array" && to.name == "Array" {
+        let item = format!("_{}", "i".repeat(value.len()));
+        return Some(format!(
+            "arrayMap({item} -> {}, {value})",
+            by_printed_digits(&item, &from.item(), &to.item())?
+        ));
+    }
+    let places = to.scale().filter(|_| from.kind() == Kind::Float && to.kind() == Kind::Decimal)?;
+    Some(format!("toDecimal256(toString(ifNotFinite({value}, 0)), {places})"))
 }
