@@ -51,6 +51,9 @@ pub const IGNORE_DRIFT_ANNOTATION: &str = "clickhouse.dpone.dev/ignore-drift";
 /// Annotation on a `ClusterPublication`: the digest of the target's structure when `publish` copied it.
 pub(crate) const COPIED_FROM_ANNOTATION: &str = "clickhouse.dpone.dev/copied-from";
 
+/// Annotation on a `ClusterPublication`: the rows that the whole table will have, as `publish` counted them.
+pub(crate) const TABLE_ROWS_ANNOTATION: &str = "clickhouse.dpone.dev/table-rows";
+
 /// Annotation on a `ClusterPublication`: a new value asks for a reconcile now, and for one retry of a failed DROP.
 /// `status.lastHandledRequestedAt` acknowledges it.
 pub const REQUESTED_AT_ANNOTATION: &str = "clickhouse.dpone.dev/requestedAt";

@@ -79,6 +79,9 @@ pub(super) fn rows(published: &[Published<'_>]) -> Option<i64> {
     if let Some(change) = &status.change {
         return Some(change.rows);
     }
+    if let Some(counted) = object.annotations().get(crate::api::TABLE_ROWS_ANNOTATION) {
+        return counted.parse().ok();
+    }
     // `spec.rows` then counts only the new partitions.
     if is_partial(&object.spec.candidate, &object.spec.target) {
         return None;

@@ -185,6 +185,11 @@ impl History {
         (kept.partition_count.is_none() && since.iter().any(|it| it.by_rebuild)).then_some(&kept.table)
     }
 
+    /// The name of the table that this operation has replaced.
+    pub(super) fn replaced_by(&self, operation: &str) -> Option<&str> {
+        Some(&self.generations.iter().find(|kept| kept.replaced_by.as_deref() == Some(operation))?.table)
+    }
+
     /// T-5: the partitions that a rollback of this operation lists; none for a whole table.
     pub(super) fn partitions_of(&self, operation: &str) -> Result<&[String], String> {
         match self.generations.iter().find(|kept| kept.replaced_by.as_deref() == Some(operation)) {

@@ -2,9 +2,10 @@
 
 use super::unreachable::Verdicts;
 use super::{Which, gather};
-use crate::cli::publish::{Connection, Place};
+use crate::cli::publish::{Connection, Place, adjust};
 use crate::cli::submit::{self, Options, Stop, Submission, duration, note};
 use crate::cli::target::Table;
+use crate::clickhouse::author::Reversal;
 use clap::Args as ClapArgs;
 use clap::builder::NonEmptyStringValueParser;
 use publication_protocol::identity::{CANDIDATE_INFIX, PARTITION_INFIX};
@@ -29,6 +30,9 @@ pub(in crate::cli) struct Args {
     /// Restore a table that a rebuild has replaced, although it lacks the rows that were inserted since.
     #[arg(long)]
     hide_new_rows: bool,
+    /// Give the target's Distributed tables the columns of the restored table, under your ClickHouse login.
+    #[arg(long, conflicts_with = "allow_unreachable")]
+    pub(super) evolve: bool,
     /// Id of this run. A repeat with the same id resumes its rollback instead of undoing it.
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
     pub(super) invocation_id: Option<String>,
@@ -101,6 +105,13 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
             if args.hide_new_rows {
                 submission.discard_writes(&mut fields).await;
             }
+            if args.evolve {
+                let unknown = || {
+                    Stop::Refused("--evolve: the history does not list that table. Pass --live".to_owned())
+                };
+                let old = history.replaced_by(&operation).ok_or_else(unknown)?;
+                return with_distributed_tables(args, &submission, table, old, fields).await;
+            }
             submission.create(fields).await?
         };
         match verdicts {
@@ -108,6 +119,33 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
             None => submission.follow(&object).await,
         }
     })
+}
+
+/// The rollback to `old`, between the statements that keep the Distributed tables in step.
+async fn with_distributed_tables(
+    args: &Args,
+    submission: &Submission<'_>,
+    table: &Table,
+    old: &str,
+    fields: Value,
+) -> Result<u8, Stop> {
+    let session = args.connection.session_for("--evolve alters tables")?;
+    let (client, namespace) = (submission.client(), submission.namespace());
+    let place = Place { client, namespace, cluster: &table.cluster_ref(), database: &table.database };
+    let live = place.read(&args.connection, &session, &table.target).await?;
+    let Reversal { before, if_restored, if_refused } = Reversal::of(&session, &live, old).await?;
+    let to_alter: Vec<&str> = before.iter().map(|it| it.table.as_str()).collect();
+    submission.ask_before_alter(fields.clone(), &to_alter).await?;
+    adjust(&session, &live, &before).await?;
+    let ended = async { submission.follow(&submission.create(fields).await?).await }.await;
+    match ended {
+        Ok(0) => adjust(&session, &live, &if_restored).await?,
+        Ok(submit::REFUSED) | Err(Stop::Refused(_)) => adjust(&session, &live, &if_refused).await?,
+        _ => if_restored
+            .iter()
+            .for_each(|it| note(&format!("When the rollback has succeeded, run {}", it.sql))),
+    }
+    ended
 }
 
 /// Y-10: what restoring the table from before a rebuild would hide.

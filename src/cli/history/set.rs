@@ -16,8 +16,10 @@ const NAME_PREFIX_MAX: usize = 40;
 
 pub(super) async fn rollback(args: &Args, name: &str) -> Result<u8, Stop> {
     let which = &args.which;
-    if args.to.is_some() || which.live || which.cluster.is_some() {
-        return Err(Stop::Refused("--to, --live and --cluster are for one table, not for a set".to_owned()));
+    if args.to.is_some() || args.evolve || which.live || which.cluster.is_some() {
+        return Err(Stop::Refused(
+            "--to, --evolve, --live and --cluster are for one table, not for a set".to_owned(),
+        ));
     }
     let config = which.access.config().await?;
     let namespace = stated(which.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());

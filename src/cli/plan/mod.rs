@@ -76,6 +76,13 @@ impl Answer {
             .filter_map(|it| it["rule"].as_str().zip(it["message"].as_str()))
     }
 
+    /// Whether replicas still fetch the candidate, so that its checks have not run.
+    pub(super) fn awaits_replicas(&self) -> bool {
+        let codes = [ErrorCode::CandidateNotConverged, ErrorCode::RowCountMismatch];
+        let mut findings = self.report["findings"].as_sequence().into_iter().flatten();
+        findings.any(|it| codes.iter().any(|code| it["code"] == code.as_str()))
+    }
+
     /// whether a finding is one that servers cause while they join or leave.
     pub(in crate::cli) fn sees_change_of_cluster(&self) -> bool {
         self.report["findings"]

@@ -4,7 +4,7 @@
 //! load was cut short is never published, and an attempt that drops its table cannot harm another.
 
 use super::{Args, file, platform, progress, table};
-use crate::api::{COPIED_FROM_ANNOTATION, ChangeStatus, ClusterPublication};
+use crate::api::{COPIED_FROM_ANNOTATION, ChangeStatus, ClusterPublication, TABLE_ROWS_ANNOTATION};
 use crate::cli::submit::{Stop, Submission, note};
 use crate::clickhouse::author::{
     Adjustment, Candidate, Content, Error, Query, Route, Session, Sources, Target, check_values,
@@ -75,27 +75,30 @@ async fn attempt(
         let to_widen: Vec<&str> = widenings.iter().map(|it| it.table.as_str()).collect();
         submission.ask_before_load(fields.clone(), &to_widen).await?;
         let loaded = load((args, submission), (session, &target), &candidate, &query, &mut sources);
-        let loaded = submission.unless_interrupted(loaded).await?;
-        // As late as possible, so that a failed load changes nothing.
+        let Filled { rows, partitions, table_rows } = submission.unless_interrupted(loaded).await?;
+        fields["rows"] = rows;
+        if !partitions.is_empty() && !target.is_missing() {
+            fields["partitions"] = json!(partitions);
+        }
+        if args.discard_writes {
+            submission.discard_writes(&mut fields).await;
+        }
+        // As late as possible, so that a failed load or check changes nothing.
+        submission.ask_before_alter(fields.clone(), &to_widen).await?;
         table::adjust(session, &target, &widenings).await?;
-        Ok(loaded)
+        Ok(table_rows)
     };
-    let (rows, partitions) = match built.await {
-        Ok(loaded) => loaded,
+    let table_rows = match built.await {
+        Ok(table_rows) => table_rows,
         Err(stop) => {
             discard(&candidate).await;
             return Err(stop);
         }
     };
-    fields["rows"] = rows;
-    if !partitions.is_empty() && !target.is_missing() {
-        fields["partitions"] = json!(partitions);
-    }
-    if args.discard_writes {
-        submission.discard_writes(&mut fields).await;
-    }
-    let copied_from = target.structure().map(|digest| (COPIED_FROM_ANNOTATION, digest));
-    let created = submission.create_annotated(fields, copied_from.as_slice()).await;
+    submission.evolved.get_or_init(|| target.evolves());
+    let mut annotations = vec![(TABLE_ROWS_ANNOTATION, table_rows.to_string())];
+    annotations.extend(target.structure().map(|digest| (COPIED_FROM_ANNOTATION, digest)));
+    let created = submission.create_annotated(fields, &annotations).await;
     match &created {
         Ok(object) if object.spec.candidate == name => {}
         Ok(_) => {
@@ -171,14 +174,22 @@ async fn check(
     Ok((target, route, query, sources))
 }
 
-/// Gives `spec.rows` and `spec.partitions`.
+/// What a load has shown.
+struct Filled {
+    /// `spec.rows`.
+    rows: Value,
+    partitions: Vec<String>,
+    /// With the partitions that stay.
+    table_rows: u64,
+}
+
 async fn load(
     (args, submission): (&Args, &Submission<'_>),
     (session, target): (&Session, &Target),
     candidate: &Candidate<'_>,
     query: &Query,
     sources: &mut Sources,
-) -> Result<(Value, Vec<String>), Stop> {
+) -> Result<Filled, Stop> {
     let listed = args.terms.partitions();
     // Before the wait, so that the query reads everything that is counted here.
     let copied = match sources.include(target) {
@@ -225,13 +236,16 @@ async fn load(
             ..ChangeStatus::default()
         });
     }
+    let mut table_rows = loaded.rows;
     let mut partitions = Vec::new();
     if args.terms.is_partial() {
         partitions = args.terms.partitions_of(candidate).await?;
         let listed = partitions.iter().map(String::as_str).collect();
         loaded.emptied = args.terms.emptied_shard(&listed, &candidate.partitions(&listed).await?)?;
+        table_rows +=
+            loaded.previous_rows.saturating_sub(Content::read(session, target, &listed).await?.rows);
     }
-    Ok((args.terms.rows_of(&loaded)?, partitions))
+    Ok(Filled { rows: args.terms.rows_of(&loaded)?, partitions, table_rows })
 }
 
 /// False if the table may remain.

@@ -15,6 +15,7 @@ pub(super) use checks::{CHECKS, Checks};
 pub(super) use connection::Connection;
 pub(super) use platform::Place;
 pub(super) use progress::{Line, draw};
+pub(super) use table::adjust;
 
 use super::offenders;
 use super::submit::{self, BLOCKED, Options, Stop, Submission, note};

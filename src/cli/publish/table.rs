@@ -98,7 +98,7 @@ pub(super) async fn complete(
     adjust(session, &target, &adjustments).await
 }
 
-pub(super) async fn adjust(
+pub(in crate::cli) async fn adjust(
     session: &Session,
     target: &Target,
     adjustments: &[Adjustment],

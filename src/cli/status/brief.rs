@@ -19,14 +19,15 @@ pub(in crate::cli) struct Brief<K> {
     object: K,
     /// What the command counted itself. A status has the rows only if there are checks or an approval.
     counted: Option<ChangeStatus>,
+    evolved: bool,
     begun: Instant,
     /// The code or cause of the present wait, and when to explain it, unless that is done.
     wait: (Option<String>, Option<Instant>),
 }
 
 impl<K: Followed> Brief<K> {
-    pub(in crate::cli) fn new(object: &K, counted: Option<ChangeStatus>) -> Self {
-        Self { object: object.clone(), counted, begun: Instant::now(), wait: (None, None) }
+    pub(in crate::cli) fn new(object: &K, counted: Option<ChangeStatus>, evolved: bool) -> Self {
+        Self { object: object.clone(), counted, evolved, begun: Instant::now(), wait: (None, None) }
     }
 }
 
@@ -60,7 +61,7 @@ impl<K: Followed> Viewer<K> for Brief<K> {
     fn end(&mut self) -> Result<(), Failure> {
         let shown = self.object.shown();
         let text = match shown.whole().outcome {
-            Some(Outcome::Succeeded) => summary(&self.object, self.counted.as_ref()),
+            Some(Outcome::Succeeded) => summary(&self.object, self.counted.as_ref(), self.evolved),
             _ => shown.screen(),
         };
         put(&format!("{CLEAR_LINE}{}", for_people(&screen(&text))))?;
@@ -68,7 +69,7 @@ impl<K: Followed> Viewer<K> for Brief<K> {
     }
 }
 
-fn summary<K: Followed>(object: &K, counted: Option<&ChangeStatus>) -> String {
+fn summary<K: Followed>(object: &K, counted: Option<&ChangeStatus>, evolved: bool) -> String {
     let (shown, tables) = (object.shown(), object.publications());
     let whole = shown.whole();
     let (name, namespace) = (object.name_any(), object.namespace().unwrap_or_default());
@@ -83,7 +84,8 @@ fn summary<K: Followed>(object: &K, counted: Option<&ChangeStatus>) -> String {
                 let cluster =
                     format!("{}/{}", spec.cluster_ref.namespace_or(&namespace), spec.cluster_ref.name);
                 let [target, database] = [&spec.target, &spec.database].map(|name| shell_word(name));
-                format!("{target} --database {database} --cluster {cluster} --to {id:.12}")
+                let evolve = if evolved { " --evolve" } else { "" };
+                format!("{target} --database {database} --cluster {cluster} --to {id:.12}{evolve}")
             }
             _ => format!("set/{name}"),
         };

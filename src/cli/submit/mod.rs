@@ -96,6 +96,8 @@ pub(super) struct Submission<'a, K = ClusterPublication> {
     interrupt: Shared<BoxFuture<'static, ()>>,
     /// The rows before and after, if this run loaded the candidate.
     pub(super) counted: OnceLock<ChangeStatus>,
+    /// Whether this run changes the columns, so that its rollback needs `--evolve` too.
+    pub(super) evolved: OnceLock<bool>,
 }
 
 impl<'a> Submission<'a> {
@@ -143,6 +145,7 @@ impl<'a, K: Followed> Submission<'a, K> {
             digest,
             interrupt,
             counted: OnceLock::new(),
+            evolved: OnceLock::new(),
         })
     }
 
@@ -233,7 +236,9 @@ impl<'a, K: Followed> Submission<'a, K> {
         };
         let Options { output, verbose, .. } = *self.options;
         let mut viewer: Box<dyn Viewer<K>> = match output == Format::Table && colour::draws() && !verbose {
-            true => Box::new(Brief::new(object, self.counted.get().cloned())),
+            true => {
+                Box::new(Brief::new(object, self.counted.get().cloned(), self.evolved.get() == Some(&true)))
+            }
             false => Box::new(Watch::new(output, true)),
         };
         let missing = || Failure::from(format!("{} was deleted", self.shown()));

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The state of the rows that a publication replaces.
 pub(crate) struct Content {
     uuids: Vec<String>,
-    rows: u64,
+    pub rows: u64,
     /// The last insert or mutation, by shard and partition. Empty if the user may not read `system.parts`.
     versions: BTreeMap<(usize, String), u64>,
 }

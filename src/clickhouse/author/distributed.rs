@@ -4,7 +4,7 @@ use super::candidate::execute_on_holders;
 use super::definition::PLAIN_COLUMNS;
 use super::design::expression;
 use super::evolution::wider;
-use super::target::{columns, groups, replicas};
+use super::target::{Column, columns, groups, replicas};
 use super::{Error, Result, Session, Target};
 use crate::clickhouse::engine::Engine;
 use publication_protocol::quoting::{identifier, literal};
@@ -21,6 +21,59 @@ pub(super) struct Distributed {
 pub(crate) struct Adjustment {
     pub table: String,
     pub sql: String,
+}
+
+/// What keeps the Distributed tables in step when a retained table replaces the target.
+#[derive(Default)]
+pub(crate) struct Reversal {
+    /// Makes them fit both tables.
+    pub before: Vec<Adjustment>,
+    pub if_restored: Vec<Adjustment>,
+    pub if_refused: Vec<Adjustment>,
+}
+
+impl Reversal {
+    pub(crate) async fn of(session: &Session, live: &Target, retained: &str) -> Result<Self> {
+        fn find<'a>(columns: &'a [Column], like: &Column) -> Option<&'a Column> {
+            columns.iter().find(|column| column.name == like.name)
+        }
+        let add = |column: &Column| format!("ADD COLUMN IF NOT EXISTS {}", column.declaration());
+        let modify = |column: &Column| format!("MODIFY COLUMN {}", column.declaration());
+        let kept = columns(session, &live.database, retained).await?;
+        if kept.is_empty() {
+            return Err(Error::Refused(format!(
+                "--evolve: your user does not see {retained}. Check your grants"
+            )));
+        }
+        let mut all = Self::default();
+        for Distributed { name, .. } in over(session, live).await? {
+            let (mut before, mut if_restored, mut if_refused) = (Vec::new(), Vec::new(), Vec::new());
+            let shown = columns(session, &live.database, &name).await?;
+            for own in shown.iter().filter(|own| own.default_kind.is_empty()) {
+                match (find(&live.columns, own), find(&kept, own)) {
+                    (Some(_), None) => {
+                        before.push(format!("DROP COLUMN IF EXISTS {}", identifier(&own.name)));
+                        if_refused.push(add(own));
+                    }
+                    (Some(now), Some(then)) if now.r#type != then.r#type => {
+                        if wider(&own.r#type, &then.r#type, true).as_ref() == Some(&then.r#type) {
+                            before.push(modify(then));
+                            if_refused.push(modify(own));
+                        } else {
+                            if_restored.push(modify(then));
+                        }
+                    }
+                    _ => {}
+                }
+            }
+            let returning = kept.iter().filter(|it| it.default_kind.is_empty() && !live.has_column(&it.name));
+            if_restored.extend(returning.map(add));
+            all.before.extend(Adjustment::alter(live, name.clone(), &before));
+            all.if_restored.extend(Adjustment::alter(live, name.clone(), &if_restored));
+            all.if_refused.extend(Adjustment::alter(live, name, &if_refused));
+        }
+        Ok(all)
+    }
 }
 
 impl Distributed {

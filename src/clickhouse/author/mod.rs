@@ -20,7 +20,7 @@ mod target;
 pub(crate) use candidate::{Candidate, Held, Loaded, Progress};
 pub(crate) use content::Content;
 pub(crate) use design::Design;
-pub(crate) use distributed::Adjustment;
+pub(crate) use distributed::{Adjustment, Reversal};
 pub(crate) use evolution::evolve;
 pub(crate) use file::{File, Upload};
 pub(crate) use parameters::{check_values, parameters, placeholders};

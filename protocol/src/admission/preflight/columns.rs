@@ -31,6 +31,10 @@ pub(in crate::admission) fn columns_of(create_query: &str) -> Option<Vec<Column>
 
 /// Whether every value of `narrow` is one of `wide` too.
 pub(super) fn holds(wide: &Column, narrow: &Column) -> bool {
+    includes(&wide.values, &narrow.values)
+}
+
+fn includes(wide: &[Token], narrow: &[Token]) -> bool {
     fn nullable(values: &[Token]) -> (bool, &[Token]) {
         match values {
             [first, rest @ ..] if first.is_word("Nullable") => (true, rest),
@@ -42,11 +46,40 @@ pub(super) fn holds(wide: &Column, narrow: &Column) -> bool {
         let mut families = ["UInt", "Int", "Float"].into_iter();
         families.find_map(|family| Some((family, name.strip_prefix(family)?.parse::<u16>().ok()?)))
     };
-    let ((takes_null, wide), (has_null, narrow)) = (nullable(&wide.values), nullable(&narrow.values));
+    let ((takes_null, wide), (has_null, narrow)) = (nullable(wide), nullable(narrow));
     let wider = number(wide).zip(number(narrow)).is_some_and(|((family, bits), (other, fewer))| {
         bits > fewer && (family == other || (family, other) == ("Int", "UInt"))
     });
-    (takes_null || !has_null) && (wide == narrow || wider)
+    (takes_null || !has_null) && (wide == narrow || wider || extends(wide, narrow))
+}
+
+/// The same for the other types that `publish --evolve` widens.
+fn extends(wide: &[Token], narrow: &[Token]) -> bool {
+    let ([Token::Word(wide_name), wide @ ..], [Token::Word(narrow_name), narrow @ ..]) = (wide, narrow)
+    else {
+        return false;
+    };
+    let number = |arguments: &[Token], at: usize| match split_list(arguments).get(at) {
+        Some([Token::Number(digits)]) => digits.parse::<u32>().ok(),
+        _ => None,
+    };
+    let whole_digits = |arguments| number(arguments, 0)?.checked_sub(number(arguments, 1)?);
+    let zone = |arguments: &[Token]| arguments.iter().find(|it| matches!(it, Token::Text(_))).cloned();
+    match (wide_name.as_str(), narrow_name.as_str()) {
+        ("Array", "Array") => includes(wide, narrow),
+        ("Date32", "Date") => true,
+        ("Decimal", "Decimal") => {
+            whole_digits(wide) >= whole_digits(narrow) && number(wide, 1) >= number(narrow, 1)
+        }
+        ("DateTime64", "DateTime" | "DateTime64") => {
+            number(wide, 0) >= number(narrow, 0) && zone(wide) == zone(narrow)
+        }
+        ("Enum8" | "Enum16", "Enum8" | "Enum16") => {
+            let members = split_list(wide);
+            split_list(narrow).iter().all(|member| members.contains(member))
+        }
+        _ => false,
+    }
 }
 
 /// Whether a column's name is quoted depends on the user's profile, but one that is a keyword always is.
