@@ -12,9 +12,15 @@ use std::time::{SystemTime, UNIX_EPOCH};
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct System;
 
+#[cfg(target_os = "linux")]
+const WITH_SUSPENSION: ClockId = ClockId::Boottime;
+/// On macOS this clock goes on while the machine sleeps.
+#[cfg(not(target_os = "linux"))]
+const WITH_SUSPENSION: ClockId = ClockId::Monotonic;
+
 /// Both clocks (C-12): one that counts suspension, and the wall clock.
 pub(crate) fn now() -> Now {
-    let boot = clock_gettime(ClockId::Boottime);
+    let boot = clock_gettime(WITH_SUSPENSION);
     let ms = |seconds: i64, nanos: i64| u64::try_from(seconds * 1000 + nanos / 1_000_000).unwrap_or(0);
     let wall = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |d| d.as_millis());
     Now { boot_ms: ms(boot.tv_sec, boot.tv_nsec), wall_ms: u64::try_from(wall).unwrap_or(u64::MAX) }

@@ -6,6 +6,7 @@ use super::{
 };
 use kube::ResourceExt;
 use kube::runtime::reflector::ObjectRef;
+use publication_protocol::canonical::Canonical;
 use publication_protocol::identity::RootId;
 
 impl ClusterPublicationStatus {
@@ -23,6 +24,12 @@ impl ClusterPublication {
     /// See [`ClusterPublicationStatus::holds_slot`].
     pub(crate) fn holds_slot(&self) -> bool {
         self.status.as_ref().is_some_and(ClusterPublicationStatus::holds_slot)
+    }
+
+    /// The annotation which says that a prune has dropped the candidate. A set can have one for each table.
+    pub(crate) fn pruned_annotation(&self) -> String {
+        let table = Canonical::new("pruned").text(&self.spec.database).text(&self.spec.candidate);
+        format!("{}/pruned-{}", super::GROUP, table.digest().short())
     }
 
     /// The table whose row requested this object, if it was requested from SQL.

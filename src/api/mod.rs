@@ -15,6 +15,7 @@ pub mod reason;
 mod schema;
 mod set_schema;
 pub(crate) mod set_tables;
+pub(crate) mod size;
 #[allow(unreachable_pub, reason = "KubeSchema derives a copy of each struct in a private module")]
 pub mod v1alpha1;
 pub mod vocabulary;

@@ -250,7 +250,7 @@ fn spec(args: &Args, basis: &Basis) -> Result<PublicationVerdictSpec, Failure> {
     }
     let part = |at: fn(&(String, String, String)) -> &String| basis.slot.as_ref().map(|s| at(s).clone());
     Ok(PublicationVerdictSpec {
-        cluster_ref: LocalClusterRef { name: args.at.cluster.clone() },
+        cluster_ref: LocalClusterRef { name: args.at.name().to_owned() },
         database: part(|s| &s.0),
         target: part(|s| &s.1),
         operation_id: part(|s| &s.2),

@@ -65,10 +65,11 @@ impl Called {
     /// The command line under this name. `run` is for a pod: the plugin takes it, and does not offer it.
     pub fn command(self) -> Command {
         let command = Cli::command().name(self.file()).bin_name(self.name());
-        match self {
+        let command = match self {
             Self::Operator => command,
             Self::Plugin | Self::Completer => command.mut_subcommand("run", |run| run.hide(true)),
-        }
+        };
+        super::help::arranged(command, self)
     }
 
     /// Reads a command line.

@@ -5,7 +5,6 @@ use super::inspect::{At, Failure, runtime};
 use super::output::{Format, could_not_tell, put, render, wrapped};
 use super::request_grants;
 use crate::api::{ExtendedCluster, PublicationCluster};
-use crate::cli::access::stated;
 use crate::cluster_access::credentials::{check_user_as_caller, user_as_caller};
 use crate::cluster_access::{no_cluster, scope, scopes};
 use clap::Args as ClapArgs;
@@ -142,18 +141,18 @@ pub(super) fn main(args: &Args) -> ExitCode {
 
 async fn gather(args: &Args) -> Result<Report, Failure> {
     let config = args.at.access.config().await?;
-    let namespace = stated(args.at.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
+    let namespace = args.at.home().unwrap_or_else(|| config.default_namespace.clone());
     let client = Client::try_from(config)?;
     let api: Api<ExtendedCluster> = Api::namespaced(client.clone(), &namespace);
-    let object = api.get_opt(&args.at.cluster).await?;
-    let object = object.ok_or_else(|| no_cluster(&namespace, &args.at.cluster).message)?;
+    let object = api.get_opt(args.at.name()).await?;
+    let object = object.ok_or_else(|| no_cluster(&namespace, args.at.name()).message)?;
     let user = match &args.user {
         Some(user) => user.clone(),
         None => user_as_caller(&client, &object)
             .await
             .map_err(|finding| format!("{} (or pass the user name with --user)", finding.message))?,
     };
-    let mut report = report(format!("{namespace}/{}", args.at.cluster), &object, user);
+    let mut report = report(format!("{namespace}/{}", args.at.name()), &object, user);
     if args.partitions {
         report.statements.extend(for_partitions(&object, &report.user));
     }
@@ -169,7 +168,14 @@ async fn gather(args: &Args) -> Result<Report, Failure> {
         return Err("--dbt: no entry of spec.access has sqlRequests; add it, or leave the option out".into());
     }
     report.statements.extend(requests);
+    drop_repeated_engines(&mut report.statements);
     Ok(report)
+}
+
+/// Several features need the same engine.
+pub(super) fn drop_repeated_engines(statements: &mut Vec<Statement>) {
+    let mut seen = std::collections::BTreeSet::new();
+    statements.retain(|it| !it.sql.starts_with("GRANT TABLE ENGINE") || seen.insert(it.sql.clone()));
 }
 
 fn for_requests(object: &ExtendedCluster, user: &str, dbt: bool) -> Vec<Statement> {

@@ -10,6 +10,7 @@ pub mod completion;
 pub mod doctor;
 pub mod explain;
 pub mod grants;
+mod help;
 mod history;
 mod init;
 pub mod inspect;

@@ -33,10 +33,11 @@ const AUTHOR: [Rights; 4] = [
     ("TABLE ENGINE", Some("MergeTree"), "the same, for tables without replicas"),
 ];
 
-const DBT: [Rights; 10] = [
+const DBT: [Rights; 11] = [
     ("CREATE DATABASE, CREATE VIEW, DROP VIEW, ALTER VIEW", None, "dbt builds schemas and views"),
     ("CREATE DICTIONARY, DROP DICTIONARY, dictGet", None, "dbt builds and reads dictionaries"),
     ("ALTER TABLE, TRUNCATE, SYSTEM SYNC REPLICA", None, "dbt changes seeds and incremental models in place"),
+    ("OPTIMIZE", None, "hooks merge a model's rows"),
     ("CREATE TEMPORARY TABLE", Some("*.*"), "dbt runs unit tests"),
     (
         "REMOTE",

@@ -144,10 +144,11 @@ impl Row {
     }
 }
 
-/// The candidates that only failed publications name.
+/// The candidates that only failed publications name, and that were not pruned.
 fn leftover(objects: &[ExtendedPublication]) -> BTreeSet<String> {
-    let (unused, others): (Vec<_>, Vec<_>) =
-        objects.iter().partition(|object| object.has_left_its_candidate());
+    let (unused, others): (Vec<_>, Vec<_>) = objects.iter().partition(|it| {
+        it.has_left_its_candidate() && !it.annotations().contains_key(&it.pruned_annotation())
+    });
     let names = |objects: Vec<&ExtendedPublication>| -> BTreeSet<String> {
         objects.iter().map(|object| object.spec.candidate.clone()).collect()
     };

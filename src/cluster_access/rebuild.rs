@@ -93,14 +93,10 @@ pub(crate) fn request(
 }
 
 fn bytes(quantity: &IntOrString) -> Option<u64> {
-    let text = match quantity {
-        IntOrString::Int(bytes) => return u64::try_from(*bytes).ok(),
-        IntOrString::String(text) => text,
-    };
-    let (digits, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
-    let power = ["", "k", "M", "G", "", "Ki", "Mi", "Gi"].iter().position(|known| *known == unit)?;
-    let base: u64 = if power < 4 { 1_000 } else { 1_024 };
-    digits.parse::<u64>().ok()?.checked_mul(base.pow(u32::try_from(power % 4).ok()?))
+    match quantity {
+        IntOrString::Int(bytes) => u64::try_from(*bytes).ok(),
+        IntOrString::String(text) => crate::api::size::bytes(text).ok(),
+    }
 }
 
 /// The platform lets this rebuild run. Gives the request its databases, and the servers their `rebuildUser`.

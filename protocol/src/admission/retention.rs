@@ -4,7 +4,7 @@ use crate::observation::database::is_replicated;
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::Inventory;
 use crate::observation::members::MembersAnswer;
-use crate::record::{Retained, Retention};
+use crate::record::{Extension, Record, Retained, Retention};
 use crate::sql::quoting::identifier;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -157,5 +157,18 @@ pub(crate) fn is_below(table: &GenerationIdentity, kept: &Retained) -> bool {
     let mut paths = kept.identities.iter().flatten().map(|identity| &identity.zookeeper_path);
     paths.any(|path| {
         !path.is_empty() && table.zookeeper_path.strip_prefix(path).is_some_and(|rest| rest.starts_with('/'))
+    })
+}
+
+/// a table with a retired name of this target that its record does not list. Nothing will ever drop it.
+pub fn forgotten(record: &Record, extension: &Extension, table: &str) -> Option<Finding> {
+    let is_listed = record.generations(extension).iter().any(|kept| kept.name == table);
+    let is_in_use = !record.phase.is_final()
+        && (record.is_partial() || record.all_names().iter().any(|name| name == table));
+    (!is_in_use && !is_listed).then(|| {
+        let message = format!(
+            "{table} is no longer retained, and may have been restored from a backup, so the operator does not drop it; rename it, or drop it on every replica"
+        );
+        Rule::R5.blocks(ErrorCode::UnsafeCleanupIdentity, message)
     })
 }

@@ -75,7 +75,7 @@ pub(crate) struct TableRebuildSpec {
     /// Limits the uncompressed bytes that the copy reads on each shard, such as `100Mi`. A change applies from the next statement.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = Rule::new(
-        "type(self) == int ? self > 0 : self.matches('^[1-9][0-9]{0,8}([kMG]|[KMG]i)?$')"
+        "type(self) == int ? self > 0 : self.matches('^[1-9][0-9]{0,8}([kKMG]|[KMG]i)?$')"
     ).message("maxBytesPerSecond: must be a positive number of bytes: write it as 1000000, 100M or 100Mi"))]
     pub max_bytes_per_second: Option<IntOrString>,
     /// The schema has the description of the type.

@@ -1,9 +1,8 @@
 //! Reads for `doctor`, with the caller's rights: the object, its Secret, then what an examination reads of the members.
 
 use super::judge::{Seen, named, plain, unreadable};
-use super::{databases, evidence, requests, selftest, settings};
+use super::{databases, evidence, requests, selftest, settings, tables};
 use crate::api::{ExtendedCluster, PublicationCluster};
-use crate::cli::access::stated;
 use crate::cli::inspect::At;
 use crate::cli::note::{Level, Note};
 use crate::cli::output::causes;
@@ -27,8 +26,8 @@ use std::sync::Arc;
 pub(super) async fn gather(at: &At, self_test: bool) -> Seen {
     let config = at.access.config().await;
     let own = config.as_ref().map(|config| config.default_namespace.clone()).unwrap_or_default();
-    let namespace = stated(at.namespace.as_ref()).unwrap_or(own);
-    let mut seen = Seen { cluster: format!("{namespace}/{}", at.cluster), ..Seen::default() };
+    let namespace = at.home().unwrap_or(own);
+    let mut seen = Seen { cluster: format!("{namespace}/{}", at.name()), ..Seen::default() };
     let client = match config.and_then(|config| Ok(Client::try_from(config)?)) {
         Ok(client) => client,
         Err(why) => {
@@ -37,7 +36,7 @@ pub(super) async fn gather(at: &At, self_test: bool) -> Seen {
         }
     };
     let api: Api<ExtendedCluster> = Api::namespaced(client.clone(), &namespace);
-    match api.get_opt(&at.cluster).await {
+    match api.get_opt(at.name()).await {
         Ok(Some(object)) => {
             seen.object = Some(object.clone().into_released());
             seen.notes.extend(settings::internal_replication(&object));
@@ -54,7 +53,7 @@ pub(super) async fn gather(at: &At, self_test: bool) -> Seen {
                 Err(finding) => seen.notes.push(named("credentials", &finding, true)),
             }
         }
-        Ok(None) => seen.notes.push(named("object", &no_cluster(&namespace, &at.cluster), false)),
+        Ok(None) => seen.notes.push(named("object", &no_cluster(&namespace, at.name()), false)),
         Err(kube::Error::Api(status)) => {
             seen.notes.push(unreadable("the PublicationCluster", &status.message));
         }
@@ -94,6 +93,7 @@ async fn members(connection: &Arc<Connection>, object: &PublicationCluster, seen
     if let Ok(inventory) = inventory_of(object, &seen.servers()) {
         seen.notes
             .extend(databases::checks(&MemberCatalog::new(Arc::clone(connection)), object, &inventory).await);
+        seen.notes.extend(tables::checks(connection, object, &inventory).await);
     }
     seen.notes.extend(settings::keeper_map(connection, seen).await);
     seen.checkup = Some(checkup(connection).await);

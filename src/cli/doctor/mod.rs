@@ -12,6 +12,7 @@ pub mod screen;
 pub mod selftest;
 mod servers;
 mod settings;
+mod tables;
 
 use super::inspect::{At, Failure, runtime};
 use super::output::{Format, could_not_tell, put, tell};

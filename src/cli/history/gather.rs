@@ -22,7 +22,9 @@ pub(super) async fn history(which: &Which) -> Result<History, Stop> {
     objects.retain(|object| which.matches(&Table::of(object), &namespace));
     let table = which.table(&objects, &namespace)?;
     let is_swapping = |it: &&ExtendedPublication| {
-        it.holds_slot() && it.status.as_ref().is_some_and(|status| status.dispatch_time.is_some())
+        it.holds_slot()
+            && !it.is_finished()
+            && it.status.as_ref().is_some_and(|status| status.dispatch_time.is_some())
     };
     if let Some(object) = objects.iter().find(is_swapping).map(|it| crate::cli::named::shown(it)) {
         note(&format!(

@@ -58,6 +58,12 @@ pub(super) struct Args {
     /// With --sql, also grant what publications of partitions need.
     #[arg(long, requires = "sql", help_heading = OUTPUT)]
     partitions: bool,
+    /// With --sql-requests, also give the authors' role what dbt needs.
+    #[arg(long, requires = "sql_requests", help_heading = OUTPUT)]
+    dbt: bool,
+    /// Declare that no proxy or service mesh retries the operator's requests to ClickHouse.
+    #[arg(long, help_heading = OUTPUT)]
+    no_retrying_proxy: bool,
     /// Name of the PublicationCluster.
     #[arg(long, default_value = "clickhouse", value_parser = object_name, help_heading = OUTPUT)]
     name: String,

@@ -17,10 +17,13 @@ pub(super) fn manifest(setup: &Setup<'_>) -> String {
     let Setup { args, cluster, .. } = setup;
     let head = format!("The ClickHouse cluster {}: {}.", cluster.name, size(cluster));
     let sql = statements(setup, None).join("\n");
-    let steps = [
+    let mut steps = vec![
         format!("1. Run this SQL on one server. `init --sql` prints it with the password's hash.\n\n{sql}"),
         format!("2. Store the login, then apply this file.\n\n{}", commands(setup).join("\n")),
     ];
+    steps.extend(setup.keeper_map.iter().map(|how| {
+        format!("3. Only if the cluster then reports that keeper_map_path_prefix is missing, which no query can tell before. {how}")
+    }));
     let mut lines = vec![
         "apiVersion: clickhouse.dpone.dev/v1alpha1".to_owned(),
         "kind: PublicationCluster".to_owned(),
@@ -30,7 +33,7 @@ pub(super) fn manifest(setup: &Setup<'_>) -> String {
     lines.extend(setup.namespace.iter().map(|namespace| format!("  namespace: {}", quoted(namespace))));
     lines.push("spec:".to_owned());
     lines.extend(spec(setup).iter().map(|line| format!("  {line}")));
-    let steps = steps.map(|step| comment("# ", &step)).join("#\n");
+    let steps = steps.iter().map(|step| comment("# ", step)).collect::<Vec<_>>().join("#\n");
     format!("{}#\n{}{steps}{}\n", comment("# ", &head), notes("# ", setup), lines.join("\n"))
 }
 
@@ -90,8 +93,12 @@ fn spec(setup: &Setup<'_>) -> Vec<String> {
     if setup.internal_replication_off {
         lines.push("  internalReplicationOff: true".to_owned());
     }
-    lines.push("# Add this if no proxy or service mesh retries the operator's requests:".to_owned());
-    lines.push("# declare: {noRetryingProxy: true}".to_owned());
+    if args.no_retrying_proxy {
+        lines.push("declare: {noRetryingProxy: true}".to_owned());
+    } else {
+        lines.push("# Add this if no proxy or service mesh retries the operator's requests:".to_owned());
+        lines.push("# declare: {noRetryingProxy: true}".to_owned());
+    }
     lines
 }
 
@@ -151,8 +158,9 @@ fn statements(setup: &Setup<'_>, password: Option<&str>) -> Vec<String> {
     }
     for (entry, table) in setup.object.spec.access.iter().zip(&setup.args.sql_requests) {
         let table = TableName { database: setup.control_database.clone(), table: table.clone() };
-        grants.extend(request_grants::of(entry, &table, user, false));
+        grants.extend(request_grants::of(entry, &table, user, setup.args.dbt));
     }
+    grants::drop_repeated_engines(&mut grants);
     statements.extend(grants.iter().map(|grant| match grant.sql.strip_prefix("GRANT") {
         Some(rest) => format!("GRANT{on}{rest};"),
         None => format!("{}{on};", grant.sql),

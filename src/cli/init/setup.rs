@@ -35,6 +35,8 @@ pub(super) struct Setup<'a> {
     pub(super) new_databases: Vec<String>,
     pub(super) users_replicated: bool,
     pub(super) internal_replication_off: bool,
+    /// How to set `keeper_map_path_prefix`, unless a KeeperMap table proves that it is set.
+    pub(super) keeper_map: Option<String>,
     /// The fields that grants and the operator's checks depend on.
     pub(super) object: PublicationCluster,
     /// What follows an empty line in a note is configuration to copy.
@@ -78,6 +80,7 @@ pub(super) async fn gather<'a>(args: &'a Args, given: &Given) -> Result<Setup<'a
         databases,
         users_replicated: survey.marks.users_replicated,
         internal_replication_off: writes_each_replica(cluster),
+        keeper_map: (!survey.has_keeper_map_table).then(|| Installer::of(&survey.marks).keeper_map()),
         object: PublicationCluster::new(&args.name, spec),
         notes: Vec::new(),
     };
@@ -175,10 +178,6 @@ impl Setup<'_> {
         if !survey.has_keeper {
             let note = "The server has no <zookeeper> section. The operator needs ClickHouse Keeper or ZooKeeper, even for one server.";
             self.notes.push((Level::Block, note.to_owned()));
-        }
-        if !survey.has_keeper_map_table {
-            let note = "Every server needs keeper_map_path_prefix. ClickHouse does not show this setting, and no KeeperMap table proves that it is set.";
-            self.notes.push((Level::Warn, format!("{note} {}", installer.keeper_map())));
         }
         if !survey.may_grant {
             let note = format!("The user {} cannot run the SQL, because it may not grant.", self.args.user);

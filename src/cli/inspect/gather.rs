@@ -3,7 +3,6 @@
 
 use super::{At, Failure};
 use crate::api::ExtendedCluster;
-use crate::cli::access::stated;
 use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog, MemberProcesses, records};
 use crate::cluster_access::credentials::{connect_as_caller, deadlines};
 use crate::cluster_access::no_cluster;
@@ -30,8 +29,8 @@ pub(in crate::cli) struct Cluster {
 impl Cluster {
     pub(in crate::cli) async fn open(at: &At) -> Result<Self, Failure> {
         let config = at.access.config().await?;
-        let namespace = stated(at.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
-        Self::connect(Client::try_from(config)?, &namespace, &at.cluster).await
+        let namespace = at.home().unwrap_or_else(|| config.default_namespace.clone());
+        Self::connect(Client::try_from(config)?, &namespace, at.name()).await
     }
 
     pub(in crate::cli) async fn connect(

@@ -8,7 +8,7 @@ pub mod unknown;
 pub use gather::Found;
 pub(super) use gather::{Cluster, find};
 
-use super::access::Access;
+use super::access::{Access, stated};
 use super::output::{Format, could_not_tell, tell};
 use clap::Args as ClapArgs;
 use report::Report;
@@ -17,14 +17,26 @@ use std::process::ExitCode;
 /// Which PublicationCluster.
 #[derive(Debug, Clone, ClapArgs)]
 pub struct At {
-    /// Name of the PublicationCluster.
-    #[arg(long)]
+    /// The PublicationCluster. A NAMESPACE here counts instead of --namespace.
+    #[arg(long, value_name = "[NAMESPACE/]NAME")]
     pub(super) cluster: String,
     /// Namespace of the PublicationCluster. Defaults to the namespace of the kubeconfig context.
     #[arg(short, long)]
     pub(super) namespace: Option<String>,
     #[command(flatten)]
     pub(super) access: Access,
+}
+
+impl At {
+    pub(super) fn name(&self) -> &str {
+        self.cluster.split_once('/').map_or(&self.cluster, |(_, name)| name)
+    }
+
+    /// None if the command line gives none.
+    pub(super) fn home(&self) -> Option<String> {
+        let own = self.cluster.split_once('/').map(|(namespace, _)| namespace.to_owned());
+        stated(own.as_ref()).or_else(|| stated(self.namespace.as_ref()))
+    }
 }
 
 /// Arguments.

@@ -3,6 +3,7 @@
 use super::report::{Report, Verdict};
 use crate::cli::note::{Level, Note};
 use publication_protocol::code::ErrorCode;
+use publication_protocol::rule::Rule;
 use std::time::Duration;
 
 pub(super) const PAUSE: Duration = Duration::from_millis(250);
@@ -42,8 +43,10 @@ fn lasts(note: &Note) -> bool {
     // Every partition is allowed to be empty here, also one that the load will create.
     let new_partition =
         note.is(ErrorCode::SpecInvalid) && note.message.starts_with("emptyPartitions: neither");
+    // `publish` creates a missing target only if it is told to.
+    let new_target = note.level == Level::Warn && note.rule == Rule::B7.id() && note.code.is_none();
     // The object that is created after the load will be the newer one.
-    !(note.level == Level::Wait || new_partition || note.is(ErrorCode::Superseded))
+    !(note.level == Level::Wait || new_partition || new_target || note.is(ErrorCode::Superseded))
 }
 
 #[cfg(test)]
@@ -51,7 +54,6 @@ mod tests {
     use super::*;
     use crate::cli::plan::assemble::{Seen, assemble};
     use publication_protocol::finding::Finding;
-    use publication_protocol::rule::Rule;
 
     fn after(looks: &mut Looks, found: &[&Finding]) -> Option<Verdict> {
         let notes = found.iter().map(|finding| Note::of(finding, false)).collect();

@@ -62,6 +62,7 @@ impl<K: Followed> Viewer<K> for Brief<K> {
         let shown = self.object.shown();
         let text = match shown.whole().outcome {
             Some(Outcome::Succeeded) => summary(&self.object, self.counted.as_ref(), self.evolved),
+            Some(_) if self.object.publications().iter().all(has_sent_nothing) => refusal(&self.object),
             _ => shown.screen(),
         };
         put(&format!("{CLEAR_LINE}{}", for_people(&screen(&text))))?;
@@ -92,6 +93,24 @@ fn summary<K: Followed>(object: &K, counted: Option<&ChangeStatus>, evolved: boo
         out += &format!("To undo it:  publication-operator rollback {what} -n {namespace}\n");
     }
     out + &format!("Details:     publication-operator status {name} -n {namespace}\n")
+}
+
+/// Otherwise the state of each replica matters, and the whole status is shown.
+fn has_sent_nothing(table: &ClusterPublication) -> bool {
+    table.status.as_ref().is_some_and(|status| !status.holds_slot() && status.dispatch_time.is_none())
+}
+
+fn refusal<K: Followed>(object: &K) -> String {
+    let mut out = String::new();
+    for table in object.publications() {
+        out += &format!("{} was not published. The live table is unchanged.\n", View::of(&table).target);
+        if let Some(change) = AuditView::of(table.status.as_ref()).change {
+            out += &columns("  ", &change_rows(&change));
+        }
+    }
+    let (name, namespace) = (object.name_any(), object.namespace().unwrap_or_default());
+    let error = error_part(object.shown().whole());
+    format!("{out}{error}Details:     publication-operator status {name} -n {namespace}\n")
 }
 
 fn table_summary(table: &ClusterPublication, counted: Option<&ChangeStatus>) -> String {

@@ -4,7 +4,7 @@ use super::prefixes;
 use super::preflight::{SELECT_SYSTEM, SHOW_GRANTS, failed, grant};
 use crate::clickhouse::ddl::evidence::EvidenceReader;
 use crate::clickhouse::facade::Facade;
-use crate::clickhouse::rows::{ColumnRow, DefinitionRow, GrantRow};
+use crate::clickhouse::rows::{ColumnRow, DefinitionRow, GrantRow, Read};
 use crate::clickhouse::sql;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::ask::From;
@@ -46,6 +46,27 @@ pub(crate) async fn keeper_paths(
     let path =
         |row: DefinitionRow| (row.name, Facade::read(&row.database, &row.create_table_query).keeper_root);
     Ok(rows.into_iter().map(path).collect())
+}
+
+/// [`sql::survey::replicas`]
+#[derive(clickhouse::Row, serde::Deserialize)]
+pub(crate) struct ReplicaRow {
+    pub(crate) server: String,
+    pub(crate) db: String,
+    pub(crate) name: String,
+    pub(crate) path: String,
+    pub(crate) read_only: u8,
+}
+
+impl Read for ReplicaRow {
+    const OF: &'static str = "system.replicas";
+}
+
+/// Of the servers that answer.
+pub(crate) async fn replicas(connection: &Connection) -> Vec<ReplicaRow> {
+    let read = sql::survey::replicas().here();
+    let (rows, _) = connection.at_each(|endpoint| connection.read_any::<ReplicaRow>(endpoint, &read)).await;
+    rows.into_iter().flatten().collect()
 }
 
 async fn own_grants(

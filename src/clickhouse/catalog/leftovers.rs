@@ -60,6 +60,25 @@ pub(crate) async fn requested(connection: &Connection, table: &str) -> Result<BT
     Ok(rows.into_iter().map(|row| row.name).collect())
 }
 
+/// [`sql::retired`]
+#[derive(Row, Deserialize)]
+struct RetiredRow {
+    #[serde(rename = "server")]
+    _server: String,
+    database: String,
+    name: String,
+}
+
+impl Read for RetiredRow {
+    const OF: &'static str = "system.tables";
+}
+
+/// Database and name, from any replica.
+pub(crate) async fn retired(connection: &Connection) -> Result<BTreeSet<(String, String)>, Finding> {
+    let rows = everywhere::<RetiredRow>(connection, &sql::retired().here()).await?;
+    Ok(rows.into_iter().map(|row| (row.database, row.name)).collect())
+}
+
 async fn everywhere<T: RowOwned + RowRead + Read>(
     connection: &Connection,
     sql: &Sql,

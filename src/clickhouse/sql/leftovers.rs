@@ -1,8 +1,8 @@
 //! R-8: the reads that find leftover candidates, and the requests from SQL that name one.
 
 use super::requests::OPEN;
-use super::{Inner, SERVER, Sql, literal, table};
-use publication_protocol::identity::{CANDIDATE_INFIX, PARTITION_INFIX};
+use super::{Inner, OWN_DATABASES, SERVER, Sql, literal, table};
+use publication_protocol::identity::{CANDIDATE_INFIX, PARTITION_INFIX, RETIRED_INFIX};
 use publication_protocol::sqltext::TableName;
 
 /// The MergeTree tables whose names may be those of candidates. A time that the server does not know counts as now.
@@ -24,6 +24,15 @@ pub(in crate::clickhouse) fn tables(database: &str) -> Inner {
          WHERE {} AND active GROUP BY table) AS parts ON name = owner",
         among("name"),
         among("table"),
+    ))
+}
+
+/// R-5: the tables with a retired name.
+pub(in crate::clickhouse) fn retired() -> Inner {
+    Inner(format!(
+        "SELECT {SERVER}, database, name FROM system.tables WHERE {OWN_DATABASES} AND position(name, {}) > 0 \
+         AND isValidUTF8(concat(database, name))",
+        literal(RETIRED_INFIX)
     ))
 }
 

@@ -75,3 +75,11 @@ pub(crate) fn port(setting: &str) -> Inner {
         literal(setting)
     ))
 }
+
+/// Each replicated table. None of these columns asks Keeper.
+pub(crate) fn replicas() -> Inner {
+    Inner(format!(
+        "SELECT {SERVER}, toValidUTF8(database) AS db, toValidUTF8(table) AS name, toValidUTF8(zookeeper_path) AS path, \
+         toUInt8(is_readonly) AS read_only FROM system.replicas"
+    ))
+}

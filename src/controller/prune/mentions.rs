@@ -10,12 +10,14 @@ use crate::controller::shared::Shared;
 use crate::environment::now;
 use crate::kubernetes::listed::Listed;
 use k8s_openapi::NamespaceResourceScope;
-use kube::api::ListParams;
+use kube::api::{Api, ApiResource, DynamicObject, ListParams, Patch, PatchParams};
 use kube::{Resource, ResourceExt};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
+use publication_protocol::identity::Names;
 use publication_protocol::rule::Rule;
 use publication_protocol::unstable::Mention;
+use serde_json::json;
 use std::fmt::Debug;
 
 const PAGE_SIZE: u32 = 200;
@@ -43,6 +45,31 @@ pub(super) async fn read(
     each(shared, |object: ExtendedPublication| add("publication", &object)).await?;
     each(shared, |set: ExtendedSet| set.tables().iter().for_each(|table| add("set", table))).await?;
     Ok(mentions)
+}
+
+/// Tells the failed publications of this candidate, so that `tables` stops counting it. Nothing else depends on that.
+pub(super) async fn mark_pruned(shared: &Shared, cluster: &ExtendedCluster, names: &Names) {
+    for object in shared.caches.tables() {
+        let is_it = object.spec.database == names.database && object.spec.candidate == names.candidate;
+        if !is_it || !object.is_of(cluster) {
+            continue;
+        }
+        let kind = if object.is_of_set() {
+            ApiResource::erase::<ExtendedSet>(&())
+        } else {
+            ApiResource::erase::<ExtendedPublication>(&())
+        };
+        let api = Api::<DynamicObject>::namespaced_with(
+            shared.client.clone(),
+            &object.namespace().unwrap_or_default(),
+            &kind,
+        );
+        let mark =
+            Patch::Merge(json!({"metadata": {"annotations": {object.pruned_annotation(): names.candidate}}}));
+        if let Err(error) = api.patch(&object.name_any(), &PatchParams::default(), &mark).await {
+            tracing::debug!(%error, "the operator could not mark a candidate as pruned");
+        }
+    }
 }
 
 fn failed_age_seconds(object: &ExtendedPublication) -> Option<u64> {

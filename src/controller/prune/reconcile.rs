@@ -1,5 +1,6 @@
 //! Answers one request: lists the candidates, or has the pinned ones dropped one after the other.
 
+use super::mentions::mark_pruned;
 use super::site::Site;
 use crate::api::{
     PRUNE_REASON_BYTES_MAX, PRUNE_TABLES_MAX, PinnedTable, PruneState, PrunedTable, PublicationPrune,
@@ -146,7 +147,10 @@ async fn attempt(
     let (until, mut pause) = (Instant::now() + PATIENCE, PAUSE.0);
     while Instant::now() < until {
         match pruner.has_dropped(&prunable).await {
-            Some(true) => return Ok(shown(&table, PruneState::Dropped, None)),
+            Some(true) => {
+                mark_pruned(shared, &site.cluster, names).await;
+                return Ok(shown(&table, PruneState::Dropped, None));
+            }
             Some(false) => {
                 return Err(Rule::C5.waits(ErrorCode::CasConflict, "another operation took the record first"));
             }

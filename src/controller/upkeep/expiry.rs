@@ -2,6 +2,7 @@
 //!
 //! A process lists the records once. After that it reads a record only when that is due, or when a publication has changed it.
 
+use super::forgotten::Forgotten;
 use super::{manages, owner};
 use crate::api::{ExtendedCluster, REQUESTED_AT_ANNOTATION};
 use crate::clickhouse::{Authority, Connection, DistributedDdl, MemberCatalog, records};
@@ -49,6 +50,7 @@ pub(super) struct Schedule {
     /// Whether the cluster had `recovery: Automatic` when the records were listed.
     automatic: bool,
     targets: BTreeMap<Target, Due>,
+    forgotten: Forgotten,
 }
 
 /// What trouble with a target holds up. A fenced name that cannot be cleared yet holds up nothing.
@@ -90,7 +92,15 @@ impl Schedule {
     }
 
     pub(super) fn says(&self, work: Work) -> Says {
-        let blocked = || self.targets.iter().filter_map(|(target, due)| Some((target, due.blocks(work)?)));
+        let forgotten = || {
+            self.forgotten.tables.iter().filter(|_| work == Work::Expiry).map(|(target, why)| (target, why))
+        };
+        let blocked = || {
+            self.targets
+                .iter()
+                .filter_map(|(target, due)| Some((target, due.blocks(work)?)))
+                .chain(forgotten())
+        };
         let Some((_, first)) = blocked().next() else {
             return if self.listed { Says::Nothing } else { Says::AsBefore };
         };
@@ -117,7 +127,9 @@ impl Schedule {
         if std::mem::replace(&mut self.automatic, cluster.repairs_automatically()) != self.automatic {
             self.listed = false;
         }
-        let idle = self.listed && !self.targets.iter().any(|(target, due)| is_due(cluster, target, due));
+        let idle = self.listed
+            && !self.forgotten.is_due()
+            && !self.targets.iter().any(|(target, due)| is_due(cluster, target, due));
         if idle || now().boot_ms < self.paused_until_ms {
             return;
         }
@@ -136,6 +148,9 @@ impl Schedule {
             (cluster.metadata.generation, cluster.annotations().get(REQUESTED_AT_ANNOTATION).cloned());
         if self.inputs.replace(inputs.clone()).is_some_and(|before| before != inputs) {
             self.paused_until_ms = 0;
+            if !self.forgotten.tables.is_empty() {
+                self.forgotten.look_soon();
+            }
             for due in self.targets.values_mut().filter(|due| due.trouble_since_ms.is_some()) {
                 (due.at_ms, due.retry) = (0, true);
             }
@@ -160,7 +175,10 @@ impl Schedule {
         let passes: Vec<_> = due
             .map(|(target, due)| pass((shared, recorder), (cluster, root), &connection, target, due))
             .collect();
-        futures::stream::iter(passes).buffer_unordered(AT_ONCE).count().await;
+        let forgot: Vec<bool> = futures::stream::iter(passes).buffer_unordered(AT_ONCE).collect().await;
+        if forgot.contains(&true) || self.forgotten.is_due() {
+            self.forgotten.look(&connection, cluster, root).await;
+        }
         self.targets.retain(|_, due| due.at_ms != u64::MAX);
         Ok(())
     }
@@ -197,13 +215,14 @@ fn is_due(cluster: &ExtendedCluster, (database, _): &Target, due: &Due) -> bool 
     due.at_ms <= now().wall_ms && manages(cluster, database)
 }
 
+/// True if the record has given up a table that is still there.
 async fn pass(
     (shared, recorder): (&Shared, &Recorder),
     (cluster, root): (&ExtendedCluster, RootId),
     connection: &Arc<Connection>,
     target: &Target,
     due: &mut Due,
-) {
+) -> bool {
     let ddl = DistributedDdl::new(Arc::clone(connection), Arc::new(now));
     let control = Metered::new(Authority::new(Arc::clone(connection)), &shared.metrics);
     let ports = Ports {
@@ -249,6 +268,7 @@ async fn pass(
     }
     super::repair::report((shared, recorder), cluster, target, &outcome).await;
     due.after(&outcome);
+    outcome.report.warnings.iter().any(|warning| warning.is_about(Rule::R5))
 }
 
 fn request(

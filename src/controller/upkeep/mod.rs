@@ -5,6 +5,7 @@
 
 mod drift;
 mod expiry;
+mod forgotten;
 mod repair;
 
 use super::agenda::{Look, Says, Told};

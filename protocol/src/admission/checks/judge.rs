@@ -106,7 +106,11 @@ impl Audit {
         let result = CheckResult { name: check.name.clone(), kind: check.kind(), result, count };
         if let Some(what) = result.found() {
             let severity = if check.warns { Severity::Warn } else { Severity::Block };
-            let message = format!("check {}: {what}", check.name);
+            let limit = match check.test {
+                super::Test::MaxShrinkPercent(percent) => format!(" of {percent}%"),
+                _ => String::new(),
+            };
+            let message = format!("check {}: {what}{limit}", check.name);
             self.findings.push(Finding::new(severity, ErrorCode::CheckFailed, Rule::R1.id(), message));
         }
         // Whatever its severity: nobody knows what it would have found.

@@ -19,9 +19,23 @@ pub(super) fn cron(text: &str) -> Result<String, &'static str> {
     }
     match text.split_whitespace().collect::<Vec<_>>().as_slice() {
         [word] if MACROS.contains(word) => Ok((*word).to_owned()),
+        [_, _, days, months, "*" | "?"] if never_comes(days, months) => {
+            Err("no such month has that day, so it would never run")
+        }
         fields @ [_, _, _, _, _] => Ok(fields.join(" ")),
         _ => Err("write minute, hour, day, month and weekday in quotes, such as '0 4 * * *', or @daily"),
     }
+}
+
+/// Kubernetes accepts 30 February. A range of months, or a step, is taken to include a long one.
+fn never_comes(days: &str, months: &str) -> bool {
+    let length = |month: &str| match month.trim_start_matches('0').to_ascii_lowercase().as_str() {
+        "2" | "feb" => 29,
+        "4" | "apr" | "6" | "jun" | "9" | "sep" | "11" | "nov" => 30,
+        _ => 31,
+    };
+    let first = |range: &str| range.split(['-', '/']).next().and_then(|day| day.parse().ok()).unwrap_or(1_u8);
+    days.split(',').map(first).min() > months.split(',').map(length).max()
 }
 
 /// From the database in the binary, because the image has no files.
@@ -85,6 +99,16 @@ mod tests {
         assert_eq!(date("2026-12-01T04:00:00Z", "America/Los_Angeles"), "2026-11-30");
         assert_eq!(zone("europe/berlin").unwrap().iana_name(), Some("Europe/Berlin"));
         assert!(zone("CEST").is_err() && zone("+02:00").is_err());
+    }
+
+    #[test]
+    fn a_day_that_never_comes_is_refused() {
+        for bad in ["0 4 30 2 *", "0 4 31 apr,JUN ?", "0 4 30-31 02 *"] {
+            assert!(cron(bad).is_err(), "{bad}");
+        }
+        for good in ["0 4 29 2 *", "0 4 30 2 1", "0 4 31 2-3 *", "0 4 1,30 2 *", "0 4 */30 2 *"] {
+            assert!(cron(good).is_ok(), "{good}");
+        }
     }
 
     #[test]

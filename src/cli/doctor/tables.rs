@@ -1,0 +1,64 @@
+//! Replicas that hold up the publications of one table: those that are read-only, or still have an earlier table.
+
+use super::judge::plain;
+use crate::api::PublicationCluster;
+use crate::cli::note::{Level, Note};
+use crate::clickhouse::catalog::checkup::replicas;
+use crate::clickhouse::{Connection, records};
+use publication_protocol::inventory::Inventory;
+use publication_protocol::rule::Rule;
+use std::collections::{BTreeMap, BTreeSet};
+
+const CHECK: &str = "tables";
+const READ_ONLY: &str = "Check that server's Keeper session. If its replica was dropped from Keeper, run SYSTEM RESTORE REPLICA there.";
+const OUTDATED: &str = "With membership: Follow, the operator updates a server that has just joined. Otherwise see docs/operations/replicas.md.";
+
+/// No note if all is well. A server or a control table that cannot be read has its own check.
+pub(super) async fn checks(
+    connection: &Connection,
+    object: &PublicationCluster,
+    inventory: &Inventory,
+) -> Vec<Note> {
+    let published = published(connection).await;
+    let mut notes = Vec::new();
+    let mut first_in_shard = BTreeMap::new();
+    for row in replicas(connection).await {
+        let is_allowed =
+            object.spec.access.iter().flat_map(|entry| &entry.databases).any(|it| it.matches(&row.db));
+        let member = inventory.members.iter().find(|member| member.server_uuid.as_str() == row.server);
+        let Some(member) = member.filter(|_| is_allowed) else { continue };
+        let (table, server) = (format!("{}.{}", row.db, row.name), inventory.name_of(member));
+        if row.read_only != 0 {
+            notes.push(plain(
+                Level::Wait,
+                CHECK,
+                Rule::B8.id(),
+                format!("{table} is read-only on {server}"),
+                Some(READ_ONLY),
+            ));
+        }
+        let (path, other) =
+            first_in_shard.entry((member.shard, table.clone())).or_insert((row.path.clone(), server.clone()));
+        if *path != row.path && published.contains(&table) {
+            let message = format!(
+                "{table} is another table on {server} than on {other}, so one of them serves outdated rows"
+            );
+            notes.push(plain(Level::Wait, CHECK, Rule::B7.id(), message, Some(OUTDATED)));
+        }
+    }
+    notes
+}
+
+/// The targets that no operation is changing.
+async fn published(connection: &Connection) -> BTreeSet<String> {
+    let listed = records::list(connection).await.unwrap_or_default();
+    let keys: Vec<&str> = listed.keys().map(String::as_str).collect();
+    let mut targets = BTreeSet::new();
+    let read = records::read(connection, &keys, |slot, _| {
+        let names = &slot.record.payload.names;
+        if slot.record.phase.is_final() {
+            targets.insert(format!("{}.{}", names.database, names.target));
+        }
+    });
+    read.await.map(|()| targets).unwrap_or_default()
+}

@@ -1,0 +1,97 @@
+//! What `--help` shows beyond the options: the commands by who uses them, and examples.
+
+use super::called::Called;
+use clap::Command;
+
+const GROUPS: [(&str, &[&str]); 4] = [
+    (
+        "Commands for authors",
+        &["publish", "rebuild", "rollback", "tables", "history", "status", "plan", "prune"],
+    ),
+    ("Commands for reviewers", &["approve", "receipt", "verify-receipt"]),
+    (
+        "Commands for the platform team",
+        &["init", "doctor", "grants", "inspect", "repair", "adjudicate", "reclaim", "crds", "run"],
+    ),
+    ("Other commands", &["explain", "completion"]),
+];
+
+const PUBLISH: &[(&str, &str)] = &[
+    ("Create a table from a query", "--query 'SELECT * FROM staged' --order-by id"),
+    (
+        "Replace its rows from a file, and keep the old ones for a day",
+        "--file orders.csv --unique id --retain 1d",
+    ),
+    (
+        "Replace only the partitions that a query has rows for",
+        "--query-file today.sql --partitions-from-data",
+    ),
+];
+const REBUILD: &[(&str, &str)] = &[
+    ("Change the sorting key while clients insert", "--order-by 'user_id, at'"),
+    ("Go back to the old definition, with the rows that arrived since", "--undo"),
+];
+
+pub(super) fn arranged(command: Command, called: Called) -> Command {
+    let (header, literal) = (*command.get_styles().get_header(), *command.get_styles().get_literal());
+    let mut groups = String::new();
+    for (heading, names) in GROUPS {
+        groups += &format!("{header}{heading}:{header:#}\n");
+        for one in
+            names.iter().filter_map(|name| command.find_subcommand(name)).filter(|it| !it.is_hide_set())
+        {
+            groups += &format!("  {literal}{:16}{literal:#}{}\n", one.get_name(), about(one));
+        }
+        groups.push('\n');
+    }
+    let with_examples = |one: Command, start: &str, examples: &[(&str, &str)]| {
+        let mut text = format!("{}\n\n{header}Examples:{header:#}", about(&one));
+        for (what, options) in examples {
+            text +=
+                &format!("\n  # {what}\n  {} {} {start} \\\n    {options}", called.name(), one.get_name());
+        }
+        one.long_about(text)
+    };
+    let place = "-n shop --cluster platform/analytics --database shop";
+    command
+        .help_template(format!(
+            "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{groups}{header}Options:{header:#}\n{{options}}"
+        ))
+        .mut_subcommands(|one| match one.get_name() {
+            "publish" => with_examples(one, &format!("{place} --target orders"), PUBLISH),
+            "rebuild" => with_examples(one, &format!("events {place}"), REBUILD),
+            _ => one,
+        })
+}
+
+fn about(command: &Command) -> String {
+    command.get_about().map(ToString::to_string).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_command_is_in_one_group() {
+        for command in Called::Operator.command().get_subcommands() {
+            let groups = GROUPS.iter().filter(|(_, names)| names.contains(&command.get_name()));
+            assert_eq!(groups.count(), 1, "{}", command.get_name());
+        }
+    }
+
+    #[test]
+    fn every_example_is_a_valid_command_line() {
+        let command = Called::Operator.command();
+        for name in ["publish", "rebuild"] {
+            let text = command.find_subcommand(name).unwrap().get_long_about().unwrap().to_string();
+            for example in text.split("\n  # ").skip(1) {
+                let line = example.split_once('\n').unwrap().1.replace('\\', "");
+                let words = line.split('\'').enumerate().flat_map(|(at, part)| {
+                    if at % 2 == 1 { vec![part] } else { part.split_whitespace().collect() }
+                });
+                Called::Operator.parse(words.map(Into::into)).unwrap();
+            }
+        }
+    }
+}
