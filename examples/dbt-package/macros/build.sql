@@ -14,8 +14,12 @@
   {%- set target = publication.publication_target() -%}
   {% do publication.publication_clear_earlier_runs(target) %}
   {%- set way = publication.publication_way(target) -%}
+  {% do publication.publication_check_adapter(way) %}
   {% do context.update(clickhouse__run_alter_table_command=publication.publication_alter, create_columns=publication.publication_add_columns) %}
   {%- if not way %}{{ return(plain()) }}{% endif -%}
+  {%- set candidate = publication.publication_candidate_of(target, way) -%}
+  {% do publication.publication_refuse_names(target, candidate) %}
+  {% do publication.publication_refuse_config(target, way) %}
   {%- if way == 'snapshot' -%}
     {% do publication.publication_wait_for_parents(model, run_query('select toUInt32(now())').rows[0][0]) %}
     {#- The adapter builds the whole new table, and swaps it in through this macro. -#}
@@ -29,7 +33,6 @@
   {{ run_hooks(pre_hooks, inside_transaction=false) }}
   {{ run_hooks(pre_hooks, inside_transaction=true) }}
   {% do publication.publication_wait_for_parents(model, run_query('select toUInt32(now())').rows[0][0]) %}
-  {%- set candidate = publication.publication_candidate_of(target, way) -%}
   {%- set whole = publication.publication_fill(candidate, target, way) -%}
   {% do publication.publication_publish(candidate, whole, target, way) %}
 
@@ -44,6 +47,36 @@
   {% do publication.publication_finished().append(model.unique_id) %}
   {% do store_raw_result('main', message='OK', code='OK', rows_affected=none) %}
   {{ return({'relations': [live]}) }}
+{% endmacro %}
+
+{#- build() replaces these macros. An adapter that no longer calls one would change the live table behind the operator's back. -#}
+{% macro publication_check_adapter(way) %}
+  {%- set callers = {
+    'snapshot': {'exchange_tables_atomic': 'clickhouse__snapshot_merge_sql', 'create_columns': 'materialization_snapshot_default'},
+    'partitions': {'clickhouse__run_alter_table_command': 'clickhouse__add_columns'},
+  } -%}
+  {%- for replaced, name in callers.get(way, {}).items() if name not in context or replaced not in context[name].macro.macro_sql -%}
+    {% do exceptions.raise_compiler_error(
+      this ~ ' was not built, because the macro ' ~ name ~ ' does not call ' ~ replaced ~ ', which this package replaces. '
+      ~ 'Use dbt-clickhouse 1.10 without an override of that macro.') %}
+  {%- endfor -%}
+{% endmacro %}
+
+{#- What would otherwise fail only after the load. -#}
+{% macro publication_refuse_config(target, way) %}
+  {%- set cluster, literal = adapter.get_clickhouse_cluster_name(), publication.publication_literal -%}
+  {%- if config.get('disable_on_cluster') and cluster and not target.can_on_cluster and run_query(
+    'select 1 from system.clusters where not is_local and cluster = ' ~ literal(cluster[1:-1]) ~ ' and ' ~ literal(target.schema)
+    ~ " not in (select name from system.databases where engine = 'Replicated')").rows -%}
+    {% do exceptions.raise_compiler_error(
+      this ~ " has disable_on_cluster, but the operator publishes on every replica. Remove it, or add meta={'publication_enabled': false}.") %}
+  {%- endif -%}
+  {%- set path = modules.re.match("Replicated\\w*\\s*\\(\\s*'([^']*)'", config.get('engine', '')) -%}
+  {%- if way == 'merged' and config.get('materialized') == 'incremental' and path and '{uuid}' not in path.group(1) -%}
+    {% do exceptions.raise_compiler_error(
+      'The legacy strategy copies ' ~ this ~ ' together with its Keeper path, which two tables cannot share. '
+      ~ "Put {uuid} into the path of the model's engine.") %}
+  {%- endif -%}
 {% endmacro %}
 
 {#- The adapter changes columns only on the shard that it is connected to, and the operator refuses a target whose shards differ. -#}

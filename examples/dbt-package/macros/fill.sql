@@ -13,14 +13,54 @@
   {%- elif way != 'merged' -%}
     {% do publication.publication_create(candidate, query, []) %}
   {%- endif -%}
+  {%- set columns = publication.publication_copy_target(candidate, target) if way == 'partitions' else none -%}
   {%- if kind == 'publication' %}{% do publication.publication_refuse_hidden_columns(candidate, publication.publication_options()) %}{% endif -%}
   {%- if routed %}{% do run_query(create_distributed_table(whole, candidate)) %}{% endif -%}
-  {%- if way != 'merged' %}{% do publication.publication_load(whole, query) %}{% endif -%}
+  {%- if way != 'merged' %}{% do publication.publication_load(whole, query, columns) %}{% endif -%}
   {%- if routed and config.get('engine', '').startswith('Replicated') -%}
     {#- The count and the tests may read any replica of a shard. -#}
     {% do run_query('system sync replica on cluster ' ~ adapter.get_clickhouse_cluster_name() ~ ' ' ~ candidate) %}
   {%- endif -%}
   {{ return(whole) }}
+{% endmacro %}
+
+{#- Partitions need the live table's own columns, in their order, and its indexes. So the empty candidate, which is what the model
+    describes, gives way to a copy of the live table. Returns the columns that the query fills. -#}
+{% macro publication_copy_target(candidate, target) %}
+  {%- set re = modules.re -%}
+  {%- set own, live = publication.publication_definition(candidate), publication.publication_definition(target) -%}
+  {%- if own.elements == live.elements or '[HIDDEN]' in live.engine_full %}{{ return(none) }}{% endif -%}
+  {%- set columns = adapter.get_columns_in_relation(candidate) | map(attribute='quoted') | join(', ') -%}
+  {% do publication.publication_drop([candidate]) %}
+
+  {#- The copy would convert values unchecked, blank a column, or replace other rows than the model means. -#}
+  {%- set differences = [] -%}
+  {%- for part in ['engine', 'partition_key', 'sorting_key'] if own[part] != live[part] %}{% do differences.append(part) %}{% endfor -%}
+  {%- for name, type in own.types.items() if live.types.get(name) != type %}{% do differences.append('column ' ~ name) %}{% endfor -%}
+  {%- for name in live.required if name not in own.types %}{% do differences.append('column ' ~ name) %}{% endfor -%}
+  {%- if differences -%}
+    {% do exceptions.raise_compiler_error(
+      'No partition was replaced, because the model and ' ~ target ~ ' differ in: ' ~ differences | join(', ')
+      ~ '. Make the model match the table, or run it with --full-refresh.') %}
+  {%- endif -%}
+
+  {%- set engine = live.engine_full | replace(live.id, '{uuid}') -%}
+  {%- set engine = engine if '{uuid}' in engine else re.sub("^(Replicated\\w*\\('[^']*?)/?'", "\\1_{uuid}'", engine) -%}
+  {% do run_query('create table ' ~ candidate ~ ' ' ~ on_cluster_clause(candidate) ~ ' as ' ~ target ~ ' engine = ' ~ engine) %}
+  {{ return(columns) }}
+{% endmacro %}
+
+{% macro publication_definition(table) %}
+  {%- set schema, name = publication.publication_literal(table.schema), publication.publication_literal(table.identifier) -%}
+  {%- set found = dict(run_query(
+    "select engine, engine_full, partition_key, sorting_key, toString(uuid) as id, extract(create_table_query, ' [(].*[)] ENGINE = ') as elements"
+    ~ ' from system.tables where database = ' ~ schema ~ ' and name = ' ~ name).rows[0].dict(), types={}, required=[]) -%}
+  {%- for column, type, default in run_query(
+    'select name, type, default_kind from system.columns where database = ' ~ schema ~ ' and table = ' ~ name).rows -%}
+    {% do found.types.update({column: type}) %}
+    {%- if not default %}{% do found.required.append(column) %}{% endif -%}
+  {%- endfor -%}
+  {{ return(found) }}
 {% endmacro %}
 
 {% macro publication_first_snapshot() %}

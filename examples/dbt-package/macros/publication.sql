@@ -24,6 +24,7 @@
   {%- endif -%}
   {%- set suffix = var('publication', run_started_at.strftime('%Y%m%d%H%M%S')) -%}
   {%- set candidate = own.publication_candidate(suffix) -%}
+  {% do own.publication_refuse_names(this, candidate) %}
   {#- On shards, rows are written and read through a Distributed table, which is dropped before the publication. -#}
   {%- set sharded = own.publication_is_sharded() -%}
   {%- set whole = candidate.incorporate(path={'identifier': candidate.identifier ~ '_all'}) if sharded else candidate -%}
@@ -81,7 +82,7 @@
 {#- The model's `publication_*` keys of `meta`, without the prefix. A misspelt or misplaced key would silently drop a check. -#}
 {% macro publication_options() %}
   {%- set known = ['checks', 'approval', 'retain_seconds', 'deadline_seconds', 'distribute_by', 'allow_empty', 'allow_empty_shards',
-    'enabled'] -%}
+    'discard_writes', 'enabled'] -%}
   {%- for key in model['config'] if key.startswith('publication_') -%}
     {% do exceptions.raise_compiler_error(key ~ " belongs in the model's meta: meta={'" ~ key ~ "': ...}") %}
   {%- endfor -%}
@@ -135,6 +136,33 @@
         {% do exceptions.raise_compiler_error(
           node.name ~ ' would get the old rows of ' ~ model.name ~ '. Install the package and set the variable publication_requests, '
           ~ "or run it after the publication. To accept the old rows, give it meta={'publication_reads': 'live'}.") %}
+      {%- endif -%}
+    {%- endfor -%}
+  {%- endfor -%}
+{% endmacro %}
+
+{#- The operator refuses these too, but only after the load. By then a Merge pattern has shown its readers the rows twice. -#}
+{% macro publication_refuse_names(table, candidate) %}
+  {%- set re, literal = modules.re, context.get('publication', context).publication_literal -%}
+  {%- for infix in ['__pub_', '__retired_'] if infix in table.identifier -%}
+    {% do exceptions.raise_compiler_error(
+      table ~ ' cannot be published, because the operator gives its own tables names with ' ~ infix
+      ~ ". Give the model another alias, or meta={'publication_enabled': false}.") %}
+  {%- endfor -%}
+  {%- set text = "'(?:[^'\\\\]|\\\\.)*'" -%}
+  {%- set call = '(?i)\\bmerge\\((?:(?:REGEXP\\((' ~ text ~ ')\\)|(' ~ text ~ ')|`([^`]*)`|(\\w+)|\\w+\\(\\)), )?(' ~ text ~ ')\\)' -%}
+  {%- set ours = literal(candidate.identifier) ~ ', ' ~ literal(table.identifier ~ '__retired_0123456789abcdef') -%}
+  {%- for schema, name, definition in run_query(
+    "select database, name, create_table_query from system.tables where engine in ('View', 'MaterializedView', 'Merge', 'Proxy', 'StorageProxy')"
+    ~ " and create_table_query ilike '%merge(%'").rows -%}
+    {%- for databases, named, quoted, bare, tables in re.findall(call, definition) -%}
+      {%- set searches = 'match(' ~ literal(table.schema) ~ ', ' ~ databases ~ ')' if databases
+        else literal(table.schema) ~ ' = ' ~ (named if named | length > 2 else literal(quoted or bare or schema)) -%}
+      {%- if run_query('select 1 where ' ~ searches ~ ' and arrayExists(it -> match(it, ' ~ tables ~ '), [' ~ ours ~ '])').rows -%}
+        {% do exceptions.raise_compiler_error(
+          table ~ ' was not built, because ' ~ schema ~ '.' ~ name ~ ' reads every table that matches ' ~ tables
+          ~ ', and would show the old and the new rows together. First give it a pattern that matches no name with __ after '
+          ~ table.identifier ~ ", such as '^(" ~ table.identifier ~ "|another_table)$'.") %}
       {%- endif -%}
     {%- endfor -%}
   {%- endfor -%}
@@ -340,13 +368,15 @@
 
 {#- A replicated table drops an inserted block that equals an earlier one, even within one INSERT. A parallel INSERT would leave
     each row on the shard that read it. The settings go before the SELECT, because the model may end in a SETTINGS clause. -#}
-{% macro publication_load(candidate, sql) %}
-  {%- set columns = adapter.get_columns_in_relation(candidate) | map(attribute='quoted') | join(', ') -%}
+{% macro publication_load(candidate, sql, columns=none) %}
+  {%- set columns = columns or adapter.get_columns_in_relation(candidate) | map(attribute='quoted') | join(', ') -%}
   {#- Where the server has these settings, they override insert_deduplicate. -#}
   {%- set newer = run_query("select name from system.settings where name in ('deduplicate_insert', 'deduplicate_insert_select')") -%}
   {% call statement('main') %}
     insert into {{ candidate }} ({{ columns }})
     settings insert_deduplicate = 0, distributed_foreground_insert = 1, parallel_distributed_insert_select = 0
+    {#- Of two rows with one key the later part wins, so parts must be written in the order of the rows. -#}
+    {%- if not modules.re.match('\\s*(Replicated)?MergeTree', config.get('engine', 'MergeTree')) %}, max_insert_threads = 1{% endif %}
     {%- for row in newer.rows %}, {{ row[0] }} = 'disable'{% endfor %}
     {% if config.get('contract').enforced %}
       {#- A contract may list the columns in another order. #}
@@ -392,7 +422,8 @@
 {% macro publication_spec(candidate, target_name, rows, options) %}
   {%- set spec = {'database': candidate.schema, 'target': target_name, 'candidate': candidate.identifier, 'rows': rows} -%}
   {#- The API server validates the values. -#}
-  {%- for option, field in {'checks': 'checks', 'approval': 'approval', 'deadline_seconds': 'admissionDeadlineSeconds'}.items() -%}
+  {%- for option, field in {'checks': 'checks', 'approval': 'approval', 'deadline_seconds': 'admissionDeadlineSeconds',
+    'discard_writes': 'discardWrites'}.items() -%}
     {%- if option in options %}{% do spec.update({field: options[option]}) %}{% endif -%}
   {%- endfor -%}
   {%- if 'retain_seconds' in options %}{% do spec.update(retain={'seconds': options.retain_seconds}) %}{% endif -%}

@@ -12,8 +12,9 @@
   {%- if partitions == [] %}{{ return(publication.publication_drop([candidate] + helpers)) }}{% endif -%}
 
   {%- set columns = adapter.get_columns_in_relation(candidate) | map(attribute='quoted') | join(', ') if partitions -%}
-  {% do publication.publication_test(whole if not partitions else
-    '(select ' ~ columns ~ ' from ' ~ whole ~ ' union all select ' ~ columns ~ ' from ' ~ this
+  {%- set tested = whole ~ (' final' if publication.publication_is_optimized() else '') -%}
+  {% do publication.publication_test(tested if not partitions else
+    '(select ' ~ columns ~ ' from ' ~ tested ~ ' union all select ' ~ columns ~ ' from ' ~ this
     ~ " where _partition_id not in ('" ~ partitions | join("', '") ~ "'))") %}
   {%- set rows = publication.publication_rows(candidate, whole, options.allow_empty is sameas true) -%}
   {%- set spec = publication.publication_spec(candidate, target.identifier, rows, options) -%}
@@ -37,9 +38,13 @@
     {%- set obstacle = way != 'partitions' and publication.publication_obstacle(answer, target) -%}
     {%- if not obstacle -%}
       {%- for table in dropped | reverse %}{% do run_query(table.definition) %}{% endfor -%}
+      {#- A Merge pattern that this user cannot see may be reading it. -#}
+      {%- if answer.code == 'DEPENDENTS_PRESENT' %}{% do publication.publication_drop([candidate]) %}{% endif -%}
       {% do exceptions.raise_compiler_error(
         target ~ ' was not published, and is unchanged. ' ~ answer.why
-        ~ (' If a view of this project would break, select it too, with dbt build and not dbt retry.' if 'would break' in answer.message)
+        ~ (' If a view of this project would break, select it too, with dbt build and not dbt retry.'
+           ~ ' For a dictionary, build both once with the old and the new column, and then remove the old one.'
+           if answer.code == 'DEPENDENTS_PRESENT')
         ~ (' ' ~ dropped | join(', ', attribute='relation') ~ ' cannot stay during this change, and would be missing until it is approved.'
            ~ ' Drop or change that first.' if dropped and answer.code == 'APPROVAL_REQUIRED')) %}
     {%- endif -%}

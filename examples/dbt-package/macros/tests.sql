@@ -11,6 +11,9 @@
       {%- set its = test.config -%}
       {%- set count, warns, fails = run_query(get_test_sql(sql, its.fail_calc, its.warn_if, its.error_if, its.limit)).rows[0] -%}
       {%- if (fails and its.severity | upper == 'ERROR') or (warns and flags.WARN_ERROR) -%}
+        {%- if its.store_failures or (its.store_failures is none and flags.STORE_FAILURES) -%}
+          {% do publication.publication_store_failures(test, get_limit_subquery_sql(sql, its.limit)) %}
+        {%- endif -%}
         {% do failed.append(test.name ~ ' found ' ~ count ~ '. To see them:\n  ' ~ modules.re.sub('\\s*\n\\s*', '\n  ', sql | trim)) %}
       {%- endif -%}
     {%- endif -%}
@@ -19,6 +22,21 @@
     {% do exceptions.raise_compiler_error(
       this ~ ' was not published, because its new rows failed a test. The live table is unchanged.\n' ~ failed | join('\n')) %}
   {%- endif -%}
+{% endmacro %}
+
+{#- dbt skips the tests of a failed model, and so would store nothing. It is always a table, because the candidate goes away. -#}
+{% macro publication_store_failures(test, sql) %}
+  {%- set table = this.incorporate(path={'schema': test.schema, 'identifier': test.alias}, type='table') -%}
+  {% do publication.publication_drop([table]) %}
+  {% do run_query('create table ' ~ table ~ ' ' ~ on_cluster_clause(table) ~ ' engine = MergeTree order by tuple() empty as (' ~ sql ~ '\n)') %}
+  {% do run_query('insert into ' ~ table ~ ' ' ~ sql) %}
+{% endmacro %}
+
+{#- Whether a post-hook merges the rows before dbt's own tests see them. -#}
+{% macro publication_is_optimized() %}
+  {%- set re = modules.re -%}
+  {{ return(re.search('(Replacing|Summing|Aggregating|Collapsing|Coalescing)MergeTree', config.get('engine', ''))
+    and re.search('(?is)\\boptimize\\s+table\\b.*\\bfinal\\b', post_hooks | join(';', attribute='sql'))) }}
 {% endmacro %}
 
 {#- The query for the failing rows. None for a test that must wait until the table is live. -#}

@@ -160,7 +160,7 @@ impl Shop {
     }
 }
 
-fn assert_failed<'a>(run: &'a Run, model: &str, reason: &str) -> &'a str {
+pub(super) fn assert_failed<'a>(run: &'a Run, model: &str, reason: &str) -> &'a str {
     let node = run.node(model).unwrap();
     let message = node.message.as_deref().unwrap_or_default();
     assert!(node.status == "error" && message.contains(reason), "{model}, {reason}: {}", run.output);

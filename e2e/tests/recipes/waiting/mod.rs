@@ -2,6 +2,7 @@
 
 mod comparison;
 mod guards;
+mod habits;
 
 use futures::future::LocalBoxFuture;
 use kube::api::ListParams;
@@ -31,6 +32,7 @@ const FULL_ONLY: &[Case] = &[
     case!(comparison::equals_plain_dbt_in_a_replicated_database),
     case!(comparison::equals_plain_dbt_in_a_replicated_database_on_two_shards),
     case!(guards::faults_leave_no_wrong_table),
+    case!(habits::common_habits_build_or_fail_with_a_way_out),
 ];
 
 pub fn trials(runtime: &Handle, full: bool) -> Vec<Trial> {
@@ -45,7 +47,8 @@ pub fn trials(runtime: &Handle, full: bool) -> Vec<Trial> {
 async fn start(shards: usize) -> Result<Environment> {
     let mut env =
         Environment::start(Options { name: "waiting".into(), shards, ..Options::default() }).await?;
-    let cluster = env.publication_cluster();
+    let mut cluster = env.publication_cluster();
+    cluster["spec"]["targetWrites"] = "Refuse".into();
     dbt::serve_requests(&mut env, cluster).await?;
     env.cluster.create_database("shop_raw").await?;
     Ok(env)

@@ -1,0 +1,3 @@
+{{ config(materialized='incremental', unique_key='run',
+  engine="ReplicatedMergeTree('/habits/" ~ ('{uuid}' if var('run') > 2 else '{table}') ~ "', '{replica}')") }}
+select 1 as id, {{ var('run') }} as run
