@@ -14,6 +14,7 @@ use publication_e2e::{Error, paths};
 use tokio::process::Command;
 
 const NOT_RUN: &str = "<!-- not run: ";
+const ALARMS: [&str; 4] = ["warn", "unfinished", "restart", "did not"];
 /// Of the operator's user.
 const PASSWORD: &str = "PASSWORD";
 
@@ -76,7 +77,7 @@ impl Reader {
         let (first, second) = (self.proxies[0].url(), self.proxies[1].url());
         let text = text.replace("--endpoint", &format!("--member {second} --endpoint"));
         let text = text.replace("https://ch-0.ch:8443", &first);
-        let script = format!("{}{text}", self.exports);
+        let script = format!("exec 2>&1\n{}{text}", self.exports);
         self.exports
             .extend(text.lines().filter(|line| line.starts_with("export ")).flat_map(|line| [line, "\n"]));
         let folders = [paths::operator().unwrap(), paths::tool("kubectl").unwrap()];
@@ -96,7 +97,11 @@ impl Reader {
             ("CLICKHOUSE_PASSWORD", password),
             ("PUBLISHER_PASSWORD", PASSWORD),
         ]);
-        println!("{}", paths::output(&mut command, None).await.unwrap());
+        let output = command.kill_on_drop(true).output().await.unwrap();
+        let said = String::from_utf8_lossy(&output.stdout).to_lowercase();
+        println!("{said}");
+        assert!(output.status.success(), "{}", output.status);
+        assert!(!ALARMS.iter().any(|word| said.contains(word)), "a newcomer is alarmed");
         if text.starts_with("helm install") {
             self.start_operator().await;
         }
@@ -157,6 +162,8 @@ async fn follow_the_page(lane: Lane) {
                --query \"SELECT 5000 AS id, toDate('2026-12-01') AS day, 1 AS amount\" --partitions-from-data --retain 1d";
     reader.shell(day).await;
     assert_eq!(reader.cluster.counts("shop", "orders").await.unwrap(), [1201, 1201]);
+    reader.shell("publication-operator tables -n shop | grep ' 1201 '").await;
+    reader.shell("publication-operator rollback orders -n shop").await;
 
     let server = reader.cluster.member(1).unwrap().http();
     let refused = query(1, server, ("publisher", PASSWORD), "TRUNCATE TABLE shop.orders", &[]).await;

@@ -64,6 +64,7 @@ mod step;
 mod stuck;
 mod superseded;
 mod suspended;
+mod target_writes;
 mod told;
 mod transitions;
 mod verdict;

@@ -15,7 +15,7 @@ use publication_protocol::record::VersionedRow;
 use publication_protocol::unstable::{Creation, Creations};
 
 /// Servers that tell these creation times.
-struct Dated<F>(Worker, F);
+pub struct Dated<F>(pub Worker, pub F);
 
 impl<F: Fn() -> Creations + Sync> Catalog for Dated<F> {
     async fn members(&self, ask: &MembersAsk) -> MembersAnswer {
@@ -30,13 +30,13 @@ impl<F: Fn() -> Creations + Sync> Catalog for Dated<F> {
 }
 
 /// Each row has a generation, its second and its Keeper transaction.
-fn created(rows: &[(u64, i64, Option<i64>)]) -> Creations {
+pub fn created(rows: &[(u64, i64, Option<i64>)]) -> Creations {
     let creation = |&(table, seconds, transaction): &(u64, i64, Option<i64>)| Creation {
         seconds,
         transaction,
         uuid: build::generation(table).uuid.to_string(),
     };
-    Creations { tables: rows.iter().map(creation).collect(), failures: Vec::new() }
+    Creations { tables: rows.iter().map(creation).collect(), ..Creations::default() }
 }
 
 fn pass(world: &World, refuses: bool, creations: impl Fn() -> Creations + Sync) -> Report {

@@ -52,7 +52,7 @@ impl Watch for Unjudged {
     fn runs(&mut self, _: &mut Inner, _: u32, _: &str, _: &Ddl) {}
 }
 
-fn world() -> World {
+pub fn world() -> World {
     let world = World::new(2, true);
     world.lock().watch = Some(Box::new(Unjudged { owners_gone: false }));
     world
@@ -73,11 +73,11 @@ fn restoring(operation: Digest) -> Retention {
     Retention::asked(None, Some(operation))
 }
 
-fn intent(candidate: &str) -> Intent {
+pub fn intent(candidate: &str) -> Intent {
     build::intent_of(candidate, Names::new("c", "db", TARGET, candidate).expect("valid names"))
 }
 
-fn put(world: &World, name: &str, generation: u64) {
+pub fn put(world: &World, name: &str, generation: u64) {
     world.lock().members.iter_mut().for_each(|member| _ = member.tables.insert(name.to_owned(), generation));
 }
 

@@ -15,6 +15,7 @@ use std::path::Path;
 pub const CASES: &[Case] = &[
     case("doctor_healthy_writes_nothing", 2, |s| Box::pin(healthy(s))).by_default(),
     case("doctor_blocked", 2, |s| Box::pin(blocked(s))),
+    case("doctor_sees_unfit_replicas", 2, |s| Box::pin(unfit_replicas(s))),
     case("doctor_self_test", 2, |s| Box::pin(self_test(s))),
     case("doctor_self_test_fails_and_cleans_up", 2, |s| Box::pin(self_test_fails(s))),
 ];
@@ -192,4 +193,23 @@ async fn self_test_fails(s: &mut Stage) -> Result<()> {
     let entries = since(s, &before).await?;
     expect("EXCHANGE entries in Keeper", &count_kind(&entries, "EXCHANGE", None), &1)?;
     expect("scratch tables left", &scratch(s).await?, &Vec::<String>::new())
+}
+
+async fn unfit_replicas(s: &mut Stage) -> Result<()> {
+    s.env.cluster.table_with_rows(&s.database, "orders", 3, 0).await?;
+    let object = crate::rollback::publish(s, 5, crate::rollback::keep(3_600)).await?;
+    let (cluster, database) = (&s.env.cluster, &s.database);
+    let old = object["status"]["retained"][0]["table"].as_str().context("the old table")?;
+    let exchange = format!("EXCHANGE TABLES {database}.orders AND {database}.{old}");
+    cluster.sql(1, &exchange).await?;
+    said(&told(s, &[], 2).await?, "wait", "tables", "serves outdated rows")?;
+    cluster.sql(1, &exchange).await?;
+
+    let replica = cluster.sql(1, "SELECT getMacro('replica')").await?;
+    cluster.sql(1, &format!("DETACH TABLE {database}.orders SYNC")).await?;
+    cluster.sql(0, &format!("SYSTEM DROP REPLICA '{}' FROM TABLE {database}.orders", replica.trim())).await?;
+    cluster.sql(1, &format!("ATTACH TABLE {database}.orders")).await?;
+    said(&told(s, &[], 2).await?, "wait", "tables", "orders is read-only")?;
+    cluster.sql(1, &format!("SYSTEM RESTORE REPLICA {database}.orders")).await?;
+    told(s, &[], 0).await.map(drop)
 }

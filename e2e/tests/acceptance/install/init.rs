@@ -54,7 +54,14 @@ async fn reads_and_refuses(s: &mut Stage) -> Result<()> {
     expect("control database", &spec["controlDatabase"], &json!(CONTROL_DATABASE))?;
     contains(&spec["access"].to_string(), &format!(r#"{{"name":"{}"}}"#, s.database))?;
     expect("the control table proves the setting", &manifest.contains("keeper_map_path_prefix"), &false)?;
-    init(login, &[&main[..], &["--sql"]].concat(), 0).await?;
+    expect("targetWrites", &spec["targetWrites"], &json!("Refuse"))?;
+    let all =
+        ["--sql", "--partitions", "--dbt", "--sql-requests", "asked", "--database", "shop", "-n", "shop"];
+    let (sql, _) = init(login, &[&main[..], &all].concat(), 0).await?;
+    contains(&sql, "OPTIMIZE ON `shop`.* TO `asked_author`")?;
+    for grant in sql.lines().filter(|line| line.starts_with("GRANT")) {
+        expect(grant, &sql.matches(grant).count(), &1)?;
+    }
     let writes = s.env.proxy(0)?.records().into_iter().filter(|record| record.statement.kind.is_mutation());
     expect("statements with an effect", &writes.count(), &0)?;
 

@@ -20,6 +20,7 @@ pub const CASES: &[Case] = &[
     case("rebuilt_from_git", 2, |s| Box::pin(from_git(s))),
     case("rebuilt_in_the_middle_of_a_swap", 2, |s| Box::pin(half_way(s))),
     case("restored_retained_table_is_reported", 2, |s| Box::pin(restored(s))),
+    case("restored_table_that_is_pushed_out_is_reported", 2, |s| Box::pin(pushed_out(s))),
 ];
 
 const DAY: u64 = 86_400;
@@ -170,4 +171,24 @@ async fn restored(s: &mut Stage) -> Result<()> {
     s.env.control_plane.merge_patch(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, &again).await?;
     cluster_condition(s, "ExpiryBlocked", None).await?;
     s.published(5).await
+}
+
+// proves: R-5
+async fn pushed_out(s: &mut Stage) -> Result<()> {
+    s.env.cluster.table_with_rows(&s.database, TARGET, 3, 0).await?;
+    let first = publish(s, 4, keep(DAY)).await?;
+    let old = text(&first["status"]["retained"][0]["table"]);
+    let drop = format!("DROP TABLE {}.{old} SYNC", s.database);
+    // Like a RESTORE, this gives the name a table with another UUID.
+    s.env.cluster.sql_everywhere(&drop).await?;
+    s.env.cluster.table_with_rows(&s.database, old, 3, 0).await?;
+    for rows in 5..9 {
+        publish(s, rows, keep(DAY)).await?;
+    }
+    expect_in(&cluster_condition(s, "ExpiryBlocked", Some("True")).await?, old)?;
+    expect_rows(s, 8, &[3, 4, 5, 6, 7]).await?;
+    s.env.cluster.sql_everywhere(&drop).await?;
+    let again = json!({"metadata": {"annotations": {"clickhouse.dpone.dev/requestedAt": s.database}}});
+    s.env.control_plane.merge_patch(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, &again).await?;
+    cluster_condition(s, "ExpiryBlocked", None).await.map(|_| ())
 }

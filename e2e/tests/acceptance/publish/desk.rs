@@ -111,7 +111,19 @@ impl Desk {
                 command.args([option, default]);
             }
         }
-        command.args(args).env("KUBECONFIG", &self.kubeconfig).env("CLICKHOUSE_CLUSTER", "main");
+        command.args(args);
+        self.with_login(s, command)
+    }
+
+    /// Starts a command line that `publish` has printed.
+    pub fn start_printed(&self, s: &Stage, line: &str) -> Result<Child> {
+        let mut command = Command::new(paths::operator()?);
+        command.args(line.split_whitespace().skip(1));
+        self.with_login(s, command)
+    }
+
+    fn with_login(&self, s: &Stage, mut command: Command) -> Result<Child> {
+        command.env("KUBECONFIG", &self.kubeconfig).env("CLICKHOUSE_CLUSTER", "main");
         command.env("CLICKHOUSE_URL", format!("http://{}", s.env.cluster.member(0)?.http()));
         command.env("CLICKHOUSE_USER", USER).env("CLICKHOUSE_PASSWORD", PASSWORD);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());

@@ -23,13 +23,13 @@ const GERMAN: &str = "\u{feff}Bestellungen;;;;;\r\n;;;;;\r\nWeight;ID ;City;Day;
                       2,5;3;private;28.2.2026;7;\r\n;;;;;\r\n";
 
 /// An author, the target, and the table `expected` with the rows that the target must get.
-struct Bench<'a> {
+pub(super) struct Bench<'a> {
     s: &'a Stage,
-    desk: Desk,
+    pub desk: Desk,
 }
 
 impl<'a> Bench<'a> {
-    async fn new(s: &'a Stage, columns: &str, rows: &str) -> Result<Self> {
+    pub async fn new(s: &'a Stage, columns: &str, rows: &str) -> Result<Self> {
         let (desk, cluster, database) = (Desk::new(s).await?, &s.env.cluster, &s.database);
         let guide =
             std::fs::read_to_string(paths::root().join("docs/guides/files.md")).context("the guide")?;
@@ -51,7 +51,7 @@ impl<'a> Bench<'a> {
     }
 
     /// The name `-` sends the content through a pipe.
-    async fn start(&self, name: &str, content: &[u8], options: &[&str]) -> Result<Child> {
+    pub async fn start(&self, name: &str, content: &[u8], options: &[&str]) -> Result<Child> {
         let path = match name {
             "-" => name.to_owned(),
             _ => {
@@ -65,7 +65,7 @@ impl<'a> Bench<'a> {
         Ok(child)
     }
 
-    async fn loads(&self, name: &str, content: impl AsRef<[u8]>, options: &[&str]) -> Result<String> {
+    pub async fn loads(&self, name: &str, content: impl AsRef<[u8]>, options: &[&str]) -> Result<String> {
         let before = self.live().await?;
         let said =
             ends(self.start(name, content.as_ref(), options).await?, 0, "Succeeded").await.context(name)?;
@@ -78,7 +78,7 @@ impl<'a> Bench<'a> {
         Ok(said)
     }
 
-    async fn refuses(
+    pub async fn refuses(
         &self,
         name: &str,
         content: impl AsRef<[u8]>,
@@ -101,7 +101,7 @@ impl<'a> Bench<'a> {
     }
 
     /// The file that ClickHouse itself writes for this query. The name gives the format and the compression.
-    async fn export(&self, name: &str, format: &str, select: &str) -> Result<Vec<u8>> {
+    pub async fn export(&self, name: &str, format: &str, select: &str) -> Result<Vec<u8>> {
         let (cluster, database) = (&self.s.env.cluster, &self.s.database);
         let file = format!("'{database}-{name}'");
         let write =

@@ -377,3 +377,22 @@ pub async fn one_shard(s: &mut Stage) -> Result<()> {
     }
     Ok(())
 }
+
+pub async fn order_and_digits(s: &mut Stage) -> Result<()> {
+    let desk = Desk::new(s).await?;
+    s.env.cluster.sql_everywhere("GRANT TABLE ENGINE ON ReplicatedReplacingMergeTree TO author").await?;
+    let columns = "id UInt64, turn UInt64, price Decimal(10, 2), prices Array(Nullable(Decimal(9, 2)))";
+    s.merge_tree("orders", columns, "Replacing", "ORDER BY id").await?;
+    let parallel = [
+        ("max_insert_threads", "4"),
+        ("max_threads", "4"),
+        ("max_block_size", "1000"),
+        ("min_insert_block_size_rows", "5000"),
+    ];
+    desk.profile(s, &parallel).await?;
+    let query = "SELECT number % 1000 AS id, intDiv(number, 1000) AS turn, 1999 / 100 AS price, \
+                 [29 / 100, NULL, 0.1 + 0.2, 1e-300] AS prices FROM numbers(38000) ORDER BY number";
+    desk.run(s, &["--query", query], 0, "Succeeded").await?;
+    on_every_replica(s, "SELECT DISTINCT turn, price, prices FROM orders FINAL", "37 19.99 [0.29,NULL,0.3,0]")
+        .await
+}

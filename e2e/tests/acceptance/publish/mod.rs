@@ -4,10 +4,12 @@ mod balanced;
 pub mod desk;
 mod differential;
 mod file;
+mod formats;
 mod generated;
 mod meaning;
 mod schedule;
 mod tables;
+mod writes;
 
 use crate::case::{Case, case};
 use crate::shapes::{ONE_SERVER, TWO_BY_TWO, UNEVEN};
@@ -21,7 +23,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tokio::io::AsyncReadExt;
 
-pub const AREA: &[&[Case]] = &[CASES];
+pub const AREA: &[&[Case]] = &[CASES, formats::CASES, writes::CASES];
 
 const CASES: &[Case] = &[
     case("publish_sums_up_on_a_terminal", 2, |s| Box::pin(on_a_terminal(s))),
@@ -53,10 +55,12 @@ const CASES: &[Case] = &[
     case("publish_table_that_is_created_meanwhile", 2, |s| Box::pin(tables::created_meanwhile(s))),
     case("publish_table_partitions_from_data", 2, |s| Box::pin(tables::from_data(s))),
     case("publish_table_evolves", 2, |s| Box::pin(tables::evolves(s))),
+    case("publish_table_rolls_back_on_shards", TWO_BY_TWO, |s| Box::pin(tables::evolves_and_rolls_back(s))),
     case("publish_table_on_shards", TWO_BY_TWO, |s| Box::pin(tables::on_shards(s, false))),
     case("publish_table_in_a_replicated_database", TWO_BY_TWO, |s| Box::pin(tables::on_shards(s, true))),
     case("publish_table_on_one_server", ONE_SERVER, |s| Box::pin(tables::on_one_server(s))),
     case("publish_refuses_to_change_a_value", 2, |s| Box::pin(meaning::conversions(s))),
+    case("publish_keeps_order_and_digits", 2, |s| Box::pin(meaning::order_and_digits(s))),
     case("publish_keeps_materialized_columns", 2, |s| Box::pin(meaning::materialized(s))),
     case("publish_notices_changes_during_the_load", 2, |s| Box::pin(meaning::changes_meanwhile(s))),
     case("publish_refuses_to_copy_a_target_with_hidden_rows", 2, |s| Box::pin(meaning::hidden_rows(s))),
@@ -236,6 +240,13 @@ async fn on_a_terminal(s: &mut Stage) -> Result<()> {
         expect(&format!("{words} in {shown}"), &shown.contains(words), &true)?;
     }
     expect(&format!("detail in {shown}"), &shown.contains("TerminalSuccess"), &false)?;
+
+    let shrinking = ["--query", &rows(1), "--max-shrink-percent", "10"];
+    let failed = ends(desk.start_on_a_terminal(s, &shrinking)?, 4, "The live table is unchanged.").await?;
+    for (words, is_shown) in [("5 -> 1", true), ("limit of 10%", true), ("Details:", true), ("Keeper", false)]
+    {
+        expect(&format!("{words} in {failed}"), &failed.contains(words), &is_shown)?;
+    }
 
     let undo =
         shown.split_once("To undo it:").and_then(|(_, rest)| rest.lines().next()).context("a command")?;

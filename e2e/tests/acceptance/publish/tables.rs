@@ -1,6 +1,6 @@
 //! `publish` creates a target, changes its columns, and finds the partitions itself.
 
-use super::desk::{Desk, rows};
+use super::desk::{Desk, ends, rows};
 use super::meaning::{during_a_load, no_candidate, on_every_replica, sql};
 use crate::stage::{SOON, Stage, expect};
 use publication_e2e::Result;
@@ -273,4 +273,27 @@ pub async fn on_one_server(s: &mut Stage) -> Result<()> {
     )
     .await?;
     s.published(5).await
+}
+
+pub async fn evolves_and_rolls_back(s: &mut Stage) -> Result<()> {
+    const CONTENT: &str = "SELECT DISTINCT * EXCEPT id, toTypeName(n), toTypeName(day) FROM orders_all";
+    const OLD: &str = "1 1.5 2026-01-02 [1] UInt8 Date";
+    let desk = Desk::new(s).await?;
+    let narrow = "SELECT number AS id, 1 AS n, 1.5::Decimal(9, 1) AS price, toDate('2026-01-02') AS day, [1] AS list FROM numbers(4)";
+    let wide = "SELECT number AS id, 1000 AS n, 1.25::Decimal(18, 2) AS price, toDate32('1950-01-02') AS day, [1000] AS list, 'x' AS note FROM numbers(4)";
+    desk.run(s, &["--query", narrow, "--order-by", "id", "--sharding-key", "id"], 0, "Succeeded").await?;
+    desk.run(s, &["--query", wide, "--evolve", "--unique", "n"], 1, "3 rows repeat the key").await?;
+    on_every_replica(s, CONTENT, OLD).await?;
+
+    let shown =
+        ends(desk.start_on_a_terminal(s, &["--query", wide, "--evolve", "--retain", "1h"])?, 0, "is live")
+            .await?;
+    let undo =
+        shown.split_once("To undo it:").and_then(|(_, rest)| rest.lines().next()).context("a command")?;
+    ends(desk.start_printed(s, undo)?, 0, "Succeeded").await?;
+    on_every_replica(s, CONTENT, OLD).await?;
+    let redo = format!("publication-operator rollback orders -n {} --evolve", desk.space);
+    ends(desk.start_printed(s, &redo)?, 0, "Succeeded").await?;
+    on_every_replica(s, CONTENT, "1000 1.25 1950-01-02 [1000] x UInt16 Date32").await?;
+    no_candidate(s).await
 }

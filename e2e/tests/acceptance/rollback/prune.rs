@@ -264,6 +264,10 @@ async fn in_a_replicated_database(s: &mut Stage) -> Result<()> {
     s.env.cluster.table_with_rows(&s.database, TARGET, 3, 0).await?;
     leave(s, &["left"]).await?;
     expect_states(&prune(s, NOW, 0).await?, &[(&candidate("left"), "Dropped")])?;
+    let listed = s.shell(&format!("publication-operator tables -n {SPACE} -o json")).await?;
+    let listed: Value = serde_json::from_str(&listed).context("the tables")?;
+    let own = listed["tables"].as_array().into_iter().flatten().find(|it| it["database"] == s.database);
+    expect("leftovers", &own.context("the target")?["leftoverCandidates"], &json!([]))?;
     publish(s, 5, json!({})).await?;
     expect_rows(s, 5, &[]).await
 }
