@@ -5,20 +5,30 @@ on:
   workflow_dispatch: {}
 permissions:
   contents: read
+env:
+  RUSTUP_TOOLCHAIN: 1.95.0
 jobs:
   e2e-kind:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        # The oldest supported release, and the LTS releases that are maintained.
+        clickhouse: ["24.8", "26.3", "26.8"]
     steps:
       - uses: actions/checkout@v4
-      # docker, kind, Rust, Python and Java are on the runner; the tests' tools are built (tools/setup).
+      # docker, kind, rustup, Python and Java are on the runner; the tests' tools are built (tools/setup).
       - uses: actions/setup-go@v5
         with: {go-version: "1.26"}
       - run: sudo apt-get update
-      - run: rustup target add x86_64-unknown-linux-gnu
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - name: Choose the servers
+        run: |
+          sed -i 's/newTag: .*/newTag: "${{ matrix.clickhouse }}"/' kind/clickhouse/kustomization.yaml
       - run: make e2e-kind
       - uses: actions/upload-artifact@v4
         if: always()
         with:
-          name: acceptance-report-kind
+          name: acceptance-report-kind-${{ matrix.clickhouse }}
           path: target/acceptance-report-kind.json

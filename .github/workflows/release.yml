@@ -1,5 +1,5 @@
-# The image of a tag, pushed with its SBOM and its provenance, and signed by its digest (docs/operations/deployment.md). Untested: the project has no
-# registry to push to. The repository's settings say where: variables REGISTRY (a host) and IMAGE (host and path, no tag), secrets
+# For a tag: the tool, the chart and a krew manifest as a GitHub release, and a signed image (docs/operations/deployment.md).
+# The repository's settings say where the image goes: variables REGISTRY (a host) and IMAGE (host and path, no tag), secrets
 # REGISTRY_USER and REGISTRY_PASSWORD.
 name: release
 on:
@@ -7,8 +7,35 @@ on:
     tags: ['v*']
 permissions:
   contents: read
+env:
+  RUSTUP_TOOLCHAIN: 1.95.0
 jobs:
+  tool:
+    strategy:
+      matrix:
+        include:
+          - {platform: linux_amd64, runner: ubuntu-24.04}
+          - {platform: linux_arm64, runner: ubuntu-24.04-arm}
+          - {platform: darwin_amd64, runner: macos-15-intel}
+          - {platform: darwin_arm64, runner: macos-15}
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - if: runner.os == 'Linux'
+        run: tools/setup image && tools/static && cp target/image/publication-operator .
+      - if: runner.os == 'macOS'
+        run: cargo build --locked --release --bin publication-operator && cp target/release/publication-operator .
+      - name: The tag names the version
+        run: test "$(./publication-operator --version)" = "publication-operator ${GITHUB_REF_NAME#v}"
+      - run: tar -czf publication-operator_${{ matrix.platform }}.tar.gz publication-operator LICENSE
+      - uses: actions/upload-artifact@v4
+        with:
+          name: tool-${{ matrix.platform }}
+          path: "*.tar.gz"
   image:
+    needs: tool
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
@@ -18,13 +45,16 @@ jobs:
       IMAGE: ${{ vars.IMAGE }}
     steps:
       - uses: actions/checkout@v4
-      - name: The tag names the version
+      - uses: actions/download-artifact@v4
+        with: {pattern: tool-linux_*, merge-multiple: true}
+      - name: One folder for each architecture
         run: |
-          version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -n 1)
-          test "$GITHUB_REF_NAME" = "v$version"
-          echo "VERSION=$version" >>"$GITHUB_ENV"
-      - run: tools/setup image
-      - run: tools/static
+          for arch in amd64 arm64; do
+            mkdir -p "target/image/$arch"
+            tar -xzf "publication-operator_linux_$arch.tar.gz" -C "target/image/$arch"
+          done
+          sed "s|^COPY |ARG TARGETARCH\\nCOPY \$TARGETARCH/|" Dockerfile >target/Dockerfile
+          echo "VERSION=${GITHUB_REF_NAME#v}" >>"$GITHUB_ENV"
       - uses: docker/setup-buildx-action@v3
       - uses: docker/login-action@v3
         with:
@@ -35,7 +65,8 @@ jobs:
         uses: docker/build-push-action@v6
         with:
           context: target/image
-          file: Dockerfile
+          file: target/Dockerfile
+          platforms: linux/amd64,linux/arm64
           push: true
           tags: ${{ env.IMAGE }}:${{ env.VERSION }}
           # Of the crates that the binary names.
@@ -49,3 +80,22 @@ jobs:
       - run: echo "\`$IMAGE@$DIGEST\`" >>"$GITHUB_STEP_SUMMARY"
         env:
           DIGEST: ${{ steps.push.outputs.digest }}
+  release:
+    needs: image
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      IMAGE: ${{ vars.IMAGE }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with: {pattern: tool-*, merge-multiple: true, path: dist}
+      - name: The chart, with the image of this release
+        run: |
+          sed -i "s|^  repository: .*|  repository: $IMAGE|" charts/publication-operator/values.yaml
+          helm package charts/publication-operator --destination dist
+      - run: tools/krew "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" "$GITHUB_REF_NAME" dist/*.tar.gz >dist/publication.yaml
+      - run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes 'See CHANGELOG.md.' dist/*
