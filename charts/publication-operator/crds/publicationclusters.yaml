@@ -439,6 +439,14 @@ spec:
                 default: false
                 description: If true, the operator sends no new statements, not even for cleanup. Statements that were already sent still finish.
                 type: boolean
+              targetWrites:
+                description: |-
+                  What happens if a table or partition was written to after its candidate was created, or after the rebuild that a rollback undoes.
+                  `Allow` (the default): those writes are dropped. `Refuse`: the publication fails with `SUPERSEDED`, unless it has `discardWrites`.
+                enum:
+                - Allow
+                - Refuse
+                type: string
               tls:
                 description: TLS settings. Without `caRef`, the certificate of an https endpoint must be signed by a public CA.
                 properties:

@@ -190,6 +190,9 @@ spec:
                       x-kubernetes-validations:
                       - message: 'database: must not contain control characters: remove them'
                         rule: '!self.matches(''\\p{Cc}'')'
+                    discardWrites:
+                      description: 'Publishes although that drops what was written to the target, which `targetWrites: Refuse` of the PublicationCluster otherwise prevents.'
+                      type: boolean
                     distributeBy:
                       description: Before publishing, proves that every row of the candidate is on the shard that this table's sharding key selects.
                       properties:

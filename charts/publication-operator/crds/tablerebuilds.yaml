@@ -181,7 +181,7 @@ spec:
                 x-kubernetes-int-or-string: true
                 x-kubernetes-validations:
                 - message: 'maxBytesPerSecond: must be a positive number of bytes: write it as 1000000, 100M or 100Mi'
-                  rule: 'type(self) == int ? self > 0 : self.matches(''^[1-9][0-9]{0,8}([kMG]|[KMG]i)?$'')'
+                  rule: 'type(self) == int ? self > 0 : self.matches(''^[1-9][0-9]{0,8}([kKMG]|[KMG]i)?$'')'
               maxPauseSeconds:
                 description: If the switch has not begun this long after inserts were paused, the operator lets them in again and tries later. Defaults to 10.
                 format: int64

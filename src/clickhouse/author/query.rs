@@ -161,5 +161,5 @@ fn by_printed_digits(value: &str, from: &str, to: &str) -> Option<String> {
         ));
     }
     let places = to.scale().filter(|_| from.kind() == Kind::Float && to.kind() == Kind::Decimal)?;
-    Some(format!("toDecimal256(toString(ifNotFinite({value}, 0)), {places})"))
+    Some(format!("toDecimal256(toString(if(NOT isFinite({value}), 0, {value})), {places})"))
 }
