@@ -15,13 +15,15 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     env:
+      RUSTUP_TOOLCHAIN: 1.95.0
       CARGO_INCREMENTAL: "0"
       CARGO_PROFILE_DEV_DEBUG: "false"
     steps:
       - uses: actions/checkout@v4
         # The suite semver reads the releases from the history.
         with: {persist-credentials: false, fetch-depth: 0}
-      # Rust, Python and Java are on the runner.
+      # rustup, Python and Java are on the runner.
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
       - uses: actions/setup-go@v5
         with: {go-version: "1.26", cache: false}
       # With micromamba, tools/setup downloads Kubernetes and cargo-deny instead of compiling them.

@@ -28,7 +28,14 @@ fn refuse(cluster: &mut Value) {
 }
 
 async fn create(s: &Stage, table: &str) -> Result<()> {
-    s.merge_tree(table, COLUMNS, "", "PARTITION BY intDiv(id, 10) ORDER BY id").await
+    // The default of official servers. The test servers have 0.
+    s.merge_tree(
+        table,
+        COLUMNS,
+        "",
+        "PARTITION BY intDiv(id, 10) ORDER BY id SETTINGS old_parts_lifetime = 480",
+    )
+    .await
 }
 
 async fn fill(s: &Stage, table: &str, id: u64) -> Result<()> {

@@ -52,7 +52,7 @@ impl Spelling {
                 let stored = cast(&value);
                 // A long whole number is an id or a count, which must not become its neighbour.
                 let is_rounded = format!(
-                    "length({text}) > 7 AND toString({stored}) != {text} AND ifNull(toInt128OrNull({text}) != accurateCastOrNull({stored}, 'Int128'), 0)"
+                    "length({text}) > 7 AND position({text}, '.') = 0 AND toString({stored}) != {text} AND ifNull(toInt128OrNull({text}) != accurateCastOrNull({stored}, 'Int128'), 0)"
                 );
                 let good = format!("(ifNull(isFinite({stored}), 0) AND NOT ({is_rounded})) OR {word}");
                 ((value, good), "is not a number that this type can hold".to_owned())

@@ -35,6 +35,8 @@ const STRICT: &[(&str, &str)] = &[
     ("input_format_parquet_allow_missing_columns", "0"),
     ("input_format_parquet_case_insensitive_column_matching", "0"),
     ("precise_float_parsing", "1"),
+    // The tests of one column can have a thousand elements.
+    ("max_ast_elements", "1000000"),
     // The slow tests then run only for values that the quick ones did not pass.
     ("short_circuit_function_evaluation", "enable"),
 ];
