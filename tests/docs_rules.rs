@@ -39,7 +39,7 @@ fn every_rule_of_the_protocol_has_one_line() {
         ("U", 3),
         ("V", 4),
         ("W", 5),
-        ("X", 5),
+        ("X", 6),
         ("Y", 10),
     ];
     let mut wanted: BTreeSet<String> = ["E", "F", "H", "api"].map(str::to_owned).into();

@@ -49,6 +49,9 @@ pub fn table(report: &Report) -> String {
 
 fn closing(report: &Report) -> String {
     let text = match report.verdict {
+        Verdict::Healthy if report.checks.iter().all(|check| check.level == Level::Ok) => {
+            "Healthy: nothing blocks publications."
+        }
         Verdict::Healthy => "Healthy: nothing blocks publications. WARN findings may delay them.",
         Verdict::Blocked => "Blocked: fix the BLOCK findings.",
         Verdict::Waiting => "Waiting: the WAIT findings may clear without any action.",
