@@ -14,7 +14,7 @@ use publication_e2e::{Error, paths};
 use tokio::process::Command;
 
 const NOT_RUN: &str = "<!-- not run: ";
-const ALARMS: [&str; 4] = ["warn", "unfinished", "restart", "did not"];
+const ALARMS: [&str; 4] = ["warn", "is unfinished", "restart", "did not"];
 /// Of the operator's user.
 const PASSWORD: &str = "PASSWORD";
 

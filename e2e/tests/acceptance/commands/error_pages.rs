@@ -75,8 +75,8 @@ fn commands() -> Result<Vec<Command>> {
         let name = page.file_name().unwrap_or_default().to_string_lossy().into_owned();
         found.extend(commands_of(&name, &std::fs::read_to_string(&page).context(name.clone())?));
     }
-    // It takes away the name that others ask for.
-    found.sort_by_key(|command| command.text.starts_with("RENAME "));
+    // These take away the name or the object that others ask for.
+    found.sort_by_key(|command| ["RENAME ", "kubectl replace "].map(|start| command.text.starts_with(start)));
     Ok(found)
 }
 
