@@ -4,7 +4,7 @@
 //! load was cut short is never published, and an attempt that drops its table cannot harm another.
 
 use super::{Args, file, platform, progress, table};
-use crate::api::{COPIED_FROM_ANNOTATION, ChangeStatus, ClusterPublication};
+use crate::api::{COPIED_FROM_ANNOTATION, ChangeStatus, ClusterPublication, TABLE_ROWS_ANNOTATION};
 use crate::cli::submit::{Stop, Submission, note};
 use crate::clickhouse::author::{
     Adjustment, Candidate, Content, Error, Query, Route, Session, Sources, Target, check_values,
@@ -34,6 +34,24 @@ pub(super) async fn build_and_create(
     session: &Session,
     query: &str,
 ) -> Result<(ClusterPublication, Option<String>), Stop> {
+    match attempt(args, submission, session, query).await {
+        // A file keeps its connection busy, and a pipe can be read only once.
+        Err(Stop::Unknown(why)) if session.was_cut() && args.file.is_none() => {
+            note(&format!(
+                "warning: {why}. A proxy may close idle connections, so the load starts again and keeps its connection busy."
+            ));
+            attempt(args, submission, session, query).await
+        }
+        ended => ended,
+    }
+}
+
+async fn attempt(
+    args: &Args,
+    submission: &Submission<'_>,
+    session: &Session,
+    query: &str,
+) -> Result<(ClusterPublication, Option<String>), Stop> {
     let (target, route, query, mut sources) =
         submission.unless_interrupted(check(args, submission, session, query)).await?;
     let name = fresh_name(args, args.terms.is_partial() && !target.is_missing())?;
@@ -57,24 +75,30 @@ pub(super) async fn build_and_create(
         let to_widen: Vec<&str> = widenings.iter().map(|it| it.table.as_str()).collect();
         submission.ask_before_load(fields.clone(), &to_widen).await?;
         let loaded = load((args, submission), (session, &target), &candidate, &query, &mut sources);
-        let loaded = submission.unless_interrupted(loaded).await?;
-        // As late as possible, so that a failed load changes nothing.
+        let Filled { rows, partitions, table_rows } = submission.unless_interrupted(loaded).await?;
+        fields["rows"] = rows;
+        if !partitions.is_empty() && !target.is_missing() {
+            fields["partitions"] = json!(partitions);
+        }
+        if args.discard_writes {
+            submission.discard_writes(&mut fields).await;
+        }
+        // As late as possible, so that a failed load or check changes nothing.
+        submission.ask_before_alter(fields.clone(), &to_widen).await?;
         table::adjust(session, &target, &widenings).await?;
-        Ok(loaded)
+        Ok(table_rows)
     };
-    let (rows, partitions) = match built.await {
-        Ok(loaded) => loaded,
+    let table_rows = match built.await {
+        Ok(table_rows) => table_rows,
         Err(stop) => {
             discard(&candidate).await;
             return Err(stop);
         }
     };
-    fields["rows"] = rows;
-    if !partitions.is_empty() && !target.is_missing() {
-        fields["partitions"] = json!(partitions);
-    }
-    let copied_from = target.structure().map(|digest| (COPIED_FROM_ANNOTATION, digest));
-    let created = submission.create_annotated(fields, copied_from.as_slice()).await;
+    submission.evolved.get_or_init(|| target.evolves());
+    let mut annotations = vec![(TABLE_ROWS_ANNOTATION, table_rows.to_string())];
+    annotations.extend(target.structure().map(|digest| (COPIED_FROM_ANNOTATION, digest)));
+    let created = submission.create_annotated(fields, &annotations).await;
     match &created {
         Ok(object) if object.spec.candidate == name => {}
         Ok(_) => {
@@ -112,10 +136,18 @@ async fn check(
     check_values(session, query, &args.params).await?;
     let mut target = platform::target(args, submission, session).await?;
     platform::check_placement(&args.options, submission, &args.target, &target.lacking()).await?;
-    if args.file.is_some() && (target.is_missing() || args.table.evolve) {
+    let file = match &args.file {
+        Some(path) => Some(args.spelling.of(path, &args.terms).open(session).await?),
+        None => None,
+    };
+    let stated = file.as_ref().and_then(|file| file.columns(&target));
+    if file.is_some() && (args.table.evolve || (target.is_missing() && stated.is_none())) {
         return Err(file::has_no_types());
     }
-    let fields = async |target: &Target| Ok(Query::describe(session, target, query).await?);
+    let fields = async |target: &Target| match stated {
+        Some(columns) => Ok(columns),
+        None => Ok(Query::describe(session, target, query).await?),
+    };
     args.table.define(session, &mut target, fields).await?;
     args.terms.check_partitions(&target, args.table.partition_by.is_some())?;
     if let Some((option, column)) = args.terms.checks.columns().find(|(_, column)| !target.has_column(column))
@@ -129,8 +161,8 @@ async fn check(
         args.table.sharding_key.as_deref(),
     )
     .await?;
-    if let Some(path) = &args.file {
-        let query = args.spelling.of(path, &args.terms).check(session, &target).await?;
+    if let Some(file) = file {
+        let query = file.check(session, &target).await?;
         return Ok((target, route, query, Sources::default()));
     }
     let mut query = Query::check(session, &target, query).await?;
@@ -142,14 +174,22 @@ async fn check(
     Ok((target, route, query, sources))
 }
 
-/// Gives `spec.rows` and `spec.partitions`.
+/// What a load has shown.
+struct Filled {
+    /// `spec.rows`.
+    rows: Value,
+    partitions: Vec<String>,
+    /// With the partitions that stay.
+    table_rows: u64,
+}
+
 async fn load(
     (args, submission): (&Args, &Submission<'_>),
     (session, target): (&Session, &Target),
     candidate: &Candidate<'_>,
     query: &Query,
     sources: &mut Sources,
-) -> Result<(Value, Vec<String>), Stop> {
+) -> Result<Filled, Stop> {
     let listed = args.terms.partitions();
     // Before the wait, so that the query reads everything that is counted here.
     let copied = match sources.include(target) {
@@ -168,7 +208,7 @@ async fn load(
         never = progress::show(candidate, query.upload.as_ref()) => match never {},
     }
     let mut loaded = candidate.count().await?;
-    if let Some(warning) = query.upload.as_ref().map_or(Ok(None), |upload| upload.check_count(&loaded))? {
+    for warning in query.upload.as_ref().map_or(Ok(Vec::new()), |upload| upload.check_count(&loaded))? {
         note(&format!("warning: {warning}."));
     }
     note(&format!("Loaded {} rows.", loaded.rows));
@@ -184,7 +224,7 @@ async fn load(
     {
         if !args.discard_writes {
             return Err(Stop::Refused(format!(
-                "{change}, and the publication would undo that. Stop its writers and run the command again, or pass --discard-writes"
+                "{change}, and the publication would undo that. To change a table that takes inserts, use `rebuild`. Otherwise stop its writers and run the command again, or pass --discard-writes"
             )));
         }
         note(&format!("warning: {change}. The publication undoes that."));
@@ -196,13 +236,16 @@ async fn load(
             ..ChangeStatus::default()
         });
     }
+    let mut table_rows = loaded.rows;
     let mut partitions = Vec::new();
     if args.terms.is_partial() {
         partitions = args.terms.partitions_of(candidate).await?;
         let listed = partitions.iter().map(String::as_str).collect();
         loaded.emptied = args.terms.emptied_shard(&listed, &candidate.partitions(&listed).await?)?;
+        table_rows +=
+            loaded.previous_rows.saturating_sub(Content::read(session, target, &listed).await?.rows);
     }
-    Ok((args.terms.rows_of(&loaded)?, partitions))
+    Ok(Filled { rows: args.terms.rows_of(&loaded)?, partitions, table_rows })
 }
 
 /// False if the table may remain.

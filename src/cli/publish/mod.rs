@@ -10,11 +10,13 @@ mod schedule;
 mod table;
 mod terms;
 
+pub(super) use crate::api::size::bytes;
 pub(super) use build::discard;
 pub(super) use checks::{CHECKS, Checks};
 pub(super) use connection::Connection;
 pub(super) use platform::Place;
 pub(super) use progress::{Line, draw};
+pub(super) use table::adjust;
 
 use super::offenders;
 use super::submit::{self, BLOCKED, Options, Stop, Submission, note};
@@ -48,7 +50,7 @@ pub(super) struct Args {
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = SOURCE)]
     query_file: Option<PathBuf>,
     /// A file with the new rows: CSV, TSV, JSON lines or Parquet, plain, gzip or zstd; `-` reads standard input.
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with_all = ["params", "max_source_bytes", "discard_writes"], help_heading = SOURCE)]
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, conflicts_with_all = ["params", "max_source_bytes"], help_heading = SOURCE)]
     file: Option<PathBuf>,
     /// The value of {NAME:Type} in the query, such as day=2026-11-30. Repeatable.
     #[arg(long = "param", value_name = "NAME=VALUE", value_parser = parameter, conflicts_with = "candidate", help_heading = SOURCE)]
@@ -56,8 +58,8 @@ pub(super) struct Args {
     /// Fail if the query reads more uncompressed bytes than this, such as 500M or 20Gi.
     #[arg(long, value_name = "BYTES", value_parser = bytes, conflicts_with = "candidate", help_heading = SOURCE)]
     max_source_bytes: Option<u64>,
-    /// If the query reads the target, publish although that undoes what was written to the target during the load.
-    #[arg(long, conflicts_with = "candidate", help_heading = SOURCE)]
+    /// Publish although that undoes what was written to the target after the candidate was created.
+    #[arg(long, help_heading = SOURCE)]
     discard_writes: bool,
     #[command(flatten)]
     spelling: file::Spelling,
@@ -86,6 +88,9 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
     let mut fields = args.terms.fields()?;
     if let Some(candidate) = &args.candidate {
         fields["candidate"] = json!(candidate);
+        if args.discard_writes {
+            fields["discardWrites"] = true.into();
+        }
     }
     let text = query.as_deref().unwrap_or_default();
     let scheduled = args.schedule.parameters(text, args.options.invocation_id.as_deref())?;
@@ -115,7 +120,14 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
                 "a publication with this --name has already succeeded. Pass a new --name or --invocation-id to publish again".to_owned(),
             ));
         }
-        (Some(object), _) => (object, None),
+        (Some(object), _) => {
+            if args.file.as_ref().is_some_and(|path| !path.is_file()) {
+                note(
+                    "warning: the input was not loaded, because this run has a publication already. To publish other rows, pass a new --invocation-id.",
+                );
+            }
+            (object, None)
+        }
         (None, Some(query)) => build::build_and_create(args, &submission, &session()?, query).await?,
         (None, None) => (submission.create(json!({})).await?, None),
     };
@@ -154,31 +166,4 @@ fn parameter(text: &str) -> Result<(String, String), &'static str> {
         .filter(|(name, _)| is_name(name))
         .ok_or("write NAME=VALUE, with letters, digits and underscores in NAME")?;
     Ok((name.to_owned(), value.to_owned()))
-}
-
-/// ClickHouse takes 0 for no limit, so it is refused.
-pub(super) fn bytes(text: &str) -> Result<u64, String> {
-    let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
-    let unit = unit.strip_suffix('B').unwrap_or(unit);
-    let (unit, base) = unit.strip_suffix('i').map_or((unit, 1000_u64), |unit| (unit, 1024));
-    let factor =
-        ["", "K", "M", "G", "T"].iter().zip(0..).find(|(known, _)| **known == unit).map(|(_, n)| base.pow(n));
-    let bytes =
-        number.parse::<u64>().ok().zip(factor).and_then(|(number, factor)| number.checked_mul(factor));
-    bytes
-        .filter(|bytes| *bytes > 0)
-        .ok_or_else(|| "write a size above 0, such as 1000000, 500M or 20Gi".to_owned())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn sizes_are_decimal_or_binary_and_never_zero() {
-        assert_eq!(["7", "2K", "2KiB", "3Gi"].map(bytes), [Ok(7), Ok(2000), Ok(2048), Ok(3 << 30)]);
-        for bad in ["", "0", "0G", "-1", "1.5G", "1X", "99999999999T"] {
-            assert!(bytes(bad).is_err(), "{bad}");
-        }
-    }
 }

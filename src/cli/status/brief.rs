@@ -19,14 +19,15 @@ pub(in crate::cli) struct Brief<K> {
     object: K,
     /// What the command counted itself. A status has the rows only if there are checks or an approval.
     counted: Option<ChangeStatus>,
+    evolved: bool,
     begun: Instant,
     /// The code or cause of the present wait, and when to explain it, unless that is done.
     wait: (Option<String>, Option<Instant>),
 }
 
 impl<K: Followed> Brief<K> {
-    pub(in crate::cli) fn new(object: &K, counted: Option<ChangeStatus>) -> Self {
-        Self { object: object.clone(), counted, begun: Instant::now(), wait: (None, None) }
+    pub(in crate::cli) fn new(object: &K, counted: Option<ChangeStatus>, evolved: bool) -> Self {
+        Self { object: object.clone(), counted, evolved, begun: Instant::now(), wait: (None, None) }
     }
 }
 
@@ -60,7 +61,8 @@ impl<K: Followed> Viewer<K> for Brief<K> {
     fn end(&mut self) -> Result<(), Failure> {
         let shown = self.object.shown();
         let text = match shown.whole().outcome {
-            Some(Outcome::Succeeded) => summary(&self.object, self.counted.as_ref()),
+            Some(Outcome::Succeeded) => summary(&self.object, self.counted.as_ref(), self.evolved),
+            Some(_) if self.object.publications().iter().all(has_sent_nothing) => refusal(&self.object),
             _ => shown.screen(),
         };
         put(&format!("{CLEAR_LINE}{}", for_people(&screen(&text))))?;
@@ -68,7 +70,7 @@ impl<K: Followed> Viewer<K> for Brief<K> {
     }
 }
 
-fn summary<K: Followed>(object: &K, counted: Option<&ChangeStatus>) -> String {
+fn summary<K: Followed>(object: &K, counted: Option<&ChangeStatus>, evolved: bool) -> String {
     let (shown, tables) = (object.shown(), object.publications());
     let whole = shown.whole();
     let (name, namespace) = (object.name_any(), object.namespace().unwrap_or_default());
@@ -83,13 +85,32 @@ fn summary<K: Followed>(object: &K, counted: Option<&ChangeStatus>) -> String {
                 let cluster =
                     format!("{}/{}", spec.cluster_ref.namespace_or(&namespace), spec.cluster_ref.name);
                 let [target, database] = [&spec.target, &spec.database].map(|name| shell_word(name));
-                format!("{target} --database {database} --cluster {cluster} --to {id:.12}")
+                let evolve = if evolved { " --evolve" } else { "" };
+                format!("{target} --database {database} --cluster {cluster} --to {id:.12}{evolve}")
             }
             _ => format!("set/{name}"),
         };
         out += &format!("To undo it:  publication-operator rollback {what} -n {namespace}\n");
     }
     out + &format!("Details:     publication-operator status {name} -n {namespace}\n")
+}
+
+/// Otherwise the state of each replica matters, and the whole status is shown.
+fn has_sent_nothing(table: &ClusterPublication) -> bool {
+    table.status.as_ref().is_some_and(|status| !status.holds_slot() && status.dispatch_time.is_none())
+}
+
+fn refusal<K: Followed>(object: &K) -> String {
+    let mut out = String::new();
+    for table in object.publications() {
+        out += &format!("{} was not published. The live table is unchanged.\n", View::of(&table).target);
+        if let Some(change) = AuditView::of(table.status.as_ref()).change {
+            out += &columns("  ", &change_rows(&change));
+        }
+    }
+    let (name, namespace) = (object.name_any(), object.namespace().unwrap_or_default());
+    let error = error_part(object.shown().whole());
+    format!("{out}{error}Details:     publication-operator status {name} -n {namespace}\n")
 }
 
 fn table_summary(table: &ClusterPublication, counted: Option<&ChangeStatus>) -> String {

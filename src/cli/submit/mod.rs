@@ -96,6 +96,8 @@ pub(super) struct Submission<'a, K = ClusterPublication> {
     interrupt: Shared<BoxFuture<'static, ()>>,
     /// The rows before and after, if this run loaded the candidate.
     pub(super) counted: OnceLock<ChangeStatus>,
+    /// Whether this run changes the columns, so that its rollback needs `--evolve` too.
+    pub(super) evolved: OnceLock<bool>,
 }
 
 impl<'a> Submission<'a> {
@@ -143,6 +145,7 @@ impl<'a, K: Followed> Submission<'a, K> {
             digest,
             interrupt,
             counted: OnceLock::new(),
+            evolved: OnceLock::new(),
         })
     }
 
@@ -180,6 +183,14 @@ impl<'a, K: Followed> Submission<'a, K> {
         match self.client.request::<Value>(self.post(fields, &[], "&dryRun=All")?).await {
             Err(error) if !is_taken(&error) => Err(error.into()),
             _ => Ok(()),
+        }
+    }
+
+    /// Adds `discardWrites`, unless the CRD is too old to have it. Such an operator refuses no writes either.
+    pub(super) async fn discard_writes(&self, fields: &mut Value) {
+        fields["discardWrites"] = true.into();
+        if matches!(self.rehearse(fields.clone()).await, Err(Stop::Refused(_))) {
+            fields["discardWrites"] = Value::Null;
         }
     }
 
@@ -225,7 +236,9 @@ impl<'a, K: Followed> Submission<'a, K> {
         };
         let Options { output, verbose, .. } = *self.options;
         let mut viewer: Box<dyn Viewer<K>> = match output == Format::Table && colour::draws() && !verbose {
-            true => Box::new(Brief::new(object, self.counted.get().cloned())),
+            true => {
+                Box::new(Brief::new(object, self.counted.get().cloned(), self.evolved.get() == Some(&true)))
+            }
             false => Box::new(Watch::new(output, true)),
         };
         let missing = || Failure::from(format!("{} was deleted", self.shown()));
@@ -325,6 +338,8 @@ pub(super) fn interrupt() -> std::io::Result<BoxFuture<'static, ()>> {
 fn name_of(spec: &Value) -> String {
     let identity = match (spec.get("invocationId"), spec.get("candidate")) {
         (Some(id), _) => format!("invocation {id}"),
+        // It follows a publication of the same candidate that was refused.
+        (None, Some(candidate)) if spec["discardWrites"] == true => format!("discarding {candidate}"),
         (None, Some(candidate)) => format!("candidate {candidate}"),
         (None, None) => format!("random {}", rand::random::<u128>()),
     };
