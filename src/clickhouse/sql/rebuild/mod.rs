@@ -89,7 +89,7 @@ pub(in crate::clickhouse) fn describe(names: &Names) -> [Inner; 7] {
             "SELECT volume_priority, volume_name, disks FROM system.storage_policies \
              WHERE policy_name IN (SELECT storage_policy FROM system.tables WHERE database = {database} AND name = {candidate})"
         ),
-        format!("SELECT {}", drop_limit("max_table_size_to_drop")),
+        format!("SELECT bytes FROM (SELECT {} AS bytes)", drop_limit("max_table_size_to_drop")),
         format!(
             "SELECT table FROM system.row_policies WHERE database = {database} AND table IN ('', {})",
             literal(&names.target)
