@@ -93,6 +93,7 @@ soak: tools build
 	MODEL=soak cargo test --locked --profile model -p publication-protocol --lib model::tests -- --nocapture
 	SEEDS=$(or $(SEEDS),200000) cargo test --locked --profile model -p publication-protocol --test simulation -- --nocapture
 	DIFFERENTIAL_SEEDS=$(or $(DIFFERENTIAL_SEEDS),1..401) cargo test --locked -p publication-e2e --test acceptance -- publish_matches_plain_sql
+	REBUILD_SEEDS=$(or $(REBUILD_SEEDS),1..201) cargo test --locked -p publication-e2e --test acceptance -- rebuild_matches_the_model
 	CHAOS_SEEDS=$(or $(CHAOS_SEEDS),1..41) cargo test --locked -p publication-e2e --test chaos
 
 bench: tools

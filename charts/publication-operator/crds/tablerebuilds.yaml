@@ -41,14 +41,14 @@ spec:
         description: Copies a table that takes inserts into an empty table with another definition, pauses the inserts briefly, and publishes the new table. Runs once, like a Job.
         properties:
           spec:
-            description: One rebuild. `suspend`, `cutover`, `maxPauseSeconds`, `maxBytesPerSecond` and `accept` can be changed while it runs. Delete the object to cancel it.
+            description: One rebuild. `suspend`, `cutover`, `maxPauseSeconds`, `maxBytesPerSecond`, `maxChunkRows` and `accept` can be changed while it runs. Delete the object to cancel it.
             properties:
               accept:
                 description: Risks that would otherwise block the rebuild.
                 items:
                   description: |-
                     `LostInserts`: writers that get no error lose the rows of the pause. `RepeatedInserts`: a writer's retry may double rows.
-                    `Deduplication`: a ReplacingMergeTree keeps one of the rows that a MergeTree had for each key.
+                    `Deduplication`: the new table merges or hides rows that the old one keeps apart.
                   enum:
                   - LostInserts
                   - RepeatedInserts
@@ -153,6 +153,20 @@ spec:
                 required:
                 - name
                 type: object
+              columns:
+                additionalProperties:
+                  maxLength: 4096
+                  minLength: 1
+                  type: string
+                description: |-
+                  Values for columns of the candidate, each a deterministic SQL expression over the target's row, such as `ended: "ifNull(ended, 0)"`.
+                  The result is cast to the column's type, also where that changes it.
+                maxProperties: 256
+                type: object
+                x-kubernetes-validations:
+                - message: 'columns is immutable: create a new TableRebuild'
+                  reason: FieldValueForbidden
+                  rule: self == oldSelf
               cutover:
                 description: '`Automatic` (the default) switches as soon as the copy has caught up. `Manual` stays caught up until you change it to `Automatic`.'
                 enum:
@@ -177,11 +191,16 @@ spec:
                   reason: FieldValueForbidden
                   rule: self == oldSelf
               maxBytesPerSecond:
-                description: Limits the uncompressed bytes that the copy reads on each shard, such as `100Mi`. A change applies from the next statement.
+                description: Limits the uncompressed bytes that the copy and its proof read on each shard, such as `100Mi`. A change applies from the next statement.
                 x-kubernetes-int-or-string: true
                 x-kubernetes-validations:
                 - message: 'maxBytesPerSecond: must be a positive number of bytes: write it as 1000000, 100M or 100Mi'
                   rule: 'type(self) == int ? self > 0 : self.matches(''^[1-9][0-9]{0,8}([kKMG]|[KMG]i)?$'')'
+              maxChunkRows:
+                description: Copies about this many rows at most with one statement. By default a chunk has up to 8 million rows or 1 GiB.
+                format: int64
+                minimum: 1.0
+                type: integer
               maxPauseSeconds:
                 description: If the switch has not begun this long after inserts were paused, the operator lets them in again and tries later. Defaults to 10.
                 format: int64
@@ -219,8 +238,8 @@ spec:
             - target
             type: object
             x-kubernetes-validations:
-            - message: 'spec: only suspend, cutover, maxPauseSeconds, maxBytesPerSecond and accept can change: create a new TableRebuild for the rest'
-              rule: self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && self.candidate == oldSelf.candidate && [has(self.dropColumns), has(self.checks), has(self.retain)] == [has(oldSelf.dropColumns), has(oldSelf.checks), has(oldSelf.retain)]
+            - message: 'spec: only suspend, cutover, maxPauseSeconds, maxBytesPerSecond, maxChunkRows and accept can change: create a new TableRebuild for the rest'
+              rule: self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && self.candidate == oldSelf.candidate && [has(self.dropColumns), has(self.columns), has(self.checks), has(self.retain)] == [has(oldSelf.dropColumns), has(oldSelf.columns), has(oldSelf.checks), has(oldSelf.retain)]
             - fieldPath: .candidate
               message: 'candidate: must begin with the target''s name followed by ''__pub_'' (A-8): create the empty table as TARGET__pub_SUFFIX'
               rule: self.candidate.startsWith(self.target + '__pub_')
@@ -334,7 +353,7 @@ spec:
                 type: string
               phase:
                 description: |-
-                  `Pending`: the target has not been touched. `Verifying`: the operator compares all rows. `CaughtUp`: it copies new rows as they
+                  `Pending`: the target has not been touched. `Verifying`: the operator scans the keys of all rows. `CaughtUp`: it copies new rows as they
                   arrive. `Switching`: inserts may be paused. `Completed`: see `outcome`.
                 enum:
                 - Pending
@@ -361,9 +380,16 @@ spec:
                 format: int64
                 type: integer
               secondsLeft:
-                description: Estimated time until the end of the copy, without the comparison that follows it.
+                description: Estimated time until the end of the copy.
                 format: int64
                 type: integer
+              warnings:
+                description: What to know before the switch, such as later inserts that the new keys would merge differently.
+                items:
+                  maxLength: 256
+                  type: string
+                maxItems: 16
+                type: array
               writers:
                 description: The writers of the last hour, each with what it will notice.
                 items:

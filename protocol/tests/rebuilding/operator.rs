@@ -26,6 +26,7 @@ pub fn key() -> String {
 pub struct Objects {
     pub wish: Wish,
     pub max_pause_ms: u64,
+    max_chunk_rows: Option<u64>,
     pub is_over: bool,
     generation: i64,
     /// None until the publication is created.
@@ -36,10 +37,11 @@ pub struct Objects {
 }
 
 impl Objects {
-    pub fn new(max_pause_ms: u64) -> Self {
+    pub fn new(max_pause_ms: u64, max_chunk_rows: Option<u64>) -> Self {
         Self {
             wish: Wish::Run,
             max_pause_ms,
+            max_chunk_rows,
             is_over: false,
             generation: 1,
             readiness: None,
@@ -65,7 +67,10 @@ impl Objects {
             owner,
             generation: self.generation,
             wish: self.wish,
-            publication: (name, self.readiness.clone().unwrap_or_else(|| Readiness::of(None))),
+            publication: name,
+            readiness: self.readiness.clone().unwrap_or_else(|| Readiness::of(None)),
+            expressions: [].into(),
+            max_chunk_rows: self.max_chunk_rows,
             databases: vec![DatabaseScope::Name("db".into())],
             dropped_columns: Vec::new(),
             accepted: [].into(),

@@ -20,12 +20,14 @@ use std::sync::{Arc, Mutex};
 
 /// With so many, everything that can be reached is.
 const SEEDS_THAT_REACH_ALL: u64 = 200;
-const REACHABLE: [&str; 7] = [
+const REACHABLE: [&str; 9] = [
     "switched",
     "cancelled",
     "failed audit",
     "backed out",
     "copied again",
+    "sliced",
+    "repeated delete",
     "refused insert",
     "late statement",
 ];
@@ -77,7 +79,10 @@ impl Run {
         let (worker, servers) = (Worker::simulated(&world, 0), Arc::new(Mutex::new(servers)));
         let mut run = Self {
             ports: Ports { worker, servers, retyped: rng.random_ratio(1, 4), expiring: false },
-            objects: Objects::new(if rng.random_ratio(1, 3) { 2_000 } else { 10_000 }),
+            objects: Objects::new(
+                if rng.random_ratio(1, 3) { 2_000 } else { 10_000 },
+                (seed % 2 == 1).then_some(3),
+            ),
             rng,
             operators: Default::default(),
             ddl_stuck_ms: [0; REPLICAS],
@@ -185,7 +190,7 @@ impl Run {
             if is_drop {
                 return Some(table.drop_part(id));
             }
-            table.delete([id].into());
+            table.delete(format!("id = {id}"), [id].into());
             Some(vec![id])
         });
         self.changed_late |= is_late && ids.is_some();

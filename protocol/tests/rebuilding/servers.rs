@@ -5,9 +5,10 @@ use crate::support::build::{NEW, OLD, TARGET};
 use crate::support::world::Inner;
 use publication_protocol::authority::local::LocalOutcome;
 use publication_protocol::unstable::rebuild::{
-    Comparison, Difference, Mark, Method, Order, Scope, Statement,
+    Change, Deletion, Mark, Method, Order, Question, Statement, Tally,
 };
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
 /// A materialized view passes its rows to the target.
 pub const FEEDER: (&str, u64) = ("feed", 3);
@@ -101,7 +102,7 @@ impl Servers {
             _ if !insert.is_checked => insert.is_checked = true,
             None => insert.block = Some(table.allocate(partition)),
             Some(block) => {
-                table.commit(insert.at, (partition, block), &[insert.id]);
+                table.commit(insert.at, (partition, block), &[insert.id], true);
                 self.acknowledged.insert(insert.id);
                 return;
             }
@@ -129,11 +130,14 @@ impl Servers {
                 settings.remove(mark);
                 settings.extend(value.clone().map(|value| (*mark, value)));
             }
-            Statement::Copy { until_seconds, .. } if !in_time(until_seconds) => {
+            Statement::Rows { change: Change::Copy { .. }, until_seconds, .. } if !in_time(until_seconds) => {
                 return LocalOutcome::Failed(159);
             }
-            Statement::Copy { method, ranges, .. } => {
-                let (Some(from), Some(table)) = (number(TARGET), number(&method.new.name.table)) else {
+            Statement::Rows { method, change: Change::Copy { chunk, .. }, .. } => {
+                let ranges = &chunk.ranges;
+                self.reached.extend(chunk.slice.as_ref().map(|_| "sliced"));
+                let (Some(from), Some(table)) = (number(TARGET), number(&method.mapping.new.name.table))
+                else {
                     return LocalOutcome::Failed(60);
                 };
                 if self.tables[&table].replicas[at].has(Mark::Pause) {
@@ -147,26 +151,23 @@ impl Servers {
                     self.violation = Some(format!("{ranges:?} has an uncommitted block"));
                 }
                 let mut parts: BTreeMap<usize, Vec<u64>> = BTreeMap::new();
-                for id in self.tables[&from].replicas[at].ids(Some(ranges)) {
+                for id in self.tables[&from].replicas[at].ids_of(chunk) {
                     parts.entry(partition_of(table, id)).or_default().push(id);
                 }
                 self.copies.insert(order.query_id.clone(), Copy { at, table, parts });
             }
-            Statement::Wipe { method, partitions, until_seconds } => {
-                let Some(number) = number(&method.new.name.table) else { return LocalOutcome::Failed(60) };
-                let is_named = |id: &u64| {
-                    partitions.as_ref().is_none_or(|it| it.contains(&partition_of(OLD, *id).to_string()))
+            Statement::Rows { method, change: Change::Delete(deletion), until_seconds } => {
+                let Some(number) = number(&method.mapping.new.name.table) else {
+                    return LocalOutcome::Failed(60);
                 };
                 let table = self.table(number);
-                table.delete(
-                    table
-                        .committed
-                        .ids(None)
-                        .into_iter()
-                        .filter(|id| in_time(until_seconds) && is_named(id))
-                        .collect(),
-                );
-                self.reached.insert("copied again");
+                let ids = deleted(&table.committed, deletion).into_iter().filter(|_| in_time(until_seconds));
+                table.delete("0".to_owned(), ids.collect());
+                self.reached.insert(if deletion.condition.is_some() {
+                    "repeated delete"
+                } else {
+                    "copied again"
+                });
             }
             Statement::Kill(query_id) => drop(self.copies.remove(query_id)),
         }
@@ -184,38 +185,57 @@ impl Servers {
             self.violation = Some(format!("row {id} was copied twice"));
         }
         let block = table.allocate(partition);
-        table.commit(copy.at, (partition, block), &ids);
+        table.commit(copy.at, (partition, block), &ids, false);
         true
     }
 
-    pub fn compare(
+    pub fn answer(
         &self,
         world: &Inner,
         at: usize,
         method: &Method,
-        ask: &Comparison,
-    ) -> Result<Vec<Difference>, u32> {
+        question: &Question,
+    ) -> Result<Vec<Tally>, u32> {
         let side = |name: &str| self.replica(world, at, name).ok_or(60_u32);
-        let (old, new) = (side(TARGET)?, side(&method.new.name.table)?);
-        let (both, by_partition, only) = match &ask.scope {
-            Scope::Bulk { old: ranges, only_these } => {
-                ([old.ids(Some(ranges)), new.ids(None)], method.located, only_these.then_some(ranges))
-            }
-            Scope::Count => ([old, new].map(|side| vec![0; side.ids(None).len()]), false, None),
-            Scope::Remainder { old: copied, new: got } => {
-                ([old.ids(Some(copied)), new.ids(Some(got))], false, None)
-            }
+        let (old, new) = (side(TARGET)?, side(&method.mapping.new.name.table)?);
+        let checksum = |ids: Vec<u64>| {
+            vec![Tally { partition: String::new(), rows: ids.len() as u64, hash: hash(&ids) }]
         };
-        let mut groups: BTreeMap<String, [Vec<u64>; 2]> = BTreeMap::new();
-        for (side, id) in [0, 1].into_iter().flat_map(|side| both[side].iter().map(move |id| (side, *id))) {
-            let partition = if by_partition { partition_of(OLD, id).to_string() } else { String::new() };
-            groups.entry(partition).or_default()[side].push(id);
-        }
-        groups.retain(|partition, [old, new]| old != new && only.is_none_or(|it| it.contains_key(partition)));
-        let difference = |(partition, ids): (String, [Vec<u64>; 2])| Difference {
-            partition,
-            rows: ids.map(|it| it.len() as u64),
-        };
-        Ok(groups.into_iter().map(difference).collect())
+        Ok(match question {
+            Question::Source(chunk) => checksum(old.ids_of(chunk)),
+            Question::Landed(ranges) => checksum(new.ids(Some(ranges))),
+            Question::Undeleted(deletion) => vec![Tally::default(); deleted(new, deletion).len().min(1)],
+            Question::Miscounted { ranges, .. } => {
+                let by_partition = ranges.is_some() && method.old_partition.is_some();
+                let mut surplus: BTreeMap<String, i64> = BTreeMap::new();
+                for (ids, step) in [(old.ids(ranges.as_ref()), 1), (new.ids(None), -1)] {
+                    for id in ids {
+                        let partition =
+                            if by_partition { partition_of(OLD, id).to_string() } else { String::new() };
+                        *surplus.entry(partition).or_default() += step;
+                    }
+                }
+                surplus.retain(|_, rows| *rows != 0);
+                surplus.into_keys().map(|partition| Tally { partition, ..Tally::default() }).collect()
+            }
+            Question::Trial(_) => Vec::new(),
+            Question::Scan { .. } | Question::Values { .. } => {
+                panic!("two plain tables need no {question:?}")
+            }
+        })
     }
+}
+
+pub fn hash(value: &impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
+}
+
+/// A condition is like `(id = 1) OR (id = 2)`.
+fn deleted(candidate: &Replica, deletion: &Deletion) -> Vec<u64> {
+    let mut ids = candidate.ids(None);
+    ids.retain(|id| {
+        deletion.partitions.contains(&partition_of(OLD, *id).to_string())
+            || deletion.condition.as_ref().is_some_and(|it| it.contains(&format!("(id = {id})")))
+    });
+    [ids, candidate.ids(Some(&deletion.blocks))].concat()
 }

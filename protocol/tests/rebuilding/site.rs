@@ -1,6 +1,6 @@
 //! The ports of a rebuild and of its publication. Each call gives way, so a pass can be interleaved or dropped there.
 
-use super::servers::{FEEDER, Servers};
+use super::servers::{FEEDER, Servers, hash};
 use super::table::{REPLICAS, Replica};
 use crate::support::build::{self, OLD, TARGET};
 use crate::support::facts::table;
@@ -18,8 +18,8 @@ use publication_protocol::ports::{
 use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
-    Column, Comparison, Description, Difference, Look, LookAsk, Method, Order, Part, Server, Site, Statement,
-    Structure, Table, View, Writer,
+    Both, Change, Column, Description, Effort, Logged, Look, LookAsk, Method, Mutation, Order, Part,
+    Question, Server, Site, Statement, Structure, Table, Tally, View, Writer,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -31,7 +31,7 @@ const ALTER_LATE_MS_MAX: u64 = 1_900;
 pub struct Ports {
     pub worker: Worker,
     pub servers: Arc<Mutex<Servers>>,
-    /// The column of the partition key changes its type, so only the whole table can be copied again.
+    /// The column of the partition key becomes a float, so only the whole table can be copied again.
     pub retyped: bool,
     /// The tables have a TTL, so their row counts prove nothing. No row is old enough for it.
     pub expiring: bool,
@@ -89,8 +89,8 @@ impl Ports {
         let go_on = |_: &mut Inner, servers: &mut Servers, _| {
             servers.copies.contains_key(&order.query_id).then(|| servers.copy_on(&order.query_id))
         };
-        let mut is_copying =
-            outcome == LocalOutcome::Done && matches!(order.statement, Statement::Copy { .. });
+        let mut is_copying = outcome == LocalOutcome::Done
+            && matches!(order.statement, Statement::Rows { change: Change::Copy { .. }, .. });
         while is_copying {
             let Some(has_more) = self.on(&order.server, go_on).await.flatten() else {
                 return LocalOutcome::Unknown;
@@ -115,27 +115,30 @@ fn shown((name, number): (&str, u64), ttl: &str, replica: &Replica, with_parts: 
         "ReplicatedMergeTree('/{number}', 'r') ORDER BY id {ttl}SETTINGS index_granularity = 8{}",
         String::from_iter(settings)
     );
-    let (mut parts, mut mutations) = (Vec::new(), BTreeMap::new());
-    for part in replica.parts.iter().filter(|_| with_parts) {
-        let (partition, (min_block, max_block), rows) =
-            (part.partition.to_string(), part.blocks, part.rows.len() as u64);
-        if part.mutation > mutations.get(&partition).copied().unwrap_or(0) {
-            mutations.insert(partition.clone(), part.mutation);
-        }
-        parts.push(Part { partition, min_block, max_block, rows, bytes: rows * 8 });
-    }
-    Table {
-        name: table("db", name),
+    let mut shown = Table {
         uuid: number.to_string(),
         engine: "ReplicatedMergeTree".into(),
         create_query: format!("CREATE TABLE db.{name} (`id` UInt64) ENGINE = {engine_full}"),
         engine_full,
         keeper_path: Some(format!("/{number}")),
-        in_replicated_database: false,
         mutating: replica.is_mutating(),
-        parts,
-        mutations,
+        ..Table::named(table("db", name))
+    };
+    for part in replica.parts.iter().filter(|_| with_parts) {
+        let (min_block, max_block) = part.blocks;
+        let rows = part.rows.len() as u64;
+        let listed = Part {
+            partition: part.partition.to_string(),
+            min_block,
+            max_block,
+            rows,
+            bytes: rows * 8,
+            checksum: hash(&part.rows),
+            expires_seconds: 0,
+        };
+        shown.add_part(listed, part.mutation.max(min_block));
     }
+    shown
 }
 
 impl Environment for Ports {
@@ -235,16 +238,18 @@ impl Site for Ports {
     }
 
     async fn describe(&self, _: &Names) -> Result<Description, Finding> {
+        let column = |name: &str, data_type: &str| Column {
+            name: name.into(),
+            data_type: data_type.into(),
+            ..Column::default()
+        };
         let structure = |data_type: &str| Structure {
-            columns: vec![Column {
-                name: "id".into(),
-                data_type: data_type.into(),
-                kind: String::new(),
-                in_partition_key: true,
-            }],
+            columns: vec![column("id", "UInt64"), column("day", data_type)],
+            partition_key: "day".into(),
             ..Structure::default()
         };
-        let structures = ["UInt64", if self.retyped { "UInt128" } else { "UInt64" }].map(structure);
+        let structures =
+            Both { old: "UInt8", new: if self.retyped { "Float64" } else { "UInt8" } }.map(structure);
         Ok(Description { structures, ..Description::default() })
     }
 
@@ -253,10 +258,16 @@ impl Site for Ports {
         Vec::new()
     }
 
-    async fn dropped_parts(&self, _: &Names, _: u64) -> Result<Vec<(RunningQuery, u64)>, Finding> {
+    async fn hidden_changes(&self, _: &Names, _: u64) -> Result<Vec<Logged>, Finding> {
         let query =
             RunningQuery { head: format!("ALTER TABLE db.{TARGET} DROP PART ?"), ..RunningQuery::default() };
-        Ok(vec![(query, self.with(|_, servers| servers.logged_drops))])
+        let count = self.with(|_, servers| servers.logged_drops);
+        Ok(vec![Logged { query, verb: "DROP PART".into(), partitions: Vec::new(), count }])
+    }
+
+    async fn finished_mutations(&self, server: &ServerUuid, _: &TableName) -> Result<Vec<Mutation>, Finding> {
+        let found = self.on(server, |_, servers, at| servers.table(OLD).replicas[at].finished.clone()).await;
+        found.ok_or_else(|| read_failure("h1", ReadFailure::Unavailable))
     }
 
     async fn writers(&self, _: &[TableName]) -> Result<Option<Vec<Writer>>, Finding> {
@@ -288,14 +299,16 @@ impl Site for Ports {
         Ok(all)
     }
 
-    async fn compare(&self, method: &Method, asks: &[Comparison]) -> Vec<Result<Vec<Difference>, u32>> {
-        let mut all = Vec::new();
-        for ask in asks {
-            let found =
-                self.on(&ask.server, |world, servers, at| servers.compare(world, at, method, ask)).await;
-            all.push(found.unwrap_or(Err(0)));
-        }
-        all
+    async fn ask(
+        &self,
+        method: &Method,
+        server: &ServerUuid,
+        question: Question,
+        _: Effort,
+    ) -> Result<Vec<Tally>, u32> {
+        self.on(server, |world, servers, at| servers.answer(world, at, method, &question))
+            .await
+            .unwrap_or(Err(0))
     }
 
     async fn count(&self, server: &ServerUuid, table: &TableName) -> Result<u64, u32> {

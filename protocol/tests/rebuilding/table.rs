@@ -1,6 +1,6 @@
 //! One ReplicatedMergeTree table: block numbers in Keeper, and replicas that follow its log at their own pace.
 
-use publication_protocol::unstable::rebuild::{Mark, Ranges};
+use publication_protocol::unstable::rebuild::{Chunk, Mark, Mutation, Ranges};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub const REPLICAS: usize = 2;
@@ -28,6 +28,7 @@ enum Entry {
         numbered: bool,
     },
     Delete {
+        condition: String,
         versions: [u64; PARTITIONS],
         ids: BTreeSet<u64>,
     },
@@ -37,6 +38,7 @@ enum Entry {
 pub struct Replica {
     pub parts: Vec<Part>,
     pub settings: BTreeMap<Mark, String>,
+    pub finished: Vec<Mutation>,
     queue: Vec<Entry>,
 }
 
@@ -61,6 +63,18 @@ impl Replica {
         }
         ids.sort_unstable();
         ids
+    }
+
+    pub fn ids_of(&self, chunk: &Chunk) -> Vec<u64> {
+        let mut parts = self.parts.clone();
+        if let Some(slice) = &chunk.slice {
+            parts.retain(|part| part.blocks == (slice.part.min_block, slice.part.max_block));
+            for part in &mut parts {
+                part.rows =
+                    slice.offsets.clone().filter_map(|at| part.rows.get(at as usize).copied()).collect();
+            }
+        }
+        Self { parts, ..Self::default() }.ids(Some(&chunk.ranges))
     }
 
     /// False if its queue is empty.
@@ -93,9 +107,13 @@ impl Replica {
                         source.rows.iter().map(|row| (row.0, if numbered { row.1 } else { blocks.0 })),
                     );
                 }
+                // Another order than that of the sources, so that offsets change.
+                merged.rows.reverse();
                 self.parts.push(merged);
             }
-            Entry::Delete { versions, ids } => {
+            Entry::Delete { condition, versions, ids } => {
+                let blocks = (0..PARTITIONS).map(|at| (at.to_string(), versions[at])).collect();
+                self.finished.push(Mutation { command: format!("DELETE WHERE {condition}"), blocks });
                 for part in self.parts.iter_mut().filter(|it| it.blocks.1 < versions[it.partition]) {
                     part.mutation = versions[part.partition];
                     part.rows.retain(|row| !ids.contains(&row.0));
@@ -107,7 +125,7 @@ impl Replica {
 }
 
 pub fn covers(ranges: &Ranges, partition: usize, block: u64) -> bool {
-    ranges.get(&partition.to_string()).is_some_and(|(from, to)| (*from..*to).contains(&block))
+    ranges.get(&partition.to_string()).is_some_and(|blocks| blocks.contains(&block))
 }
 
 #[derive(Debug, Clone, Default)]
@@ -140,12 +158,10 @@ impl Table {
         block
     }
 
-    /// The replica that has written the part shows it at once.
-    pub fn commit(&mut self, at: usize, (partition, block): (usize, u64), ids: &[u64]) {
-        let rows = ids
-            .iter()
-            .map(|id| (*id, if ids.len() == 1 && ATTACHED.contains(id) { 0 } else { block }))
-            .collect();
+    /// The replica that has written the part shows it at once. Only a client attaches parts.
+    pub fn commit(&mut self, at: usize, (partition, block): (usize, u64), ids: &[u64], by_client: bool) {
+        let rows =
+            ids.iter().map(|id| (*id, if by_client && ATTACHED.contains(id) { 0 } else { block })).collect();
         let part = Part { partition, blocks: (block, block), mutation: 0, rows };
         self.uncommitted.remove(&(partition, block));
         self.log(&Entry::Get(part.clone()));
@@ -158,7 +174,9 @@ impl Table {
         let own = self.committed.parts.iter().filter(|part| part.partition == partition);
         let all: BTreeSet<(u64, u64)> = own.map(|part| part.blocks).collect();
         let Some((first, last)) = all.iter().nth_back(1).zip(all.last()) else { return };
-        if self.uncommitted.range((partition, first.0)..(partition, last.1)).next().is_none() {
+        if !self.replicas[at].has(Mark::Hold)
+            && self.uncommitted.range((partition, first.0)..(partition, last.1)).next().is_none()
+        {
             let numbered = self.replicas[at].has(Mark::Numbering);
             self.log(&Entry::Merge { partition, blocks: (first.0, last.1), numbered });
         }
@@ -173,8 +191,8 @@ impl Table {
         part.rows.iter().map(|row| row.0).collect()
     }
 
-    pub fn delete(&mut self, ids: BTreeSet<u64>) {
+    pub fn delete(&mut self, condition: String, ids: BTreeSet<u64>) {
         let versions = std::array::from_fn(|partition| self.draw(partition));
-        self.log(&Entry::Delete { versions, ids });
+        self.log(&Entry::Delete { condition, versions, ids });
     }
 }

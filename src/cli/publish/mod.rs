@@ -128,7 +128,13 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
             }
             (object, None)
         }
-        (None, Some(query)) => build::build_and_create(args, &submission, &session()?, query).await?,
+        (None, Some(query)) => match build::build_and_create(args, &submission, &session()?, query).await {
+            Err(Stop::Refused(why)) if submission.blocked.get().is_some() => {
+                note(&format!("Blocked: {why}"));
+                return Ok(BLOCKED);
+            }
+            created => created?,
+        },
         (None, None) => (submission.create(json!({})).await?, None),
     };
     let code = submission.follow(&object).await?;

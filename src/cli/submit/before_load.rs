@@ -58,6 +58,7 @@ impl Submission<'_> {
             let blocks = answer.blocks().filter(|block| !will_fit(*block, to_alter));
             let blocks: Vec<&str> = blocks.map(|(_, message)| message).collect();
             if !blocks.is_empty() {
+                self.blocked.get_or_init(|| ());
                 return Err(Stop::Refused(format!(
                     "the operator would block this publication, so the live table and {} are unchanged:\n  {}",
                     to_alter.join(", "),

@@ -98,6 +98,8 @@ pub(super) struct Submission<'a, K = ClusterPublication> {
     pub(super) counted: OnceLock<ChangeStatus>,
     /// Whether this run changes the columns, so that its rollback needs `--evolve` too.
     pub(super) evolved: OnceLock<bool>,
+    /// Set if the operator would block the loaded candidate, so that no publication is created.
+    pub(super) blocked: OnceLock<()>,
 }
 
 impl<'a> Submission<'a> {
@@ -146,6 +148,7 @@ impl<'a, K: Followed> Submission<'a, K> {
             interrupt,
             counted: OnceLock::new(),
             evolved: OnceLock::new(),
+            blocked: OnceLock::new(),
         })
     }
 

@@ -282,7 +282,7 @@ pub async fn evolves_and_rolls_back(s: &mut Stage) -> Result<()> {
     let narrow = "SELECT number AS id, 1 AS n, 1.5::Decimal(9, 1) AS price, toDate('2026-01-02') AS day, [1] AS list FROM numbers(4)";
     let wide = "SELECT number AS id, 1000 AS n, 1.25::Decimal(18, 2) AS price, toDate32('1950-01-02') AS day, [1000] AS list, 'x' AS note FROM numbers(4)";
     desk.run(s, &["--query", narrow, "--order-by", "id", "--sharding-key", "id"], 0, "Succeeded").await?;
-    desk.run(s, &["--query", wide, "--evolve", "--unique", "n"], 1, "3 rows repeat the key").await?;
+    desk.run(s, &["--query", wide, "--evolve", "--unique", "n"], 4, "3 rows repeat the key").await?;
     on_every_replica(s, CONTENT, OLD).await?;
 
     let shown =

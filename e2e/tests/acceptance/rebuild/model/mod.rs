@@ -24,7 +24,7 @@ use serde_json::Value;
 
 const QUICK: &str = "1..4";
 
-// proves: Y-1, Y-3, Y-5
+// proves: Y-1, Y-3, Y-5, Y-11
 pub async fn seeds(s: &mut Stage) -> Result<()> {
     let seeds = std::env::var("REBUILD_SEEDS").unwrap_or_else(|_| QUICK.to_owned());
     let seeds: Option<Vec<_>> = seeds.split(',').map(parse_seeds).collect();
