@@ -234,13 +234,6 @@ impl Table {
         self.parts_of(id).iter().any(|part| part.spans(block))
     }
 
-    /// Whether this part is still there, but with fewer rows.
-    pub(crate) fn has_thinned(&self, id: &str, part: RowsId) -> bool {
-        self.parts_of(id)
-            .iter()
-            .any(|it| it.rows < part.rows && it.rows_id() == RowsId { rows: it.rows, ..part })
-    }
-
     /// Of the parts that begin below this block.
     pub(crate) fn rows_below(&self, id: &str, end: u64) -> u64 {
         self.parts_in(id, &(0..end)).iter().map(|part| part.rows).sum()

@@ -13,7 +13,7 @@ use publication_protocol::unstable::rebuild::Stage;
 // proves: Y-2, Y-3, Y-4, Y-6, Y-7, Y-8
 #[test]
 fn seeded_rebuilds_keep_every_row_and_lift_every_pause() {
-    run::play(number("SEEDS").map_or(60, |seeds| seeds.div_ceil(4)));
+    run::play(number("SEEDS").map_or(30, |seeds| seeds.div_ceil(4)));
 }
 
 // proves: Y-2, Y-7

@@ -26,7 +26,7 @@ pub fn key() -> String {
 pub struct Objects {
     pub wish: Wish,
     pub max_pause_ms: u64,
-    max_chunk_rows: Option<u64>,
+    pub max_chunk_rows: Option<u64>,
     pub is_over: bool,
     generation: i64,
     /// None until the publication is created.

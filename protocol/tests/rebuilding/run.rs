@@ -215,6 +215,8 @@ impl Run {
     fn calm(mut self) -> Result<BTreeSet<&'static str>, String> {
         self.with_faults(0);
         self.objects.max_pause_ms = 20_000;
+        // Chunks of three rows can be slower than the clients.
+        self.objects.max_chunk_rows = None;
         self.objects.change(Wish::Run);
         self.ports.with(|world, _| world.members.iter_mut().for_each(|member| member.up = true));
         let is_over = (0..CALM_STEPS).find_map(|_| self.step().map(|over| over.then_some(())).transpose());

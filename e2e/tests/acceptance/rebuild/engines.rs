@@ -135,7 +135,7 @@ pub async fn would_change_rows(s: &mut Stage) -> Result<()> {
             "add a version column",
         ),
         (Shape { keys: ["ORDER BY b"; 2], ..PLAIN }, "MODIFY COLUMN a UInt8", "column a has a value"),
-        (PLAIN, "MODIFY COLUMN text UInt64", "does not fit its types"),
+        (PLAIN, "MODIFY COLUMN text UInt64", "column text cannot be converted"),
         (
             Shape { values: "number, 1, 1, '007', 0", ..PLAIN },
             "MODIFY COLUMN text UInt64",

@@ -24,6 +24,7 @@ pub const CASES: &[Case] = &[
     case("rebuild_work_follows_merged_rows", ONE_SERVER, |s| Box::pin(work::merged_rows(s))),
     case("rebuild_work_with_many_threads", ONE_SERVER, |s| Box::pin(work::many_threads(s))),
     case("rebuild_work_on_a_large_part", ONE_SERVER, |s| Box::pin(work::large_part(s))),
+    case("rebuild_work_in_many_chunks", 2, |s| Box::pin(work::many_chunks(s))),
     case("rebuild_room_on_the_first_volume", ONE_SERVER, |s| Box::pin(room::full_first_volume(s))),
     case("rebuild_room_kept_by_the_drop_limit", 2, |s| Box::pin(room::above_the_drop_limit(s))),
     case("rebuild_behind_an_idle_timeout", ONE_SERVER, |s| Box::pin(idle::rebuild(s))),

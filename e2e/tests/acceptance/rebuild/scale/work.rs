@@ -96,3 +96,19 @@ async fn ordered_copy(s: &Stage, count: u64) -> Result<Work> {
     succeeds_with(&trial, &rows).await?;
     Work::of(&trial).await
 }
+
+/// Each chunk leaves a part, and the candidate merges only while the copy rests.
+// proves: Y-2
+pub async fn many_chunks(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    let trial = Trial::new(s, "sums");
+    let engine = "SummingMergeTree(amount)";
+    trial.create(Table { engine, ..OLD }, Table { engine, ..NEW }).await?;
+    load(&trial, &rows(1_350)).await?;
+    trial.start(json!({"maxChunkRows": 10})).await?;
+    trial.wait("the first 128 chunks", |status| status["rowsCopied"].as_u64() >= Some(1_280)).await?;
+    trial.caught_up().await?;
+    let parts = trial.sql(&format!("SELECT uniqExact(_part) FROM {{db}}.{}", trial.candidate)).await?;
+    at_most("parts of the candidate", parts.trim().parse().unwrap(), 100)?;
+    succeeds_with(&trial, &rows(1_350)).await
+}

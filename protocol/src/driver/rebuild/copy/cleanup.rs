@@ -66,8 +66,7 @@ impl Cleaner {
                 self.correct(run, at, changes::void_all)?;
             }
             let group = &mut run.record.groups[at];
-            pace.lost_slices +=
-                u32::from(group.sliced.as_ref().is_some_and(|it| old.has_thinned(&it.partition, it.part)));
+            pace.lost_slices += u32::from(group.sliced.as_ref().is_some_and(|it| it.part_in(old).is_none()));
             changes::undo_lost_slices(group, method, pair.tables);
             let mixed = changes::mixed(group, method, old);
             tails[at].overruns += u32::from(!mixed.is_empty());

@@ -13,6 +13,8 @@ use crate::types::server_error::server_error;
 const CHUNK: Size = Size { rows: 8 << 20, bytes: 1 << 30 };
 /// An ordered chunk is sorted in memory.
 const ORDERED_CHUNK: Size = Size { rows: 4 << 20, bytes: 256 << 20 };
+/// These sizes bound memory, so they grow only after so many lost slices.
+const LOSSES_BY_CHANCE: u32 = 3;
 /// The copy reads a row once, and the proof once in each table.
 const READS_PER_ROW: u64 = 3;
 /// A throttled chunk takes about this long, so that a new limit applies soon.
@@ -30,7 +32,7 @@ const HEARTBEAT_MS_MIN: u64 = 1_000;
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct Pace {
     effort: Effort,
-    /// How often a DELETE has taken rows out of the part that is being sliced. Larger slices get through between two of them.
+    /// How often a merge or a DELETE has replaced the part that is being sliced. Larger slices get through between two of them.
     pub(super) lost_slices: u32,
     /// These three count since the last chunk that was proved, or the last failure.
     failures: u32,
@@ -45,15 +47,16 @@ pub(in crate::driver::rebuild) struct Pace {
 
 impl Pace {
     pub(super) fn limit(&self, method: &Method, max_rows: Option<u64>, throttle: Option<u64>) -> Limit {
-        let grown = |value: u64| value.saturating_mul(4_u64.saturating_pow(self.lost_slices));
-        let read = if method.is_ordered() { ORDERED_CHUNK } else { CHUNK };
-        let throttled = throttle.map_or(u64::MAX, |rate| scaled(rate, CHUNK_SECONDS, READS_PER_ROW));
+        let grown = |value: u64, losses: u32| value.saturating_mul(4_u64.saturating_pow(losses));
+        let read = |value: u64| {
+            grown(value, self.lost_slices.saturating_sub(LOSSES_BY_CHANCE)) >> self.effort.halvings
+        };
+        let written = |value: Option<u64>| grown(value.unwrap_or(u64::MAX), self.lost_slices);
+        let size = if method.is_ordered() { ORDERED_CHUNK } else { CHUNK };
+        let throttled = throttle.map(|rate| scaled(rate, CHUNK_SECONDS, READS_PER_ROW));
         Limit {
-            read: Size {
-                rows: grown(read.rows) >> self.effort.halvings,
-                bytes: grown(read.bytes) >> self.effort.halvings,
-            },
-            written: Size { rows: grown(max_rows.unwrap_or(u64::MAX)), bytes: grown(throttled) },
+            read: Size { rows: read(size.rows), bytes: read(size.bytes) },
+            written: Size { rows: written(max_rows), bytes: written(throttled) },
         }
     }
 

@@ -63,6 +63,7 @@ pub(super) async fn copy_and_prove<S: Site>(
     .await;
 
     let mut bytes = 0;
+    let lost_slices = pace.lost_slices;
     let mismatches = pace.mismatches;
     for ((transfer, read), landed) in transfers.iter().zip(read).zip(landed) {
         let Transfer { pair, chunk, .. } = transfer;
@@ -82,17 +83,10 @@ pub(super) async fn copy_and_prove<S: Site>(
         bytes = scaled(size.bytes, rows(&tallies.old), size.rows).max(bytes);
         let (group, now) = (&mut run.record.groups[transfer.group], after[transfer.group].tables);
         if !chunk.is_intact(now.old, method.unit) || !is_candidate_intact(group, method, now.new) {
-            pace.lost_slices += u32::from(
-                chunk
-                    .slice
-                    .as_ref()
-                    .is_some_and(|it| now.old.has_thinned(&it.part.partition, it.part.rows_id())),
-            );
+            // The next round counts the loss of a later slice.
+            pace.lost_slices += u32::from(chunk.slice.is_some() && group.sliced.is_none());
         } else if tallies.old == tallies.new {
             chunk.commit(group, pair.tables.old, now);
-            if group.sliced.is_none() {
-                pace.lost_slices = 0;
-            }
         } else {
             let is_unchanged = chunk.parts(pair.tables.old).eq(chunk.parts(now.old))
                 && pair.tables.old.mutations == now.old.mutations;
@@ -102,6 +96,9 @@ pub(super) async fn copy_and_prove<S: Site>(
                 return Err(different(pair, &tallies));
             }
         }
+    }
+    if pace.lost_slices == lost_slices && run.record.groups.iter().all(|group| group.sliced.is_none()) {
+        pace.lost_slices = 0;
     }
     if pace.mismatches == mismatches {
         pace.mismatches = 0;
