@@ -4,7 +4,7 @@
 
 use super::expression::reads;
 use super::mapping::Mapping;
-use super::side::{Column, Family};
+use super::side::{Column, Family, Side};
 use crate::admission::preflight::columns::type_holds;
 use crate::observation::rebuild::Both;
 use crate::sql::quoting::identifier;
@@ -221,8 +221,12 @@ impl<'a> Identities<'a> {
                 "the new table merges rows with the same new keys, which the old one kept apart".to_owned(),
             );
         }
-        let spans_partitions = old.partition_key.iter().any(|it| !old.follows_from(it, &old.sorting_key));
-        if old.merges_rows() && !new.merges_rows() && spans_partitions {
+        let spans_partitions =
+            |side: &Side| side.partition_key.iter().any(|it| !side.follows_from(it, &side.sorting_key));
+        if new.merges_rows() && old.partition_key != new.partition_key && spans_partitions(new) {
+            warnings.push("rows merge only within a partition, and the new PARTITION BY can separate the rows of one sorting key".to_owned());
+        }
+        if old.merges_rows() && !new.merges_rows() && spans_partitions(old) {
             warnings.push(
                 "rows with the same sorting key in different partitions are all kept, as merges keep them"
                     .to_owned(),
