@@ -4,6 +4,8 @@ use super::code::ErrorCode;
 use super::finding::Finding;
 
 /// A rule of the protocol. `Api` stands for the rules of the Kubernetes objects.
+///
+/// A new rule goes last, because callers can cast a variant to its number.
 #[derive(
     Debug,
     Clone,
@@ -201,8 +203,6 @@ pub enum Rule {
     X4,
     #[strum(serialize = "X-5")]
     X5,
-    #[strum(serialize = "X-6")]
-    X6,
     #[strum(serialize = "Y-1")]
     Y1,
     #[strum(serialize = "Y-2")]
@@ -223,6 +223,8 @@ pub enum Rule {
     Y9,
     #[strum(serialize = "Y-11")]
     Y11,
+    #[strum(serialize = "X-6")]
+    X6,
 }
 
 impl Rule {
