@@ -1,7 +1,6 @@
 //! C-6 for statements that go to one server each: one verified CAS permits a list of them, each once.
 
-use super::{CasResult, Now, PendingCas, is_expired};
-use crate::record::VersionedRow;
+use super::{Now, is_expired};
 use crate::sql::parse::TableName;
 use crate::types::identity::{CorrelationToken, ServerUuid};
 
@@ -23,8 +22,8 @@ pub struct LocalOrder {
 #[derive(Debug)]
 #[must_use]
 pub struct LocalPermit {
-    order: LocalOrder,
-    begun: Now,
+    pub(super) order: LocalOrder,
+    pub(super) begun: Now,
 }
 
 impl LocalPermit {
@@ -65,18 +64,4 @@ pub struct SyncAsk {
     pub table: TableName,
     /// How long the server may wait before it answers with error 159.
     pub wait_seconds: u64,
-}
-
-impl PendingCas {
-    /// Like [`Self::after_read`], with a permit for each order if the CAS is verified.
-    pub(crate) fn after_read_permitting(
-        mut self,
-        read: Option<(ServerUuid, Option<VersionedRow>)>,
-    ) -> (CasResult, Vec<LocalPermit>) {
-        let (orders, begun) = (std::mem::take(&mut self.local), self.begun);
-        let result = self.after_read(read);
-        let verified = matches!(result, CasResult::Verified(..));
-        let permits = orders.into_iter().filter(|_| verified).map(|order| LocalPermit { order, begun });
-        (result, permits.collect())
-    }
 }

@@ -41,6 +41,16 @@ impl Mutation {
         let RawRow { operation_id, fence_token, phase, .. } = old;
         Self::Update { row, expected: Predicate { version, operation_id, fence_token, phase } }
     }
+
+    /// What this server must return afterwards.
+    pub(crate) fn expected_on(&self, server: ServerUuid) -> Expected {
+        match self {
+            Self::Insert(row) => Expected { server, row: row.clone(), version: 0 },
+            Self::Update { row, expected } => {
+                Expected { server, row: row.clone(), version: expected.version + 1 }
+            }
+        }
+    }
 }
 
 /// C-3: beside the key.
@@ -78,6 +88,69 @@ pub struct MutationAnswer {
     pub transport_calls: u32,
 }
 
+impl MutationAnswer {
+    /// Only an acknowledged write is read back. No read can make up for a lost response (C-7).
+    pub(crate) fn acknowledged(self) -> Result<(), Unverified> {
+        match self.outcome {
+            _ if self.transport_calls != 1 => Err(Unverified::NotSentOnce),
+            MutationOutcome::Acknowledged => Ok(()),
+            MutationOutcome::Conflict => Err(Unverified::Conflict),
+            MutationOutcome::Refused => Err(Unverified::Refused),
+            MutationOutcome::Unknown => Err(Unverified::Unknown),
+        }
+    }
+}
+
+/// Why a write does not count. These are the failures of [`CasResult`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Unverified {
+    Conflict,
+    Refused,
+    Unknown,
+    NotSentOnce,
+}
+
+impl From<Unverified> for CasResult {
+    fn from(why: Unverified) -> Self {
+        match why {
+            Unverified::Conflict => Self::Conflict,
+            Unverified::Refused => Self::Refused,
+            Unverified::Unknown => Self::OutcomeUnknown,
+            Unverified::NotSentOnce => Self::OneShotViolation,
+        }
+    }
+}
+
+/// The server that answered, and its row if it has one. None if the read failed.
+pub(crate) type ReadBack = Option<(ServerUuid, Option<VersionedRow>)>;
+
+/// ClickHouse also acknowledges an UPDATE that matched nothing, so only this read-back proves a write (C-3).
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Expected {
+    server: ServerUuid,
+    row: RawRow,
+    version: u64,
+}
+
+impl Expected {
+    pub(crate) fn check(&self, read: ReadBack) -> Result<VersionedRow, Unverified> {
+        let Some((server, Some(found))) = read else { return Err(Unverified::Unknown) };
+        if server != self.server || found.version != self.version {
+            return Err(Unverified::Unknown);
+        }
+        if found.row == self.row { Ok(found) } else { Err(Unverified::Conflict) }
+    }
+}
+
+/// A record that was written and read back, with the statements that this permits.
+#[derive(Debug)]
+pub(crate) struct Verified {
+    pub(crate) slot: Slot,
+    pub(crate) extension: Extension,
+    pub(crate) permit: Option<DispatchPermit>,
+    pub(crate) local: Vec<local::LocalPermit>,
+}
+
 /// The next version of a Keeper record. The record and its extension are always written together.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Write {
@@ -98,9 +171,7 @@ impl From<(Record, Extension)> for Write {
 pub struct PendingCas {
     record: Record,
     extension: Extension,
-    written: RawRow,
-    version: u64,
-    server: ServerUuid,
+    expected: Expected,
     dispatch: Option<(Action, CorrelationToken, Box<Statement>)>,
     local: Vec<local::LocalOrder>,
     begun: Now,
@@ -141,47 +212,34 @@ impl PendingCas {
                 fence_token: from.record.fence.to_string(),
                 phase: from.record.phase.as_str().to_owned(),
             };
-            (from.version + 1, Mutation::Update { row: written.clone(), expected })
+            Mutation::Update { row: written.clone(), expected }
         };
-        let (version, mutation) = from.map_or_else(|| (0, Mutation::Insert(written.clone())), update);
+        let mutation = from.map_or_else(|| Mutation::Insert(written.clone()), update);
+        let expected = mutation.expected_on(server);
         let dispatch = record.last_dispatch().zip(statement);
         let dispatch =
             dispatch.map(|(last, statement)| (last.action, last.token.clone(), Box::new(statement)));
-        (Self { record, extension, written, version, server, dispatch, local, begun }, mutation)
+        (Self { record, extension, expected, dispatch, local, begun }, mutation)
     }
 
     /// The key, and the server that must be read: the one that was written to.
     pub fn exact_read(&self) -> (ServerUuid, String) {
-        (self.server.clone(), self.written.target_key.clone())
+        (self.expected.server.clone(), self.expected.row.target_key.clone())
     }
 
     /// Judges an answer before the exact read; `None` = read now.
     pub fn after_answer(&self, answer: MutationAnswer) -> Option<CasResult> {
-        if answer.transport_calls != 1 {
-            return Some(CasResult::OneShotViolation);
-        }
-        match answer.outcome {
-            MutationOutcome::Acknowledged => None,
-            MutationOutcome::Conflict => Some(CasResult::Conflict),
-            MutationOutcome::Refused => Some(CasResult::Refused),
-            // C-7: no read can turn this into a permit, so none is made.
-            MutationOutcome::Unknown => Some(CasResult::OutcomeUnknown),
-        }
+        answer.acknowledged().err().map(CasResult::from)
     }
 
     /// C-3: judges the exact read that followed an acknowledgement. `read` is none when it failed.
     pub fn after_read(self, read: Option<(ServerUuid, Option<VersionedRow>)>) -> CasResult {
-        let Some((server, Some(found))) = read else { return CasResult::OutcomeUnknown };
-        if server != self.server || found.version != self.version {
-            return CasResult::OutcomeUnknown;
-        }
-        if found.row != self.written {
-            return CasResult::Conflict;
-        }
-        self.verified()
+        self.verify(read).map_or_else(CasResult::from, |it| CasResult::Verified(Box::new(it.slot), it.permit))
     }
 
-    fn verified(self) -> CasResult {
+    /// The only source of permits (C-6).
+    pub(crate) fn verify(self, read: ReadBack) -> Result<Verified, Unverified> {
+        self.expected.check(read)?;
         let lifts_drop_limit = self.extension.partial.is_some() || self.extension.retention.moves.is_some();
         let permit = self.dispatch.map(|(action, token, statement)| DispatchPermit {
             operation: self.record.operation,
@@ -189,16 +247,13 @@ impl PendingCas {
             action,
             token,
             statement,
-            server: self.server,
+            server: self.expected.server,
             begun: self.begun,
             lifts_drop_limit: lifts_drop_limit && action == Action::Drop,
         });
-        CasResult::Verified(Box::new(Slot { record: self.record, version: self.version }), permit)
-    }
-
-    /// The extension that is being written.
-    pub(crate) fn extension(&self) -> &Extension {
-        &self.extension
+        let local = self.local.into_iter().map(|order| local::LocalPermit { order, begun: self.begun });
+        let slot = Slot { record: self.record, version: self.expected.version };
+        Ok(Verified { slot, extension: self.extension, permit, local: local.collect() })
     }
 
     /// What is being written, without its statements.

@@ -13,8 +13,8 @@ use super::verdict::SlotName;
 use crate::admission::inventory;
 use crate::admission::leftover::{Leftover, Mention, kept};
 use crate::admission::preflight::{Subject, leftover as preflight};
+use crate::authority::Write;
 use crate::authority::control_table::{bound_to, record_format};
-use crate::authority::{PendingCas, Write};
 use crate::observation::database::{DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Inventory;
@@ -139,9 +139,8 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
     /// # Errors
     /// Why the write is not verified. None: it was sent more than once, and the operator must halt (C-4).
     pub async fn take(&self, Prunable { over, write, server }: &Prunable) -> Result<(), Option<Finding>> {
-        let (cas, mutation) =
-            PendingCas::new(over.as_ref(), write.clone(), None, server.clone(), self.environment.now());
-        cas::written(cas::write(self.control, cas, &mutation).await.0).map(drop)
+        let written = cas::write(self.control, server, over.as_ref(), write.clone(), self.environment.now());
+        written.await.map(drop).map_err(cas::reason_to_wait)
     }
 
     /// True once the move has ended, and false if another operation took the record in its place. None says to ask again.

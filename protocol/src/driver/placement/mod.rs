@@ -21,7 +21,7 @@ use crate::types::canonical::Digest;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{Action, CorrelationToken, ServerUuid};
 use look::Held;
-use record::{Change, Unwritten};
+use record::Change;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A whole move takes about ten rounds.
@@ -220,8 +220,8 @@ impl<C: ControlTable, K: Catalog, D: Ddl, E: Environment> Run<'_, '_, C, K, D, E
         self.outcome.open = None;
         let permits = match self.held.write(next, orders.clone(), self.ports.control, env.now()).await {
             Ok(permits) => permits,
-            Err(Unwritten::Because(finding)) => return Err(finding),
-            Err(Unwritten::OneShotViolation) => {
+            Err(why) => {
+                super::cas::reason_to_wait(why).map_or(Ok(()), Err)?;
                 self.outcome.state = State::Halted;
                 return Ok(false);
             }

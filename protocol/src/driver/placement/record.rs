@@ -4,7 +4,7 @@ use super::Request;
 use super::look::Held;
 use crate::authority::control_table::record_format;
 use crate::authority::local::{LocalOrder, LocalPermit};
-use crate::authority::{Now, PendingCas, Write};
+use crate::authority::{Now, Unverified, Write};
 use crate::driver::cas;
 use crate::driver::intent::check_size;
 use crate::driver::ports::ControlTable;
@@ -29,13 +29,6 @@ pub(super) struct Change {
     /// None = as before.
     owner: Option<Owner>,
     phase: Phase,
-}
-
-/// Why a write is not known to have happened.
-#[derive(Debug)]
-pub(super) enum Unwritten {
-    Because(Finding),
-    OneShotViolation,
 }
 
 impl Change {
@@ -215,13 +208,11 @@ impl Held {
         orders: Vec<LocalOrder>,
         control: &impl ControlTable,
         now: Now,
-    ) -> Result<Vec<LocalPermit>, Unwritten> {
-        let write = Write { record, extension: extension.clone(), orders };
-        let (pending, mutation) = PendingCas::new(self.slot.as_ref(), write, None, self.server.clone(), now);
-        let (result, permits) = cas::write(control, pending, &mutation).await;
-        let slot = cas::written(result)
-            .map_err(|why| why.map_or(Unwritten::OneShotViolation, Unwritten::Because))?;
-        (self.slot, self.extension) = (Some(*slot), extension);
-        Ok(permits)
+    ) -> Result<Vec<LocalPermit>, Unverified> {
+        let write = Write { record, extension, orders };
+        let written = cas::write(control, &self.server, self.slot.as_ref(), write, now).await?;
+        self.slot = Some(written.slot);
+        self.extension = written.extension;
+        Ok(written.local)
     }
 }

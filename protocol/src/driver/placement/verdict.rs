@@ -1,10 +1,9 @@
 //! V-2: one pass over a `PlacementFinalized` verdict. It only writes the record; the transition's next pass acts on it.
 
 use super::look::Held;
-use super::record::Unwritten;
-use crate::driver::Memory;
 use crate::driver::ports::{Catalog, ControlTable, Environment};
 use crate::driver::verdict::{Outcome, SlotName, wait};
+use crate::driver::{Memory, cas};
 use crate::placement::{Subject, Survey, evidence, give_up};
 use crate::record::VerdictNote;
 use crate::types::canonical::Digest;
@@ -91,7 +90,6 @@ async fn store(
     record.payload.updated_ms = now.wall_ms;
     match held.write((record, extension), Vec::new(), control, now).await {
         Ok(_) => Ok(Outcome::Applied(Box::new(held.slot.unwrap_or(slot)))),
-        Err(Unwritten::Because(finding)) => Err(finding),
-        Err(Unwritten::OneShotViolation) => Ok(Outcome::Halted),
+        Err(why) => cas::reason_to_wait(why).map_or(Ok(Outcome::Halted), Err),
     }
 }

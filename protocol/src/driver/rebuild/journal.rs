@@ -3,8 +3,8 @@
 use super::site::{Order, QUERY_PREFIX, Site, Statement};
 use super::{Step, Stop};
 use crate::authority::local::LocalOutcome;
-use crate::authority::{Mutation, MutationOutcome};
-use crate::driver::cas::{access_denied, conflict};
+use crate::authority::{Mutation, Unverified};
+use crate::driver::cas;
 use crate::driver::ports::ControlTable;
 use crate::observation::rebuild::Look;
 use crate::observation::unread::read_failures;
@@ -84,14 +84,7 @@ impl<'a, S: Site> Journal<'a, S> {
             payload_sha256: Digest::of_bytes(payload.as_bytes()).to_string(),
             payload,
         };
-        let answer = self.site.control().mutate(&self.server, &Mutation::over(over, row.clone())).await;
-        let written = VersionedRow { row, version: over.map_or(0, |old| old.version + 1) };
-        match answer.outcome {
-            _ if answer.transport_calls != 1 => Err(Stop::Halt),
-            MutationOutcome::Acknowledged if self.read(key).await?.as_ref() == Some(&written) => Ok(written),
-            MutationOutcome::Refused => Err(access_denied().into()),
-            _ => Err(conflict().into()),
-        }
+        Ok(cas::write_row(self.site.control(), &self.server, &Mutation::over(over, row)).await?)
     }
 
     /// Whether the last write allows statements for a while yet.
@@ -105,7 +98,7 @@ impl<'a, S: Site> Journal<'a, S> {
 
     /// C-12: the statements may leave for as long as a permit lives.
     pub(super) async fn send(&self, each: Vec<(ServerUuid, String, Statement)>) -> Step<Vec<LocalOutcome>> {
-        let by_ms = self.written_ms.ok_or_else(conflict)? + DISPATCH_PERMIT_MS_MAX;
+        let by_ms = self.written_ms.ok_or_else(cas::conflict)? + DISPATCH_PERMIT_MS_MAX;
         let order = |(server, query_id, statement)| Order { server, query_id, statement, by_ms };
         let outcomes = self.site.send(&Vec::from_iter(each.into_iter().map(order))).await;
         if outcomes.contains(&LocalOutcome::OneShotViolation) { Err(Stop::Halt) } else { Ok(outcomes) }
@@ -125,6 +118,12 @@ impl<'a, S: Site> Journal<'a, S> {
     /// The own record says `Paused` by now, so whoever reads this write waits.
     pub(super) async fn take_turn(&self, over: Option<&VersionedRow>) -> Step<()> {
         self.swap(&turn_key(), over, "REBUILD_TURN", self.key.clone()).await.map(drop)
+    }
+}
+
+impl From<Unverified> for Stop {
+    fn from(why: Unverified) -> Self {
+        cas::reason_to_wait(why).map_or(Self::Halt, Self::Wait)
     }
 }
 

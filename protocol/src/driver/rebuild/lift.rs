@@ -4,8 +4,7 @@ use super::audit::audit;
 use super::pause::{Inserts, POLL_MS, inserts};
 use super::settings::{Change, alter, remembered};
 use super::site::{Site, Statement};
-use super::{Run, Step, Stop};
-use crate::authority::PendingCas;
+use super::{Run, Step};
 use crate::driver::cas;
 use crate::driver::intent::{invariant, release};
 use crate::observation::rebuild::{Look, LookAsk, Server, Table};
@@ -68,10 +67,7 @@ async fn fence<S: Site>(run: &Run<'_, S>) -> Step<Fate> {
     if let Some((slot, extension)) = prepared {
         let now = run.site.now();
         let released = release(&slot, now).ok_or_else(invariant)?;
-        let (write, mutation) =
-            PendingCas::new(Some(&slot), (released, extension), None, run.journal.server().clone(), now);
-        let (result, _) = cas::write(run.site.control(), write, &mutation).await;
-        cas::written(result).map_err(|why| why.map_or(Stop::Halt, Stop::Wait))?;
+        cas::write(run.site.control(), run.journal.server(), Some(&slot), (released, extension), now).await?;
     }
     Ok(fate)
 }

@@ -6,7 +6,7 @@ use super::standing::{Change, View, ended};
 use super::{SetTracker, intents};
 use crate::admission::Terms;
 use crate::authority::read::AuthorityRead;
-use crate::authority::{CasResult, Mutation, Now, PendingCas};
+use crate::authority::{Now, Unverified, Verified};
 use crate::driver::intent::{Intent, invariant};
 use crate::driver::rebuilt::earlier_operation;
 use crate::driver::{Driver, Gate, Report, SetStage, Tick, Tracker, read_record, unwritten};
@@ -224,8 +224,13 @@ impl Pass {
         self.coordinator.fail();
     }
 
-    /// The CAS over the version that the coordinator has judged.
-    pub(super) fn write(&mut self, at: usize, change: &Change, now: Now) -> Option<(PendingCas, Mutation)> {
+    /// The server to write to, and the version that the coordinator has judged. None if nothing may be written.
+    pub(super) fn begin_write(
+        &mut self,
+        at: usize,
+        change: &Change,
+        now: Now,
+    ) -> Option<(ServerUuid, (Slot, Extension))> {
         let Some(((slot, extension), server)) = self.tables[at].known.as_ref().zip(self.server.clone())
         else {
             self.refuse(invariant());
@@ -237,14 +242,14 @@ impl Pass {
             self.refuse(Rule::S2.waits(ErrorCode::CasConflict, message));
             return None;
         }
-        Some(PendingCas::new(Some(slot), change.apply(slot, extension, now), None, server, now))
+        Some((server, (slot.clone(), extension.clone())))
     }
 
-    pub(super) fn written(&mut self, at: usize, change: &Change, extension: Extension, result: CasResult) {
-        let slot = match result {
-            CasResult::Verified(slot, _) => *slot,
-            failed => {
-                self.tables[at].trouble = Some(unwritten(&failed).unwrap_or_else(invariant));
+    pub(super) fn written(&mut self, at: usize, change: &Change, result: Result<Verified, Unverified>) {
+        let Verified { slot, extension, .. } = match result {
+            Ok(written) => written,
+            Err(why) => {
+                self.tables[at].trouble = Some(unwritten(why).unwrap_or_else(invariant));
                 return self.coordinator.fail();
             }
         };

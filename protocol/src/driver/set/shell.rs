@@ -4,7 +4,7 @@ use super::coordinator::{Outcome, Step};
 use super::pass::Pass;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Owners};
 use crate::driver::publisher::{Ports, drive};
-use crate::driver::{Driver, Gate, Tick};
+use crate::driver::{Driver, Gate, Tick, cas};
 use crate::types::phase::Phase;
 use std::task::Poll;
 
@@ -47,10 +47,10 @@ where
                 continue;
             }
             Step::Write(at, change) => {
-                let Some((cas, mutation)) = pass.write(at, &change, env.now()) else { continue };
-                let extension = cas.extension().clone();
-                let (result, _) = crate::driver::cas::write(ports.control, cas, &mutation).await;
-                pass.written(at, &change, extension, result);
+                let now = env.now();
+                let Some((server, (slot, extension))) = pass.begin_write(at, &change, now) else { continue };
+                let next = change.apply(&slot, &extension, now);
+                pass.written(at, &change, cas::write(ports.control, &server, Some(&slot), next, now).await);
                 pass.tables[at].freed.into_iter().for_each(|phase| written(at, phase));
                 continue;
             }

@@ -1,13 +1,13 @@
 //! J-4: the facade's binding row, changed by its own CAS.
 
+use super::outcome::unwritten;
 use super::{Outcome, Ports, agreed_row, wait};
 use crate::admission::inventory;
 use crate::authority::control_table::{BINDING_KEY, FacadeBinding};
 use crate::authority::read::AuthorityRead;
-use crate::authority::{Mutation, MutationOutcome};
-use crate::driver::Memory;
-use crate::driver::cas::access_denied;
+use crate::authority::{Mutation, Unverified};
 use crate::driver::ports::{Catalog, ControlTable};
+use crate::driver::{Memory, cas};
 use crate::observation::inventory::Inventory;
 use crate::observation::members::{MembersAnswer, MembersAsk, Scope};
 use crate::record::VersionedRow;
@@ -16,8 +16,7 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{RootId, ServerUuid};
 use crate::types::rule::Rule;
-use crate::verdict::evidence;
-use crate::verdict::named_inventory;
+use crate::verdict::{evidence, named_inventory};
 
 /// A cluster, as a Rebound without target and operation names it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -131,21 +130,10 @@ where
         // A row that does not decode says nothing of the verdict.
         Err(finding) => return Some(wait(finding, memory)),
     }
-    let written = wanted.encode();
-    let answer = ports.control.mutate(&server, &Mutation::over(Some(&found), written.clone())).await;
-    if answer.transport_calls != 1 {
-        return Some(Outcome::Halted);
-    }
-    match answer.outcome {
-        MutationOutcome::Refused => return Some(wait(access_denied(), memory)),
-        MutationOutcome::Conflict | MutationOutcome::Unknown => return Some(wait(unconfirmed(), memory)),
-        MutationOutcome::Acknowledged => {}
-    }
-    match ports.control.read_exact(&server, BINDING_KEY).await {
-        Some((at, Some(now))) if at == server && now.row == written && now.version == found.version + 1 => {
-            None
-        }
-        _ => Some(wait(unconfirmed(), memory)),
+    match cas::write_row(ports.control, &server, &Mutation::over(Some(&found), wanted.encode())).await {
+        Ok(_) => None,
+        Err(Unverified::Conflict | Unverified::Unknown) => Some(wait(unconfirmed(), memory)),
+        Err(why) => Some(unwritten(why, memory)),
     }
 }
 

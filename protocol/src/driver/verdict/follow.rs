@@ -5,9 +5,9 @@ use super::{Outcome, Ports, SlotName, agreed, agreed_row, binding, look_extended
 use crate::admission::read_failures;
 use crate::authority::control_table::{BINDING_KEY, unbound};
 use crate::authority::local::{LocalOrder, LocalOutcome};
-use crate::authority::{Mutation, MutationOutcome, PendingCas, Write};
+use crate::authority::{Mutation, Unverified, Write};
 use crate::driver::Memory;
-use crate::driver::cas::{self, access_denied};
+use crate::driver::cas;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
 use crate::observation::inventory::Inventory;
 use crate::placement::{CopiesAsk, outdated};
@@ -40,11 +40,10 @@ pub async fn follow_cluster(
         let binding = read_by_all(root, inventory, control, BINDING_KEY).await?.ok_or_else(unbound)?;
         let next: Option<Mutation> = next_write(&binding, noted.as_ref(), inventory, environment.now())?;
         let Some(write) = next else { return Ok(Followed::of(noted.as_ref())) };
-        let answer = control.mutate(server, &write).await;
-        match answer.outcome {
-            _ if answer.transport_calls != 1 => return Err(None),
-            MutationOutcome::Refused => return Err(Some(access_denied())),
-            _ => {}
+        match cas::write_row(control, server, &write).await {
+            // The next round reads on every server what has become of the row.
+            Ok(_) | Err(Unverified::Conflict | Unverified::Unknown) => {}
+            Err(why) => return Err(cas::reason_to_wait(why)),
         }
     }
     Err(Some(binding::unconfirmed()))
@@ -140,10 +139,8 @@ where
         };
         let orders = step.map_err(waits)?.into_iter().map(order).collect();
         let write = Write { record: slot.record.clone(), extension, orders };
-        let (pending, mutation) = PendingCas::new(Some(&slot), write, None, server, now);
-        let (result, permits) = cas::write(ports.control, pending, &mutation).await;
-        cas::written(result)?;
-        for outcome in ports.ddl.send_local(permits).await {
+        let written = cas::write(ports.control, &server, Some(&slot), write, now).await;
+        for outcome in ports.ddl.send_local(written.map_err(cas::reason_to_wait)?.local).await {
             match outcome {
                 LocalOutcome::OneShotViolation => return Err(None),
                 LocalOutcome::Failed(code) => return Err(Some(waits(&server_error(code)))),

@@ -1,7 +1,7 @@
 //! How a pass over a verdict ends: it was stored earlier, it is not stored, or it is stored now by compare-and-swap.
 
 use super::{Outcome, Ports, wait};
-use crate::authority::{Now, PendingCas};
+use crate::authority::{Now, Unverified};
 use crate::driver::ports::{ControlTable, Processes};
 use crate::driver::{Memory, cas};
 use crate::record::{Extension, Record, Slot};
@@ -41,11 +41,13 @@ where
     let Some(server) = afresh.members.members.first().map(|m| m.server_uuid.clone()) else {
         return wait(Rule::B2.waits(ErrorCode::EndpointUnavailable, "no replica responded"), memory);
     };
-    let (pending, mutation) = PendingCas::new(Some(&afresh.slot), (record, extension), None, server, now);
-    match cas::written(cas::write(ports.control, pending, &mutation).await.0) {
-        Ok(slot) => Outcome::Applied(slot),
-        // The next read of the record tells whether the verdict is noted there, or its evidence is stale.
-        Err(Some(finding)) => wait(finding, memory),
-        Err(None) => Outcome::Halted,
+    match cas::write(ports.control, &server, Some(&afresh.slot), (record, extension), now).await {
+        Ok(written) => Outcome::Applied(Box::new(written.slot)),
+        Err(why) => unwritten(why, memory),
     }
+}
+
+/// The next read tells whether the verdict has taken effect, or its evidence is stale.
+pub(super) fn unwritten(why: Unverified, memory: &mut Memory) -> Outcome {
+    cas::reason_to_wait(why).map_or(Outcome::Halted, |finding| wait(finding, memory))
 }

@@ -1,7 +1,7 @@
 //! One compare-and-swap of the record, what its result leads to, and the statement that only a verified one may send.
 
-use crate::authority::local::LocalPermit;
-use crate::authority::{CasResult, DispatchPermit, MutationAnswer, PendingCas, Write};
+use crate::authority::{DispatchPermit, MutationAnswer, PendingCas, Unverified, Verified, Write};
+use crate::driver::cas;
 use crate::driver::ports::{Order, SendOutcome};
 use crate::driver::publication::outcome::requeue::cleanup_pause;
 use crate::driver::publication::{Call, Driver, End, Next, Requeue, State, Tick};
@@ -10,11 +10,9 @@ use crate::record::{Record, Slot, VersionedRow};
 use crate::sql::parse::Statement;
 use crate::strategy;
 use crate::strategy::exchange::classify::Classification;
-use crate::types::code::ErrorCode;
-use crate::types::finding::Finding;
+use crate::types::finding::{Finding, Severity};
 use crate::types::identity::ServerUuid;
 use crate::types::phase::{Actor, Edge, Phase, edge};
-use crate::types::rule::Rule;
 
 /// What a verified CAS leads to.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -100,12 +98,12 @@ impl Driver {
         answer: MutationAnswer,
         tick: &Tick,
     ) -> Next {
-        if let Some(result) = cas.after_answer(answer) {
-            if after == After::Prepared && matches!(result, CasResult::OutcomeUnknown) {
+        if let Err(why) = answer.acknowledged() {
+            if after == After::Prepared && why == Unverified::Unknown {
                 let over = self.seen_slot.as_ref().map(|slot| slot.version);
                 self.retries.unanswered_prepare = Some((over, Box::new(cas.write())));
             }
-            return self.write_judged(result, Vec::new(), after, tick);
+            return self.write_judged(Err(why), after, tick);
         }
         let (server, key) = cas.exact_read();
         self.state = State::ReadingBack(cas, after);
@@ -119,31 +117,21 @@ impl Driver {
         after: After,
         tick: &Tick,
     ) -> Next {
-        let extension = cas.extension().clone();
-        let (result, local) = cas.after_read_permitting(read);
-        if matches!(result, CasResult::Verified(..)) {
-            self.note_repair_progress(&extension);
-            self.extension = extension;
-        }
-        self.write_judged(result, local, after, tick)
+        self.write_judged(cas.verify(read), after, tick)
     }
 
-    fn write_judged(
-        &mut self,
-        result: CasResult,
-        local: Vec<LocalPermit>,
-        after: After,
-        tick: &Tick,
-    ) -> Next {
-        let (slot, permit) = match result {
-            CasResult::Verified(slot, permit) => (*slot, permit),
-            failed => {
-                return match unwritten(&failed) {
+    fn write_judged(&mut self, result: Result<Verified, Unverified>, after: After, tick: &Tick) -> Next {
+        let Verified { slot, extension, permit, local } = match result {
+            Ok(written) => written,
+            Err(why) => {
+                return match unwritten(why) {
                     Some(finding) => self.end_with(finding, tick),
                     None => self.halt(),
                 };
             }
         };
+        self.note_repair_progress(&extension);
+        self.extension = extension;
         if slot.record.is_move() {
             self.moves.written += 1;
         } else {
@@ -222,19 +210,15 @@ impl Driver {
     }
 }
 
-/// C-5: why a write was not verified; none = it was, or C-4 is broken.
-pub(crate) fn unwritten(result: &CasResult) -> Option<Finding> {
-    Some(match result {
-        CasResult::Conflict => Rule::C5
-            .waits(ErrorCode::CasConflict, "another reconcile changed the Keeper record first; retrying"),
-        CasResult::Refused => {
-            let message = "ClickHouse refused the write to the control table; check the grants and settings of the operator's user";
-            Rule::C4.blocks(ErrorCode::AccessDenied, message)
+/// What a publication reports of a write that does not count. None if the operator must halt.
+pub(crate) fn unwritten(why: Unverified) -> Option<Finding> {
+    let mut finding = cas::reason_to_wait(why)?;
+    match why {
+        Unverified::Conflict => {
+            finding.message = "another reconcile changed the Keeper record first; retrying".into()
         }
-        CasResult::OutcomeUnknown => {
-            let message = "the Keeper write got no response; the operator will re-read the record";
-            Rule::C7.waits(ErrorCode::CasOutcomeUnknown, message)
-        }
-        CasResult::Verified(..) | CasResult::OneShotViolation => return None,
-    })
+        Unverified::Refused => finding.severity = Severity::Block,
+        Unverified::Unknown | Unverified::NotSentOnce => {}
+    }
+    Some(finding)
 }

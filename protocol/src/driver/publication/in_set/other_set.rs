@@ -1,6 +1,6 @@
 //! S-3, S-5: what a publication, another set or the upkeep does about a record that a set holds.
 
-use crate::authority::{CasResult, PendingCas};
+use crate::authority::{PendingCas, Unverified};
 use crate::driver::intent::Intent;
 use crate::driver::publication::{Call, Driver, End, Input, Next, Requeue, State, Tick, record_read};
 use crate::driver::set::standing::{Change, Clearing, Standing, View, clearing, standing};
@@ -75,16 +75,16 @@ impl Driver {
                     Err(_) => self.wait_for_set(&slot, tick),
                 }
             }
-            (OtherSet::Writing(cas, aborts), Input::Mutated(answer)) => match cas.after_answer(answer) {
-                Some(CasResult::OneShotViolation) => self.halt(),
-                Some(_) => self.read_slot(State::ReadingSlot),
-                None => {
+            (OtherSet::Writing(cas, aborts), Input::Mutated(answer)) => match answer.acknowledged() {
+                Err(Unverified::NotSentOnce) => self.halt(),
+                Err(_) => self.read_slot(State::ReadingSlot),
+                Ok(()) => {
                     let (server, key) = cas.exact_read();
                     self.await_other_set(OtherSet::ReadingBack(cas, aborts), Call::ReadExact(server, key))
                 }
             },
             (OtherSet::ReadingBack(cas, aborts), Input::Exact(read)) => {
-                let reset = u32::from(aborts && matches!(cas.after_read(read), CasResult::Verified(..)));
+                let reset = u32::from(aborts && cas.verify(read).is_ok());
                 self.met.reset += reset;
                 if self.is_guest() || !self.extension.references.is_default() {
                     self.met.reference_resets += reset;
