@@ -12,7 +12,7 @@ use crate::authority::read::AuthorityRead;
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Member;
 use crate::observation::members::{MemberAnswer, MembersAnswer};
-use crate::record::{Extension, MemberTables, Others, Record, Retained};
+use crate::record::{FullRecord, MemberTables, Others, Retained};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::ServerUuid;
 use std::collections::BTreeSet;
@@ -54,7 +54,7 @@ impl Absence {
     /// # Errors
     /// Why the rollback needs them.
     pub(crate) fn of(
-        (record, extension): (&Record, &Extension),
+        record: &FullRecord,
         kept: &Retained,
         terms: &Terms,
         read: &AuthorityRead,
@@ -66,13 +66,13 @@ impl Absence {
             && cluster.members.len() == read.rows.len() + read.failures.len()
             && bound_to(cluster, &read.facades).is_ok()
             && kept.identities.iter().all(Option::is_some);
-        let has_references = !record.references_after(extension).is_default()
+        let has_references = !record.references_after().is_default()
             || terms.references.declared.iter().flatten().next().is_some();
         let is_lost = |shard: &Vec<&Member>| !shard.iter().any(|member| responds(&member.server_uuid));
         let groups = cluster.groups(kept.identities.iter().flatten());
         let obstacles = [
-            (extension.database.is_some(), "the database is Replicated"),
-            (extension.placement.is_some() || kept.placed, "the table has a TablePlacement"),
+            (record.extension.database.is_some(), "the database is Replicated"),
+            (record.extension.placement.is_some() || kept.placed, "the table has a TablePlacement"),
             (terms.partitions.apply() || !kept.partitions.is_empty(), "it restores partitions"),
             (has_references, "the table has references"),
             (terms.distribute_by.is_some(), "it has distributeBy"),
@@ -161,18 +161,14 @@ impl Absence {
     ///
     /// An absent replica is expected to have the tables of another in its shard, under the UUIDs that the record has for it.
     /// That includes an ALTER which it has yet to replicate.
-    pub(crate) fn bind(
-        &self,
-        mut admitted: Admitted,
-        (last, extension): (&Record, &Extension),
-    ) -> Option<Admitted> {
-        let (cluster, generations) = (&last.payload.inventory, last.generations(extension));
+    pub(crate) fn bind(&self, mut admitted: Admitted, last: &FullRecord) -> Option<Admitted> {
+        let (cluster, generations) = (&last.payload.inventory, last.generations());
         if self.members.holders(cluster) != admitted.inventory {
             return None;
         }
         let recorded = |member: &Member| -> Vec<Option<GenerationIdentity>> {
             let at = cluster.members.iter().position(|its| its == member);
-            let own = extension.tables_of(&last.payload, &member.server_uuid);
+            let own = last.extension.tables_of(&last.payload, &member.server_uuid);
             let retained = generations.iter().map(|kept| kept.identities.get(at?)?.clone());
             [own.predecessor, Some(own.desired)].into_iter().chain(retained).collect()
         };

@@ -5,7 +5,7 @@ use super::refused_macro;
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::Inventory;
 use crate::observation::members::MembersAnswer;
-use crate::record::{Ending, Extension, Recent, Slot};
+use crate::record::{Ending, FullSlot, Recent};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{CANDIDATE_INFIX, Names, PARTITION_INFIX, REPAIR_INFIX};
@@ -147,7 +147,7 @@ impl Leftover {
     pub(crate) fn check_unrecorded(
         &self,
         identities: &[Option<GenerationIdentity>],
-        (Slot { record, version }, extension): (&Slot, &Extension),
+        FullSlot { record, version }: &FullSlot,
         kube_uid: &str,
     ) -> Result<(), Finding> {
         let name = &self.names.candidate;
@@ -155,13 +155,13 @@ impl Leftover {
         let is_it = |known: &GenerationIdentity| {
             tables().any(|table| table.uuid == known.uuid || table.replicates_with(known))
         };
-        let generations = record.generations(extension);
+        let generations = record.generations();
         if generations.iter().any(|old| old.name == *name || old.identities.iter().flatten().any(is_it)) {
             return Err(kept("it is a retained table"));
         }
         let history = record.recent_with_self(*version);
         let was_published = |recent: &Recent| recent.ending == Ending::Completed;
-        let bound = extension.tables(&record.payload);
+        let bound = record.tables();
         if bound.iter().any(|own| own.predecessor.iter().chain([&own.desired]).any(is_it))
             || history
                 .iter()

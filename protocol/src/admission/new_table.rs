@@ -4,10 +4,11 @@
 
 use super::Terms;
 use super::checks::{CheckTerms, ContentAnswer, ContentAsk, recheck};
-use super::revalidation::{Revalidation, revalidate_with};
+use super::revalidation::Revalidation;
+use crate::admission::revalidation::still_admissible;
 use crate::observation::generation::TableFact;
 use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
-use crate::record::{Extension, Record};
+use crate::record::FullRecord;
 use crate::types::code::ErrorCode;
 use crate::types::identity::{Names, ServerUuid};
 use crate::types::rule::Rule;
@@ -75,27 +76,25 @@ impl Place {
 
 /// Convergence and `rows`. What admission accepted about the old table is not asked again, so the record alone is enough.
 pub(crate) fn judge(
-    record: &Record,
-    extension: &Extension,
+    record: &FullRecord,
     declared_internal_replication: bool,
     terms: &Terms,
     collected: &MembersAnswer,
 ) -> Revalidation {
     let terms = Terms { unreplicated_targets: true, ..terms.clone() };
-    revalidate_with(record, extension, declared_internal_replication, &terms, collected)
+    still_admissible(record, declared_internal_replication, &terms, collected)
 }
 
 /// Whether the new table still has the content that was checked and approved. The checks do not run again.
 pub(crate) fn judge_content(
-    record: &Record,
-    extension: &Extension,
+    record: &FullRecord,
     checks: &CheckTerms,
     answer: &ContentAnswer,
 ) -> Revalidation {
     // the results are bound to the replicas that the checks saw.
-    let seen = record.without_absent(extension);
-    let record = seen.as_ref().map_or(record, |(record, _)| record);
-    match recheck(record, extension.checked.as_deref(), checks, answer) {
+    let seen = record.without_absent();
+    let record = seen.as_ref().unwrap_or(record);
+    match recheck(record, record.extension.checked.as_deref(), checks, answer) {
         Revalidation::Changed(finding) if finding.code == ErrorCode::ChecksRunning => Revalidation::Changed(
             Rule::Q2.blocks(ErrorCode::CheckNotRun, "checks: the tables changed after they were checked"),
         ),

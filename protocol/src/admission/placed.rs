@@ -5,7 +5,7 @@ use crate::observation::generation::TableFact;
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::MembersAnswer;
 use crate::observation::others::Others;
-use crate::record::{Extension, Placement, Slot};
+use crate::record::{FullSlot, Placement};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -35,17 +35,13 @@ pub struct Located {
 
 /// The placement that an admission goes by. A table that is back on every replica stores none, but the generation that a rollback
 /// `restores` may be from a time when it had fewer holders.
-pub(crate) fn in_force(
-    slot: Option<&Slot>,
-    extension: &Extension,
-    restores: Option<Digest>,
-) -> Option<Placement> {
-    if let Some(stored) = &extension.placement {
+pub(crate) fn in_force(slot: Option<&FullSlot>, restores: Option<Digest>) -> Option<Placement> {
+    let record = &slot?.record;
+    if let Some(stored) = &record.extension.placement {
         return Some((**stored).clone());
     }
-    let (record, restores) = (&slot?.record, restores?);
-    let is_placed =
-        record.generations(extension).iter().any(|kept| kept.operation == restores && kept.placed);
+    let restores = restores?;
+    let is_placed = record.generations().iter().any(|kept| kept.operation == restores && kept.placed);
     is_placed.then(|| Placement::new(record.payload.inventory.members.clone(), Vec::new(), false))
 }
 

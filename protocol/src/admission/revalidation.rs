@@ -3,7 +3,7 @@
 use crate::admission::layout::whole;
 use crate::admission::{Admitted, Terms, admit_with, read_failures};
 use crate::observation::members::MembersAnswer;
-use crate::record::{Extension, MemberTables, Record};
+use crate::record::{Extension, FullRecord, MemberTables, Record};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::remedies;
@@ -49,11 +49,20 @@ pub fn revalidate_with(
     terms: &Terms,
     answer: &MembersAnswer,
 ) -> Revalidation {
+    still_admissible(&FullRecord::of(record, extension), declared_internal_replication, terms, answer)
+}
+
+pub(crate) fn still_admissible(
+    record: &FullRecord,
+    declared_internal_replication: bool,
+    terms: &Terms,
+    answer: &MembersAnswer,
+) -> Revalidation {
     if let Some(finding) = read_failures(&answer.failures) {
         return Revalidation::Unreadable(finding);
     }
     let p = &record.payload;
-    let recorded = extension.tables(p);
+    let recorded = record.tables();
     let differs = |now: &Admitted, differs: fn(&MemberTables, &MemberTables) -> bool| {
         now.by_member.iter().zip(&recorded).any(|(now, then)| differs(now, then))
     };

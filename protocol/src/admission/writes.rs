@@ -3,7 +3,7 @@
 use super::age::{Creation, Creations};
 use super::{Terms, read_failures};
 use crate::observation::generation::GenerationIdentity;
-use crate::record::{Extension, Load, MemberTables, Retained};
+use crate::record::{Load, MemberTables, Retained};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -76,7 +76,7 @@ pub(crate) struct Writes<'a> {
 impl<'a> Writes<'a> {
     pub(crate) fn of(
         tables: &[MemberTables],
-        extension: &'a Extension,
+        loads: &'a [Load],
         answer: &'a Creations,
     ) -> Result<Self, Finding> {
         read_failures(&answer.failures).map_or(Ok(()), Err)?;
@@ -87,7 +87,7 @@ impl<'a> Writes<'a> {
             Rule::X6.waits(ErrorCode::CandidateNotConverged, message)
         })?;
         let live = last_writes(answer, &old);
-        let published = extension.loads.iter().find(|load| load.version == version(&live));
+        let published = loads.iter().find(|load| load.version == version(&live));
         Ok(Self { created, live, candidate: last_writes(answer, &new), published })
     }
 

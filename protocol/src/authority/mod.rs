@@ -5,7 +5,7 @@ pub mod local;
 pub(crate) mod read;
 pub mod refusal;
 
-use crate::record::{Extension, RawRow, Record, Slot, VersionedRow};
+use crate::record::{FullRecord, FullSlot, RawRow, Slot, VersionedRow};
 use crate::sql::parse::Statement;
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, CorrelationToken, ServerUuid};
@@ -145,32 +145,29 @@ impl Expected {
 /// A record that was written and read back, with the statements that this permits.
 #[derive(Debug)]
 pub(crate) struct Verified {
-    pub(crate) slot: Slot,
-    pub(crate) extension: Extension,
+    pub(crate) slot: FullSlot,
     pub(crate) permit: Option<DispatchPermit>,
     pub(crate) local: Vec<local::LocalPermit>,
 }
 
-/// The next version of a Keeper record. The record and its extension are always written together.
+/// The next version of a Keeper record.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Write {
-    pub(crate) record: Record,
-    pub(crate) extension: Extension,
+    pub(crate) record: FullRecord,
     /// The statements for single servers that a verified write permits. The record must hold every name that they use.
     pub(crate) orders: Vec<local::LocalOrder>,
 }
 
-impl From<(Record, Extension)> for Write {
-    fn from((record, extension): (Record, Extension)) -> Self {
-        Self { record, extension, orders: Vec::new() }
+impl From<FullRecord> for Write {
+    fn from(record: FullRecord) -> Self {
+        Self { record, orders: Vec::new() }
     }
 }
 
 /// A CAS under way: what was asked, to be judged by its answer and the exact read.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct PendingCas {
-    record: Record,
-    extension: Extension,
+    record: FullRecord,
     expected: Expected,
     dispatch: Option<(Action, CorrelationToken, Box<Statement>)>,
     local: Vec<local::LocalOrder>,
@@ -196,16 +193,16 @@ impl PendingCas {
     /// The INSERT of a first record (C-2), or the versioned update `from` a record (C-3). `statement` is what the permit will
     /// allow. Only a dispatching edge of the transition table has one.
     pub(crate) fn new(
-        from: Option<&Slot>,
+        from: Option<&FullSlot>,
         write: impl Into<Write>,
         statement: Option<Statement>,
         server: ServerUuid,
         begun: Now,
     ) -> (Self, Mutation) {
-        let Write { record, extension, orders: local } = write.into();
-        let record = record.sealed(&extension);
-        let written = record.encode_extended(&extension);
-        let update = |from: &Slot| {
+        let Write { record, orders: local } = write.into();
+        let record = record.sealed();
+        let written = record.encode();
+        let update = |from: &FullSlot| {
             let expected = Predicate {
                 version: from.version,
                 operation_id: from.record.operation.to_string(),
@@ -219,7 +216,7 @@ impl PendingCas {
         let dispatch = record.last_dispatch().zip(statement);
         let dispatch =
             dispatch.map(|(last, statement)| (last.action, last.token.clone(), Box::new(statement)));
-        (Self { record, extension, expected, dispatch, local, begun }, mutation)
+        (Self { record, expected, dispatch, local, begun }, mutation)
     }
 
     /// The key, and the server that must be read: the one that was written to.
@@ -234,13 +231,15 @@ impl PendingCas {
 
     /// C-3: judges the exact read that followed an acknowledgement. `read` is none when it failed.
     pub fn after_read(self, read: Option<(ServerUuid, Option<VersionedRow>)>) -> CasResult {
-        self.verify(read).map_or_else(CasResult::from, |it| CasResult::Verified(Box::new(it.slot), it.permit))
+        self.verify(read)
+            .map_or_else(CasResult::from, |it| CasResult::Verified(Box::new(it.slot.base()), it.permit))
     }
 
     /// The only source of permits (C-6).
     pub(crate) fn verify(self, read: ReadBack) -> Result<Verified, Unverified> {
         self.expected.check(read)?;
-        let lifts_drop_limit = self.extension.partial.is_some() || self.extension.retention.moves.is_some();
+        let extension = &self.record.extension;
+        let lifts_drop_limit = extension.partial.is_some() || extension.retention.moves.is_some();
         let permit = self.dispatch.map(|(action, token, statement)| DispatchPermit {
             operation: self.record.operation,
             epoch: self.record.epoch,
@@ -252,13 +251,13 @@ impl PendingCas {
             lifts_drop_limit: lifts_drop_limit && action == Action::Drop,
         });
         let local = self.local.into_iter().map(|order| local::LocalPermit { order, begun: self.begun });
-        let slot = Slot { record: self.record, version: self.expected.version };
-        Ok(Verified { slot, extension: self.extension, permit, local: local.collect() })
+        let slot = FullSlot { record: self.record, version: self.expected.version };
+        Ok(Verified { slot, permit, local: local.collect() })
     }
 
     /// What is being written, without its statements.
     pub(crate) fn write(&self) -> Write {
-        (self.record.clone(), self.extension.clone()).into()
+        self.record.clone().into()
     }
 }
 

@@ -1,7 +1,7 @@
 //! what the operator has to do for a target although no publication asks for it, and when.
 
 use crate::admission::preflight::RetainedSizes;
-use crate::record::{Destination, Extension, Record, Retained};
+use crate::record::{Destination, Extension, FullRecord, Record, Retained};
 use crate::types::limits::{RETAINED_MAX, SET_STANDSTILL_MS, STAGED_GRACE_MS};
 
 /// What the operator knows of a target beside its record.
@@ -33,31 +33,30 @@ impl Upkeep {
 
     /// When the next thing is due, by the wall clock. None if there is nothing to do.
     pub fn due_ms(&self, record: &Record, extension: &Extension) -> Option<u64> {
-        if record.is_held_by_set(extension) {
+        let record = &FullRecord::of(record, extension);
+        if record.is_held_by_set() {
             return Some(record.payload.updated_ms.saturating_add(SET_STANDSTILL_MS));
         }
-        if self.carries_on(record, extension) || has_fences(record) {
+        if self.carries_on(record) || has_fences(record) {
             return Some(0);
         }
-        self.next_task(record, extension, &[]).map(|(due_ms, _)| due_ms)
+        self.next_task(record, &[]).map(|(due_ms, _)| due_ms)
     }
 
     /// whether this is a publication that goes on without its object.
-    pub(crate) fn carries_on(&self, record: &Record, extension: &Extension) -> bool {
+    pub(crate) fn carries_on(&self, record: &FullRecord) -> bool {
         let is_open = record.phase.keeps_evidence() && record.epoch > 0 && !record.is_move();
-        is_open && (self.automatic_repair || extension.repair.is_some() || extension.rebuild.is_some())
+        is_open
+            && (self.automatic_repair
+                || record.extension.repair.is_some()
+                || record.extension.rebuild.is_some())
     }
 
-    pub(crate) fn next_task(
-        &self,
-        record: &Record,
-        extension: &Extension,
-        except: &[Task],
-    ) -> Option<(u64, Task)> {
-        if record.is_move() && !record.phase.is_final() && extension.transition.is_none() {
+    pub(crate) fn next_task(&self, record: &FullRecord, except: &[Task]) -> Option<(u64, Task)> {
+        if record.is_move() && !record.phase.is_final() && record.extension.transition.is_none() {
             return Some((0, Task::Resume));
         }
-        let generations = record.generations(extension);
+        let generations = record.generations();
         let expiry = |due_ms, kept: &Retained| (due_ms, Task::Move(kept.clone(), Destination::Dropped));
         let is_open = |(_, task): &(u64, Task)| !except.contains(task);
         if generations.len() > RETAINED_MAX {

@@ -4,7 +4,7 @@ use crate::admission::Admitted;
 use crate::admission::preflight::Accepted;
 use crate::authority::Now;
 use crate::observation::generation::GenerationIdentity;
-use crate::record::{Ending, Extension, MemberTables, Owner, Payload, Recent, Record, Slot};
+use crate::record::{Ending, Extension, FullRecord, FullSlot, MemberTables, Owner, Payload, Recent, Record};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -61,19 +61,18 @@ impl Intent {
         target_key(self.root, &self.names.cluster, &self.names.database, &self.names.target)
     }
 
-    /// PREPARED in this record format, for a free slot or over a final one (C-2, C-8, H-3). `earlier` is that slot's extension.
+    /// PREPARED in this record format, for a free slot or over a final one (C-2, C-8, H-3).
     ///
     /// # Errors
     /// A finding of B-7 or C-9, or `INTERNAL_INVARIANT`.
     pub(crate) fn prepare(
         &self,
-        over: Option<&Slot>,
-        earlier: &Extension,
+        over: Option<&FullSlot>,
         admitted: Admitted,
         format: u32,
         now: Now,
         random: &Random,
-    ) -> Result<(Record, Extension), Finding> {
+    ) -> Result<FullRecord, Finding> {
         if let Some(slot) = over
             && edge(Actor::Taker, slot.record.phase, Phase::Prepared) != Some(Edge::TakeOver)
         {
@@ -83,11 +82,11 @@ impl Intent {
         let Admitted {
             bound, by_member, others, database, checked, retention, assessed, partial, loads, ..
         } = admitted;
-        let before = over.map(|slot| earlier.tables(&slot.record.payload)).unwrap_or_default();
+        let before = over.map(|slot| slot.record.tables()).unwrap_or_default();
         let is_own = over.is_some_and(|slot| slot.record.operation == self.operation);
         self.check_direction(if is_own { &before } else { &[] }, &by_member)?;
         check_path(&before, &by_member)?;
-        let mut record = Record {
+        let base = Record {
             operation: self.operation,
             fence: FenceToken::draw(random),
             phase: Phase::Prepared,
@@ -115,29 +114,23 @@ impl Intent {
                 receipt: None,
             },
         };
-        let retained = over.map(|slot| slot.record.generations(earlier)).unwrap_or_default();
-        let mut extension = Extension { retained, retention, database, checked, ..Extension::default() };
-        extension.partial = partial;
-        extension.loads = loads.unwrap_or_else(|| earlier.loads.clone());
-        extension.spans = over.map(|slot| slot.record.spans(earlier)).unwrap_or_default();
-        if let Some(slot) = over {
-            extension.placement.clone_from(&earlier.placement);
-            extension.realign(&slot.record.payload.inventory, &record.payload.inventory);
-        }
-        extension.others = others;
-        let inherited = || over.map(|slot| slot.record.references_after(earlier)).unwrap_or_default();
-        extension.references = assessed.map_or_else(inherited, |assessed| assessed.references);
-        extension.bind(&mut record.payload, by_member);
-        if !record.can_store(&extension) {
+        let inherited = over.map(|slot| slot.record.inheritance(&base.payload.inventory)).unwrap_or_default();
+        let loads = loads.unwrap_or(inherited.loads);
+        let references = assessed.map_or(inherited.references, |assessed| assessed.references);
+        let extension =
+            Extension { retention, database, checked, partial, others, loads, references, ..inherited };
+        let mut record = FullRecord { base, extension };
+        record.bind(by_member);
+        if !record.can_store() {
             let message = "the operator has not yet upgraded the control table's binding row, which this publication needs; retrying";
             return Err(Rule::O2.waits(ErrorCode::AuthorityUnavailable, message));
         }
-        check_size(&record, &extension)?;
-        Ok((record, extension))
+        check_size(&record)?;
+        Ok(record)
     }
 
     /// B-7 (m), C-9, api: what the slot's history refuses.
-    pub(crate) fn check_slot(&self, over: Option<&Slot>) -> Result<(), Finding> {
+    pub(crate) fn check_slot(&self, over: Option<&FullSlot>) -> Result<(), Finding> {
         let Some(slot) = over else { return Ok(()) };
         let recent = slot.record.recent_with_self(slot.version);
         let fences = slot.record.fences();
@@ -151,17 +144,13 @@ impl Intent {
         }
         // One place is kept for a publication that a verdict ends without an account of its entry.
         if fences.len() >= FENCED_NAMES_MAX {
-            let message = format!(
-                "the Keeper record has {} fenced names; clear them with NameCleared verdicts",
-                fences.len()
-            );
-            return Err(Rule::C9.blocks(ErrorCode::FenceLimit, message));
+            return Err(too_many_fences(fences.len()));
         }
         self.check_newer(slot)
     }
 
     /// api: an object does not publish over a newer one.
-    pub(crate) fn check_newer(&self, slot: &Slot) -> Result<(), Finding> {
+    pub(crate) fn check_newer(&self, slot: &FullSlot) -> Result<(), Finding> {
         let recent = slot.record.recent_with_self(slot.version);
         // T-1: between two publications of partitions, their lists decide.
         let both_partial = |r: &Recent| self.names.is_partial() && self.names.is_source(&r.candidate);
@@ -223,7 +212,7 @@ fn check_path(before: &[MemberTables], now: &[MemberTables]) -> Result<(), Findi
 }
 
 /// PREPARED -> RELEASED (C-10) or DISPATCHING -> RELEASED (C-12).
-pub(crate) fn release(slot: &Slot, now: Now) -> Option<Record> {
+pub(crate) fn release(slot: &FullSlot, now: Now) -> Option<FullRecord> {
     edge(Actor::Own, slot.record.phase, Phase::Released)?;
     let mut next = slot.record.clone();
     next.phase = Phase::Released;
@@ -232,8 +221,8 @@ pub(crate) fn release(slot: &Slot, now: Now) -> Option<Record> {
 }
 
 /// C-9: an operation takes the slot only if its record fits to the end.
-pub(crate) fn check_size(record: &Record, extension: &Extension) -> Result<(), Finding> {
-    let (bytes, limit) = (record.worst_case_bytes_with(extension), record.bytes_max());
+pub(crate) fn check_size(record: &FullRecord) -> Result<(), Finding> {
+    let (bytes, limit) = (record.worst_case_bytes(), record.bytes_max());
     if bytes > limit {
         let message = format!(
             "the Keeper record could grow to {bytes} bytes, {limit} allowed; use shorter host names or fewer replicas"
@@ -241,6 +230,11 @@ pub(crate) fn check_size(record: &Record, extension: &Extension) -> Result<(), F
         return Err(Rule::C9.blocks(ErrorCode::UnsupportedTopology, message));
     }
     Ok(())
+}
+
+pub(super) fn too_many_fences(count: usize) -> Finding {
+    let message = format!("the Keeper record has {count} fenced names; clear them with NameCleared verdicts");
+    Rule::C9.blocks(ErrorCode::FenceLimit, message)
 }
 
 pub(crate) fn invariant() -> Finding {

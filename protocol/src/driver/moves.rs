@@ -2,12 +2,14 @@
 
 use crate::admission::retention::{Holding, holding, is_below};
 use crate::authority::Now;
-use crate::driver::intent::{Intent, check_size, invariant};
+use crate::driver::intent::{Intent, check_size, invariant, too_many_fences};
 use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::MembersAnswer;
-use crate::record::{Destination, Extension, MemberTables, Move, Payload, Record, Retained, Retention, Slot};
+use crate::record::{
+    Destination, Extension, FullRecord, FullSlot, MemberTables, Move, Payload, Record, Retained,
+};
 use crate::strategy;
 use crate::strategy::exchange::classify::Classification;
 use crate::types::canonical::Canonical;
@@ -23,7 +25,7 @@ use crate::types::rule::Rule;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct PlannedMove {
     /// The record that it replaces.
-    pub(crate) over: Slot,
+    pub(crate) over: FullSlot,
     pub(crate) generation: Retained,
     pub(crate) to: Destination,
     /// the record does not list the table. Its identities were just read, in the order of the present inventory.
@@ -45,25 +47,21 @@ impl PlannedMove {
     /// Whatever would keep the move from finishing is found here, before it holds up publications.
     pub(crate) fn record(
         &self,
-        (intent, inherited): (&Intent, &Extension),
+        intent: &Intent,
         (inventory, database): (Inventory, Option<ReplicatedDatabase>),
         answer: &MembersAnswer,
         (now, random): (Now, &Random),
-    ) -> Result<(Record, Extension), Finding> {
-        let Slot { record: last, version } = &self.over;
+    ) -> Result<FullRecord, Finding> {
+        let FullSlot { record: last, version } = &self.over;
         edge(Actor::Taker, last.phase, Phase::Prepared).ok_or_else(invariant)?;
         let fenced = last.fences();
         if fenced.len() >= FENCED_NAMES_MAX {
-            let message = format!(
-                "the Keeper record has {} fenced names; clear them with NameCleared verdicts",
-                fenced.len()
-            );
-            return Err(Rule::C9.blocks(ErrorCode::FenceLimit, message));
+            return Err(too_many_fences(fenced.len()));
         }
         let found = self.found(&inventory, answer)?;
         let exists = found.is_some();
         // P-6: a statement for the one engine must not reach a database with the other.
-        if exists && !self.leftover && database.is_some() != inherited.database.is_some() {
+        if exists && !self.leftover && database.is_some() != last.extension.database.is_some() {
             let message = format!(
                 "{} is kept, because its database has another engine now; drop it yourself",
                 self.generation.name
@@ -80,22 +78,16 @@ impl PlannedMove {
         let tables: Vec<MemberTables> = tables.collect();
 
         let to = if exists { self.to.clone() } else { Destination::Dropped };
-        let mut retained = last.generations(inherited);
+        let mut extension = Extension { database, ..last.inheritance(&inventory) };
+        let retained = &mut extension.retained;
         retained.retain(|kept| to != Destination::Dropped || kept.operation != self.generation.operation);
         if retained.len() > RETAINED_MAX {
             return Err(invariant());
         }
-        let moves = Some(Move { generation: self.generation.operation, to });
-        let retention = Retention { moves, ..Retention::default() };
-        let mut extension = Extension { retained, retention, database, ..Extension::default() };
-        extension.placement.clone_from(&inherited.placement);
-        extension.references = last.references_after(inherited);
-        extension.spans = last.spans(inherited);
-        extension.loads.clone_from(&inherited.loads);
-        extension.realign(&last.payload.inventory, &inventory);
+        extension.retention.moves = Some(Move { generation: self.generation.operation, to });
         let operation =
             Canonical::new("move/v1").bytes(last.key().bytes()).number(*version).bytes(&random.0).digest();
-        let mut record = Record {
+        let base = Record {
             operation,
             fence: FenceToken::draw(random),
             phase: if exists { Phase::Committed } else { Phase::Completed },
@@ -120,16 +112,17 @@ impl PlannedMove {
                 ..last.payload.clone()
             },
         };
-        extension.bind(&mut record.payload, tables);
+        let mut record = FullRecord { base, extension };
+        record.bind(tables);
         if exists {
-            check_size(&record, &extension)?;
+            check_size(&record)?;
         }
         if exists && self.to == Destination::Dropped {
             // N-4.
             let unfit = strategy::cleanup_findings(&record, Classification::Cleanup, answer);
             unfit.into_iter().next().map_or(Ok(()), Err)?;
         }
-        Ok((record, extension))
+        Ok(record)
     }
 
     /// The generation's identity on each member, as it is printed now. None if no member has it.

@@ -19,7 +19,7 @@ use crate::observation::database::{DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Inventory;
 use crate::observation::members::{MembersAsk, Scope};
-use crate::record::{Destination, Owner, Payload, Record, Retained, Slot, v2};
+use crate::record::{Destination, Extension, FullRecord, FullSlot, Owner, Payload, Record, Retained, v2};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -52,7 +52,7 @@ pub struct Pruner<'a, C, K, E> {
 /// A table that may be dropped, for as long as the record has the version that was judged.
 #[derive(Debug)]
 pub struct Prunable {
-    over: Option<Slot>,
+    over: Option<FullSlot>,
     write: Write,
     server: ServerUuid,
 }
@@ -78,11 +78,11 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
         let intent = self.intent(names, &names.target);
         let read = read_record(&intent, &self.control.read_all(&intent.key().to_string()).await, 0)?;
         read.missing.map_or(Ok(()), Err)?;
-        let (over, inherited) = (read.slot, read.extension);
+        let over = read.slot;
         if let Some(held) = over.as_ref().filter(|slot| !slot.record.phase.is_final()) {
             return Err(held_by(held));
         }
-        if over.as_ref().is_some_and(|slot| slot.record.generations(&inherited).len() > RETAINED_MAX) {
+        if over.as_ref().is_some_and(|slot| slot.record.generations().len() > RETAINED_MAX) {
             return Err(Rule::R5.waits(ErrorCode::AuthorityConflict, "a retained table must expire first"));
         }
         if record_format(&read.facades) != v2::SCHEMA {
@@ -102,7 +102,7 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
         };
         let identities = table.identities(&cluster, &answer)?;
         if let Some(slot) = &over {
-            table.check_unrecorded(&identities, (slot, &inherited), &self.owner.kube_uid)?;
+            table.check_unrecorded(&identities, slot, &self.owner.kube_uid)?;
         }
         let (Some(any), Some(subject)) = (
             identities.iter().flatten().next().cloned(),
@@ -114,7 +114,7 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
         preflight::check(names, &subject, &facts)?;
         table.check_idle(&cluster, &self.catalog.activity().await)?;
 
-        if let Some(placement) = &inherited.placement {
+        if let Some(placement) = over.as_ref().and_then(|slot| slot.record.extension.placement.as_ref()) {
             placement.others_in(&cluster).lend_target(&names.target, &mut answer);
         }
         let (now, random) = (self.environment.now(), self.environment.random());
@@ -130,7 +130,7 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
             rebuilt: false,
         };
         let planned = PlannedMove { over: last, generation, to: Destination::Dropped, leftover: true };
-        let write = planned.record((&intent, &inherited), (cluster, database), &answer, (now, &random))?;
+        let write = planned.record(&intent, (cluster, database), &answer, (now, &random))?;
         Ok(Prunable { over, write: write.into(), server: read.server })
     }
 
@@ -148,7 +148,7 @@ impl<C: ControlTable, K: Catalog, E: Environment> Pruner<'_, C, K, E> {
         let (names, operation) = (&prunable.write.record.payload.names, prunable.operation());
         let intent = self.intent(names, &names.target);
         let read = read_record(&intent, &self.control.read_all(&intent.key().to_string()).await, 0);
-        let Slot { record, version } = read.ok()?.slot?;
+        let FullSlot { record, version } = read.ok()?.slot?;
         if record.operation == operation {
             return record.phase.is_final().then_some(true);
         }
@@ -199,7 +199,7 @@ fn without_history(
     inventory: &Inventory,
     table: &GenerationIdentity,
     random: &Random,
-) -> Slot {
+) -> FullSlot {
     let payload = Payload {
         schema: v2::SCHEMA,
         owner: intent.owner.clone(),
@@ -223,5 +223,6 @@ fn without_history(
         receipt: None,
     };
     let (operation, fence) = (intent.operation, FenceToken::draw(random));
-    Slot { record: Record { operation, fence, phase: Phase::Completed, epoch: 0, payload }, version: 0 }
+    let base = Record { operation, fence, phase: Phase::Completed, epoch: 0, payload };
+    FullSlot { record: FullRecord { base, extension: Extension::default() }, version: 0 }
 }

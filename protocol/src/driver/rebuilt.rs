@@ -3,14 +3,14 @@
 use super::intent::Intent;
 use crate::admission::Terms;
 use crate::observation::generation::GenerationIdentity;
-use crate::record::{Ending, Extension, Recent, Record, Slot};
+use crate::record::{Ending, FullSlot, Recent, Record};
 use crate::types::canonical::Digest;
 use crate::types::identity::{Invocation, operation_id};
 
 /// The id under which this very request has ended in another Kubernetes cluster.
 ///
 /// Only an `invocationId` proves that. The same names and row count may stand for new data, whose table need not exist yet.
-pub(super) fn earlier_operation(intent: &Intent, terms: &Terms, slot: &Slot) -> Option<Digest> {
+pub(super) fn earlier_operation(intent: &Intent, terms: &Terms, slot: &FullSlot) -> Option<Digest> {
     // An object that has taken the record stays with the id under which it did.
     let invocation = Invocation::Given(terms.invocation.clone().filter(|_| intent.witnessed.is_none())?);
     let Intent { owner, plan, root, names, .. } = intent;
@@ -37,14 +37,14 @@ pub struct Listed {
 }
 
 impl Listed {
-    pub(super) fn of(slot: &Slot, extension: &Extension, operation: Digest) -> Option<Self> {
-        let Slot { record, version } = slot;
+    pub(super) fn of(slot: &FullSlot, operation: Digest) -> Option<Self> {
+        let FullSlot { record, version } = slot;
         let mut completed = record.recent_with_self(*version);
         completed.retain(|recent| recent.ending == Ending::Completed);
         let entry = completed.iter().rfind(|recent| recent.operation == operation)?.clone();
-        let retained = record.generations(extension).into_iter().flat_map(|kept| kept.identities).flatten();
+        let retained = record.generations().into_iter().flat_map(|kept| kept.identities).flatten();
         let bound = record.payload.predecessor.iter().chain([&record.payload.desired]).cloned();
         let table = bound.chain(retained).find(|table| table.digest() == entry.desired);
-        Some(Self { is_last: completed.last() == Some(&entry), entry, table, record: record.clone() })
+        Some(Self { is_last: completed.last() == Some(&entry), entry, table, record: record.base.clone() })
     }
 }

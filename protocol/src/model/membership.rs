@@ -142,7 +142,7 @@ fn follow_record(steps: &mut Steps<'_>, bound: &Inventory) {
     else {
         return;
     };
-    let Ok(next) = rebound(&afresh, &extension, bound, real::now(false)) else { return };
+    let Ok(next) = rebound(&afresh, bound, real::now(false)) else { return };
     let (_, mutation) = PendingCas::new(Some(&afresh.slot), next, None, server.clone(), real::now(false));
     let call = steps.engine.calls.id(CallData::Mutate(server, mutation));
     steps.fair(Label("the operator rebinds the record: members", bound.members.len(), 0), |_, next| {

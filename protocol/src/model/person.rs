@@ -6,17 +6,16 @@ use super::engine::{CallData, Engine, Stmt};
 use super::input::{Exec, scanned};
 use super::judge::{apply, enqueue};
 use super::next::{Label, Steps};
-use super::real;
 use super::state::{Entry, Last, Member, Stage, State};
-use super::worker;
+use super::{real, worker};
 use crate::adjudicate::{SlotName, ask};
 use crate::admission::inventory;
 use crate::authority::{Mutation, PendingCas};
 use crate::evidence;
 use crate::identity::{Action, CANDIDATE_INFIX, RETIRED_INFIX};
-use crate::record::{Record, Slot};
+use crate::record::{FullSlot, Record};
 use crate::sqltext::{Ddl, Statement, TableName};
-use crate::verdict::{Afresh, Decision, Verdict, judge_extended};
+use crate::verdict::{Decision, Inspection, Verdict};
 
 /// Names that no statement of ours ever says begin with this.
 const KEPT: &str = "kept_";
@@ -209,20 +208,14 @@ fn decide(steps: &mut Steps<'_>, op: usize, decision: &Decision, late: bool) {
         decision: decision.clone(),
         evidence: afresh.digest(),
     };
-    let Some(Ok((_, extension))) =
-        state.row().map(|row| Record::decode_extended(&steps.engine.rows.get(row).row))
-    else {
-        return;
-    };
-    let judge = |afresh: &Afresh| judge_extended(&verdict, afresh, &extension, real::now(false));
-    let Ok((record, extension)) = judge(&afresh) else { return };
-    if late && judge(&Afresh { deadlines_past: false, ..afresh.clone() }).is_ok() {
+    let judge = |afresh: &Inspection| crate::verdict::apply(&verdict, afresh, real::now(false));
+    let Ok(record) = judge(&afresh) else { return };
+    if late && judge(&Inspection { deadlines_past: false, ..afresh.clone() }).is_ok() {
         return;
     }
     steps.engine.reached.insert(format!("verdict {} on {}", decision.as_str(), afresh.slot.record.phase));
     let Some(server) = real::server(0) else { return };
-    let (_, mutation) =
-        PendingCas::new(Some(&afresh.slot), (record, extension), None, server.clone(), real::now(false));
+    let (_, mutation) = PendingCas::new(Some(&afresh.slot), record, None, server.clone(), real::now(false));
     let call = steps.engine.calls.id(CallData::Mutate(server, mutation));
     let step = |engine: &mut Engine, next: &mut State| {
         if late {
@@ -235,10 +228,9 @@ fn decide(steps: &mut Steps<'_>, op: usize, decision: &Decision, late: bool) {
     if late { worker::after_wait(steps, None, label, step) } else { steps.person(label, step) }
 }
 
-pub(super) fn afresh(engine: &mut Engine, state: &State, late: bool) -> Option<Afresh> {
+pub(super) fn afresh(engine: &mut Engine, state: &State, late: bool) -> Option<Inspection> {
     let row = engine.rows.get(state.row()?);
-    let (record, extension) = Record::decode_extended(&row.row).ok()?;
-    let slot = Slot { version: row.version, record };
+    let slot = FullSlot::decode(&row).ok()?;
     let names = &slot.record.payload.names;
     let name = SlotName {
         root: real::root(),
@@ -248,10 +240,17 @@ pub(super) fn afresh(engine: &mut Engine, state: &State, late: bool) -> Option<A
         declared_internal_replication: false,
     };
     let found: Vec<Option<u32>> = state.members.iter().map(|m| m.up.then_some(m.tables)).collect();
-    let members = super::input::members(engine, &ask(&name, &slot.record, &extension), &found).ok()?;
+    let members = super::input::members(engine, &ask(&name, &slot.record), &found).ok()?;
     let rows = scanned(engine, state, &evidence::tokens(&slot.record));
     let inventory = inventory(&name.cluster, false, &members);
-    Some(Afresh { slot, rows: Some(rows), members, inventory, running: Some(false), deadlines_past: late })
+    Some(Inspection {
+        slot,
+        rows: Some(rows),
+        members,
+        inventory,
+        running: Some(false),
+        deadlines_past: late,
+    })
 }
 
 /// How many members a verdict binds, if it binds others.

@@ -276,13 +276,11 @@ fn order(steps: &mut Steps<'_>, direction: Direction) -> Option<()> {
         return None;
     }
     let afresh = super::person::afresh(steps.engine, state, false)?;
-    let (_, extension) = Record::decode_extended(&steps.engine.rows.get(row).row).ok()?;
     let uid = format!("verdict-{}", afresh.slot.version);
     let verdict = RepairVerdict::new(uid, record.operation, direction, afresh.digest());
-    let (next, extension) = judge(&verdict, &afresh, &extension, real::now(false)).ok()?;
+    let next = judge(&verdict, &afresh, real::now(false)).ok()?;
     let server = real::server(0)?;
-    let (_, mutation) =
-        PendingCas::new(Some(&afresh.slot), (next, extension), None, server.clone(), real::now(false));
+    let (_, mutation) = PendingCas::new(Some(&afresh.slot), next, None, server.clone(), real::now(false));
     steps.engine.reached.insert(format!("verdict {} on {}", direction.as_str(), record.phase));
     let label = if direction == Direction::Finish { "a Finish verdict" } else { "a Revert verdict" };
     steps.person(Label(label, 0, 0), |engine, next| apply(engine, next, &mutation).map(|_| ()));

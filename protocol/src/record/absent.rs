@@ -1,6 +1,6 @@
 //! what the record of an emergency rollback says about the replicas that it started without.
 
-use super::{Extension, Others, Record};
+use super::{Extension, FullRecord, Others};
 use serde::{Deserialize, Serialize};
 
 /// The record binds these replicas like all others, but admission and the last check have not seen them.
@@ -19,16 +19,15 @@ impl Extension {
     }
 }
 
-impl Record {
+impl FullRecord {
     /// The record with only the replicas that admission saw. None if it saw all of them. It is never stored.
-    pub(crate) fn without_absent(&self, extension: &Extension) -> Option<(Self, Extension)> {
-        let inventory = extension.absent.as_ref()?.members.holders(&self.payload.inventory);
-        let tables = inventory.members.iter().map(|it| extension.tables_of(&self.payload, &it.server_uuid));
+    pub(crate) fn without_absent(&self) -> Option<Self> {
+        let inventory = self.extension.absent.as_ref()?.members.holders(&self.payload.inventory);
+        let tables =
+            inventory.members.iter().map(|it| self.extension.tables_of(&self.payload, &it.server_uuid));
         let tables = tables.collect();
-        let (mut record, mut extension) = (self.clone(), extension.clone());
-        extension.realign(&self.payload.inventory, &inventory);
-        (record.payload.inventory_digest, record.payload.inventory) = (inventory.digest(), inventory);
-        extension.bind(&mut record.payload, tables);
-        Some((record, extension))
+        let mut record = self.clone();
+        record.rebind(inventory, tables);
+        Some(record)
     }
 }

@@ -2,7 +2,7 @@
 //! The layouts are in `v1.rs` and `v2.rs`. `payload.schema` says which one a record is written in.
 
 use super::retention::{is_candidate_name, is_generation_name};
-use super::{Extension, Payload, RawRow, Record, v1, v2};
+use super::{Extension, FullRecord, Payload, RawRow, Record, v1, v2};
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, FenceToken};
 use crate::types::limits::{
@@ -100,9 +100,31 @@ impl Record {
         self.encode_extended(&Extension::default())
     }
 
+    /// Reads a row strictly: what it accepts, [`Self::encode`] gives back byte for byte.
+    ///
+    /// # Errors
+    /// [`RecordError`] (C-9), also for a row that has an [`Extension`].
+    pub fn decode(row: &RawRow) -> Result<Self, RecordError> {
+        Self::decode_extended(row).and_then(unextended)
+    }
+
     /// The columns to write, for a record with an extension. Only format 2 can store one.
     pub fn encode_extended(&self, extension: &Extension) -> RawRow {
-        let payload = self.payload_text(extension);
+        FullRecord::of(self, extension).encode()
+    }
+
+    /// Like [`Self::decode`], for a caller that keeps the extension.
+    ///
+    /// # Errors
+    /// [`RecordError`] (C-9).
+    pub fn decode_extended(row: &RawRow) -> Result<(Self, Extension), RecordError> {
+        FullRecord::decode(row).map(|record| (record.base, record.extension))
+    }
+}
+
+impl FullRecord {
+    pub(crate) fn encode(&self) -> RawRow {
+        let payload = self.payload_text();
         RawRow {
             target_key: self.key().to_string(),
             operation_id: self.operation.to_string(),
@@ -114,28 +136,16 @@ impl Record {
         }
     }
 
-    fn payload_text(&self, extension: &Extension) -> String {
+    fn payload_text(&self) -> String {
         // A struct of strings, numbers and lists always serialises.
         if self.payload.schema == v2::SCHEMA {
-            serde_json::to_string(&v2::Stored::of(self.payload.clone(), extension)).unwrap_or_default()
+            serde_json::to_string(&v2::Stored::of(self.payload.clone(), &self.extension)).unwrap_or_default()
         } else {
             serde_json::to_string(&self.payload).unwrap_or_default()
         }
     }
 
-    /// Reads a row strictly: what it accepts, [`Self::encode`] gives back byte for byte.
-    ///
-    /// # Errors
-    /// [`RecordError`] (C-9), also for a row that has an [`Extension`].
-    pub fn decode(row: &RawRow) -> Result<Self, RecordError> {
-        Self::decode_extended(row).and_then(unextended)
-    }
-
-    /// Like [`Self::decode`], for a caller that keeps the extension.
-    ///
-    /// # Errors
-    /// [`RecordError`] (C-9).
-    pub fn decode_extended(row: &RawRow) -> Result<(Self, Extension), RecordError> {
+    pub(crate) fn decode(row: &RawRow) -> Result<Self, RecordError> {
         if is_oversized(&row.payload) {
             return Err(RecordError::Oversized(row.payload.len()));
         }
@@ -144,7 +154,7 @@ impl Record {
             return Err(RecordError::DigestMismatch);
         }
         let (payload, extension) = read_payload(&row.payload)?;
-        let record = Self {
+        let base = Record {
             operation: Digest::try_from(row.operation_id.clone())
                 .map_err(|_| RecordError::Malformed("operation_id"))?,
             fence: FenceToken::try_from(row.fence_token.clone())
@@ -153,28 +163,30 @@ impl Record {
             epoch: row.dispatch_epoch,
             payload,
         };
-        record.check(row, &extension)?;
-        record.check_transition(&extension)?;
-        record.check_retention(&extension)?;
-        record.check_set(&extension)?;
-        record.check_repair(&extension)?;
-        record.check_partial(&extension)?;
+        let record = Self { base, extension };
+        record.check(row)?;
+        record.check_transition()?;
+        record.check_retention()?;
+        record.check_set()?;
+        record.check_repair()?;
+        record.check_partial()?;
         // C: canonical JSON. What another writer spells differently may hold what this one would drop.
-        if record.payload_text(&extension) != row.payload {
+        if record.payload_text() != row.payload {
             return Err(RecordError::Malformed("payload (not canonical)"));
         }
-        Ok((record, extension))
+        Ok(record)
     }
 
-    fn check(&self, row: &RawRow, extension: &Extension) -> Result<(), RecordError> {
-        let is_move = extension.retention.moves.is_some() || extension.transition.is_some();
+    fn check(&self, row: &RawRow) -> Result<(), RecordError> {
+        let is_move = self.extension.retention.moves.is_some() || self.extension.transition.is_some();
         let p = &self.payload;
         let names = &p.names;
         if self.key().to_string() != row.target_key {
             return Err(RecordError::Malformed("target_key"));
         }
         if !(is_candidate_name(names, &names.candidate)
-            || ((is_move || extension.restores_in_place()) && is_generation_name(names, &names.candidate)))
+            || ((is_move || self.extension.restores_in_place())
+                && is_generation_name(names, &names.candidate)))
         {
             return Err(RecordError::Malformed("names"));
         }

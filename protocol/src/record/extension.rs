@@ -153,15 +153,6 @@ impl Extension {
         payload.inventory.groups(self.tables(payload).iter().map(|tables| &tables.desired))
     }
 
-    /// Binds each member of the payload's inventory to its tables, in the one form that the record is read back in.
-    pub(crate) fn bind(&mut self, payload: &mut Payload, by_member: Vec<MemberTables>) {
-        if let Some(first) = by_member.first() {
-            (payload.predecessor, payload.desired) = (first.predecessor.clone(), first.desired.clone());
-        }
-        let differ = by_member.windows(2).any(|pair| pair[0] != pair[1]);
-        self.by_member = if differ { by_member } else { Vec::new() };
-    }
-
     /// Puts the lists that outlive an inventory into the order of the next one. A server that is new has nothing.
     ///
     /// V-4: a generation stays on the former holders of a placed table. The new ones keep its identity, so that it can expire.

@@ -6,6 +6,7 @@ mod checked;
 mod codec;
 pub(crate) mod effect;
 mod extension;
+mod full;
 mod partial;
 mod placed;
 mod placement;
@@ -35,6 +36,7 @@ pub use checked::{Approval, CheckKind, CheckOutcome, CheckResult, Checked};
 pub use codec::{RecordError, SCHEMA_VERSION};
 pub(crate) use extension::Load;
 pub use extension::{Extension, MemberTables, Retained};
+pub(crate) use full::{FullRecord, FullSlot};
 pub(crate) use partial::{Group, Mark, Stage};
 pub use partial::{Partial, Span, Twin};
 pub use placement::{Lost, Placement, Transition};
@@ -269,12 +271,6 @@ pub struct Slot {
 }
 
 impl Record {
-    /// With the digest of its receipt: what every CAS writes.
-    pub(crate) fn sealed(mut self, extension: &Extension) -> Self {
-        self.payload.receipt = Some(account::account(&self).digest_with(extension));
-        self
-    }
-
     /// the row's key.
     pub fn key(&self) -> Digest {
         let names = &self.payload.names;

@@ -4,7 +4,7 @@
 //! other way round: the target stays, and the source is what the cleanup of section G drops.
 
 use super::retention::{is_candidate_name, is_retired_name};
-use super::{Extension, MemberTables, Payload, Record, RecordError, Retained};
+use super::{FullRecord, MemberTables, Payload, Record, RecordError, Retained};
 use crate::observation::generation::GenerationIdentity;
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, TableUuid};
@@ -143,18 +143,6 @@ impl Partial {
     }
 }
 
-impl Extension {
-    /// Binds the target as the table that stays, and the source as the table to drop.
-    pub(crate) fn turn(&mut self, payload: &mut Payload) {
-        let turned = self.tables(payload).into_iter().map(|own| match own.predecessor {
-            Some(target) => MemberTables { predecessor: Some(own.desired), desired: target },
-            None => own,
-        });
-        let turned = turned.collect();
-        self.bind(payload, turned);
-    }
-}
-
 impl Record {
     /// Whether the operation replaces partitions instead of the whole table.
     pub fn is_partial(&self) -> bool {
@@ -166,10 +154,21 @@ impl Record {
         let publish = self.payload.dispatches.first().filter(|first| first.action == Action::Publish);
         publish.map_or(&self.payload.names.candidate, |publish| &publish.from)
     }
+}
+
+impl FullRecord {
+    /// Binds the target as the table that stays, and the source as the table to drop.
+    pub(crate) fn turn(&mut self) {
+        let turned = self.tables().into_iter().map(|own| match own.predecessor {
+            Some(target) => MemberTables { predecessor: Some(own.desired), desired: target },
+            None => own,
+        });
+        self.bind(turned.collect());
+    }
 
     /// T-5: the twin as a retained generation, however the operation has ended.
-    pub(super) fn retained_twin(&self, extension: &Extension) -> Option<Retained> {
-        let partial = extension.partial.as_deref().filter(|_| self.phase.is_final())?;
+    pub(super) fn retained_twin(&self) -> Option<Retained> {
+        let partial = self.extension.partial.as_deref().filter(|_| self.phase.is_final())?;
         let twin = partial.verified_twin()?;
         Some(Retained {
             operation: self.operation,
@@ -183,10 +182,10 @@ impl Record {
     }
 
     /// The spans that the next operation inherits: those of the operations that the history still lists.
-    pub(crate) fn spans(&self, extension: &Extension) -> Vec<Span> {
-        let mut spans = extension.spans.clone();
+    pub(crate) fn spans(&self) -> Vec<Span> {
+        let mut spans = self.extension.spans.clone();
         spans.retain(|span| self.payload.recent.iter().any(|recent| recent.operation == span.operation));
-        let own = extension.partial.as_deref().filter(|_| self.phase == Phase::Completed);
+        let own = self.extension.partial.as_deref().filter(|_| self.phase == Phase::Completed);
         let ids = own.map(|partial| partial.partitions.as_slice()).unwrap_or_default();
         if let (Some(first), Some(last)) = (ids.iter().min(), ids.iter().max()) {
             spans.push(Span { operation: self.operation, first: first.clone(), last: last.clone() });
@@ -196,8 +195,8 @@ impl Record {
     }
 
     /// C-9: the record must never give a statement another table's name.
-    pub(super) fn check_partial(&self, extension: &Extension) -> Result<(), RecordError> {
-        let Some(partial) = extension.partial.as_deref() else { return Ok(()) };
+    pub(super) fn check_partial(&self) -> Result<(), RecordError> {
+        let Some(partial) = self.extension.partial.as_deref() else { return Ok(()) };
         let names = &self.payload.names;
         let is_twin = |name: &String| is_retired_name(&names.target, name);
         let next_name = match &partial.stage {
@@ -209,7 +208,7 @@ impl Record {
         let valid = self.is_partial()
             && next_name
             && self.payload.predecessor.is_some()
-            && extension.retention.seconds.is_none()
+            && self.extension.retention.seconds.is_none()
             && !partial.partitions.is_empty()
             && partial.twin.iter().all(|twin| is_twin(&twin.name))
             && partial.groups.iter().all(|group| group.marks.len() == partial.partitions.len());

@@ -1,6 +1,6 @@
 //! V-4: what the rules of a record see of the members that do not hold its target.
 
-use super::{Extension, Placement, Record};
+use super::{Extension, FullRecord, Placement};
 use crate::observation::inventory::Inventory;
 use crate::observation::members::MembersAnswer;
 use crate::observation::others::Others;
@@ -18,16 +18,18 @@ impl Extension {
     pub fn whole(&self, inventory: &Inventory) -> Inventory {
         self.others.whole(inventory)
     }
+}
 
+impl FullRecord {
     /// Turns the members' answer into the one that the record's rules judge. Nothing changes without a placement.
-    pub(crate) fn narrow(&self, record: &Record, answer: &mut MembersAnswer) {
-        let payload = &record.payload;
-        match &self.placement {
-            _ if record.open_transition(self).is_some() => {}
-            Some(placement) if record.is_move() => {
+    pub(crate) fn narrow(&self, answer: &mut MembersAnswer) {
+        let payload = &self.payload;
+        match &self.extension.placement {
+            _ if self.open_transition().is_some() => {}
+            Some(placement) if self.is_move() => {
                 placement.others_in(&payload.inventory).lend_target(&payload.names.target, answer);
             }
-            _ => self.others.narrow(answer),
+            _ => self.extension.others.narrow(answer),
         }
     }
 }

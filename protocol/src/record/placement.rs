@@ -3,7 +3,7 @@
 //! A placement changes only in a *transition*. Like a move, that is an operation which takes the record in phase COMMITTED,
 //! publishes nothing and ends in COMPLETED. Its statements go to single servers, so it has no dispatches.
 
-use super::{Extension, Record, RecordError};
+use super::{Extension, FullRecord, Record, RecordError};
 use crate::observation::inventory::{Inventory, Member};
 use crate::types::canonical::Digest;
 use crate::types::identity::ServerUuid;
@@ -100,16 +100,18 @@ impl Record {
     pub fn open_transition<'a>(&self, extension: &'a Extension) -> Option<&'a Transition> {
         extension.transition.as_deref().filter(|_| !self.phase.is_final())
     }
+}
 
+impl FullRecord {
     /// C-9: a transition is never also something else, and its statements only name the target's own tables.
-    pub(super) fn check_transition(&self, extension: &Extension) -> Result<(), RecordError> {
-        let Some(transition) = &extension.transition else { return Ok(()) };
+    pub(super) fn check_transition(&self) -> Result<(), RecordError> {
+        let Some(transition) = &self.extension.transition else { return Ok(()) };
         let names = &self.payload.names;
         let is_candidate = |name: &String| super::retention::is_candidate_name(names, name);
         let valid = matches!(self.phase, Phase::Committed | Phase::Completed)
             && self.payload.dispatches.is_empty()
             && self.is_transition()
-            && extension.retention.is_default()
+            && self.extension.retention.is_default()
             && transition.candidate.as_ref().is_none_or(is_candidate);
         if valid { Ok(()) } else { Err(RecordError::Malformed("transition")) }
     }

@@ -4,7 +4,7 @@
 //! name of the chain, its *home*, is one that no statement uses as a source, so a table that has arrived there stays.
 
 use super::retention::is_retired_name;
-use super::{Extension, Record, RecordError};
+use super::{Extension, FullRecord, Record, RecordError};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::identity::{Action, Names, REPAIR_INFIX};
 use crate::types::limits::REPAIR_STEPS_MAX;
@@ -203,33 +203,6 @@ impl Extension {
     }
 }
 
-impl Record {
-    /// [`Self::all_names`], and those of the operation's repair.
-    pub fn names_with(&self, extension: &Extension) -> Vec<String> {
-        let mut names = self.all_names();
-        if let Some(repair) = &extension.repair {
-            names.extend(repair.fresh_names().map(str::to_owned).chain(repair.guard_names()));
-        }
-        names
-    }
-
-    /// C-9: the repair must fit the record, and the cleanup must not begin at a name that an EXCHANGE of the repair used.
-    pub(super) fn check_repair(&self, extension: &Extension) -> Result<(), RecordError> {
-        let (names, replaces) = (&self.payload.names, self.payload.predecessor.is_some());
-        let fits = |repair: &Repair| {
-            !self.is_move() && repair.fault(names, replaces, self.phase, self.epoch).is_none()
-        };
-        let mut retires = self.payload.dispatches.iter().filter(|d| d.action == Action::Retire);
-        let from_home =
-            retires.all(|d| d.from == extension.aside(names) || is_retired_name(&names.target, &d.from));
-        if from_home && extension.repair.as_deref().is_none_or(fits) {
-            Ok(())
-        } else {
-            Err(RecordError::Malformed("repair"))
-        }
-    }
-}
-
 fn infix(action: RepairAction) -> &'static str {
     if action == RepairAction::Guard { GUARD_INFIX } else { REPAIR_INFIX }
 }
@@ -247,4 +220,38 @@ pub(crate) fn is_fresh_name(target: &str, name: &str) -> bool {
 /// The name that a guard gets from the statement that it guards. A target's name never contains the infix.
 pub(crate) fn used_guard(guard: &str) -> String {
     guard.replace(GUARD_INFIX, USED_GUARD_INFIX)
+}
+
+impl FullRecord {
+    /// Every name that the operation or its repair can have given or taken.
+    pub(crate) fn table_names(&self) -> Vec<String> {
+        let mut names = self.all_names();
+        if let Some(repair) = &self.extension.repair {
+            names.extend(repair.fresh_names().map(str::to_owned).chain(repair.guard_names()));
+        }
+        names
+    }
+
+    /// C-9: the repair must fit the record, and the cleanup must not begin at a name that an EXCHANGE of the repair used.
+    pub(super) fn check_repair(&self) -> Result<(), RecordError> {
+        let (names, replaces) = (&self.payload.names, self.payload.predecessor.is_some());
+        let fits = |repair: &Repair| {
+            !self.is_move() && repair.fault(names, replaces, self.phase, self.epoch).is_none()
+        };
+        let mut retires = self.payload.dispatches.iter().filter(|d| d.action == Action::Retire);
+        let from_home =
+            retires.all(|d| d.from == self.extension.aside(names) || is_retired_name(&names.target, &d.from));
+        if from_home && self.extension.repair.as_deref().is_none_or(fits) {
+            Ok(())
+        } else {
+            Err(RecordError::Malformed("repair"))
+        }
+    }
+}
+
+impl Record {
+    /// [`Self::all_names`], and those of the operation's repair.
+    pub fn names_with(&self, extension: &Extension) -> Vec<String> {
+        FullRecord::of(self, extension).table_names()
+    }
 }

@@ -5,7 +5,7 @@
 //! generation has. The cleanup of section G does the rest.
 
 use super::repair::is_fresh_name;
-use super::{Ending, Extension, Record, RecordError, Retained};
+use super::{Ending, Extension, FullRecord, Record, RecordError, Retained};
 use crate::observation::generation::GenerationIdentity;
 use crate::types::canonical::Digest;
 use crate::types::identity::{Action, Names, RETIRED_INFIX};
@@ -95,6 +95,11 @@ impl Retained {
 }
 
 impl Record {
+    /// The generations that the target retains, oldest first.
+    pub fn generations(&self, extension: &Extension) -> Vec<Retained> {
+        FullRecord::of(self, extension).generations()
+    }
+
     /// Whether the operation publishes nothing: it expires or renames a retained generation, or is a transition (V-2).
     pub fn is_move(&self) -> bool {
         match self.payload.dispatches.first() {
@@ -119,44 +124,6 @@ impl Record {
             .and_then(|last| last.to.as_deref())
     }
 
-    /// The generations that the target retains, oldest first: those that this operation inherited, and its own once it has
-    /// ended. Its own can be the fifth. The next operation is then the expiry of the first.
-    pub fn generations(&self, extension: &Extension) -> Vec<Retained> {
-        let Retention { seconds, restores, moves } = &extension.retention;
-        let mut all = extension.retained.clone();
-        let name = self.kept_as(extension).map(str::to_owned);
-        if let Some(moved) = moves.as_ref().filter(|_| self.phase.is_final()) {
-            all.retain(|kept| kept.operation != moved.generation || name.is_some());
-            if let Some((kept, name)) = all.iter_mut().find(|k| k.operation == moved.generation).zip(name) {
-                kept.name = name;
-            }
-        } else if self.phase == Phase::Completed {
-            all.retain(|kept| Some(kept.operation) != *restores);
-            let retired_ms = self.last_dispatch().map_or(0, |last| last.at_ms);
-            all.extend(name.zip(*seconds).map(|(name, seconds)| {
-                Retained {
-                    operation: self.operation,
-                    name,
-                    until_ms: retired_ms.saturating_add(seconds.saturating_mul(1_000)),
-                    identities: (extension.tables(&self.payload).iter())
-                        .map(|own| own.predecessor.clone().filter(|_| !own.keeps_target()))
-                        .collect(),
-                    partitions: Vec::new(),
-                    placed: !extension.others.is_empty(),
-                    rebuilt: extension.rebuild.is_some(),
-                }
-            }));
-        } else if let Some(repair) = extension.repair.as_deref().filter(|repair| repair.is_reverted()) {
-            // a rollback that was reverted leaves its table under the repair's last name.
-            let restored = all.iter_mut().find(|kept| Some(kept.operation) == *restores);
-            if let Some((kept, home)) = restored.zip(repair.home()) {
-                home.clone_into(&mut kept.name);
-            }
-        }
-        all.extend(self.retained_twin(extension));
-        all
-    }
-
     /// How later operations remember this one. A move counts only if it took a rollback's candidate name away, which spends it.
     pub(super) fn ending(&self) -> Option<Ending> {
         let names = &self.payload.names;
@@ -170,30 +137,6 @@ impl Record {
             Phase::Abandoned => Some(Ending::Abandoned),
             _ => Some(Ending::Released),
         }
-    }
-
-    /// C-9: the extension must fit the record, and must never give a DROP or a RENAME another table's name.
-    pub(super) fn check_retention(&self, extension: &Extension) -> Result<(), RecordError> {
-        let names = &self.payload.names;
-        let Retention { seconds, restores, moves } = &extension.retention;
-        let destination = extension.retention.destination();
-        let fits = |dispatch: &super::Dispatch| match (dispatch.action, &dispatch.to, &destination) {
-            (Action::Drop, _, destination) => *destination == Destination::Dropped,
-            (Action::Retire, Some(to), Destination::Candidate(name)) => to == name,
-            (Action::Retire, Some(to), _) => is_retired_name(&names.target, to),
-            _ => true,
-        };
-        let staged = match &destination {
-            Destination::Candidate(name) => is_candidate_name(names, name),
-            _ => true,
-        };
-        let valid = self.is_move() == (moves.is_some() || extension.transition.is_some())
-            && (moves.is_none()
-                || (seconds.is_none() && restores.is_none() && self.payload.predecessor.is_some()))
-            && staged
-            && self.payload.dispatches.iter().all(fits)
-            && extension.retained.iter().all(|kept| is_generation_name(names, &kept.name));
-        if valid { Ok(()) } else { Err(RecordError::Malformed("retention")) }
     }
 }
 
@@ -210,4 +153,68 @@ pub(super) fn is_generation_name(names: &Names, name: &str) -> bool {
     is_retired_name(&names.target, name)
         || is_candidate_name(names, name)
         || is_fresh_name(&names.target, name)
+}
+
+impl FullRecord {
+    /// The generations that the target retains, oldest first: those that this operation inherited, and its own once it has
+    /// ended. Its own can be the fifth. The next operation is then the expiry of the first.
+    pub(crate) fn generations(&self) -> Vec<Retained> {
+        let Retention { seconds, restores, moves } = &self.extension.retention;
+        let mut all = self.extension.retained.clone();
+        let name = self.kept_as(&self.extension).map(str::to_owned);
+        if let Some(moved) = moves.as_ref().filter(|_| self.phase.is_final()) {
+            all.retain(|kept| kept.operation != moved.generation || name.is_some());
+            if let Some((kept, name)) = all.iter_mut().find(|k| k.operation == moved.generation).zip(name) {
+                kept.name = name;
+            }
+        } else if self.phase == Phase::Completed {
+            all.retain(|kept| Some(kept.operation) != *restores);
+            let retired_ms = self.last_dispatch().map_or(0, |last| last.at_ms);
+            all.extend(name.zip(*seconds).map(|(name, seconds)| {
+                Retained {
+                    operation: self.operation,
+                    name,
+                    until_ms: retired_ms.saturating_add(seconds.saturating_mul(1_000)),
+                    identities: (self.tables().iter())
+                        .map(|own| own.predecessor.clone().filter(|_| !own.keeps_target()))
+                        .collect(),
+                    partitions: Vec::new(),
+                    placed: !self.extension.others.is_empty(),
+                    rebuilt: self.extension.rebuild.is_some(),
+                }
+            }));
+        } else if let Some(repair) = self.extension.repair.as_deref().filter(|repair| repair.is_reverted()) {
+            // a rollback that was reverted leaves its table under the repair's last name.
+            let restored = all.iter_mut().find(|kept| Some(kept.operation) == *restores);
+            if let Some((kept, home)) = restored.zip(repair.home()) {
+                home.clone_into(&mut kept.name);
+            }
+        }
+        all.extend(self.retained_twin());
+        all
+    }
+
+    /// C-9: the extension must fit the record, and must never give a DROP or a RENAME another table's name.
+    pub(super) fn check_retention(&self) -> Result<(), RecordError> {
+        let names = &self.payload.names;
+        let Retention { seconds, restores, moves } = &self.extension.retention;
+        let destination = self.extension.retention.destination();
+        let fits = |dispatch: &super::Dispatch| match (dispatch.action, &dispatch.to, &destination) {
+            (Action::Drop, _, destination) => *destination == Destination::Dropped,
+            (Action::Retire, Some(to), Destination::Candidate(name)) => to == name,
+            (Action::Retire, Some(to), _) => is_retired_name(&names.target, to),
+            _ => true,
+        };
+        let staged = match &destination {
+            Destination::Candidate(name) => is_candidate_name(names, name),
+            _ => true,
+        };
+        let valid = self.is_move() == (moves.is_some() || self.extension.transition.is_some())
+            && (moves.is_none()
+                || (seconds.is_none() && restores.is_none() && self.payload.predecessor.is_some()))
+            && staged
+            && self.payload.dispatches.iter().all(fits)
+            && self.extension.retained.iter().all(|kept| is_generation_name(names, &kept.name));
+        if valid { Ok(()) } else { Err(RecordError::Malformed("retention")) }
+    }
 }

@@ -2,7 +2,7 @@
 //!
 //! Each attempt of a set takes its records anew. The first record holds both decisions, and the others point to it.
 
-use super::{Approval, Extension, Record, RecordError, VerdictNote};
+use super::{Approval, Extension, FullRecord, Record, RecordError, VerdictNote};
 use crate::sql::parse::TableName;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::limits::{SET_SLOTS_MAX, VERDICTS_MAX};
@@ -106,6 +106,11 @@ impl Membership {
 }
 
 impl Record {
+    /// Whether a set holds this record. Only the set's decisions free it.
+    pub fn is_held_by_set(&self, extension: &Extension) -> bool {
+        FullRecord::of(self, extension).is_held_by_set()
+    }
+
     /// The target, with its database.
     pub(crate) fn target(&self) -> TableName {
         let names = &self.payload.names;
@@ -115,11 +120,6 @@ impl Record {
     /// As [`TakenSlot::fence`].
     pub(crate) fn fence_digest(&self) -> Digest {
         Canonical::new("fence/v1").text(&self.fence.to_string()).digest()
-    }
-
-    /// Whether a set holds this record. Only the set's decisions free it.
-    pub fn is_held_by_set(&self, extension: &Extension) -> bool {
-        extension.set.is_some() && !self.phase.is_final()
     }
 
     /// U-3: a guest's record binds the live table as both the old and the new one.
@@ -151,10 +151,16 @@ impl Record {
             verdicts.drain(..verdicts.len().saturating_sub(VERDICTS_MAX));
         }
     }
+}
+
+impl FullRecord {
+    pub(crate) fn is_held_by_set(&self) -> bool {
+        self.extension.set.is_some() && !self.phase.is_final()
+    }
 
     /// C-9: the membership must fit the record.
-    pub(super) fn check_set(&self, extension: &Extension) -> Result<(), RecordError> {
-        let Some(set) = &extension.set else { return Ok(()) };
+    pub(super) fn check_set(&self) -> Result<(), RecordError> {
+        let Some(set) = &self.extension.set else { return Ok(()) };
         let is_own = |slot: &TakenSlot| slot.target == self.target() && slot.fence == self.fence_digest();
         let placed = match (&set.first, &set.commit) {
             (Some(first), None) => first.target != self.target(),

@@ -1,6 +1,8 @@
 //! C-9: how large a record may be, and how large it can become. Admission refuses a record that could outgrow its limit.
 
-use super::{Dispatch, Ending, ErrorNote, Extension, Fence, Payload, Recent, Record, VerdictNote, v2};
+use super::{
+    Dispatch, Ending, ErrorNote, Extension, Fence, FullRecord, Payload, Recent, Record, VerdictNote, v2,
+};
 use crate::observation::queue::{Binding, Receipt};
 use crate::sql::quoting::literal;
 use crate::types::canonical::Digest;
@@ -11,32 +13,10 @@ use crate::types::limits::{
 };
 
 impl Record {
-    /// Format 1 has no place for an extension.
-    pub(crate) fn can_store(&self, extension: &Extension) -> bool {
-        self.payload.schema == v2::SCHEMA || extension.is_empty()
-    }
-
-    /// The size limit of this record's format.
-    pub(crate) fn bytes_max(&self) -> usize {
-        if self.payload.schema == v2::SCHEMA { RECORD_V2_BYTES_MAX } else { RECORD_BYTES_MAX }
-    }
-
     /// C-9: the payload's size when every list is full, for admission. Format 2 comes close to `max_query_size`, so its
     /// payload is measured as the SQL statement quotes it.
     pub fn worst_case_bytes(&self) -> usize {
-        self.worst_case_bytes_with(&Extension::default())
-    }
-
-    pub(crate) fn worst_case_bytes_with(&self, extension: &Extension) -> usize {
-        let full = with_full_lists(&self.payload, self.operation);
-        // A struct of strings, numbers and lists always serialises.
-        if full.schema == v2::SCHEMA {
-            let stored = v2::Stored::of(full, extension).with_most_retained(&widest_name());
-            let room = extension.partial.as_ref().map_or(0, |partial| partial.room(&self.payload));
-            statement_bytes(&serde_json::to_string(&stored).unwrap_or_default()) + room
-        } else {
-            serde_json::to_string(&full).unwrap_or_default().len()
-        }
+        FullRecord::of(self, &Extension::default()).worst_case_bytes()
     }
 }
 
@@ -103,4 +83,28 @@ pub(super) fn with_full_lists(payload: &Payload, operation: Digest) -> Payload {
     full.error = Some(ErrorNote { code: widest });
     full.receipt = Some(operation);
     full
+}
+
+impl FullRecord {
+    /// Format 1 has no place for an extension.
+    pub(crate) fn can_store(&self) -> bool {
+        self.payload.schema == v2::SCHEMA || self.extension.is_empty()
+    }
+
+    /// The size limit of this record's format.
+    pub(crate) fn bytes_max(&self) -> usize {
+        if self.payload.schema == v2::SCHEMA { RECORD_V2_BYTES_MAX } else { RECORD_BYTES_MAX }
+    }
+
+    pub(crate) fn worst_case_bytes(&self) -> usize {
+        let full = with_full_lists(&self.payload, self.operation);
+        // A struct of strings, numbers and lists always serialises.
+        if full.schema == v2::SCHEMA {
+            let stored = v2::Stored::of(full, &self.extension).with_most_retained(&widest_name());
+            let room = self.extension.partial.as_ref().map_or(0, |partial| partial.room(&self.payload));
+            statement_bytes(&serde_json::to_string(&stored).unwrap_or_default()) + room
+        } else {
+            serde_json::to_string(&full).unwrap_or_default().len()
+        }
+    }
 }

@@ -10,7 +10,7 @@ pub(crate) mod planned;
 pub(crate) mod repair;
 
 pub(crate) use exchange::{
-    begin, cleanup_health::unfit as cleanup_findings, evidence, statement, step::step_with as decide,
+    begin, cleanup_health::unfit as cleanup_findings, evidence, statement, step::decide,
 };
 
 use crate::sql::parse::Statement;

@@ -1,13 +1,13 @@
 //! J-4, J-5: what a verdict changes of what an operation is bound to. Its phase stays.
 
-use super::{Afresh, complete, refuse};
+use super::{Inspection, complete, refuse};
 use crate::admission::placed::shard_without_holder;
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::MembersAnswer;
 use crate::observation::queue::QueueRow;
-use crate::record::{Extension, MemberTables, Record};
-use crate::strategy::exchange::replica::{MemberState, observe_extended};
+use crate::record::{FullRecord, MemberTables, Record};
+use crate::strategy::exchange::replica::{MemberState, member_states};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -39,27 +39,19 @@ pub fn named_inventory(wanted: &Digest, now: &Result<Inventory, Finding>) -> Res
 }
 
 /// J-4: replaces the inventory and what follows from it, nothing else.
-pub(super) fn rebound(
-    afresh: &Afresh,
-    extension: &mut Extension,
-    wanted: &Digest,
-) -> Result<Record, Finding> {
+pub(super) fn rebound(afresh: &Inspection, wanted: &Digest) -> Result<FullRecord, Finding> {
     let record = &afresh.slot.record;
     let inventory = named_inventory(wanted, &afresh.inventory)?;
-    if inventory == extension.whole(&record.payload.inventory) {
+    if inventory == record.cluster() {
         return Err(refuse(Rule::J4, "the Keeper record already has this set of replicas"));
     }
-    let (inventory, narrowed) = holders_only(inventory, afresh, extension)?;
+    let (inventory, narrowed) = holders_only(inventory, afresh)?;
     let afresh = &narrowed;
-    let mut next = record.clone();
+    let mut next = afresh.slot.record.clone();
     keep_host_sets(&mut next, &inventory, afresh.rows.as_deref().unwrap_or_default());
-    let by_member =
-        inventory.members.iter().map(|member| inherited(afresh, extension, &inventory, member)).collect();
-    extension.realign(&record.payload.inventory, &inventory);
-    next.payload.inventory_digest = inventory.digest();
-    next.payload.inventory = inventory;
-    extension.bind(&mut next.payload, by_member);
-    no_member_is_unclear(afresh, &next, extension)?;
+    let by_member = inventory.members.iter().map(|member| inherited(afresh, &inventory, member)).collect();
+    next.rebind(inventory, by_member);
+    no_member_is_unclear(afresh, &next)?;
     let host_bytes: usize = next
         .payload
         .dispatches
@@ -67,7 +59,7 @@ pub(super) fn rebound(
         .flat_map(|d| d.hosts.iter().flatten())
         .map(|host| host.len() + 3)
         .sum();
-    if next.worst_case_bytes_with(extension) + host_bytes > next.bytes_max() {
+    if next.worst_case_bytes() + host_bytes > next.bytes_max() {
         return Err(refuse(
             Rule::C9,
             "with this set of replicas the Keeper record could exceed its size limit",
@@ -77,12 +69,9 @@ pub(super) fn rebound(
 }
 
 /// V-4: a publication of a placed table stays bound to the holders. Every new member that replaces none is one of the others.
-fn holders_only(
-    cluster: Inventory,
-    afresh: &Afresh,
-    extension: &mut Extension,
-) -> Result<(Inventory, Afresh), Finding> {
+fn holders_only(cluster: Inventory, afresh: &Inspection) -> Result<(Inventory, Inspection), Finding> {
     let (record, mut afresh) = (&afresh.slot.record, afresh.clone());
+    let extension = &mut afresh.slot.record.extension;
     let Some(placement) = extension.placement.as_ref().filter(|_| !record.is_move()) else {
         return Ok((cluster, afresh));
     };
@@ -99,9 +88,9 @@ fn holders_only(
 
 /// P-3: a server that stays keeps its tables. A new one is bound to those of a former member of its shard: the one whose tables
 /// it has, or else the first. It is never bound to an old table that the record does not know.
-fn inherited(afresh: &Afresh, extension: &Extension, now: &Inventory, member: &Member) -> MemberTables {
+fn inherited(afresh: &Inspection, now: &Inventory, member: &Member) -> MemberTables {
     let payload = &afresh.slot.record.payload;
-    let of = |member: &Member| extension.tables_of(payload, &member.server_uuid);
+    let of = |member: &Member| afresh.slot.record.extension.tables_of(payload, &member.server_uuid);
     if payload.inventory.by_uuid(&member.server_uuid).is_some() {
         return of(member);
     }
@@ -123,14 +112,14 @@ fn inherited(afresh: &Afresh, extension: &Extension, now: &Inventory, member: &M
     let peers = shards.iter().filter(|shard| place(shard) == member.shard).flatten().copied();
     // `max_by_key` keeps the last of equals.
     let inherited = peers.rev().map(of).max_by_key(fit);
-    inherited.or_else(|| in_new_shard(afresh, extension, member)).unwrap_or_else(|| of(member))
+    inherited.or_else(|| in_new_shard(afresh, member)).unwrap_or_else(|| of(member))
 }
 
 /// P-3: a server of a new shard is bound to its copies of the tables, which have their UUIDs. If it has only a target, and
 /// all others have swapped, the operation counts as done before that shard came, and the target stays.
-fn in_new_shard(afresh: &Afresh, extension: &Extension, member: &Member) -> Option<MemberTables> {
+fn in_new_shard(afresh: &Inspection, member: &Member) -> Option<MemberTables> {
     let record = &afresh.slot.record;
-    let recorded = extension.tables(&record.payload);
+    let recorded = record.tables();
     let copy_of = |pick: fn(&MemberTables) -> Option<&GenerationIdentity>| {
         let is_copy =
             |it: &&GenerationIdentity| recorded.iter().filter_map(pick).any(|own| own.uuid == it.uuid);
@@ -144,7 +133,7 @@ fn in_new_shard(afresh: &Afresh, extension: &Extension, member: &Member) -> Opti
         return Some(MemberTables { predecessor, desired: target? });
     }
     let has_only_target = its.tables.values().filter(|fact| **fact != TableFact::Absent).count() == 1;
-    let states = observe_extended(record, extension, &afresh.members).0;
+    let states = member_states(record, &afresh.members).0;
     let stays = |server: &_| afresh.members.members.iter().any(|its| its.server_uuid == *server);
     let have_swapped = states.iter().all(|(server, state)| state.is_published() || !stays(server));
     match target {
@@ -187,11 +176,9 @@ fn keep_host_sets(next: &mut Record, inventory: &Inventory, rows: &[QueueRow]) {
 
 /// No member of the new inventory may be UNKNOWN or UNOBSERVED. A final operation says nothing about tables any more; and how
 /// they are printed is for J-5, which needs the new inventory first.
-fn no_member_is_unclear(afresh: &Afresh, next: &Record, extension: &Extension) -> Result<(), Finding> {
-    let printed = as_printed(next, extension, &afresh.members);
-    let (record, extension) =
-        printed.as_ref().map_or((next, extension), |(record, extension)| (record, extension));
-    let (states, drift) = observe_extended(record, extension, &afresh.members);
+fn no_member_is_unclear(afresh: &Inspection, next: &FullRecord) -> Result<(), Finding> {
+    let printed = as_printed(next, &afresh.members);
+    let (states, drift) = member_states(printed.as_ref().unwrap_or(next), &afresh.members);
     if let Some(drift) = drift {
         return Err(refuse(Rule::J4, drift.0));
     }
@@ -219,30 +206,23 @@ fn no_member_is_unclear(afresh: &Afresh, next: &Record, extension: &Extension) -
 }
 
 /// J-5.
-pub(super) fn rebaselined(afresh: &Afresh, extension: &mut Extension) -> Result<Record, Finding> {
+pub(super) fn rebaselined(afresh: &Inspection) -> Result<FullRecord, Finding> {
     complete(afresh)?;
     let record = &afresh.slot.record;
-    let (next, printed) = as_printed(record, extension, &afresh.members)?;
-    let states = observe_extended(&next, &printed, &afresh.members).0;
-    if (&next, &printed) == (record, &*extension)
-        || states.values().any(|s| matches!(s, MemberState::Unknown(_)))
-    {
+    let next = as_printed(record, &afresh.members)?;
+    let states = member_states(&next, &afresh.members).0;
+    if next == *record || states.values().any(|s| matches!(s, MemberState::Unknown(_))) {
         return Err(refuse(
             Rule::J5,
             "the tables differ from the Keeper record in more than how their definition is printed",
         ));
     }
-    *extension = printed;
     Ok(next)
 }
 
 /// The record with the digests that the same tables have now. Members that were bound to one identity must still agree on it.
-fn as_printed(
-    record: &Record,
-    extension: &Extension,
-    answer: &MembersAnswer,
-) -> Result<(Record, Extension), Finding> {
-    let bound = extension.tables(&record.payload);
+fn as_printed(record: &FullRecord, answer: &MembersAnswer) -> Result<FullRecord, Finding> {
+    let bound = record.tables();
     let printed = |recorded: &GenerationIdentity| {
         let members = record.payload.inventory.members.iter().zip(&bound);
         let holders =
@@ -263,7 +243,7 @@ fn as_printed(
         by_member
             .push(MemberTables { predecessor: own.predecessor.as_ref().map(printed).transpose()?, desired });
     }
-    let (mut next, mut extension) = (record.clone(), extension.clone());
-    extension.bind(&mut next.payload, by_member);
-    Ok((next, extension))
+    let mut next = record.clone();
+    next.bind(by_member);
+    Ok(next)
 }

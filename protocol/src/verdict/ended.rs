@@ -1,19 +1,19 @@
 //! J-2, J-3: how a verdict ends an operation, or a fence.
 
-use super::{Afresh, complete, refuse};
+use super::{Inspection, complete, refuse};
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::queue::{HostResult, QueueRow, QueueView, host_result};
-use crate::record::{Dispatch, Extension, Fence, MemberTables, Record};
+use crate::record::{Dispatch, Fence, FullRecord, MemberTables, Record};
 use crate::strategy::dispatches::fold_older;
-use crate::strategy::exchange::replica::{MemberState, observe_extended};
+use crate::strategy::exchange::replica::{MemberState, member_states};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
 
 /// J-2 (m).
-pub(super) fn ended(afresh: &Afresh, extension: &Extension, to: Phase) -> Result<Record, Finding> {
+pub(super) fn ended(afresh: &Inspection, to: Phase) -> Result<FullRecord, Finding> {
     // The table lets a verdict keep a final phase (J-3..J-5); this decision is not about those.
     if afresh.slot.record.phase.is_final() {
         return Err(refuse(Rule::J2, "the operation has already ended; there is nothing to decide"));
@@ -22,17 +22,17 @@ pub(super) fn ended(afresh: &Afresh, extension: &Extension, to: Phase) -> Result
     absorb_receipts(&mut next, afresh);
     next.phase = to;
     complete(afresh)?;
-    if to == Phase::Abandoned && nothing_moved(afresh, extension, &next) {
+    if to == Phase::Abandoned && nothing_moved(afresh, &next) {
         return Ok(next);
     }
-    names_are_gone(afresh, extension)?;
+    names_are_gone(afresh)?;
     nothing_unfinished(afresh, |_| true)?;
     if !afresh.deadlines_past {
         let message = "the last statement could still arrive; waiting for its deadline to pass";
         return Err(Rule::J2.waits(ErrorCode::VerdictStale, message));
     }
     let targets = targets(afresh);
-    let bound = extension.tables(&next.payload);
+    let bound = next.tables();
     let fits = match to {
         Phase::Completed => targets.iter().zip(&bound).all(|(t, own)| *t == Some(&own.desired)),
         _ => is_one_other_table(&next.payload.inventory, &targets, &bound),
@@ -54,7 +54,7 @@ pub(super) fn ended(afresh: &Afresh, extension: &Extension, to: Phase) -> Result
 }
 
 /// D-6: a receipt that is there now is kept: it decides what stays fenced.
-fn absorb_receipts(next: &mut Record, afresh: &Afresh) {
+fn absorb_receipts(next: &mut Record, afresh: &Inspection) {
     let base = next.clone();
     let rows = afresh.rows.as_deref().unwrap_or_default();
     for dispatch in next.payload.dispatches.iter_mut().filter(|d| d.receipt.is_none()) {
@@ -68,23 +68,23 @@ fn absorb_receipts(next: &mut Record, afresh: &Afresh) {
 }
 
 /// The exception of J-2: one entry, terminal on every member, everything pending, no repair: nothing can be late.
-fn nothing_moved(afresh: &Afresh, extension: &Extension, absorbed: &Record) -> bool {
+fn nothing_moved(afresh: &Inspection, absorbed: &FullRecord) -> bool {
     let record = &afresh.slot.record;
     let accounted = absorbed.last_dispatch().is_some_and(Dispatch::is_accounted);
-    let (states, drift) = observe_extended(record, extension, &afresh.members);
+    let (states, drift) = member_states(record, &afresh.members);
     record.phase.is_dispatched()
-        && extension.repair.is_none()
+        && record.extension.repair.is_none()
         && accounted
         && drift.is_none()
         && states.values().all(|state| *state == MemberState::Pending)
 }
 
 /// J-2 (m): the candidate's name and every retired name are absent on every member.
-fn names_are_gone(afresh: &Afresh, extension: &Extension) -> Result<(), Finding> {
+fn names_are_gone(afresh: &Inspection) -> Result<(), Finding> {
     let record = &afresh.slot.record;
     let target = &record.payload.names.target;
     for answer in &afresh.members.members {
-        for name in record.names_with(extension).iter().filter(|name| *name != target) {
+        for name in record.table_names().iter().filter(|name| *name != target) {
             if !matches!(answer.tables.get(name), None | Some(TableFact::Absent)) {
                 let member = record.payload.inventory.name_of_server(&answer.server_uuid);
                 let message = format!(
@@ -99,7 +99,7 @@ fn names_are_gone(afresh: &Afresh, extension: &Extension) -> Result<(), Finding>
 
 /// J-2, J-3: no entry of interest is unfinished on a member of the bound inventory. A host that is no member any more
 /// (J-4) has no say; a row without a host may be about anybody.
-fn nothing_unfinished(afresh: &Afresh, of_interest: impl Fn(&QueueRow) -> bool) -> Result<(), Finding> {
+fn nothing_unfinished(afresh: &Inspection, of_interest: impl Fn(&QueueRow) -> bool) -> Result<(), Finding> {
     let Some(rows) = &afresh.rows else {
         return Err(Rule::J2.waits(ErrorCode::VerdictStale, "the DDL queue cannot be read"));
     };
@@ -127,7 +127,7 @@ fn nothing_unfinished(afresh: &Afresh, of_interest: impl Fn(&QueueRow) -> bool) 
 }
 
 /// The target on each member, in the order of the inventory.
-fn targets(afresh: &Afresh) -> Vec<Option<&GenerationIdentity>> {
+fn targets(afresh: &Inspection) -> Vec<Option<&GenerationIdentity>> {
     let payload = &afresh.slot.record.payload;
     let target = |member: &Member| {
         let its = afresh.members.members.iter().find(|its| its.server_uuid == member.server_uuid)?;
@@ -155,13 +155,13 @@ fn is_one_other_table(
 }
 
 /// Something under the target's name that is no generation at all.
-fn has_other_tables(afresh: &Afresh) -> bool {
+fn has_other_tables(afresh: &Inspection) -> bool {
     let target = &afresh.slot.record.payload.names.target;
     afresh.members.members.iter().any(|m| matches!(m.tables.get(target), Some(TableFact::Other(_))))
 }
 
 /// J-3.
-pub(super) fn cleared(afresh: &Afresh, name: &str) -> Result<Record, Finding> {
+pub(super) fn cleared(afresh: &Inspection, name: &str) -> Result<FullRecord, Finding> {
     let record = &afresh.slot.record;
     if !record.phase.is_final() {
         return Err(refuse(Rule::J3, "the operation in the Keeper record has not ended; end it first"));

@@ -2,11 +2,11 @@
 //!
 //! The binding row names servers but no shards, so a second reserved row lists the last inventories.
 
-use super::{Afresh, Decision, OPERATOR_UID, Verdict, judge_extended};
+use super::{Decision, Inspection, OPERATOR_UID, Verdict};
 use crate::authority::control_table::FacadeBinding;
 use crate::authority::{Mutation, Now};
 use crate::observation::inventory::{Inventory, Member};
-use crate::record::{Extension, RawRow, Record, VersionedRow};
+use crate::record::{Extension, FullRecord, RawRow, Record, VersionedRow};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -127,17 +127,12 @@ pub fn is_behind(record: &Record, extension: &Extension, inventory: &Inventory) 
 }
 
 /// The record as a `Rebound` verdict would leave it. `bound` is the inventory that the control table is bound to.
-pub(crate) fn rebound(
-    afresh: &Afresh,
-    extension: &Extension,
-    bound: &Inventory,
-    now: Now,
-) -> Result<(Record, Extension), Finding> {
+pub(crate) fn rebound(afresh: &Inspection, bound: &Inventory, now: Now) -> Result<FullRecord, Finding> {
     let record = &afresh.slot.record;
-    if record.phase == Phase::Prepared && extension.set.is_none() {
+    if record.phase == Phase::Prepared && record.extension.set.is_none() {
         return Err(Rule::X2.waits(ErrorCode::IncompleteInventory, "the publication will be admitted again"));
     }
     let (uid, decision) = (OPERATOR_UID.to_owned(), Decision::Rebound(bound.digest()));
     let verdict = Verdict { uid, operation: record.operation, decision, evidence: afresh.digest() };
-    judge_extended(&verdict, afresh, extension, now)
+    super::apply(&verdict, afresh, now)
 }

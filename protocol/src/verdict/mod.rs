@@ -13,7 +13,7 @@ use crate::authority::Now;
 use crate::observation::inventory::Inventory;
 use crate::observation::members::MembersAnswer;
 use crate::observation::queue::QueueRow;
-use crate::record::{Ending, Extension, Record, Slot, VerdictNote};
+use crate::record::{Ending, Extension, FullRecord, FullSlot, Record, Slot, VerdictNote};
 use crate::strategy::exchange::replica::{MemberState, observe};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -86,6 +86,35 @@ impl Afresh {
     }
 }
 
+/// [`Afresh`], with the whole record.
+#[derive(Debug, Clone)]
+pub(crate) struct Inspection {
+    pub(crate) slot: FullSlot,
+    pub(crate) rows: Option<Vec<QueueRow>>,
+    pub(crate) members: MembersAnswer,
+    pub(crate) inventory: Result<Inventory, Finding>,
+    pub(crate) running: Option<bool>,
+    pub(crate) deadlines_past: bool,
+}
+
+impl Inspection {
+    pub(crate) fn of(afresh: &Afresh, extension: &Extension) -> Self {
+        let Afresh { slot, rows, members, inventory, running, deadlines_past } = afresh.clone();
+        let slot = FullSlot { record: FullRecord::of(&slot.record, extension), version: slot.version };
+        Self { slot, rows, members, inventory, running, deadlines_past }
+    }
+
+    pub(crate) fn split(self) -> (Afresh, Extension) {
+        let Self { slot, rows, members, inventory, running, deadlines_past } = self;
+        let (slot, extension) = slot.split();
+        (Afresh { slot, rows, members, inventory, running, deadlines_past }, extension)
+    }
+
+    pub(crate) fn digest(&self) -> Digest {
+        evidence::digest(&self.slot.base(), evidence::queue_digest(self.rows.as_deref()), &self.members)
+    }
+}
+
 /// [`judge_extended`] for a record without an extension.
 ///
 /// # Errors
@@ -105,41 +134,44 @@ pub fn judge_extended(
     extension: &Extension,
     now: Now,
 ) -> Result<(Record, Extension), Finding> {
+    apply(verdict, &Inspection::of(afresh, extension), now).map(|next| (next.base, next.extension))
+}
+
+pub(crate) fn apply(verdict: &Verdict, afresh: &Inspection, now: Now) -> Result<FullRecord, Finding> {
     let record = &afresh.slot.record;
-    if record.open_transition(extension).is_some() {
+    if record.open_transition().is_some() {
         let message = "a change of placement holds the Keeper record; edit or delete its TablePlacement, or use PlacementFinalized or a Rebound without a target";
         return Err(refuse(Rule::V2, message));
     }
     is_current(verdict.operation, verdict.evidence, afresh)?;
-    let mut extension = extension.clone();
     let mut next = match &verdict.decision {
         Decision::Committed | Decision::NotApplied if record.phase == Phase::Prepared => {
-            prepared(record, &verdict.decision)?
+            record.changed_to(prepared(record, &verdict.decision)?)
         }
         // T-4: the partitions are in the target, which is the table that stays.
         Decision::Committed if record.is_partial() && record.phase.is_dispatched() => {
             let mut turned = afresh.clone();
-            extension.turn(&mut turned.slot.record.payload);
-            ended(&turned, &extension, Phase::Completed)?
+            turned.slot.record.turn();
+            ended(&turned, Phase::Completed)?
         }
-        Decision::Committed => ended(afresh, &extension, Phase::Completed)?,
-        Decision::NotApplied => ended(afresh, &extension, Phase::Abandoned)?,
+        Decision::Committed => ended(afresh, Phase::Completed)?,
+        Decision::NotApplied => ended(afresh, Phase::Abandoned)?,
         Decision::NameCleared(name) => cleared(afresh, name)?,
-        Decision::Rebound(inventory) => rebound(afresh, &mut extension, inventory)?,
-        Decision::Rebaselined => rebaselined(afresh, &mut extension)?,
+        Decision::Rebound(inventory) => rebound(afresh, inventory)?,
+        Decision::Rebaselined => rebaselined(afresh)?,
     };
     if edge(Actor::Verdict, record.phase, next.phase) != Some(Edge::Verdict) {
         return Err(refuse(Rule::H1, "this decision is not allowed in the operation's current phase"));
     }
-    set::keep_held(record, &extension, &mut next)?;
-    if !next.can_store(&extension) {
+    set::keep_held(record, &mut next)?;
+    if !next.can_store() {
         return Err(cannot_store());
     }
-    Ok((noted(next, &verdict.uid, verdict.decision.as_str(), verdict.evidence, now), extension))
+    Ok(noted(next, &verdict.uid, verdict.decision.as_str(), verdict.evidence, now))
 }
 
 /// J-1: the verdict names the operation in the record, and the evidence as it is.
-pub(crate) fn is_current(operation: Digest, evidence: Digest, afresh: &Afresh) -> Result<(), Finding> {
+pub(crate) fn is_current(operation: Digest, evidence: Digest, afresh: &Inspection) -> Result<(), Finding> {
     let record = &afresh.slot.record;
     if record.operation != operation {
         return Err(over(record, operation));
@@ -157,7 +189,7 @@ pub(crate) fn is_current(operation: Digest, evidence: Digest, afresh: &Afresh) -
 }
 
 /// The record with the note of a verdict that takes effect.
-fn noted(mut next: Record, uid: &str, decision: &str, evidence: Digest, now: Now) -> Record {
+fn noted(mut next: FullRecord, uid: &str, decision: &str, evidence: Digest, now: Now) -> FullRecord {
     next.payload.updated_ms = now.wall_ms;
     next.payload.error = None;
     let note =
@@ -207,7 +239,7 @@ fn prepared(record: &Record, decision: &Decision) -> Result<Record, Finding> {
 }
 
 /// Every bound member answered, once, and the inventory is the bound one. Which tables it has does not matter here.
-fn complete(afresh: &Afresh) -> Result<(), Finding> {
+fn complete(afresh: &Inspection) -> Result<(), Finding> {
     let record = &afresh.slot.record;
     let (states, drift) = observe(record, &afresh.members);
     if let Some(drift) = drift {

@@ -1,10 +1,10 @@
 //! the verdicts `Finish` and `Revert`. They store a direction; a pass over the operation then sends the statements.
 
-use super::{Afresh, is_current, noted};
+use super::{Afresh, Inspection, is_current, noted};
 use crate::authority::Now;
 use crate::observation::inventory::Member;
 use crate::observation::queue::QueueView;
-use crate::record::{Direction, Extension, Orderer, Record};
+use crate::record::{Direction, Extension, FullRecord, Orderer};
 use crate::sql::local::Local;
 use crate::sql::parse::{Ddl, Statement};
 use crate::strategy::repair::{Holding, holdings, is_ordered_by_set, order, refuse, rehearse};
@@ -57,65 +57,55 @@ pub struct Plan {
 /// # Errors
 /// Why it would be refused, or would wait.
 pub fn plan(afresh: &Afresh, extension: &Extension, direction: Direction) -> Result<Plan, Finding> {
-    let whole_set = direction == Direction::Revert && afresh.slot.record.is_held_by_set(extension);
+    let afresh = &Inspection::of(afresh, extension);
+    let whole_set = direction == Direction::Revert && afresh.slot.record.is_held_by_set();
     if whole_set && (afresh.slot.record.phase == Phase::Prepared || afresh.slot.record.is_partial()) {
         return Ok(Plan { statements: Vec::new(), cleanup: Vec::new(), kept_as: None, whole_set });
     }
-    ordered(afresh, extension, direction, Now { boot_ms: 0, wall_ms: 0 })
-        .map(|(.., plan)| Plan { whole_set, ..plan })
+    ordered(afresh, direction, Now { boot_ms: 0, wall_ms: 0 }).map(|(.., plan)| Plan { whole_set, ..plan })
 }
 
 /// J-1, Q-1: the record to store.
 ///
 /// # Errors
 /// Why the verdict is refused. A `Wait` finding may pass by itself.
-pub(crate) fn judge(
-    verdict: &RepairVerdict,
-    afresh: &Afresh,
-    extension: &Extension,
-    now: Now,
-) -> Result<(Record, Extension), Finding> {
+pub(crate) fn judge(verdict: &RepairVerdict, afresh: &Inspection, now: Now) -> Result<FullRecord, Finding> {
     is_current(verdict.operation, verdict.evidence, afresh)?;
-    let (record, extension, _) = ordered(afresh, extension, verdict.direction, now)?;
-    Ok((noted(record, &verdict.uid, verdict.direction.as_str(), verdict.evidence, now), extension))
+    let (record, _) = ordered(afresh, verdict.direction, now)?;
+    Ok(noted(record, &verdict.uid, verdict.direction.as_str(), verdict.evidence, now))
 }
 
 /// Where each member has its tables.
-pub(crate) fn held(afresh: &Afresh, extension: &Extension) -> Result<Vec<Holding>, Finding> {
+pub(crate) fn held(afresh: &Inspection) -> Result<Vec<Holding>, Finding> {
     let record = &afresh.slot.record;
-    let evidence = strategy::evidence(record, extension, &afresh.members, BTreeMap::new());
-    holdings(record, extension, &evidence, &afresh.members)
+    let evidence = strategy::evidence(record, &afresh.members, BTreeMap::new());
+    holdings(record, &evidence, &afresh.members)
 }
 
-fn ordered(
-    afresh: &Afresh,
-    extension: &Extension,
-    direction: Direction,
-    now: Now,
-) -> Result<(Record, Extension, Plan), Finding> {
+fn ordered(afresh: &Inspection, direction: Direction, now: Now) -> Result<(FullRecord, Plan), Finding> {
     // S-4: a further verdict gives a set's revert new attempts. It stays the set's, so that nobody turns it around.
-    let by = if is_ordered_by_set(extension) { Orderer::Set } else { Orderer::Verdict };
-    let (record, mut next) = order(&afresh.slot.record, extension, direction, by, afresh.digest(), now)?;
-    let held = held(afresh, extension)?;
-    if extension.repair.is_none() {
+    let by = if is_ordered_by_set(&afresh.slot.record) { Orderer::Set } else { Orderer::Verdict };
+    let record = order(&afresh.slot.record, direction, by, afresh.digest(), now)?;
+    let held = held(afresh)?;
+    if afresh.slot.record.extension.repair.is_none() {
         has_stopped(afresh)?;
     }
-    let stored = next.clone();
+    let mut next = record.clone();
     let mut plan = Plan { statements: Vec::new(), cleanup: Vec::new(), kept_as: None, whole_set: false };
-    if let Some(repair) = next.repair.take() {
-        let (statements, repair) = rehearse(&record, &stored, *repair, held)?;
+    if let Some(repair) = next.extension.repair.take() {
+        let (statements, repair) = rehearse(&record, *repair, held)?;
         plan.statements = statements;
         plan.kept_as = repair.home().filter(|_| direction == Direction::Revert).map(str::to_owned);
-        next.repair = Some(Box::new(repair));
+        next.extension.repair = Some(Box::new(repair));
     }
     if direction == Direction::Finish {
-        plan.cleanup = cleanup(&record, &next);
+        plan.cleanup = cleanup(&next);
     }
-    Ok((record, stored, plan))
+    Ok((record, plan))
 }
 
 /// A statement that the servers are still working on is waited for, not repaired.
-fn has_stopped(afresh: &Afresh) -> Result<(), Finding> {
+fn has_stopped(afresh: &Inspection) -> Result<(), Finding> {
     let record = &afresh.slot.record;
     let Some(open) = record.last_dispatch().filter(|dispatch| !dispatch.is_accounted()) else {
         return Ok(());
@@ -134,16 +124,16 @@ fn has_stopped(afresh: &Afresh) -> Result<(), Finding> {
 }
 
 /// G-3, R-5.
-fn cleanup(record: &Record, extension: &Extension) -> Vec<(Action, Statement)> {
+fn cleanup(record: &FullRecord) -> Vec<(Action, Statement)> {
     let names = &record.payload.names;
     let mut all = planned_statements(names, record.payload.predecessor.is_some());
-    let keeps = extension.retention.seconds.is_some();
+    let keeps = record.extension.retention.seconds.is_some();
     all.retain(|(action, _)| *action == Action::Retire || (*action == Action::Drop && !keeps));
     for (_, statement) in &mut all {
         if let Ddl::Rename { from, .. } = &mut statement.ddl {
-            extension.aside(names).clone_into(&mut from.table);
+            record.extension.aside(names).clone_into(&mut from.table);
         }
-        *statement = extension.addressed(statement.clone());
+        *statement = record.extension.addressed(statement.clone());
     }
     all
 }

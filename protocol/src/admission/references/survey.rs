@@ -4,7 +4,7 @@ use super::{CHILDREN_MAX, Publishing, shown};
 use crate::admission::Terms;
 use crate::admission::checks::{ContentAnswer, ContentAsk};
 use crate::observation::inventory::Inventory;
-use crate::record::{Ending, Extension, Record, Reference, References};
+use crate::record::{Ending, FullRecord, Reference, References};
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -27,14 +27,14 @@ pub(crate) struct Standing {
 }
 
 impl Standing {
-    pub(crate) fn of(record: &Record, extension: &Extension) -> Self {
+    pub(crate) fn of(record: &FullRecord) -> Self {
         let history = record.recent_with_self(0);
         let owner = &record.payload.owner;
         let under_way = !record.phase.is_final() && record.phase != Phase::Prepared;
         Self {
-            references: record.references_after(extension),
+            references: record.references_after(),
             last: history.iter().rev().find(|it| it.ending != Ending::Released).map(|it| it.operation),
-            retained: record.generations(extension).into_iter().map(|it| (it.operation, it.name)).collect(),
+            retained: record.generations().into_iter().map(|it| (it.operation, it.name)).collect(),
             changed_by: under_way.then(|| {
                 let operation = record.operation.short();
                 format!("{}/{} (operation {operation}, {})", owner.namespace, owner.name, record.phase)

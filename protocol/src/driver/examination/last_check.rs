@@ -6,12 +6,12 @@ use crate::admission::checks::{ContentAsk, recheck};
 use crate::admission::distribution::outdated;
 use crate::admission::placed::appeared;
 use crate::admission::references::{Standing, Survey};
-use crate::admission::revalidation::{Revalidation, revalidate_with};
+use crate::admission::revalidation::{Revalidation, still_admissible};
 use crate::admission::{inventory, partitions, rebuild};
 use crate::driver::intent::invariant;
 use crate::observation::database::is_replicated;
 use crate::observation::rebuild::LookAsk;
-use crate::record::Record;
+use crate::record::FullRecord;
 use crate::record::rebuild::{Rebuild, rebuild_key};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
@@ -20,11 +20,11 @@ use crate::types::rule::Rule;
 /// The order of the last check. It scans no rows, because it holds the record. `warnings` gets the target's writers.
 pub(crate) fn last_check(
     it: &Examination<'_>,
-    record: &Record,
+    record: &FullRecord,
     set_has_committed: bool,
     warnings: &mut Vec<Finding>,
 ) -> Result<(), Objection> {
-    let rebuild = sealed_rebuild(it)?;
+    let rebuild = sealed_rebuild(it, record)?;
     same_tables(it, record, warnings)?;
     same_partitions(it, record, set_has_committed)?;
     same_distribution(it, record)?;
@@ -62,8 +62,12 @@ impl From<Stop> for Objection {
     }
 }
 
-fn same_tables(it: &Examination<'_>, record: &Record, warnings: &mut Vec<Finding>) -> Result<(), Objection> {
-    let (names, others) = (&record.payload.names, &it.extension.others);
+fn same_tables(
+    it: &Examination<'_>,
+    record: &FullRecord,
+    warnings: &mut Vec<Finding>,
+) -> Result<(), Objection> {
+    let (names, others) = (&record.payload.names, &record.extension.others);
     let declared = it.intent.declared_internal_replication;
     let ask = || Objection::Needs(Read::Members(admission_ask(&it.intent.names)));
     let members = it.facts.members.as_ref().ok_or_else(ask)?;
@@ -75,21 +79,21 @@ fn same_tables(it: &Examination<'_>, record: &Record, warnings: &mut Vec<Finding
         (*warnings, against) = writers(names, &others.whole(&now), it.activity());
     }
     // Without `ON CLUSTER`, an `Atomic` database would run the statement on one replica only.
-    if is_replicated(members) != it.extension.database.is_some() {
+    if is_replicated(members) != record.extension.database.is_some() {
         let message = "database: its engine changed after the publication was admitted";
         against.push(Rule::D1.waits(ErrorCode::IdentityDrift, message));
     }
-    let tables = revalidate_with(record, it.extension, declared, it.terms, members);
+    let tables = still_admissible(record, declared, it.terms, members);
     holds(tables.and(against.into_iter().next()), Objection::Changed)
 }
 
 /// Y-7: a replica that cannot say whether the pause still holds releases the record too, because writers are waiting.
-fn sealed_rebuild(it: &Examination<'_>) -> Result<Option<Rebuild>, Objection> {
-    if it.extension.rebuild.is_none() || it.facts.members.is_none() {
+fn sealed_rebuild(it: &Examination<'_>, record: &FullRecord) -> Result<Option<Rebuild>, Objection> {
+    if record.extension.rebuild.is_none() || it.facts.members.is_none() {
         return Ok(None);
     }
     let read = it.facts.record(rebuild_key(it.intent.root, &it.intent.names)).map_err(Objection::Needs)?;
-    rebuild::still_sealed(it.extension, read).map(Some).map_err(Objection::Changed)
+    rebuild::still_sealed(&record.extension, read).map(Some).map_err(Objection::Changed)
 }
 
 fn same_rebuild(it: &Examination<'_>, sealed: Option<Rebuild>) -> Result<(), Objection> {
@@ -99,16 +103,20 @@ fn same_rebuild(it: &Examination<'_>, sealed: Option<Rebuild>) -> Result<(), Obj
     rebuild::unchanged(&sealed, look).map_err(Objection::Changed)
 }
 
-fn same_partitions(it: &Examination<'_>, record: &Record, set_has_committed: bool) -> Result<(), Objection> {
-    let Some(admitted) = &it.extension.partial else { return Ok(()) };
+fn same_partitions(
+    it: &Examination<'_>,
+    record: &FullRecord,
+    set_has_committed: bool,
+) -> Result<(), Objection> {
+    let Some(admitted) = &record.extension.partial else { return Ok(()) };
     it.is_no_target(&it.intent.names)?;
     let subject = partitions::Subject {
         names: &it.intent.names,
         rows: it.intent.rows,
         terms: it.terms,
         inventory: &record.payload.inventory,
-        by_member: &it.extension.tables(&record.payload),
-        replicated_database: it.extension.database.is_some(),
+        by_member: &record.tables(),
+        replicated_database: record.extension.database.is_some(),
         in_set: it.in_set,
     };
     if subject.judge(it.parts(subject.names)?).map_err(Stop::Against)?.groups == admitted.groups {
@@ -122,28 +130,28 @@ fn same_partitions(it: &Examination<'_>, record: &Record, set_has_committed: boo
 }
 
 /// A restarted operator has forgotten the scan, so it admits the publication again too.
-fn same_distribution(it: &Examination<'_>, record: &Record) -> Result<(), Objection> {
+fn same_distribution(it: &Examination<'_>, record: &FullRecord) -> Result<(), Objection> {
     match it.unproved_distribution(&it.intent.names, &record.payload.inventory)? {
         Some(_) => Err(Objection::Changed(outdated())),
         None => Ok(()),
     }
 }
 
-fn same_contents(it: &Examination<'_>, record: &Record) -> Result<(), Objection> {
+fn same_contents(it: &Examination<'_>, record: &FullRecord) -> Result<(), Objection> {
     let terms = &it.terms.checks;
     if !terms.apply() {
         return Ok(());
     }
     let contents = it.facts.contents(ContentAsk::new(&it.intent.names, terms)).map_err(Objection::Needs)?;
-    holds(recheck(record, it.extension.checked.as_deref(), terms, contents), Objection::ResultsOutdated)
+    holds(recheck(record, record.extension.checked.as_deref(), terms, contents), Objection::ResultsOutdated)
 }
 
-fn same_references(it: &Examination<'_>, record: &Record) -> Result<(), Objection> {
-    let Some(scanned) = &it.extension.references.scanned else { return Ok(()) };
+fn same_references(it: &Examination<'_>, record: &FullRecord) -> Result<(), Objection> {
+    let Some(scanned) = &record.extension.references.scanned else { return Ok(()) };
     // Objects that share an operation may differ in their spec, so the record says what is declared.
     let mut terms = it.terms.clone();
-    terms.references.declared.clone_from(&it.extension.references.declared);
-    let standing = Standing::of(record, it.extension);
+    terms.references.declared.clone_from(&record.extension.references.declared);
+    let standing = Standing::of(record);
     let survey = Survey::new(&it.intent.names, &terms, &record.payload.inventory, standing);
     if survey.next().is_none() {
         return Ok(());
@@ -157,8 +165,8 @@ fn same_references(it: &Examination<'_>, record: &Record) -> Result<(), Objectio
 }
 
 /// The next admission decides whether the publication fails.
-fn no_new_writes(it: &Examination<'_>, record: &Record, writers: &[Finding]) -> Result<(), Objection> {
-    let judged = it.keeps_writes(&it.intent.names, &it.extension.tables(&record.payload), writers);
+fn no_new_writes(it: &Examination<'_>, record: &FullRecord, writers: &[Finding]) -> Result<(), Objection> {
+    let judged = it.keeps_writes(&it.intent.names, &record.tables(), writers);
     judged.map_err(|stop| match stop.into() {
         Objection::Changed(finding) => Objection::Changed(Finding { severity: Severity::Wait, ..finding }),
         other => other,

@@ -30,7 +30,7 @@ use crate::authority::control_table::FacadeSeen;
 use crate::driver::intent::Intent;
 use crate::observation::database::ReplicatedDatabase;
 use crate::observation::members::MembersAnswer;
-use crate::record::{Extension, Slot};
+use crate::record::FullSlot;
 use crate::types::canonical::Digest;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, ServerUuid};
@@ -114,8 +114,7 @@ pub(crate) struct Examination<'a> {
     pub(crate) intent: &'a Intent,
     pub(crate) terms: &'a Terms,
     /// None if the target has no record yet.
-    pub(crate) slot: Option<&'a Slot>,
-    pub(crate) extension: &'a Extension,
+    pub(crate) slot: Option<&'a FullSlot>,
     /// The control table on each replica. None if `plan` could not read it.
     pub(crate) control_tables: Option<&'a [(ServerUuid, FacadeSeen)]>,
     pub(crate) in_set: bool,

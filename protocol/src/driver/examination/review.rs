@@ -14,7 +14,7 @@ use crate::driver::rebuilt::earlier_operation;
 use crate::driver::{abandoned, read_record};
 use crate::observation::inventory::Inventory;
 use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
-use crate::record::{Ending, Extension, Owner, SCHEMA_VERSION, Slot};
+use crate::record::{Ending, FullSlot, Owner, SCHEMA_VERSION, Slot};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, Random};
@@ -97,22 +97,21 @@ pub fn preview(
     let slot = found.iter().flatten().find_map(|found| found.slot.as_ref());
     let operation = slot.and_then(|slot| earlier_operation(intent, terms, slot)).unwrap_or(intent.operation);
     let intent = &Intent { operation, ..intent.clone() };
-    let (slot, extension, standing) = match found {
+    let (slot, standing) = match found {
         Some(Ok(found)) => {
             findings.extend(found.missing);
             let standing = standing(intent, found.slot.as_ref(), owner_gone, &mut findings);
-            (found.slot, found.extension, standing)
+            (found.slot, standing)
         }
         unread => {
             findings.extend(unread.and_then(Result::err));
-            (None, Extension::default(), Standing::Unread)
+            (None, Standing::Unread)
         }
     };
     let examination = Examination {
         intent,
         terms,
         slot: slot.as_ref(),
-        extension: &extension,
         control_tables: read.filter(|_| standing != Standing::Unread).map(|read| read.facades.as_slice()),
         in_set,
         distribution_proved: None,
@@ -121,7 +120,7 @@ pub fn preview(
     };
     let mut examined = admission(&examination);
     let declares = terms.references.declared.as_ref().map(|list| !list.is_empty());
-    let likely = declares.unwrap_or(!extension.references.is_default());
+    let likely = declares.unwrap_or(slot.iter().any(|it| !it.record.extension.references.is_default()));
     let has_guests = examined.references.as_ref().map_or(likely, |found| !found.guests.is_empty());
     if has_guests && !in_set {
         examined = admission(&Examination { in_set: true, ..examination });
@@ -135,13 +134,14 @@ pub fn preview(
     if let Standing::Over(_) | Standing::UnderWay = standing {
         let own = slot.as_ref().filter(|slot| slot.record.operation == intent.operation);
         if standing == Standing::Over(Ending::Completed) {
-            findings.extend(own.and_then(|slot| drifted(slot, &extension, &examined.holders)));
+            findings.extend(own.and_then(|slot| drifted(slot, &examined.holders)));
         }
         // There is nothing to admit any more.
         let Examined { mut needs, holders, located, .. } = examined;
         needs.retain(|read| matches!(read, Read::Members(_)));
         let examined = Examined { needs, holders, located, ..Examined::of(intent.names.clone()) };
-        return Preview { review: Review { slot, standing, bound: None, findings }, examined, in_set };
+        let review = Review { slot: slot.as_ref().map(FullSlot::base), standing, bound: None, findings };
+        return Preview { review, examined, in_set };
     }
     match standing {
         Standing::Held => ignore_the_holder((intent, terms), slot.as_ref(), &mut examined),
@@ -153,7 +153,7 @@ pub fn preview(
     let admitted = examined.admitted.clone();
     if standing == Standing::Free {
         let renamed = Intent { names: examined.names.clone(), ..intent.clone() };
-        findings.extend(refused(&renamed, slot.as_ref(), &extension, admitted.clone()));
+        findings.extend(refused(&renamed, slot.as_ref(), admitted.clone()));
     }
     let mut seen = Vec::new();
     findings.retain(|finding| {
@@ -162,12 +162,13 @@ pub fn preview(
         new
     });
     findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
+    let slot = slot.as_ref().map(FullSlot::base);
     let review = Review { slot, standing, bound: admitted.map(|admitted| admitted.bound), findings };
     Preview { review, examined, in_set }
 }
 
 /// Drops the findings that may be gone when the operation that holds the record has ended.
-fn ignore_the_holder((intent, terms): (&Intent, &Terms), slot: Option<&Slot>, examined: &mut Examined) {
+fn ignore_the_holder((intent, terms): (&Intent, &Terms), slot: Option<&FullSlot>, examined: &mut Examined) {
     let lasts = |it: &Finding| terms.retention.restores.is_some() && it.code == ErrorCode::CandidateNameSpent;
     let history = intent.check_slot(slot).err().filter(|finding| !lasts(finding));
     // While its statement is on the way, the target may differ between replicas.
@@ -260,7 +261,7 @@ pub async fn review_references(
 /// As [`crate::driver::Driver`] takes it: own, foreign or free.
 fn standing(
     intent: &Intent,
-    slot: Option<&Slot>,
+    slot: Option<&FullSlot>,
     owner_gone: Option<bool>,
     findings: &mut Vec<Finding>,
 ) -> Standing {
@@ -299,11 +300,11 @@ fn standing(
 }
 
 /// H-2: the target no longer is what a completed operation published, or not every member could say.
-pub(crate) fn drifted(slot: &Slot, extension: &Extension, answer: &MembersAnswer) -> Option<Finding> {
+pub(crate) fn drifted(slot: &FullSlot, answer: &MembersAnswer) -> Option<Finding> {
     let payload = &slot.record.payload;
     let target = &payload.names.target;
     let is = |member: &MemberAnswer| {
-        let own = extension.tables_of(payload, &member.server_uuid);
+        let own = slot.record.extension.tables_of(payload, &member.server_uuid);
         member.tables.get(target).and_then(|fact| fact.identity()) == Some(&own.desired)
     };
     if answer.members.iter().all(is) {
@@ -319,7 +320,7 @@ pub(crate) fn drifted(slot: &Slot, extension: &Extension, answer: &MembersAnswer
     Some(Rule::H2.blocks(ErrorCode::IdentityDrift, message))
 }
 
-fn under_way(slot: &Slot) -> Finding {
+fn under_way(slot: &FullSlot) -> Finding {
     let message =
         format!("this publication already holds the Keeper record ({}); see its status", slot.record.phase);
     Rule::C8.waits(ErrorCode::AuthorityConflict, message).remedied(remedies::UNDER_WAY)
@@ -332,7 +333,7 @@ pub(crate) fn expired(intent: &Intent) -> Option<Finding> {
 }
 
 /// C-8: who holds the slot, for people.
-pub(crate) fn held_by(slot: &Slot) -> Finding {
+pub(crate) fn held_by(slot: &FullSlot) -> Finding {
     let payload = &slot.record.payload;
     let holder = match slot.record.is_move() {
         true if slot.record.is_transition() => {
@@ -345,7 +346,7 @@ pub(crate) fn held_by(slot: &Slot) -> Finding {
 }
 
 /// The same for an object that may have the holder's name, because it was created again.
-pub(crate) fn held_against(slot: &Slot, asking: &Owner) -> Finding {
+pub(crate) fn held_against(slot: &FullSlot, asking: &Owner) -> Finding {
     let owner = &slot.record.payload.owner;
     let is_namesake = (&owner.namespace, &owner.name) == (&asking.namespace, &asking.name);
     let holder = match is_namesake {
@@ -368,7 +369,7 @@ pub(crate) fn held_against(slot: &Slot, asking: &Owner) -> Finding {
     held(slot, &format!("{holder} in another Kubernetes cluster"), next)
 }
 
-fn held(Slot { record, .. }: &Slot, holder: &str, next: &str) -> Finding {
+fn held(FullSlot { record, .. }: &FullSlot, holder: &str, next: &str) -> Finding {
     let (operation, phase) = (record.operation.short(), record.phase);
     let message =
         format!("the target's Keeper record is held by {holder} (operation {operation}, {phase}){next}");
@@ -376,12 +377,7 @@ fn held(Slot { record, .. }: &Slot, holder: &str, next: &str) -> Finding {
 }
 
 /// B-7 (m), C-9, api: what the slot's history and the record's size refuse.
-fn refused(
-    intent: &Intent,
-    slot: Option<&Slot>,
-    extension: &Extension,
-    bound: Option<Admitted>,
-) -> Option<Finding> {
+fn refused(intent: &Intent, slot: Option<&FullSlot>, bound: Option<Admitted>) -> Option<Finding> {
     // A record's size depends on no clock and no token's value.
     let (now, random) = (Now { boot_ms: 0, wall_ms: 0 }, Random([0; 32]));
     match bound {
@@ -389,7 +385,7 @@ fn refused(
         // A slot that is taken over by C-11 is PREPARED; the next record is as long over a final one.
         Some(bound) => intent.check_slot(slot).err().or_else(|| {
             let over = slot.filter(|slot| slot.record.phase.is_final());
-            intent.prepare(over, extension, bound, SCHEMA_VERSION, now, &random).err()
+            intent.prepare(over, bound, SCHEMA_VERSION, now, &random).err()
         }),
     }
 }

@@ -18,7 +18,7 @@ use crate::driver::intent::Intent;
 use crate::driver::read_record;
 use crate::observation::database::{DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::inventory::Inventory;
-use crate::record::{MemberTables, Recent, Retained, Slot};
+use crate::record::{FullSlot, MemberTables, Recent, Retained};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{Names, target_key};
@@ -51,8 +51,8 @@ fn partitions_in_history(it: &Examination<'_>, kept: Option<&Retained>) -> Optio
     if let Some(fault) = asked.faults(&it.intent.names).into_iter().next() {
         return Some(fault);
     }
-    let Slot { record, version } = it.slot?;
-    if asked.apply() && it.extension.placement.is_some() {
+    let FullSlot { record, version } = it.slot?;
+    if asked.apply() && record.extension.placement.is_some() {
         let message = "partitions: the target has a TablePlacement, so it can be published only as a whole";
         return Some(Rule::T2.blocks(ErrorCode::UnsupportedTopology, message));
     }
@@ -60,7 +60,7 @@ fn partitions_in_history(it: &Examination<'_>, kept: Option<&Retained>) -> Optio
         return Some(other);
     }
     // Publications of different partitions do not supersede each other.
-    let spans = record.spans(it.extension);
+    let spans = record.spans();
     let overlaps = |recent: &Recent| {
         let span = spans.iter().find(|span| span.operation == recent.operation);
         asked.list.iter().any(|id| span.is_none_or(|span| span.first <= *id && *id <= span.last))
@@ -77,7 +77,7 @@ fn partitions_in_history(it: &Examination<'_>, kept: Option<&Retained>) -> Optio
 pub(super) fn replicas(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
     let (declared, restores) = (it.intent.declared_internal_replication, it.terms.retention.restores);
     found.holders = it.facts.members.clone().ok_or_else(|| Read::Members(admission_ask(&found.names)))?;
-    if let Some(placement) = in_force(it.slot, it.extension, restores) {
+    if let Some(placement) = in_force(it.slot, restores) {
         found.located = locate(&found.names, (declared, restores.is_some()), &placement, &mut found.holders);
     }
     found.subject = preflight::Subject::seen(&found.names, declared, &found.holders)
@@ -224,7 +224,7 @@ pub(super) fn preflight(it: &Examination<'_>, found: &mut Examined) -> Result<()
 /// Reads nothing if the table has no references and nobody refers to it. [`checks`] reports the findings.
 pub(super) fn references(it: &Examination<'_>, found: &mut Examined) -> Result<(), Stop> {
     let Some(admitted) = &mut found.admitted else { return Ok(()) };
-    let standing = it.slot.map(|slot| references::Standing::of(&slot.record, it.extension));
+    let standing = it.slot.map(|slot| references::Standing::of(&slot.record));
     let survey = Survey::new(&found.names, it.terms, &admitted.inventory, standing.unwrap_or_default());
     let assessed = complete(survey, it.intent, it.facts)?.assess(it.terms.checks.measured.as_ref());
     admitted.assessed = Some(Box::new(assessed.clone()));
@@ -267,12 +267,13 @@ impl<'a> Examination<'a> {
     }
 
     fn generations(&self) -> Vec<Retained> {
-        self.slot.map(|slot| slot.record.generations(self.extension)).unwrap_or_default()
+        self.slot.map(|slot| slot.record.generations()).unwrap_or_default()
     }
 
     fn writes(&self, names: &Names, tables: &[MemberTables]) -> Result<Writes<'a>, Stop> {
         let answer = self.facts.creations.as_ref().ok_or_else(|| Read::Creations(names.clone()))?;
-        Ok(Writes::of(tables, self.extension, answer)?)
+        let loads = self.slot.map(|slot| slot.record.extension.loads.as_slice());
+        Ok(Writes::of(tables, loads.unwrap_or_default(), answer)?)
     }
 
     /// `warnings` has the writers that are in flight.
@@ -330,7 +331,7 @@ pub(super) fn complete(mut survey: Survey, intent: &Intent, facts: &Facts) -> Re
 pub(super) fn standing(intent: &Intent, read: &AuthorityRead) -> Result<references::Standing, Finding> {
     let found = read_record(&Intent { witnessed: None, ..intent.clone() }, read, 0)?;
     found.missing.map_or(Ok(()), Err)?;
-    Ok(found.slot.map(|slot| references::Standing::of(&slot.record, &found.extension)).unwrap_or_default())
+    Ok(found.slot.map(|slot| references::Standing::of(&slot.record)).unwrap_or_default())
 }
 
 /// The warnings about writes in flight, and the findings that hold the publication back (N-2, N-3).

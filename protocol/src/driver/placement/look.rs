@@ -10,7 +10,7 @@ use crate::observation::failure::ReadFailure;
 use crate::observation::inventory::Inventory;
 use crate::observation::members::{MemberAnswer, MembersAnswer};
 use crate::placement::{Aim, CopiesAnswer, MemberCopies, Subject, Survey};
-use crate::record::{Extension, Owner, Record, Slot, Transition};
+use crate::record::{FullSlot, Owner, Placement, Transition};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
@@ -20,8 +20,7 @@ use crate::types::rule::Rule;
 /// The target's record, if it has one.
 #[derive(Debug)]
 pub(super) struct Held {
-    pub(super) slot: Option<Slot>,
-    pub(super) extension: Extension,
+    pub(super) slot: Option<FullSlot>,
     /// A server that answered: the one to write to.
     pub(super) server: ServerUuid,
     pub(super) facades: Vec<(ServerUuid, FacadeSeen)>,
@@ -40,13 +39,9 @@ impl Held {
             let message = "replicas returned different versions of the Keeper record; retrying";
             return Err(Rule::C13.waits(ErrorCode::AuthorityUnavailable, message));
         }
-        let (mut slot, mut extension) = (None, Extension::default());
-        if let Some(found) = first {
-            let malformed = |error| Rule::C9.blocks(ErrorCode::AuthorityMalformed, format!("{error}"));
-            let (record, stored) = Record::decode_extended(&found.row).map_err(malformed)?;
-            (slot, extension) = (Some(Slot { record, version: found.version }), stored);
-        }
-        Ok(Self { slot, extension, server: server.clone(), facades: read.facades })
+        let slot = first.as_ref().map(FullSlot::decode).transpose();
+        let slot = slot.map_err(|error| Rule::C9.blocks(ErrorCode::AuthorityMalformed, error.to_string()))?;
+        Ok(Self { slot, server: server.clone(), facades: read.facades })
     }
 
     /// Whether somebody else has written the record since.
@@ -54,8 +49,12 @@ impl Held {
         Self::read(name, control).await.is_ok_and(|now| now.slot != self.slot)
     }
 
+    pub(super) fn placement(&self) -> Option<&Placement> {
+        self.slot.as_ref()?.record.extension.placement.as_deref()
+    }
+
     pub(super) fn open(&self) -> Option<&Transition> {
-        self.slot.as_ref()?.record.open_transition(&self.extension)
+        self.slot.as_ref()?.record.open_transition()
     }
 
     pub(super) fn is_open_for(&self, owner: &Owner) -> bool {
@@ -131,7 +130,7 @@ impl Held {
             let message = format!("{member}: {}", super::outcome::LACKS_GRANT);
             return Err(Rule::V1.blocks(ErrorCode::AccessDenied, message));
         }
-        let recorded = self.slot.as_ref().map(|slot| self.extension.whole(&slot.record.payload.inventory));
+        let recorded = self.slot.as_ref().map(|slot| slot.record.cluster());
         let is_current = |known: &Inventory| {
             let is_member = |its: &MemberCopies| known.by_uuid(&its.server_uuid).is_some();
             bound_to(known, &self.facades).is_ok() && answer.members.iter().all(is_member)
@@ -143,7 +142,7 @@ impl Held {
     /// The transition as it is to be stored: the open one with today's aim, or a new one.
     pub(super) fn transition(&self, survey: &Survey<'_>, aim: &Aim) -> Transition {
         let inventory = survey.inventory;
-        let serving = self.extension.placement.as_ref().map(|placement| placement.serving_in(inventory));
+        let serving = self.placement().map(|placement| placement.serving_in(inventory));
         let mut next = self.open().cloned().unwrap_or_else(|| {
             let had = serving.unwrap_or_else(|| inventory.members.iter().collect());
             let silent = had.into_iter().map(|member| &member.server_uuid).filter(|it| !survey.answers(it));

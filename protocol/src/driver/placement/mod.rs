@@ -129,7 +129,7 @@ pub async fn preview<C: ControlTable, K: Catalog>(
     let (subject, goal) = held.task(request)?;
     let (inventory, answer) = held.look(&request.slot, &subject, catalog).await?;
     let survey = Survey::of(&inventory, &subject, &answer, held.open().is_some())?;
-    let aim = Aim::of(&goal, &survey, held.extension.placement.as_deref(), held.open())?;
+    let aim = Aim::of(&goal, &survey, held.placement(), held.open())?;
     let view = View::of(&survey, &aim, &held.transition(&survey, &aim));
     Ok(Preview { view, statements: planned(&survey, &aim)? })
 }
@@ -158,7 +158,7 @@ impl<C: ControlTable, K: Catalog, D: Ddl, E: Environment> Run<'_, '_, C, K, D, E
         let (subject, goal) = self.held.task(request)?;
         let (inventory, answer) = self.held.look(&request.slot, &subject, ports.catalog).await?;
         let survey = Survey::of(&inventory, &subject, &answer, self.held.open().is_some())?;
-        let aim = Aim::of(&goal, &survey, self.held.extension.placement.as_deref(), self.held.open())?;
+        let aim = Aim::of(&goal, &survey, self.held.placement(), self.held.open())?;
         let activity = match Situation::needs_activity(&survey, &aim) {
             true => ports.catalog.activity().await,
             false => ActivityAnswer::default(),

@@ -6,12 +6,12 @@ use crate::authority::control_table::record_format;
 use crate::authority::local::{LocalOrder, LocalPermit};
 use crate::authority::{Now, Unverified, Write};
 use crate::driver::cas;
-use crate::driver::intent::check_size;
+use crate::driver::intent::{check_size, too_many_fences};
 use crate::driver::ports::ControlTable;
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Member;
 use crate::placement::{Round, Situation, Survey};
-use crate::record::{Extension, MemberTables, Owner, Payload, Placement, Record, Transition};
+use crate::record::{Extension, FullRecord, MemberTables, Owner, Payload, Placement, Record, Transition};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -40,7 +40,7 @@ impl Change {
         now: &Situation<'_>,
         round: &Round,
     ) -> Option<Self> {
-        let stored = held.extension.placement.as_deref();
+        let stored = held.placement();
         let finalizes = round.finalized && now.survey.subject.candidate.is_none();
         let sends = !round.send.is_empty();
         // The pin of a table that was dropped would otherwise refuse every Rebound that removes its replica.
@@ -76,30 +76,31 @@ impl Change {
         survey: &Survey<'_>,
         now: Now,
         random: &Random,
-    ) -> Result<(Record, Extension), Finding> {
+    ) -> Result<FullRecord, Finding> {
         let tables = bound_tables(held, survey)?;
         let open = held.slot.as_ref().filter(|_| held.open().is_some());
-        let (mut record, mut extension) = match open {
-            Some(slot) => (slot.record.clone(), held.extension.clone()),
+        let mut record = match open {
+            Some(slot) => slot.record.clone(),
             None => self.first(held, request, (survey, &tables[0].desired), now, random)?,
         };
         if let Some(slot) = &held.slot {
-            extension.realign(&slot.record.payload.inventory, survey.inventory);
+            record.extension.realign(&slot.record.payload.inventory, survey.inventory);
         }
         record.phase = self.phase;
-        record.payload.owner = self.owner.clone().unwrap_or(record.payload.owner);
+        record.payload.owner = self.owner.clone().unwrap_or_else(|| record.payload.owner.clone());
         record.payload.inventory = survey.inventory.clone();
         record.payload.inventory_digest = survey.inventory.digest();
         record.payload.updated_ms = now.wall_ms;
-        extension.bind(&mut record.payload, tables);
+        record.bind(tables);
         let nonce = Some(Digest::of_bytes(&random.0));
-        extension.transition = Some(Box::new(Transition { nonce, ..self.transition.clone() }));
+        record.extension.transition = Some(Box::new(Transition { nonce, ..self.transition.clone() }));
         if open.is_none() {
             let largest = Placement { holders: survey.inventory.members.clone(), ..Placement::default() };
-            check_size(&record, &Extension { placement: Some(Box::new(largest)), ..extension.clone() })?;
+            record.extension.placement = Some(Box::new(largest));
+            check_size(&record)?;
         }
-        extension.placement = self.placement.clone().map(Box::new);
-        Ok((record, extension))
+        record.extension.placement = self.placement.clone().map(Box::new);
+        Ok(record)
     }
 
     /// The transition's first record, with all that outlives the operation before it.
@@ -110,18 +111,14 @@ impl Change {
         (survey, desired): (&Survey<'_>, &GenerationIdentity),
         now: Now,
         random: &Random,
-    ) -> Result<(Record, Extension), Finding> {
+    ) -> Result<FullRecord, Finding> {
         let last = held.slot.as_ref();
         let fenced = last.map(|slot| slot.record.fences()).unwrap_or_default();
         // A transition fences no name itself, so it needs no free place.
         if fenced.len() > FENCED_NAMES_MAX {
-            let message = format!(
-                "the Keeper record has {} fenced names; clear them with NameCleared verdicts",
-                fenced.len()
-            );
-            return Err(Rule::C9.blocks(ErrorCode::FenceLimit, message));
+            return Err(too_many_fences(fenced.len()));
         }
-        let retained = last.map(|slot| slot.record.generations(&held.extension)).unwrap_or_default();
+        let retained = last.map(|slot| slot.record.generations()).unwrap_or_default();
         if retained.len() > RETAINED_MAX {
             return Err(
                 Rule::R5.waits(ErrorCode::AuthorityConflict, "the oldest retained table expires first")
@@ -155,7 +152,7 @@ impl Change {
             error: None,
             receipt: None,
         };
-        let record = Record {
+        let base = Record {
             operation: self.operation,
             fence: FenceToken::draw(random),
             phase: self.phase,
@@ -163,15 +160,16 @@ impl Change {
             payload,
         };
         let transition = Some(Box::new(self.transition.clone()));
-        let references = last.map(|slot| slot.record.references_after(&held.extension)).unwrap_or_default();
-        let spans = last.map(|slot| slot.record.spans(&held.extension)).unwrap_or_default();
-        let loads = held.extension.loads.clone();
+        let references = last.map(|slot| slot.record.references_after()).unwrap_or_default();
+        let spans = last.map(|slot| slot.record.spans()).unwrap_or_default();
+        let loads = last.map(|slot| slot.record.extension.loads.clone()).unwrap_or_default();
         let extension = Extension { retained, transition, references, spans, loads, ..Extension::default() };
-        if !record.can_store(&extension) {
+        let record = FullRecord { base, extension };
+        if !record.can_store() {
             let message = "the operator has not yet upgraded the control table's binding row; retrying";
             return Err(Rule::O2.waits(ErrorCode::AuthorityUnavailable, message));
         }
-        Ok((record, extension))
+        Ok(record)
     }
 }
 
@@ -181,7 +179,7 @@ fn bound_tables(held: &Held, survey: &Survey<'_>) -> Result<Vec<MemberTables>, F
     let before = |member: &Member| {
         let record = &held.slot.as_ref()?.record;
         let MemberTables { predecessor, desired } =
-            held.extension.tables_of(&record.payload, &member.server_uuid);
+            record.extension.tables_of(&record.payload, &member.server_uuid);
         Some(
             predecessor
                 .filter(|_| matches!(record.phase, Phase::Released | Phase::Abandoned))
@@ -204,15 +202,14 @@ impl Held {
     /// C-2, C-3, C-6: only a verified write gives permits.
     pub(super) async fn write(
         &mut self,
-        (record, extension): (Record, Extension),
+        record: FullRecord,
         orders: Vec<LocalOrder>,
         control: &impl ControlTable,
         now: Now,
     ) -> Result<Vec<LocalPermit>, Unverified> {
-        let write = Write { record, extension, orders };
+        let write = Write { record, orders };
         let written = cas::write(control, &self.server, self.slot.as_ref(), write, now).await?;
         self.slot = Some(written.slot);
-        self.extension = written.extension;
         Ok(written.local)
     }
 }

@@ -2,6 +2,7 @@
 
 use super::look::Held;
 use crate::driver::ports::{Catalog, ControlTable, Environment};
+use crate::driver::verdict::outcome::already_applied;
 use crate::driver::verdict::{Outcome, SlotName, wait};
 use crate::driver::{Memory, cas};
 use crate::placement::{Subject, Survey, evidence, give_up};
@@ -9,7 +10,6 @@ use crate::record::VerdictNote;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
-use crate::types::limits::VERDICTS_MAX;
 use crate::types::rule::Rule;
 
 /// A `PlacementFinalized` verdict.
@@ -58,11 +58,8 @@ async fn store(
     let mut held = Held::read(name, control).await?;
     let slot = held.slot.clone().ok_or_else(|| stale("this target has no Keeper record"))?;
     let mut record = slot.record.clone();
-    if record.payload.verdicts.iter().any(|note| note.uid == verdict.uid) {
-        return Ok(Outcome::Applied(Box::new(slot)));
-    }
-    if record.payload.earlier_verdicts.contains(&verdict.uid) {
-        return Ok(Outcome::AppliedEarlier);
+    if let Some(outcome) = already_applied(&slot, &verdict.uid) {
+        return Ok(outcome);
     }
     let open = held.open().filter(|_| record.operation == verdict.operation).cloned();
     let open = open
@@ -75,21 +72,15 @@ async fn store(
             "other replicas respond or are wanted than when the verdict was written; see the TablePlacement's status",
         ));
     }
-    let mut extension = held.extension.clone();
-    extension.transition = Some(Box::new(give_up(&survey, &open)?));
+    record.extension.transition = Some(Box::new(give_up(&survey, &open)?));
     let now = environment.now();
     let decision = "PlacementFinalized".to_owned();
-    let notes = &mut record.payload.verdicts;
-    notes.push(VerdictNote {
-        uid: verdict.uid.clone(),
-        decision,
-        evidence: verdict.evidence,
-        at_ms: now.wall_ms,
-    });
-    notes.drain(..notes.len().saturating_sub(VERDICTS_MAX));
+    let note =
+        VerdictNote { uid: verdict.uid.clone(), decision, evidence: verdict.evidence, at_ms: now.wall_ms };
+    record.note_once(&note, now.wall_ms);
     record.payload.updated_ms = now.wall_ms;
-    match held.write((record, extension), Vec::new(), control, now).await {
-        Ok(_) => Ok(Outcome::Applied(Box::new(held.slot.unwrap_or(slot)))),
+    match held.write(record, Vec::new(), control, now).await {
+        Ok(_) => Ok(Outcome::Applied(Box::new(held.slot.unwrap_or(slot).base()))),
         Err(why) => cas::reason_to_wait(why).map_or(Ok(Outcome::Halted), Err),
     }
 }

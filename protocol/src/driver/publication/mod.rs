@@ -50,7 +50,7 @@ use crate::driver::examination::Answer;
 use crate::driver::intent::{Intent, invariant};
 use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
 use crate::receipt::Look;
-use crate::record::{Extension, Slot};
+use crate::record::{Extension, FullSlot};
 #[cfg(test)]
 use crate::strategy::exchange::classify::Classification;
 use crate::types::code::ErrorCode;
@@ -91,7 +91,7 @@ pub struct Driver {
     set: in_set::gates::InSet,
     met: Met,
     /// The record as it was last read or written, which is the one that the next write replaces.
-    seen_slot: Option<Slot>,
+    seen_slot: Option<FullSlot>,
     extension: Extension,
     /// The server to write to and to read exactly: one that answered in this pass.
     server: Option<ServerUuid>,
@@ -298,7 +298,8 @@ impl Driver {
                 self.memory.stale_since = None;
                 self.server = Some(found.server.clone());
                 self.facades.clone_from(&found.facades);
-                self.extension.clone_from(&found.extension);
+                self.extension =
+                    found.slot.as_ref().map(|slot| slot.record.extension.clone()).unwrap_or_default();
                 self.note_known(found.slot.as_ref());
                 self.forget_settled_refusal(found.slot.as_ref());
                 Ok(found)

@@ -4,7 +4,7 @@ use crate::admission::read_failures;
 use crate::authority::control_table::{FacadeSeen, still_there, under_root};
 use crate::authority::read::AuthorityRead;
 use crate::driver::intent::Intent;
-use crate::record::{Extension, Record, Slot, VersionedRow};
+use crate::record::{FullSlot, VersionedRow};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
@@ -15,9 +15,7 @@ use crate::types::rule::Rule;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct SlotRead {
     /// The decoded slot; none = no row.
-    pub(crate) slot: Option<Slot>,
-    /// Of that slot.
-    pub(crate) extension: Extension,
+    pub(crate) slot: Option<FullSlot>,
     /// A server that answered: the one to write to.
     pub(crate) server: ServerUuid,
     /// A member that did not answer, if any.
@@ -69,12 +67,11 @@ pub(crate) fn judge(intent: &Intent, read: &AuthorityRead, stale_ms: u64) -> Res
             )
         }));
     }
-    let (slot, extension) = first.as_ref().map(decode).transpose()?.unzip();
-    let extension = extension.unwrap_or_default();
+    let slot = first.as_ref().map(decode).transpose()?;
     if let (Some(slot), Some(shown)) = (&slot, shown) {
         listed(intent, slot, shown)?;
     }
-    Ok(SlotRead { slot, extension, server: server.clone(), missing, facades: read.facades.clone() })
+    Ok(SlotRead { slot, server: server.clone(), missing, facades: read.facades.clone() })
 }
 
 /// F-2: whether this read shows that the authority over the intent's operation is lost.
@@ -87,20 +84,19 @@ pub(crate) fn lost_authority(intent: &Intent, read: &AuthorityRead, stale_ms: u6
     }
 }
 
-fn decode(row: &VersionedRow) -> Result<(Slot, Extension), Finding> {
-    let (record, extension) = Record::decode_extended(&row.row).map_err(|error| {
+fn decode(row: &VersionedRow) -> Result<FullSlot, Finding> {
+    FullSlot::decode(row).map_err(|error| {
         // A row is restored by its key, under its version.
         let (key, version) = (&row.row.target_key, row.version);
         let message = format!(
             "target_key {key}, _version {version}: {error}; the operator will not overwrite this Keeper record, see docs/operations/recovery.md"
         );
         Rule::C9.blocks(ErrorCode::AuthorityMalformed, message)
-    })?;
-    Ok((Slot { record, version: row.version }, extension))
+    })
 }
 
 /// F-2: an operation that took the slot is either there or listed, unless the list no longer reaches back.
-fn listed(intent: &Intent, slot: &Slot, shown: u64) -> Result<(), Finding> {
+fn listed(intent: &Intent, slot: &FullSlot, shown: u64) -> Result<(), Finding> {
     let recent = &slot.record.payload.recent;
     let known =
         slot.record.operation == intent.operation || recent.iter().any(|r| r.operation == intent.operation);

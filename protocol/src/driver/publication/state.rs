@@ -8,7 +8,7 @@ use crate::driver::examination::Facts;
 use crate::driver::moves::PlannedMove;
 use crate::observation::members::MembersAnswer;
 use crate::observation::queue::QueueView;
-use crate::record::{Record, Slot};
+use crate::record::{FullRecord, FullSlot};
 use crate::types::finding::Finding;
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ pub(crate) enum State {
     Start,
     ReadingSlot,
     /// A read of admission, with the free record and the answers so far.
-    Admitting(Option<Slot>, Box<Facts>),
+    Admitting(Option<FullSlot>, Box<Facts>),
     /// A read of the partitions that are being replaced.
     Partitions(Box<super::dispatch::partitions::PartitionRead>),
     /// Nothing is admitted in this pass, and the object does not remember both tables yet.
@@ -36,29 +36,29 @@ pub(crate) enum State {
     /// V-4: a transition brings the candidate to the holders.
     Placing,
     /// Whether the owner of a `Prepared` record still exists (C-11).
-    AskingOwner(Slot),
+    AskingOwner(FullSlot),
     Writing(PendingCas, After),
     ReadingBack(PendingCas, After),
     /// The write of the record's version into the status (C-14).
-    Witnessing(Slot),
+    Witnessing(FullSlot),
     /// N-7, with the next record if a cleanup statement waits for the check.
-    CheckingQueue(Slot, Option<Box<Record>>),
+    CheckingQueue(FullSlot, Option<Box<FullRecord>>),
     /// N-6, with the record that takes the dispatch back.
-    ConfirmingRefusal(Slot, Box<Record>),
+    ConfirmingRefusal(FullSlot, Box<FullRecord>),
     /// A read of the last check, with the answers so far.
-    LastCheck(Slot, Box<Facts>),
+    LastCheck(FullSlot, Box<Facts>),
     /// The last check holds, and the record is read once more.
-    RevalidatingSlot(Slot),
+    RevalidatingSlot(FullSlot),
     /// A read of the new table before a repair publishes it.
     CheckingNewTable(Box<new_table::Checking>),
-    Sending(Slot),
-    SendingLocal(Slot),
+    Sending(FullSlot),
+    SendingLocal(FullSlot),
     /// H-2: a last look at what the finished operation published.
-    LookingBack(Slot),
+    LookingBack(FullSlot),
     // One observation: record, queue, members, record again.
-    ObservingQueue(Slot),
-    ObservingMembers(Slot, BTreeMap<u64, QueueView>),
-    ObservingSlot(Slot, BTreeMap<u64, QueueView>, MembersAnswer),
+    ObservingQueue(FullSlot),
+    ObservingMembers(FullSlot, BTreeMap<u64, QueueView>),
+    ObservingSlot(FullSlot, BTreeMap<u64, QueueView>, MembersAnswer),
     Rereading,
     /// Everything is decided; what is said of an overdue statement is missing.
     Diagnosing(Box<overdue::Overdue>),

@@ -10,7 +10,7 @@ use crate::driver::intent::{invariant, release};
 use crate::observation::rebuild::{Look, LookAsk, Server, Table};
 use crate::observation::unread::read_failures;
 use crate::record::rebuild::{Ending, Rebuild, Stage};
-use crate::record::{self, Extension, Record, Slot};
+use crate::record::{self, FullRecord, FullSlot};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
@@ -36,15 +36,15 @@ pub(super) enum Fate {
 }
 
 /// With the record, if the publication holds it as `Prepared`.
-pub(super) async fn publication<S: Site>(run: &Run<'_, S>) -> Step<(Fate, Option<(Slot, Extension)>)> {
+pub(super) async fn publication<S: Site>(run: &Run<'_, S>) -> Step<(Fate, Option<FullSlot>)> {
     let names = &run.record.names;
     let key = target_key(run.request.root, &names.cluster, &names.database, &names.target);
     let Some(found) = run.journal.read(&key.to_string()).await? else { return Ok((Fate::Unchanged, None)) };
-    let (record, extension) = Record::decode_extended(&found.row)
+    let record = FullRecord::decode(&found.row)
         .map_err(|error| Rule::C9.blocks(ErrorCode::AuthorityMalformed, error.to_string()))?;
-    let is_own = extension.rebuild.as_ref().is_some_and(|it| it.uid == run.record.owner.uid);
+    let is_own = record.extension.rebuild.as_ref().is_some_and(|it| it.uid == run.record.owner.uid);
     if is_own && record.phase == Phase::Prepared {
-        return Ok((Fate::Unchanged, Some((Slot { record, version: found.version }, extension))));
+        return Ok((Fate::Unchanged, Some(FullSlot { record, version: found.version })));
     }
     if is_own && !record.phase.is_final() {
         return Ok((Fate::Dispatched, None));
@@ -64,10 +64,10 @@ pub(super) async fn publication<S: Site>(run: &Run<'_, S>) -> Step<(Fate, Option
 /// Y-7: the record no longer says `Sealed`, so only a publication that is `Prepared` already could still dispatch.
 async fn fence<S: Site>(run: &Run<'_, S>) -> Step<Fate> {
     let (fate, prepared) = publication(run).await?;
-    if let Some((slot, extension)) = prepared {
+    if let Some(slot) = prepared {
         let now = run.site.now();
         let released = release(&slot, now).ok_or_else(invariant)?;
-        cas::write(run.site.control(), run.journal.server(), Some(&slot), (released, extension), now).await?;
+        cas::write(run.site.control(), run.journal.server(), Some(&slot), released, now).await?;
     }
     Ok(fate)
 }

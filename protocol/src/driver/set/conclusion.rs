@@ -6,7 +6,7 @@ use super::pass::{Pass, Table};
 use crate::driver::{
     Conclusion, Driver, End, Held, Memory, Met, ObjectState, Report, Requeue, RetryStatus, Tick, troubled,
 };
-use crate::record::{Ending, SetEnding};
+use crate::record::{Ending, FullSlot, SetEnding};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -104,7 +104,7 @@ impl Pass {
                 audit.findings.splice(..0, self.finding.clone());
             }
         }
-        let (slot, extension) = shown.unzip();
+        let (slot, extension) = shown.map(FullSlot::split).unzip();
         let mut conclusion = SetConclusion::of(&objects, Report { slot, ..report }, all);
         (conclusion.set.extension, conclusion.set.met) = (extension.unwrap_or_default(), met);
         (conclusion.approval_digest, conclusion.writes) = (self.approval_digest, writes);
@@ -116,7 +116,7 @@ impl Pass {
     fn shown(&self) -> Option<usize> {
         let held = self.coordinator.held();
         let is_first = |at: &usize| {
-            let set = self.tables[*at].known.as_ref().and_then(|(_, extension)| extension.set.as_ref());
+            let set = self.tables[*at].known.as_ref().and_then(|slot| slot.record.extension.set.as_ref());
             set.is_some_and(|set| set.id == self.set && set.first.is_none())
         };
         let has_ended = self.coordinator.ending().is_some();
@@ -150,11 +150,9 @@ impl Pass {
         let idle =
             || Report { memory: table.tracker.memory.clone(), ..Report::of_nothing(End::Waiting, vec![]) };
         let mut report = table.report.take().unwrap_or_else(idle);
-        let own = table
-            .known
-            .as_ref()
-            .filter(|(slot, _)| is_held || slot.record.operation == table.intent.operation);
-        report.slot = own.map(|(slot, _)| slot.clone());
+        let own =
+            table.known.as_ref().filter(|slot| is_held || slot.record.operation == table.intent.operation);
+        report.slot = own.map(FullSlot::base);
         report.passed.extend(table.freed);
         report.converged |= is_held;
         let ruled = report.slot.as_ref().and_then(|slot| slot.record.ruled());
@@ -271,7 +269,7 @@ impl Table {
         let mut conclusion =
             self.tracker.after_pass(&object, self.intent.operation, inputs, report, tick.now);
         conclusion.extension =
-            self.known.as_ref().map(|(_, extension)| extension.clone()).unwrap_or_default();
+            self.known.as_ref().map(|slot| slot.record.extension.clone()).unwrap_or_default();
         self.driver.iter().for_each(|driver| Driver::tell(driver, &mut conclusion));
         conclusion
     }

@@ -10,7 +10,7 @@ use crate::authority::{Now, Unverified, Verified};
 use crate::driver::intent::{Intent, invariant};
 use crate::driver::rebuilt::earlier_operation;
 use crate::driver::{Driver, Gate, Report, SetStage, Tick, Tracker, read_record, unwritten};
-use crate::record::{Extension, Membership, SetEnding, Slot};
+use crate::record::{FullSlot, Membership, SetEnding};
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -29,7 +29,7 @@ pub(super) struct Table {
     pub(super) driver: Option<Driver>,
     pub(super) report: Option<Report>,
     /// The newest version of the record that the pass has read or written.
-    pub(super) known: Option<(Slot, Extension)>,
+    pub(super) known: Option<FullSlot>,
     /// The phase in which the coordinator has left the record, if it has freed it.
     pub(super) freed: Option<Phase>,
     /// Why the coordinator could not read or write the record.
@@ -114,7 +114,7 @@ impl Pass {
                 table.tracker.memory.stale_since = None;
                 self.server = Some(found.server);
                 self.coordinator.tables[at].is_read = true;
-                self.learn(at, found.slot.map(|slot| (slot, found.extension)));
+                self.learn(at, found.slot);
                 self.recognize();
             }
             Err(finding) => {
@@ -130,7 +130,7 @@ impl Pass {
     fn recognize(&mut self) {
         let asked = (0..self.tables.len()).take_while(|at| self.role(*at) == Role::Published);
         let earlier =
-            |Table { intent, terms, known, .. }: &Table| earlier_operation(intent, terms, &known.as_ref()?.0);
+            |Table { intent, terms, known, .. }: &Table| earlier_operation(intent, terms, known.as_ref()?);
         let all: Option<Vec<Digest>> = asked.map(|at| earlier(&self.tables[at])).collect();
         for (at, operation) in all.into_iter().flatten().enumerate() {
             self.tables[at].intent.operation = operation;
@@ -138,10 +138,10 @@ impl Pass {
         }
     }
 
-    fn learn(&mut self, at: usize, found: Option<(Slot, Extension)>) {
-        let (table, Some((slot, extension))) = (&mut self.tables[at], found) else { return };
-        if self.coordinator.learn(at, View::of(&slot, &extension), ended(&slot, table.intent.operation)) {
-            table.known = Some((slot, extension));
+    fn learn(&mut self, at: usize, found: Option<FullSlot>) {
+        let (table, Some(slot)) = (&mut self.tables[at], found) else { return };
+        if self.coordinator.learn(at, View::of(&slot), ended(&slot, table.intent.operation)) {
+            table.known = Some(slot);
         }
     }
 
@@ -153,9 +153,9 @@ impl Pass {
 
     pub(super) fn resume(&mut self, at: usize, ending: Option<SetEnding>) {
         let table = &mut self.tables[at];
-        let Some((slot, extension)) = &table.known else { return self.refuse(invariant()) };
+        let Some(slot) = &table.known else { return self.refuse(invariant()) };
         let (intent, terms) =
-            (intents::recorded(&table.intent, &slot.record), intents::recorded_terms(extension));
+            (intents::recorded(&table.intent, &slot.record), intents::recorded_terms(&slot.record.extension));
         let stage = SetStage::Committed(slot.record.fence_digest(), ending);
         table.start(intent, terms, stage);
     }
@@ -178,7 +178,7 @@ impl Pass {
             table.report = Some(report);
         }
         self.coordinator.tables[at].run = gate.map_or(Run::Ended, Run::At);
-        if let Some((slot, _)) = known.as_ref().filter(|(_, it)| gate == Some(Gate::Taken) && is_first(it)) {
+        if let Some(slot) = known.as_ref().filter(|it| gate == Some(Gate::Taken) && is_first(it)) {
             self.tracker.attempts.own = Some(slot.record.fence_digest());
         }
         self.learn(at, known);
@@ -230,24 +230,23 @@ impl Pass {
         at: usize,
         change: &Change,
         now: Now,
-    ) -> Option<(ServerUuid, (Slot, Extension))> {
-        let Some(((slot, extension), server)) = self.tables[at].known.as_ref().zip(self.server.clone())
-        else {
+    ) -> Option<(ServerUuid, FullSlot)> {
+        let Some((slot, server)) = self.tables[at].known.as_ref().zip(self.server.clone()) else {
             self.refuse(invariant());
             return None;
         };
-        let aborts = *change == Change::Release && is_first(extension);
+        let aborts = *change == Change::Release && is_first(slot);
         if aborts && !self.tracker.attempts.aborts(slot.record.fence_digest(), now.boot_ms) {
             let message = "another operator seems to be publishing the same tables; waiting for it";
             self.refuse(Rule::S2.waits(ErrorCode::CasConflict, message));
             return None;
         }
-        Some((server, (slot.clone(), extension.clone())))
+        Some((server, slot.clone()))
     }
 
     pub(super) fn written(&mut self, at: usize, change: &Change, result: Result<Verified, Unverified>) {
-        let Verified { slot, extension, .. } = match result {
-            Ok(written) => written,
+        let slot = match result {
+            Ok(written) => written.slot,
             Err(why) => {
                 self.tables[at].trouble = Some(unwritten(why).unwrap_or_else(invariant));
                 return self.coordinator.fail();
@@ -256,18 +255,18 @@ impl Pass {
         self.writes += 1;
         match (change, &mut self.tables[at]) {
             (Change::Release | Change::Free(_), table) => table.freed = Some(slot.record.phase),
-            (_, Table { driver: Some(driver), .. }) => driver.decided(&slot, &extension),
+            (_, Table { driver: Some(driver), .. }) => driver.decided(&slot),
             _ => {}
         }
         if matches!(change, Change::Commit(_)) {
             self.tables.iter_mut().filter_map(|table| table.driver.as_mut()).for_each(Driver::committed);
         }
-        self.learn(at, Some((slot, extension)));
+        self.learn(at, Some(slot));
     }
 }
 
-fn is_first(extension: &Extension) -> bool {
-    extension.set.as_ref().is_some_and(|set| set.first.is_none())
+fn is_first(slot: &FullSlot) -> bool {
+    slot.record.extension.set.as_ref().is_some_and(|set| set.first.is_none())
 }
 
 impl Table {

@@ -48,8 +48,8 @@ where
             }
             Step::Write(at, change) => {
                 let now = env.now();
-                let Some((server, (slot, extension))) = pass.begin_write(at, &change, now) else { continue };
-                let next = change.apply(&slot, &extension, now);
+                let Some((server, slot)) = pass.begin_write(at, &change, now) else { continue };
+                let next = change.apply(&slot, now);
                 pass.written(at, &change, cas::write(ports.control, &server, Some(&slot), next, now).await);
                 pass.tables[at].freed.into_iter().for_each(|phase| written(at, phase));
                 continue;

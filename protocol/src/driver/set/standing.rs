@@ -1,7 +1,7 @@
 //! S-2, S-5: what the first record says about another record of a set, and the writes that only a set's decisions make.
 
 use crate::authority::Now;
-use crate::record::{Commit, Ending, Extension, Membership, Record, SetEnding, Slot};
+use crate::record::{Commit, Ending, FullRecord, FullSlot, Membership, SetEnding};
 use crate::types::canonical::Digest;
 use crate::types::phase::Phase;
 
@@ -9,28 +9,28 @@ use crate::types::phase::Phase;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct View {
     pub(crate) version: u64,
-    /// [`Record::fence_digest`].
+    /// [`crate::record::Record::fence_digest`].
     pub(crate) fence: Digest,
     pub(crate) phase: Phase,
     pub(crate) set: Option<Membership>,
-    /// [`Record::ruled`].
+    /// [`crate::record::Record::ruled`].
     pub(crate) ruled: Option<Phase>,
 }
 
 impl View {
-    pub(crate) fn of(slot: &Slot, extension: &Extension) -> Self {
+    pub(crate) fn of(slot: &FullSlot) -> Self {
         Self {
             version: slot.version,
             fence: slot.record.fence_digest(),
             phase: slot.record.phase,
-            set: extension.set.as_deref().cloned(),
+            set: slot.record.extension.set.as_deref().cloned(),
             ruled: slot.record.ruled(),
         }
     }
 }
 
 /// How an operation has ended for good, as far as this record tells.
-pub(super) fn ended(slot: &Slot, operation: Digest) -> Option<Ending> {
+pub(super) fn ended(slot: &FullSlot, operation: Digest) -> Option<Ending> {
     let history = slot.record.recent_with_self(slot.version);
     let last = history.iter().rev().find(|recent| recent.operation == operation);
     last.map(|recent| recent.ending).filter(|ending| *ending != Ending::Released)
@@ -122,9 +122,11 @@ impl Change {
     }
 
     /// The next version of the record.
-    pub(crate) fn apply(&self, slot: &Slot, extension: &Extension, now: Now) -> (Record, Extension) {
-        let (phase, set) = self.of(&View::of(slot, extension));
-        let mut record = Record { phase, ..slot.record.clone() };
+    pub(crate) fn apply(&self, slot: &FullSlot, now: Now) -> FullRecord {
+        let (phase, set) = self.of(&View::of(slot));
+        let mut record = slot.record.clone();
+        record.phase = phase;
+        record.extension.set = set.map(Box::new);
         record.payload.updated_ms = now.wall_ms;
         if phase.is_final() {
             record.payload.error = None;
@@ -134,6 +136,6 @@ impl Change {
         {
             record.note_once(verdict, now.wall_ms);
         }
-        (record, Extension { set: set.map(Box::new), ..extension.clone() })
+        record
     }
 }

@@ -3,7 +3,7 @@
 use super::{Outcome, SlotName, wait};
 use crate::driver::Memory;
 use crate::driver::ports::ControlTable;
-use crate::record::{Extension, Record, Slot};
+use crate::record::{Extension, FullSlot};
 use crate::types::code::ErrorCode;
 use crate::types::rule::Rule;
 
@@ -16,12 +16,9 @@ pub async fn pass_excuse(
 ) -> (Outcome, Extension) {
     let read = control.read_all(&name.key()).await;
     let newest = read.rows.iter().filter_map(|(_, row)| row.as_ref()).max_by_key(|row| row.version);
-    let found = newest.and_then(|row| Some((Record::decode_extended(&row.row).ok()?, row.version)));
-    let outcome = match found {
-        Some(((record, extension), version))
-            if extension.absent.as_ref().is_some_and(|it| it.verdict == uid) =>
-        {
-            return (Outcome::Applied(Box::new(Slot { record, version })), extension);
+    let outcome = match newest.and_then(|row| FullSlot::decode(row).ok()) {
+        Some(slot) if slot.record.extension.absent.as_ref().is_some_and(|it| it.verdict == uid) => {
+            return (Outcome::Applied(Box::new(slot.base())), slot.record.extension);
         }
         Some(_) if has_ended => {
             Outcome::Refused(Rule::X4.blocks(ErrorCode::VerdictStale, "the rollback has ended"))

@@ -1,14 +1,13 @@
 //! the reads and writes with which the operator follows a change of the cluster.
 
-use super::outcome::{store, undecided};
-use super::{Outcome, Ports, SlotName, agreed, agreed_row, binding, look_extended, wait};
+use super::outcome::store;
+use super::{Outcome, Ports, SlotName, agreed, agreed_row, binding, inspect, wait};
 use crate::admission::read_failures;
 use crate::authority::control_table::{BINDING_KEY, unbound};
 use crate::authority::local::{LocalOrder, LocalOutcome};
 use crate::authority::{Mutation, Unverified, Write};
-use crate::driver::Memory;
-use crate::driver::cas;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
+use crate::driver::{Memory, cas};
 use crate::observation::inventory::Inventory;
 use crate::placement::{CopiesAsk, outdated};
 use crate::record::{Extension, VersionedRow};
@@ -82,16 +81,13 @@ where
     E: Environment,
 {
     let memory = &mut Memory::default();
-    let (afresh, extension) = match look_extended(name, deadlines, memory, ports).await {
+    let afresh = match inspect(name, deadlines, memory, ports).await {
         Ok(Some(found)) => found,
         Ok(None) => return (super::no_record(), Extension::default()),
         Err(finding) => return (wait(finding, memory), Extension::default()),
     };
     let now = ports.environment.now();
-    match rebound(&afresh, &extension, bound, now) {
-        Ok((record, next)) => (store(&afresh, record, next.clone(), now, memory, ports).await, next),
-        Err(finding) => (undecided(finding, memory), extension),
-    }
+    store(&afresh, rebound(&afresh, bound, now), now, memory, ports.control).await
 }
 
 /// brings the target of each new replica up to date, while its record is free. Returns whether it sent anything.
@@ -115,13 +111,14 @@ where
     let target = TableName { database: name.database.clone(), table: name.target.clone() };
     for round in 0..ROUNDS {
         let read = agreed(name.root, &ports.control.read_all(&name.key()).await)?;
-        let Some((slot, extension)) = read.filter(|(_, extension)| extension.placement.is_none()) else {
+        let Some(slot) = read.filter(|slot| slot.record.extension.placement.is_none()) else {
             return Ok(round > 0);
         };
         let found = ports.catalog.copies(&CopiesAsk::beginning_with(&name.cluster, &target)).await;
         read_failures(&found.failures).map_or(Ok(()), Err)?;
         let now = ports.environment.now();
-        let Some((server, step)) = outdated::next(&slot, &found, |server| followed.joined_ms(server, now))
+        let Some((server, step)) =
+            outdated::next(&slot.base(), &found, |server| followed.joined_ms(server, now))
         else {
             return Ok(round > 0);
         };
@@ -138,7 +135,7 @@ where
             LocalOrder { server: server.clone(), statement, token }
         };
         let orders = step.map_err(waits)?.into_iter().map(order).collect();
-        let write = Write { record: slot.record.clone(), extension, orders };
+        let write = Write { record: slot.record.clone(), orders };
         let written = cas::write(ports.control, &server, Some(&slot), write, now).await;
         for outcome in ports.ddl.send_local(written.map_err(cas::reason_to_wait)?.local).await {
             match outcome {

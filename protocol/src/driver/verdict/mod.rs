@@ -22,16 +22,17 @@ use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
 use crate::driver::{Memory, Requeue};
 use crate::observation::database::LogEntries;
 use crate::observation::members::{MembersAsk, Scope};
-use crate::record::{Extension, Record, RecordError, SCHEMA_VERSION, Slot, VersionedRow};
+use crate::record::{
+    Extension, FullRecord, FullSlot, Record, RecordError, SCHEMA_VERSION, Slot, VersionedRow,
+};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{CorrelationToken, RootId, target_key};
 use crate::types::limits::Deadlines;
 use crate::types::rule::Rule;
-use crate::verdict::evidence;
-use crate::verdict::{Afresh, Decision, Verdict, judge_extended};
-use outcome::{already_applied, no_record, store, undecided};
+use crate::verdict::{Afresh, Decision, Inspection, Verdict, apply, evidence};
+use outcome::{already_applied, no_record, store};
 
 /// A slot by name, as a verdict or `inspect` names it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -129,8 +130,17 @@ where
     P: Processes,
     E: Environment,
 {
+    Ok(inspect(name, deadlines, memory, ports).await?.map(Inspection::split))
+}
+
+async fn inspect(
+    name: &SlotName,
+    deadlines: Deadlines,
+    memory: &mut Memory,
+    ports: &Ports<'_, impl ControlTable, impl Catalog, impl Ddl, impl Processes, impl Environment>,
+) -> Result<Option<Inspection>, Finding> {
     let key = name.key();
-    let Some((slot, extension)) = agreed(name.root, &ports.control.read_all(&key).await)? else {
+    let Some(slot) = agreed(name.root, &ports.control.read_all(&key).await)? else {
         return Ok(None);
     };
     let record = &slot.record;
@@ -139,7 +149,7 @@ where
         memory.seen = Some((slot.version, now.boot_ms));
     }
     let tokens = evidence::tokens(record);
-    let database = match &extension.database {
+    let database = match &record.extension.database {
         Some(database) => Some(
             ports
                 .catalog
@@ -154,8 +164,8 @@ where
         None => ports.ddl.scan(&name.cluster, &tokens).await.ok(),
     };
     let running = running(record, ports.processes).await;
-    let mut members = ports.catalog.members(&ask(name, record, &extension)).await;
-    if agreed(name.root, &ports.control.read_all(&key).await)?.is_none_or(|(again, _)| again != slot) {
+    let mut members = ports.catalog.members(&ask(name, record)).await;
+    if agreed(name.root, &ports.control.read_all(&key).await)?.is_none_or(|again| again != slot) {
         return Err(Rule::F.waits(
             ErrorCode::CasConflict,
             "the Keeper record changed while the operator read the replicas; retrying",
@@ -171,11 +181,11 @@ where
         }
     }
     // V-4: the same evidence as the publication sees.
-    extension.narrow(record, &mut members);
+    record.narrow(&mut members);
     if let Some(rows) = &mut rows {
-        extension.others.narrow_queue(rows);
+        record.extension.others.narrow_queue(rows);
     }
-    Ok(Some((Afresh { slot, rows, members, inventory, running, deadlines_past }, extension)))
+    Ok(Some(Inspection { slot, rows, members, inventory, running, deadlines_past }))
 }
 
 /// Runs one pass over a verdict.
@@ -231,49 +241,24 @@ where
     E: Environment,
 {
     let begun = ports.environment.now();
-    let outcome = match look_extended(name, deadlines, memory, ports).await {
-        Ok(Some((mut afresh, mut extension))) => {
-            afresh.deadlines_past |= waits.are_over(&afresh.slot.record, deadlines, begun);
-            let outcome = apply(name, verdict, afresh, &mut extension, memory, ports).await;
-            return (outcome, extension);
-        }
-        Ok(None) => no_record(),
-        Err(finding) => wait(finding, memory),
+    let mut afresh = match inspect(name, deadlines, memory, ports).await {
+        Ok(Some(found)) => found,
+        Ok(None) => return (no_record(), Extension::default()),
+        Err(finding) => return (wait(finding, memory), Extension::default()),
     };
-    (outcome, Extension::default())
-}
-
-async fn apply<C, K, D, P, E>(
-    name: &SlotName,
-    verdict: &Verdict,
-    afresh: Afresh,
-    extension: &mut Extension,
-    memory: &mut Memory,
-    ports: &Ports<'_, C, K, D, P, E>,
-) -> Outcome
-where
-    C: ControlTable,
-    P: Processes,
-    E: Environment,
-{
     if let Some(outcome) = already_applied(&afresh.slot, &verdict.uid) {
-        return outcome;
+        return (outcome, afresh.slot.record.extension);
     }
+    afresh.deadlines_past |= waits.are_over(&afresh.slot.record, deadlines, begun);
     let now = ports.environment.now();
-    match judge_extended(verdict, &afresh, extension, now) {
-        Ok((record, next)) => {
-            // J-4: the binding row first, by its own CAS.
-            if matches!(verdict.decision, Decision::Rebound(_))
-                && let Some(outcome) =
-                    binding::ensure(name.root, &next.whole(&record.payload.inventory), memory, ports).await
-            {
-                return outcome;
-            }
-            extension.clone_from(&next);
-            store(&afresh, record, next, now, memory, ports).await
-        }
-        Err(finding) => undecided(finding, memory),
+    let judged = apply(verdict, &afresh, now);
+    // J-4: the binding row first, by its own CAS.
+    if let (Ok(next), Decision::Rebound(_)) = (&judged, &verdict.decision)
+        && let Some(outcome) = binding::ensure(name.root, &next.cluster(), memory, ports).await
+    {
+        return (outcome, afresh.slot.record.extension);
     }
+    store(&afresh, judged, now, memory, ports.control).await
 }
 
 /// B-6, C-13: every member must answer, from the facade of this root, and answer the same.
@@ -294,10 +279,8 @@ fn agreed_row(root: RootId, read: &AuthorityRead) -> Result<Option<&VersionedRow
     Ok(first.as_ref())
 }
 
-fn agreed(root: RootId, read: &AuthorityRead) -> Result<Option<(Slot, Extension)>, Finding> {
-    let Some(found) = agreed_row(root, read)? else { return Ok(None) };
-    let (record, extension) = Record::decode_extended(&found.row).map_err(|error| malformed(&error))?;
-    Ok(Some((Slot { record, version: found.version }, extension)))
+fn agreed(root: RootId, read: &AuthorityRead) -> Result<Option<FullSlot>, Finding> {
+    agreed_row(root, read)?.map(FullSlot::decode).transpose().map_err(|error| malformed(&error))
 }
 
 fn malformed(error: &RecordError) -> Finding {
@@ -314,8 +297,8 @@ async fn running<P: Processes>(record: &Record, processes: &P) -> Option<bool> {
     if ids.is_empty() { Some(false) } else { processes.running(&ids).await }
 }
 
-pub(crate) fn ask(name: &SlotName, record: &Record, extension: &Extension) -> MembersAsk {
-    let mut names = record.names_with(extension);
+pub(crate) fn ask(name: &SlotName, record: &FullRecord) -> MembersAsk {
+    let mut names = record.table_names();
     names.extend(record.fences().into_iter().map(|fence| fence.name));
     names.sort();
     names.dedup();

@@ -1,6 +1,6 @@
 //! one pass over a `Finish` or `Revert` verdict, and what a person should know before giving one.
 
-use super::{Outcome, Ports, SlotName, already_applied, look_extended, no_record, store, undecided, wait};
+use super::{Outcome, Ports, SlotName, already_applied, inspect, no_record, store, wait};
 use crate::admission::checks::ContentAnswer;
 use crate::admission::revalidation::Revalidation;
 use crate::admission::{Terms, activity, new_table};
@@ -13,8 +13,8 @@ use crate::strategy::repair::is_ordered_by_set;
 use crate::types::finding::{Finding, Severity};
 use crate::types::limits::Deadlines;
 use crate::types::rule::Rule;
-use crate::verdict::Afresh;
 use crate::verdict::repair::{RepairVerdict, held, judge};
+use crate::verdict::{Afresh, Inspection};
 
 /// Like [`super::pass_extended`]. [`Outcome::Applied`] means that the direction is stored, not that the repair is done.
 pub async fn pass_repair<C, K, D, P, E>(
@@ -31,23 +31,21 @@ where
     P: Processes,
     E: Environment,
 {
-    let (afresh, extension) = match look_extended(name, deadlines, memory, ports).await {
+    let afresh = match inspect(name, deadlines, memory, ports).await {
         Ok(Some(found)) => found,
         Ok(None) => return (no_record(), Extension::default()),
         Err(finding) => return (wait(finding, memory), Extension::default()),
     };
     if let Some(outcome) = already_applied(&afresh.slot, &verdict.uid) {
-        return (outcome, extension);
+        return (outcome, afresh.slot.record.extension);
     }
-    let is_for_set = afresh.slot.record.is_held_by_set(&extension) && !is_ordered_by_set(&extension);
+    let is_for_set = afresh.slot.record.is_held_by_set() && !is_ordered_by_set(&afresh.slot.record);
     if verdict.direction == Direction::Revert && is_for_set {
-        return (super::set::revert(name, verdict, (&afresh, &extension), memory, ports).await, extension);
+        let outcome = super::set::revert(name, verdict, &afresh, memory, ports).await;
+        return (outcome, afresh.slot.record.extension);
     }
     let now = ports.environment.now();
-    match judge(verdict, &afresh, &extension, now) {
-        Ok((record, next)) => (store(&afresh, record, next.clone(), now, memory, ports).await, next),
-        Err(finding) => (undecided(finding, memory), extension),
-    }
+    store(&afresh, judge(verdict, &afresh, now), now, memory, ports.control).await
 }
 
 /// the writers of the new table, and where it misses convergence, `rows` or what was checked. A `Finish` verdict accepts all of that.
@@ -59,30 +57,30 @@ pub async fn differences<K: Catalog>(
     extension: &Extension,
     catalog: &K,
 ) -> Vec<Finding> {
+    let afresh = &Inspection::of(afresh, extension);
     let record = &afresh.slot.record;
-    let held = held(afresh, extension).unwrap_or_default();
+    let held = held(afresh).unwrap_or_default();
     if held.iter().all(|holding| holding.serves_new) {
         return Vec::new();
     }
     let names = &record.payload.names;
-    let mut findings =
-        activity::judge(names, &extension.whole(&record.payload.inventory), &catalog.activity().await);
+    let mut findings = activity::judge(names, &record.cluster(), &catalog.activity().await);
     findings.retain(|finding| finding.severity != Severity::Warn && !finding.is_about(Rule::N3));
     let (places, mut all) = (places(names, &held), MembersAnswer::default());
     for place in &places {
         let mut answer = catalog.members(&place.ask(names)).await;
-        extension.narrow(record, &mut answer);
+        record.narrow(&mut answer);
         place.collect(names, &answer, &mut all);
     }
     let terms = Terms::default();
-    let mut found = new_table::judge(record, extension, name.declared_internal_replication, &terms, &all);
+    let mut found = new_table::judge(record, name.declared_internal_replication, &terms, &all);
     if found == Revalidation::Holds && extension.checked.is_some() {
         let mut contents = ContentAnswer::default();
         for place in &places {
             let answer = catalog.contents(&place.content_ask(names, &terms.checks)).await;
             place.collect_contents(&answer, &mut contents);
         }
-        found = new_table::judge_content(record, extension, &terms.checks, &contents);
+        found = new_table::judge_content(record, &terms.checks, &contents);
     }
     match found {
         Revalidation::Holds => {}

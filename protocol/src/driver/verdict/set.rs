@@ -1,24 +1,23 @@
 //! S-4: a `Revert` verdict on any table of a set stores the set's second decision, in the set's first record.
 
-use super::{Outcome, Ports, SlotName, agreed, store, undecided};
+use super::outcome::undecided;
+use super::{Outcome, Ports, SlotName, agreed, store};
 use crate::driver::Memory;
 use crate::driver::ports::{ControlTable, Environment, Processes};
 use crate::driver::set::standing::{Change, Standing, View, standing};
-use crate::record::{Extension, Record, SetEnding, Slot, VerdictNote};
+use crate::record::{FullRecord, FullSlot, SetEnding, VerdictNote};
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 use crate::verdict::repair::RepairVerdict;
-use crate::verdict::{Afresh, is_current};
-
-type Stored = (Slot, Extension);
+use crate::verdict::{Inspection, is_current};
 
 /// A set holds the record of `afresh`. [`Outcome::Applied`] has that record, which the set's next pass changes.
 pub(super) async fn revert<C, K, D, P, E>(
     name: &SlotName,
     verdict: &RepairVerdict,
-    (afresh, extension): (&Afresh, &Extension),
+    afresh: &Inspection,
     memory: &mut Memory,
     ports: &Ports<'_, C, K, D, P, E>,
 ) -> Outcome
@@ -27,8 +26,8 @@ where
     P: Processes,
     E: Environment,
 {
-    let applied = Outcome::Applied(Box::new(afresh.slot.clone()));
-    let (first, extension) = match undecided_first(name, verdict, (afresh, extension), ports.control).await {
+    let applied = Outcome::Applied(Box::new(afresh.slot.base()));
+    let first = match undecided_first(name, verdict, afresh, ports.control).await {
         Ok(Some(first)) => first,
         Ok(None) => return applied,
         Err(finding) => return undecided(finding, memory),
@@ -36,8 +35,8 @@ where
     let now = ports.environment.now();
     let (uid, decision) = (verdict.uid.clone(), verdict.direction.as_str().to_owned());
     let note = VerdictNote { uid, decision, evidence: verdict.evidence, at_ms: now.wall_ms };
-    let (record, extension) = Change::Decide(SetEnding::Revert(note)).apply(&first, &extension, now);
-    match store(&Afresh { slot: first, ..afresh.clone() }, record, extension, now, memory, ports).await {
+    let next = Change::Decide(SetEnding::Revert(note)).apply(&first, now);
+    match store(&Inspection { slot: first, ..afresh.clone() }, Ok(next), now, memory, ports.control).await.0 {
         Outcome::Applied(_) => applied,
         other => other,
     }
@@ -47,15 +46,15 @@ where
 async fn undecided_first<C: ControlTable>(
     name: &SlotName,
     verdict: &RepairVerdict,
-    (afresh, extension): (&Afresh, &Extension),
+    afresh: &Inspection,
     control: &C,
-) -> Result<Option<Stored>, Finding> {
-    let first = match extension.set.as_ref().and_then(|set| set.first.as_ref()) {
+) -> Result<Option<FullSlot>, Finding> {
+    let first = match afresh.slot.record.extension.set.as_ref().and_then(|set| set.first.as_ref()) {
         Some(first) => read(name, &first.target, control).await?,
-        None => (afresh.slot.clone(), extension.clone()),
+        None => afresh.slot.clone(),
     };
-    let view = View::of(&first.0, &first.1);
-    let commit = match standing(&View::of(&afresh.slot, extension), Some(&view)) {
+    let view = View::of(&first);
+    let commit = match standing(&View::of(&afresh.slot), Some(&view)) {
         Standing::Committed(commit) => commit,
         Standing::Stale => return Err(too_early()),
         Standing::Undecided | Standing::Aborted => {
@@ -76,11 +75,11 @@ async fn undecided_first<C: ControlTable>(
     }
     // The decision is for good, so it is refused if any table could not follow it.
     for taken in commit.slots.iter().filter(|taken| !taken.guest) {
-        let (slot, extension) = read(name, &taken.target, control).await?;
+        let slot = read(name, &taken.target, control).await?;
         if slot.version < taken.version {
             return Err(too_early());
         }
-        if let Some(why) = irreversible(&slot.record, &extension) {
+        if let Some(why) = irreversible(&slot.record) {
             let TableName { database, table } = &taken.target;
             let remedy = "remove what blocks the set, so that it finishes";
             return Err(refuse(format!("{database}.{table}: {why} cannot be reverted; {remedy}")));
@@ -89,15 +88,15 @@ async fn undecided_first<C: ControlTable>(
     Ok(Some(first))
 }
 
-fn irreversible(record: &Record, extension: &Extension) -> Option<&'static str> {
+fn irreversible(record: &FullRecord) -> Option<&'static str> {
     if !record.phase.is_dispatched() || record.ruled().is_some() {
         return None;
     }
-    let is_created = record.payload.predecessor.is_none() && extension.database.is_some();
+    let is_created = record.payload.predecessor.is_none() && record.extension.database.is_some();
     is_created.then_some("a first publication in a Replicated database")
 }
 
-async fn read<C: ControlTable>(like: &SlotName, table: &TableName, control: &C) -> Result<Stored, Finding> {
+async fn read<C: ControlTable>(like: &SlotName, table: &TableName, control: &C) -> Result<FullSlot, Finding> {
     let name = SlotName { database: table.database.clone(), target: table.table.clone(), ..like.clone() };
     agreed(name.root, &control.read_all(&name.key()).await)?.ok_or_else(too_early)
 }

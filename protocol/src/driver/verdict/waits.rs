@@ -1,13 +1,13 @@
 //! the visibility waits that a process has served, and the fences that it may therefore clear by itself.
 
-use super::{Outcome, Ports, SlotName, look_extended, store};
+use super::{Outcome, Ports, SlotName, inspect, store};
 use crate::authority::Now;
 use crate::driver::Memory;
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment, Processes};
 use crate::record::{Extension, Record, Slot};
 use crate::types::identity::CorrelationToken;
 use crate::types::limits::Deadlines;
-use crate::verdict::{Decision, Verdict, judge_extended};
+use crate::verdict::{Decision, Verdict, apply};
 use std::collections::BTreeMap;
 
 /// Stands for the UID of a verdict in the note that the operator leaves when it clears a fence.
@@ -73,7 +73,7 @@ where
     E: Environment,
 {
     let (mut memory, now) = (Memory::default(), ports.environment.now());
-    let Ok(Some((mut afresh, extension))) = look_extended(name, deadlines, &mut memory, ports).await else {
+    let Ok(Some(mut afresh)) = inspect(name, deadlines, &mut memory, ports).await else {
         return Ok(None);
     };
     afresh.deadlines_past = waits.are_over(&afresh.slot.record, deadlines, now);
@@ -81,10 +81,11 @@ where
     let cleared = afresh.slot.record.fences().into_iter().find_map(|fence| {
         let decision = Decision::NameCleared(fence.name);
         let verdict = Verdict { uid: OPERATOR_UID.to_owned(), operation, decision, evidence };
-        judge_extended(&verdict, &afresh, &extension, now).ok()
+        apply(&verdict, &afresh, now).ok()
     });
-    let Some((record, extension)) = cleared else { return Ok(None) };
-    match store(&afresh, record, extension.clone(), now, &mut memory, ports).await {
+    let Some(next) = cleared else { return Ok(None) };
+    let (outcome, extension) = store(&afresh, Ok(next), now, &mut memory, ports.control).await;
+    match outcome {
         Outcome::Applied(slot) => Ok(Some((*slot, extension))),
         Outcome::Halted => Err(Outcome::Halted),
         _ => Ok(None),

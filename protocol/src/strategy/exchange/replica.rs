@@ -3,7 +3,7 @@
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, MemberView};
 use crate::observation::members::MembersAnswer;
-use crate::record::{Extension, MemberTables, Record, Repair};
+use crate::record::{Extension, FullRecord, MemberTables, Record, Repair};
 use crate::types::identity::ServerUuid;
 use std::collections::BTreeMap;
 
@@ -173,6 +173,13 @@ pub fn observe_extended(
     extension: &Extension,
     answer: &MembersAnswer,
 ) -> (BTreeMap<ServerUuid, MemberState>, Option<Drift>) {
+    member_states(&FullRecord::of(record, extension), answer)
+}
+
+pub(crate) fn member_states(
+    record: &FullRecord,
+    answer: &MembersAnswer,
+) -> (BTreeMap<ServerUuid, MemberState>, Option<Drift>) {
     let bound = &record.payload.inventory;
     let mut states: BTreeMap<ServerUuid, MemberState> =
         bound.members.iter().map(|m| (m.server_uuid.clone(), MemberState::Unobserved)).collect();
@@ -180,11 +187,10 @@ pub fn observe_extended(
     let mut answered = std::collections::BTreeSet::new();
     for member in &answer.members {
         let view = MemberView { server_uuid: member.server_uuid.clone(), rows: member.view.clone() };
-        let found = if let Some(other) = extension.others.by_uuid(&member.server_uuid) {
+        let found = if let Some(other) = record.extension.others.by_uuid(&member.server_uuid) {
             let name =
                 member.tables.iter().find(|(_, fact)| **fact != TableFact::Absent).map(|(name, _)| name);
-            let (name, other) =
-                (name.map_or("a table", String::as_str), extension.whole(bound).name_of(other));
+            let (name, other) = (name.map_or("a table", String::as_str), record.cluster().name_of(other));
             Err(Drift(format!(
                 "{other} does not hold the table, but has {name}; rename it there to a name of your own"
             )))
@@ -198,8 +204,8 @@ pub fn observe_extended(
             drift = drift.or(Some(found));
         }
         if let Some(state) = states.get_mut(&member.server_uuid) {
-            let own = extension.tables_of(&record.payload, &member.server_uuid);
-            *state = match &extension.repair {
+            let own = record.extension.tables_of(&record.payload, &member.server_uuid);
+            *state = match &record.extension.repair {
                 Some(repair) => state_in_repair(record, repair, &own, &member.tables),
                 None => state_against(record, &own, &member.tables),
             };

@@ -2,7 +2,7 @@
 
 use crate::authority::Now;
 use crate::observation::queue::QueueDoubt;
-use crate::record::{Destination, Dispatch, ErrorNote, Extension, Record, Repair};
+use crate::record::{Destination, Dispatch, ErrorNote, Extension, FullRecord, Record, Repair};
 use crate::strategy::decision::{Allowance, Decision, Evidence, Step};
 use crate::strategy::dispatches::{absorb, with_dispatch};
 use crate::strategy::exchange::classify::{Classification, QueueSummary, classify};
@@ -13,13 +13,12 @@ use crate::types::phase::{Actor, Edge, Phase, edge};
 
 /// Decides on a record after PREPARED (PREPARED itself is admission's, see [`crate::admission`]).
 pub fn step(record: &Record, evidence: &Evidence, allowance: Allowance, now: Now, random: &Random) -> Step {
-    step_with(record, &Extension::default(), evidence, allowance, now, random)
+    decide(&FullRecord::of(record, &Extension::default()), evidence, allowance, now, random)
 }
 
 /// Like [`step`], for a record that may retain its old table, or was repaired.
-pub(crate) fn step_with(
-    record: &Record,
-    extension: &Extension,
+pub(crate) fn decide(
+    record: &FullRecord,
     evidence: &Evidence,
     allowance: Allowance,
     now: Now,
@@ -28,9 +27,10 @@ pub(crate) fn step_with(
     let absorbed = absorb(record, evidence);
     let states: Vec<&MemberState> = evidence.states.values().collect();
     // the proof of a repair takes the place of the swap's queue result.
-    let repaired = record.epoch == 1 && extension.repair.as_deref().is_some_and(Repair::is_finished);
+    let repaired = record.epoch == 1 && record.extension.repair.as_deref().is_some_and(Repair::is_finished);
     let queue = if repaired { QueueSummary::TerminalSuccess } else { summary(&absorbed, evidence) };
-    let (destination, aside) = (&extension.retention.destination(), extension.aside(&record.payload.names));
+    let destination = &record.extension.retention.destination();
+    let aside = record.extension.aside(&record.payload.names);
     let class = classify(record.phase, &states, queue, evidence.drift.is_some());
     let mut planner =
         Planner { record, destination, aside, repaired, absorbed, evidence, allowance, now, random };

@@ -23,10 +23,10 @@ use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
 use crate::observation::partitions::{PartitionAnswer, PartitionAsk, Replica};
 use crate::observation::unread::read_failures;
-use crate::record::{Extension, Group, Partial, Record, Stage, VerdictNote};
+use crate::record::{FullRecord, Group, Partial, Stage, VerdictNote};
 use crate::sql::parse::TableName;
 use crate::strategy::exchange::classify::{Cause, Classification};
-use crate::strategy::exchange::replica::{MemberState, observe_extended};
+use crate::strategy::exchange::replica::{MemberState, member_states};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -103,8 +103,7 @@ impl From<Finding> for Stop {
 /// A dispatched record, and the moment at which it is looked at.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Replacement<'a> {
-    record: &'a Record,
-    extension: &'a Extension,
+    record: &'a FullRecord,
     partial: &'a Partial,
     now: Now,
     random: &'a Random,
@@ -116,14 +115,9 @@ type Groups<'a> = [(&'a Group, Vec<Replica<'a>>)];
 
 impl<'a> Replacement<'a> {
     /// None unless the record replaces partitions and has not committed.
-    pub(crate) fn of(
-        record: &'a Record,
-        extension: &'a Extension,
-        now: Now,
-        random: &'a Random,
-    ) -> Option<Self> {
-        let partial = extension.partial.as_deref().filter(|_| record.phase.is_dispatched())?;
-        Some(Self { record, extension, partial, now, random, revert: None })
+    pub(crate) fn of(record: &'a FullRecord, now: Now, random: &'a Random) -> Option<Self> {
+        let partial = record.extension.partial.as_deref().filter(|_| record.phase.is_dispatched())?;
+        Some(Self { record, partial, now, random, revert: None })
     }
 
     /// The names that every member is asked about.
@@ -168,7 +162,7 @@ impl<'a> Replacement<'a> {
                 }
             }
         }
-        let (states, drift) = observe_extended(self.record, self.extension, &renamed);
+        let (states, drift) = member_states(self.record, &renamed);
         let unknown = |cause: Cause, message: String| Stop {
             class: Classification::OutcomeUnknown(cause),
             finding: Rule::T4.blocks(ErrorCode::OutcomeUnknown, format!("{}: {message}", cause.as_str())),
@@ -285,7 +279,7 @@ impl<'a> Replacement<'a> {
 
     fn groups<'b>(&'b self, answer: &'b PartitionAnswer) -> Result<Vec<(&'b Group, Vec<Replica<'b>>)>, Stop> {
         let payload = &self.record.payload;
-        let replicas = answer.by_group(&payload.inventory, &self.extension.groups(payload))?;
+        let replicas = answer.by_group(&payload.inventory, &self.record.extension.groups(payload))?;
         let shards = replicas.iter().map(|group| group.first().map(|(member, _)| member.shard));
         if !shards.eq(self.partial.groups.iter().map(|group| Some(group.shard))) {
             let finding =
@@ -298,7 +292,7 @@ impl<'a> Replacement<'a> {
     /// The members whose target is replicated, with that table.
     fn replicated(&self) -> impl Iterator<Item = (ServerUuid, GenerationIdentity)> {
         let payload = &self.record.payload;
-        let all = payload.inventory.members.iter().zip(self.extension.tables(payload));
+        let all = payload.inventory.members.iter().zip(self.record.tables());
         all.filter_map(|(member, own)| {
             Some((member.server_uuid.clone(), own.predecessor.filter(GenerationIdentity::is_replicated)?))
         })
@@ -306,7 +300,7 @@ impl<'a> Replacement<'a> {
 
     /// T-3: a `Replicated` database with several shards runs one REPLACE on every shard, on replicas of its own choice.
     fn is_spread(&self) -> bool {
-        self.extension.database.is_some() && self.record.payload.inventory.is_sharded()
+        self.record.extension.database.is_some() && self.record.payload.inventory.is_sharded()
     }
 
     /// The members that do not have a table of this name.
@@ -321,7 +315,7 @@ impl<'a> Replacement<'a> {
         members: &[&'m Member],
         statement: impl Fn(&Member) -> Local,
     ) -> Vec<(&'m Member, Local)> {
-        let count = if self.extension.database.is_some() { 1 } else { members.len() };
+        let count = if self.record.extension.database.is_some() { 1 } else { members.len() };
         members.iter().take(count).map(|member| (*member, statement(member))).collect()
     }
 
@@ -357,11 +351,8 @@ impl<'a> Replacement<'a> {
         };
         let partial = Partial { nonce: Some(Digest::of_bytes(&self.random.0)), ..partial };
         let orders = (1..).zip(statements).map(order).collect();
-        Write {
-            record,
-            extension: Extension { partial: Some(Box::new(partial)), ..self.extension.clone() },
-            orders,
-        }
+        record.extension.partial = Some(Box::new(partial));
+        Write { record, orders }
     }
 
     fn target(&self) -> &'a str {

@@ -151,13 +151,13 @@ impl Replacement<'_> {
         }
         let mut write = self
             .write(Partial { stage: Stage::Judging(source.to_owned()), ..self.partial.clone() }, Vec::new());
-        let reverting = write.extension.partial.as_mut().filter(|partial| partial.reverts);
+        let reverting = write.record.extension.partial.as_mut().filter(|partial| partial.reverts);
         match reverting.and_then(|partial| partial.twin.as_mut()) {
             Some(twin) => next.clone_into(&mut twin.name),
             None => next.clone_into(&mut write.record.payload.names.candidate),
         }
         // a rollback's source is a retained generation.
-        for kept in write.extension.retained.iter_mut().filter(|kept| kept.name == source) {
+        for kept in write.record.extension.retained.iter_mut().filter(|kept| kept.name == source) {
             next.clone_into(&mut kept.name);
         }
         Ok(write)
@@ -207,8 +207,8 @@ impl Replacement<'_> {
             return Ok(self.abandon());
         }
         let mut write = self.write(Partial { groups: Vec::new(), ..self.partial.clone() }, Vec::new());
+        write.record.turn();
         let payload = &mut write.record.payload;
-        write.extension.turn(payload);
         let codes = payload.inventory.members.iter().map(|member| (member.server_uuid.clone(), 0)).collect();
         if let Some(publish) = payload.dispatches.first_mut() {
             publish.receipt = Some(Receipt::of(codes));

@@ -22,7 +22,7 @@ impl<'a> Replacement<'a> {
     /// A revert needs the recorded target, but not the candidate.
     pub(super) fn has_target(&self, members: &MembersAnswer) -> bool {
         let payload = &self.record.payload;
-        let mut all = payload.inventory.members.iter().zip(self.extension.tables(payload));
+        let mut all = payload.inventory.members.iter().zip(self.record.tables());
         all.all(|(member, own)| identity(members, member, self.target()) == own.predecessor.as_ref())
     }
 

@@ -61,7 +61,7 @@ impl Replacement<'_> {
                 table: self.table(&twin.name),
                 of: self.table(self.target()),
                 // A Replicated database gives every replica the same UUID by itself.
-                uuid: self.extension.database.is_none().then(|| twin.uuid.clone()),
+                uuid: self.record.extension.database.is_none().then(|| twin.uuid.clone()),
                 engine: own.map(|(_, its)| its.twin_engine.clone()).unwrap_or_default(),
             }
         };

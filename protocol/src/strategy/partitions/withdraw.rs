@@ -4,7 +4,7 @@ use super::{Groups, Replacement, Stop, Write, identity};
 use crate::authority::local::Local;
 use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
-use crate::record::{Extension, Partial, Record, Stage, Twin};
+use crate::record::{FullRecord, Partial, Stage, Twin};
 use crate::strategy::exchange::classify::Classification;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -33,7 +33,7 @@ impl Replacement<'_> {
             let has_old_parts = it.replicas.iter().all(|(_, its)| it.has_old_parts(its));
             !it.mark.replaced && (never_sent || it.mark.block.is_none() || has_old_parts)
         });
-        self.extension.set.is_none() && unchanged && (self.final_error().is_some() || source_is_lost)
+        self.record.extension.set.is_none() && unchanged && (self.final_error().is_some() || source_is_lost)
     }
 
     pub(super) fn withdraw(&self, members: &MembersAnswer, cause: Option<u32>) -> Result<Write, Stop> {
@@ -42,7 +42,7 @@ impl Replacement<'_> {
         let holders: Vec<&Member> = self.partial.twin.as_ref().map(holders).unwrap_or_default();
         let Some((twin, member)) = self.partial.twin.as_ref().zip(holders.first()) else {
             let mut write = self.abandon();
-            if let Some(partial) = &mut write.extension.partial {
+            if let Some(partial) = &mut write.record.extension.partial {
                 (partial.stage, partial.twin, partial.error) = (Stage::Idle, None, cause);
             }
             return Ok(write);
@@ -61,9 +61,9 @@ impl Replacement<'_> {
 }
 
 /// Why the operation has ended, if it was withdrawn. A verdict leaves the groups in the record.
-pub(crate) fn withdrawn(record: &Record, extension: &Extension) -> Option<Finding> {
+pub(crate) fn withdrawn(record: &FullRecord) -> Option<Finding> {
     const REMEDY: &str = "The target is free. Remove the cause, which system.query_log names for an error. Then publish again under a new candidate name, or repeat the rollback.";
-    let partial = extension.partial.as_deref().filter(|it| it.groups.is_empty() && !it.reverts)?;
+    let partial = record.extension.partial.as_deref().filter(|it| it.groups.is_empty() && !it.reverts)?;
     let names = &record.payload.names;
     let cause = partial.error.map_or("a change of the candidate".to_owned(), server_error);
     let message = format!(

@@ -4,7 +4,7 @@ use super::refuse;
 use crate::observation::generation::{NotAGeneration, TableFact};
 use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
-use crate::record::{Extension, Record, Repair};
+use crate::record::{FullRecord, Record, Repair};
 use crate::sql::local::GUARD_ENGINE;
 use crate::strategy::decision::Evidence;
 use crate::strategy::exchange::replica::{Found, MemberState};
@@ -29,15 +29,14 @@ pub(crate) struct Holding {
 /// # Errors
 /// What stands against a repair, worst first. Only a member that does not answer is a reason to wait.
 pub(crate) fn holdings(
-    record: &Record,
-    extension: &Extension,
+    record: &FullRecord,
     evidence: &Evidence,
     answer: &MembersAnswer,
 ) -> Result<Vec<Holding>, Finding> {
     if let Some(drift) = &evidence.drift {
         return Err(refuse(Rule::J4, format!("{}; apply a Rebound verdict first", drift.0)));
     }
-    let repair = extension.repair.as_deref();
+    let repair = record.extension.repair.as_deref();
     let read = |member: &Member| holding(record, repair, member, evidence, answer);
     let all: Vec<_> = record.payload.inventory.members.iter().map(read).collect();
     let faults = all.iter().filter_map(|found| found.as_ref().err());

@@ -12,7 +12,7 @@ pub(crate) use turn::{Batch, Turn, next, rehearse};
 use super::decision::Evidence;
 use super::dispatches::absorb;
 use crate::authority::Now;
-use crate::record::{Direction, Extension, Orderer, Record, Repair, SCHEMA_VERSION};
+use crate::record::{Direction, FullRecord, Orderer, Record, Repair, SCHEMA_VERSION};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -31,8 +31,8 @@ pub(crate) fn applies(record: &Record) -> bool {
 }
 
 /// S-4: whether the record has its set's decision to revert.
-pub(crate) fn is_ordered_by_set(extension: &Extension) -> bool {
-    extension.repair.as_ref().is_some_and(|repair| repair.ordered_by == Orderer::Set)
+pub(crate) fn is_ordered_by_set(record: &FullRecord) -> bool {
+    record.extension.repair.as_ref().is_some_and(|repair| repair.ordered_by == Orderer::Set)
 }
 
 /// the record that stores a direction. The steps of an earlier order stay, because their statements may still arrive.
@@ -40,18 +40,17 @@ pub(crate) fn is_ordered_by_set(extension: &Extension) -> bool {
 /// # Errors
 /// Why the operation cannot be repaired, whatever its tables are.
 pub(crate) fn order(
-    record: &Record,
-    extension: &Extension,
+    record: &FullRecord,
     direction: Direction,
     ordered_by: Orderer,
     seed: Digest,
     now: Now,
-) -> Result<(Record, Extension), Finding> {
+) -> Result<FullRecord, Finding> {
     if !applies(record) {
         return Err(refuse(Rule::Q1, why_not(record)));
     }
-    let earlier = extension.repair.as_deref();
-    if direction == Direction::Finish && is_ordered_by_set(extension) {
+    let earlier = record.extension.repair.as_deref();
+    if direction == Direction::Finish && is_ordered_by_set(record) {
         return Err(refuse(Rule::Q1, "the operation's set is being reverted, which cannot be undone"));
     }
     let steps = earlier.map(|repair| repair.steps.clone()).unwrap_or_default();
@@ -65,22 +64,22 @@ pub(crate) fn order(
         steps,
         proved_ms: None,
     };
-    let extension = Extension { repair: Some(Box::new(repair)), ..extension.clone() };
     let mut next = record.clone();
+    next.extension.repair = Some(Box::new(repair));
     // O-1: an operator that cannot read the repair must not go on with the operation.
     next.payload.schema = SCHEMA_VERSION;
     next.payload.updated_ms = now.wall_ms;
-    let bytes = next.worst_case_bytes_with(&extension) + STEPS_PER_ORDER * step_bytes_max(record);
+    let bytes = next.worst_case_bytes() + STEPS_PER_ORDER * step_bytes_max(record);
     if is_full || bytes > next.bytes_max() {
         let message = "the Keeper record has no room for more repair steps; end the operation by hand";
         return Err(refuse(Rule::C9, message));
     }
-    Ok((next, extension))
+    Ok(next)
 }
 
 /// D-6: what a repair's next write starts from. It keeps what the DDL queue shows, so that no name is fenced needlessly.
-pub(crate) fn successor(record: &Record, evidence: &Evidence, now: Now) -> Record {
-    let mut next = absorb(record, evidence);
+pub(crate) fn successor(record: &FullRecord, evidence: &Evidence, now: Now) -> FullRecord {
+    let mut next = record.changed_to(absorb(record, evidence));
     next.payload.updated_ms = now.wall_ms;
     next
 }

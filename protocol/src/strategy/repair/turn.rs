@@ -3,7 +3,7 @@
 use super::{Holding, refuse};
 use crate::observation::inventory::Member;
 use crate::record::repair::used_guard;
-use crate::record::{Direction, Extension, Record, Repair, RepairAction, RepairStep};
+use crate::record::{Direction, FullRecord, Record, Repair, RepairAction, RepairStep};
 use crate::sql::local::Local;
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
@@ -50,14 +50,8 @@ struct Scene<'a> {
 }
 
 /// `held` must have been read after `repair` was stored.
-pub(crate) fn next(
-    record: &Record,
-    extension: &Extension,
-    repair: &Repair,
-    held: &[Holding],
-    now_ms: u64,
-) -> Turn {
-    let scene = Scene { record, repair, held, replicated: extension.database.is_some(), now_ms };
+pub(crate) fn next(record: &FullRecord, repair: &Repair, held: &[Holding], now_ms: u64) -> Turn {
+    let scene = Scene { record, repair, held, replicated: record.extension.database.is_some(), now_ms };
     if let Some(finding) = scene.mixed() {
         return Turn::Mixed(finding);
     }
@@ -72,20 +66,20 @@ pub(crate) fn next(
 /// # Errors
 /// Why it would not get to its end.
 pub(crate) fn rehearse(
-    record: &Record,
-    extension: &Extension,
+    record: &FullRecord,
     mut repair: Repair,
     mut held: Vec<Holding>,
 ) -> Result<(Vec<(Member, Local)>, Repair), Finding> {
     let mut all = Vec::new();
     for _ in 0..REPAIR_STEPS_MAX {
-        let batch = match next(record, extension, &repair, &held, 0) {
+        let batch = match next(record, &repair, &held, 0) {
             Turn::Send(batch) => batch,
             Turn::Proved => break,
             Turn::Mixed(finding) | Turn::Stopped(finding) => return Err(finding),
         };
         for (member, statement) in &batch.statements {
-            let reached = held.iter_mut().filter(|it| extension.database.is_some() || it.member == *member);
+            let reached =
+                held.iter_mut().filter(|it| record.extension.database.is_some() || it.member == *member);
             reached.for_each(|holding| pretend(holding, &record.payload.names.target, statement));
         }
         all.extend(batch.statements);

@@ -10,7 +10,7 @@ use crate::authority::read::AuthorityRead;
 use crate::driver::examination::Answer;
 use crate::driver::intent::check_size;
 use crate::driver::publication::{BACKOFF_DOUBLINGS_MAX, Driver, End, Input, Next, Reply, State, Tick};
-use crate::record::{Absent, Record, Slot};
+use crate::record::{Absent, FullRecord, FullSlot};
 use crate::strategy::exchange::replica::MemberState;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -26,7 +26,7 @@ impl Driver {
     /// `missing` says who did not answer this read of the record. It stands unless a verdict excuses exactly those replicas.
     pub(crate) fn unexcused(
         &mut self,
-        slot: Option<&Slot>,
+        slot: Option<&FullSlot>,
         read: &AuthorityRead,
         missing: Option<Finding>,
     ) -> Option<Finding> {
@@ -52,15 +52,15 @@ impl Driver {
     }
 
     /// None unless this is a rollback that has sent nothing, and that only silent replicas keep from starting.
-    fn absence(&self, record: &Record, read: &AuthorityRead) -> Option<Result<Absence, &'static str>> {
+    fn absence(&self, record: &FullRecord, read: &AuthorityRead) -> Option<Result<Absence, &'static str>> {
         let is_own = record.operation == self.intent.operation;
         let may_start = record.phase.is_final() || (is_own && record.phase == Phase::Prepared);
         if !may_start || self.is_in_set() || !read.failures.iter().all(|(_, failure)| failure.is_silence()) {
             return None;
         }
-        let generations = record.generations(&self.extension);
+        let generations = record.generations();
         let kept = retention::restored(&self.intent.names, &self.terms.retention, &generations).ok()??;
-        Some(Absence::of((record, &self.extension), kept, &self.terms, read))
+        Some(Absence::of(record, kept, &self.terms, read))
     }
 
     /// Whether the record was prepared without other replicas than those that are excused now.
@@ -88,21 +88,20 @@ impl Driver {
     /// Takes the record for all replicas, although admission has seen only those that respond.
     pub(crate) fn prepare_excused(
         &mut self,
-        slot: &Slot,
+        slot: &FullSlot,
         Excused(absence, verdict): Excused,
         admitted: Admitted,
         tick: &Tick,
     ) -> Next {
-        let Some(admitted) = absence.bind(admitted, (&slot.record, &self.extension)) else {
+        let Some(admitted) = absence.bind(admitted, &slot.record) else {
             let message = "the replicas that respond have changed; retrying";
             return self.end_with(Rule::B2.waits(ErrorCode::EndpointUnavailable, message), tick);
         };
         let format = record_format(&self.facades);
-        let prepared =
-            self.intent.prepare(Some(slot), &self.extension, admitted, format, tick.now, &tick.random);
-        let prepared = prepared.and_then(|(record, mut extension)| {
-            extension.absent = Some(Box::new(Absent { members: absence.members, verdict }));
-            check_size(&record, &extension).map(|()| (record, extension))
+        let prepared = self.intent.prepare(Some(slot), admitted, format, tick.now, &tick.random);
+        let prepared = prepared.and_then(|mut record| {
+            record.extension.absent = Some(Box::new(Absent { members: absence.members, verdict }));
+            check_size(&record).map(|()| record)
         });
         match prepared {
             Ok(prepared) => self.take_slot(Some(slot), prepared.into(), tick),
@@ -111,7 +110,7 @@ impl Driver {
     }
 
     /// Ends a pass that has found the restored table on every replica except absent ones. Somebody must bring those back.
-    pub(crate) fn wait_for_absent(&mut self, record: &Record, tick: &Tick) -> Option<Next> {
+    pub(crate) fn wait_for_absent(&mut self, record: &FullRecord, tick: &Tick) -> Option<Next> {
         let absent = &self.extension.absent.as_ref().filter(|_| record.phase == Phase::InProgress)?.members;
         let (inventory, states) = (&record.payload.inventory, &self.observed.states);
         let mut silent = Vec::new();

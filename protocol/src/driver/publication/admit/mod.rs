@@ -15,7 +15,7 @@ use crate::driver::publication::{
     BACKOFF_DOUBLINGS_MAX, Driver, End, Held, Input, Next, Reply, Requeue, State, Tick,
 };
 use crate::observation::generation::GenerationIdentity;
-use crate::record::Slot;
+use crate::record::FullSlot;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
@@ -56,12 +56,11 @@ impl Driver {
         self.admission.parents.contains(table)
     }
 
-    pub(crate) fn examination<'a>(&'a self, slot: Option<&'a Slot>, facts: &'a Facts) -> Examination<'a> {
+    pub(crate) fn examination<'a>(&'a self, slot: Option<&'a FullSlot>, facts: &'a Facts) -> Examination<'a> {
         Examination {
             intent: &self.intent,
             terms: &self.terms,
             slot,
-            extension: &self.extension,
             // X-4 has compared them with the whole cluster.
             control_tables: self.admission.excused.is_none().then_some(&self.facades),
             in_set: self.is_in_set(),
@@ -86,7 +85,7 @@ impl Driver {
     }
 
     /// Asks for the next read, or acts on the result. `slot` is free.
-    pub(crate) fn admit(&mut self, slot: Option<Slot>, facts: Facts, tick: &Tick) -> Next {
+    pub(crate) fn admit(&mut self, slot: Option<FullSlot>, facts: Facts, tick: &Tick) -> Next {
         let is_held = self.intent.suspended || tick.stopping;
         let purpose = if is_held || self.intent.behind.is_some() { Purpose::Wait } else { Purpose::Publish };
         let mut found = admission(&Examination { purpose, ..self.examination(slot.as_ref(), &facts) });

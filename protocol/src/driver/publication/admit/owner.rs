@@ -1,7 +1,7 @@
 //! C-11, Q-1: whether the object that holds the Keeper record is gone.
 
 use crate::driver::publication::{Call, Driver, Next, State, Tick};
-use crate::record::Slot;
+use crate::record::FullSlot;
 use crate::types::identity::FenceToken;
 use crate::types::limits::SET_STANDSTILL_MS;
 
@@ -17,13 +17,13 @@ pub(crate) struct Watched {
 }
 
 impl Driver {
-    pub(crate) fn is_foreign(&self, slot: &Slot) -> bool {
+    pub(crate) fn is_foreign(&self, slot: &FullSlot) -> bool {
         slot.record.payload.owner.kube_uid != self.intent.owner.kube_uid
     }
 
     /// Nobody can look up an object of another Kubernetes cluster, so it counts as gone when its record has stood still. If it
     /// does exist, the two operators meet at the record's version, like two of one cluster.
-    pub(crate) fn ask_for_owner(&mut self, slot: Slot, tick: &Tick) -> Next {
+    pub(crate) fn ask_for_owner(&mut self, slot: FullSlot, tick: &Tick) -> Next {
         if self.is_foreign(&slot) {
             let is_gone = self.needs_no_object() || self.is_left(&slot, tick);
             return self.owner_answered(slot, Some(is_gone), tick);
@@ -33,7 +33,7 @@ impl Driver {
         ask.into()
     }
 
-    fn is_left(&mut self, slot: &Slot, tick: &Tick) -> bool {
+    fn is_left(&mut self, slot: &FullSlot, tick: &Tick) -> bool {
         let (fence, version, now_ms) = (slot.record.fence, slot.version, tick.now.boot_ms);
         let watched = &mut self.retries.foreign;
         watched.take_if(|it| it.fence != fence || (it.version != version && !it.is_left));

@@ -5,8 +5,8 @@ use crate::driver::examination::{Facts, drifted, expired, held_against};
 use crate::driver::publication::{Call, Driver, End, Next, Requeue, State, Tick};
 use crate::driver::rebuilt::{Listed, earlier_operation};
 use crate::observation::members::{MembersAnswer, Scope};
-use crate::record::{Ending, Slot};
-use crate::strategy::exchange::replica::observe_extended;
+use crate::record::{Ending, FullSlot};
+use crate::strategy::exchange::replica::member_states;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::FenceToken;
@@ -41,7 +41,7 @@ impl Driver {
         }
     }
 
-    fn own_slot(&mut self, slot: Slot, missing: Option<Finding>, tick: &Tick) -> Next {
+    fn own_slot(&mut self, slot: FullSlot, missing: Option<Finding>, tick: &Tick) -> Next {
         self.admission.converged = true;
         match slot.record.phase {
             Phase::Completed if self.intent.witnessed.is_some() => {
@@ -67,13 +67,12 @@ impl Driver {
         }
     }
 
-    fn foreign_slot(&mut self, slot: Slot, missing: Option<Finding>, tick: &Tick) -> Next {
+    fn foreign_slot(&mut self, slot: FullSlot, missing: Option<Finding>, tick: &Tick) -> Next {
         let listed = slot.record.payload.recent.iter().rev().find(|r| r.operation == self.intent.operation);
         match listed.map(|r| r.ending) {
             // F-2: an operation listed as completed reports success, wherever the slot is now.
             Some(Ending::Completed) => {
-                self.admission.listed =
-                    Listed::of(&slot, &self.extension, self.intent.operation).map(Box::new);
+                self.admission.listed = Listed::of(&slot, self.intent.operation).map(Box::new);
                 return self.finish(End::Succeeded, vec![], Requeue::Never);
             }
             Some(Ending::Abandoned) => return self.finish(End::Failed, vec![abandoned()], Requeue::Never),
@@ -107,7 +106,7 @@ impl Driver {
     }
 
     /// C-11: only an owner that is gone opens a PREPARED slot.
-    pub(crate) fn owner_answered(&mut self, slot: Slot, gone: Option<bool>, tick: &Tick) -> Next {
+    pub(crate) fn owner_answered(&mut self, slot: FullSlot, gone: Option<bool>, tick: &Tick) -> Next {
         if let Some(next) = self.upkeep_asked_owner(&slot, gone, tick) {
             return next;
         }
@@ -117,7 +116,7 @@ impl Driver {
         if gone == Some(true) { self.may_take(Some(slot), None, tick) } else { self.held(&slot, tick) }
     }
 
-    pub(crate) fn held(&mut self, slot: &Slot, tick: &Tick) -> Next {
+    pub(crate) fn held(&mut self, slot: &FullSlot, tick: &Tick) -> Next {
         if let Some(expired) = self.expired() {
             return self.finish(End::Failed, vec![expired], Requeue::Never);
         }
@@ -134,7 +133,7 @@ impl Driver {
     }
 
     /// The record is free.
-    fn may_take(&mut self, slot: Option<Slot>, missing: Option<Finding>, tick: &Tick) -> Next {
+    fn may_take(&mut self, slot: Option<FullSlot>, missing: Option<Finding>, tick: &Tick) -> Next {
         if self.intent.deleted {
             return self.finish(End::Gone, vec![], Requeue::Never);
         }
@@ -152,7 +151,7 @@ impl Driver {
 
     /// C-10: a PREPARED write that got no response could still land and take the slot for a failed object. So the slot is
     /// first taken and released: the late write then no longer matches its version.
-    fn fail_expired(&mut self, slot: Option<&Slot>, expired: Finding, tick: &Tick) -> Next {
+    fn fail_expired(&mut self, slot: Option<&FullSlot>, expired: Finding, tick: &Tick) -> Next {
         let version = slot.map(|slot| slot.version);
         match self.retries.unanswered_prepare.take() {
             Some((over, mut write)) if over == version && write.record.operation == self.intent.operation => {
@@ -164,9 +163,9 @@ impl Driver {
     }
 
     /// Reports a completed publication again, with a warning if the target has changed since (H-2).
-    pub(crate) fn looked_back(&mut self, slot: &Slot, answer: &MembersAnswer) -> Next {
-        self.observed.states = observe_extended(&slot.record, &self.extension, answer).0;
-        let findings = drifted(slot, &self.extension, answer).into_iter().collect();
+    pub(crate) fn looked_back(&mut self, slot: &FullSlot, answer: &MembersAnswer) -> Next {
+        self.observed.states = member_states(&slot.record, answer).0;
+        let findings = drifted(slot, answer).into_iter().collect();
         self.finish(End::Succeeded, findings, Requeue::Never)
     }
 }

@@ -9,7 +9,7 @@ use crate::driver::publication::{Driver, End, Input, Next, Reply, Requeue, State
 use crate::driver::verdict::SlotName;
 use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
-use crate::record::Slot;
+use crate::record::FullSlot;
 use crate::types::code::ErrorCode;
 use crate::types::rule::Rule;
 
@@ -40,7 +40,7 @@ impl Driver {
                     placement.others_in(&cluster).lend_target(&names.target, answer);
                 }
             }
-            (_, Reply::Input(Input::Members(answer)), Some(record)) => self.extension.narrow(record, answer),
+            (_, Reply::Input(Input::Members(answer)), Some(record)) => record.narrow(answer),
             (_, Reply::Input(Input::Members(answer)), None) => self.extension.others.narrow(answer),
             (_, Reply::Input(Input::Scan(Ok(rows))), None) => {
                 self.placed.awaited = self.extension.others.narrow_queue(rows);
@@ -50,7 +50,7 @@ impl Driver {
     }
 
     /// Copies the candidate to the holders that lack it, and reclaims its other copies.
-    pub(crate) fn fit_candidate(&mut self, slot: Option<&Slot>, tick: &Tick) -> Next {
+    pub(crate) fn fit_candidate(&mut self, slot: Option<&FullSlot>, tick: &Tick) -> Next {
         if self.intent.suspended || tick.stopping {
             return self.held_back(tick);
         }
@@ -63,7 +63,7 @@ impl Driver {
     }
 
     /// Goes on with a candidate's transition that holds the record. There may be no TablePlacement to do that.
-    pub(crate) fn resume_transition(&mut self, slot: &Slot, tick: &Tick) -> Option<Next> {
+    pub(crate) fn resume_transition(&mut self, slot: &FullSlot, tick: &Tick) -> Option<Next> {
         let candidate = self.candidate_in_transition(slot)?;
         let owner = &slot.record.payload.owner;
         if owner.uid == self.intent.owner.uid {
@@ -74,13 +74,13 @@ impl Driver {
     }
 
     /// As in C-11, but the transition is finished first.
-    pub(crate) fn adopt_transition(&mut self, slot: &Slot, owner_gone: Option<bool>) -> Option<Next> {
+    pub(crate) fn adopt_transition(&mut self, slot: &FullSlot, owner_gone: Option<bool>) -> Option<Next> {
         let candidate = self.candidate_in_transition(slot)?;
         owner_gone?.then(|| self.place(Goal::Candidate(candidate)))
     }
 
-    fn candidate_in_transition(&self, slot: &Slot) -> Option<String> {
-        slot.record.open_transition(&self.extension)?.candidate.clone()
+    fn candidate_in_transition(&self, slot: &FullSlot) -> Option<String> {
+        slot.record.open_transition()?.candidate.clone()
     }
 
     /// What [`Next::Place`] keeps between passes.
@@ -134,7 +134,7 @@ impl Driver {
     pub(crate) fn wait_for_others(
         &mut self,
         (end, findings, requeue): &Ended,
-        slot: &Slot,
+        slot: &FullSlot,
         answer: &MembersAnswer,
         overdue: bool,
     ) -> Option<Next> {

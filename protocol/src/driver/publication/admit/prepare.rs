@@ -7,14 +7,14 @@ use crate::driver::intent::release;
 use crate::driver::publication::{
     After, BACKOFF_DOUBLINGS_MAX, Call, Driver, End, Held, Next, Requeue, State, Tick,
 };
-use crate::record::{Extension, Slot};
+use crate::record::FullSlot;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 
 impl Driver {
     /// Nothing stands against the operation any more.
-    pub(crate) fn prepare(&mut self, slot: Option<&Slot>, bound: Admitted, tick: &Tick) -> Next {
+    pub(crate) fn prepare(&mut self, slot: Option<&FullSlot>, bound: Admitted, tick: &Tick) -> Next {
         if let Some(next) = self.gate_before_taking(slot, &bound) {
             return next;
         }
@@ -25,17 +25,19 @@ impl Driver {
             return next;
         }
         let format = record_format(&self.facades);
-        let prepared = self.intent.prepare(slot, &self.extension, bound, format, tick.now, &tick.random);
+        let prepared = self.intent.prepare(slot, bound, format, tick.now, &tick.random);
         let rebuilt = self.terms.rebuild.as_ref().and_then(|gate| gate.sealed().ok()).map(Box::new);
-        let prepared =
-            prepared.map(|(record, extension)| (record, Extension { rebuild: rebuilt, ..extension }));
+        let prepared = prepared.map(|mut record| {
+            record.extension.rebuild = rebuilt;
+            record
+        });
         match prepared.and_then(|prepared| self.enlisted(prepared)) {
             Ok(prepared) => self.take_slot(slot, prepared.into(), tick),
             Err(finding) => self.end_with(finding, tick),
         }
     }
 
-    pub(crate) fn take_slot(&mut self, slot: Option<&Slot>, prepared: Write, tick: &Tick) -> Next {
+    pub(crate) fn take_slot(&mut self, slot: Option<&FullSlot>, prepared: Write, tick: &Tick) -> Next {
         match slot {
             Some(slot) => self.write(slot, prepared, After::Prepared, tick),
             None => self.begin_cas(None, prepared, None, After::Prepared, tick),
@@ -43,7 +45,7 @@ impl Driver {
     }
 
     /// PREPARED is ours, just written or found.
-    pub(crate) fn prepared(&mut self, slot: Slot, tick: &Tick) -> Next {
+    pub(crate) fn prepared(&mut self, slot: FullSlot, tick: &Tick) -> Next {
         self.admission.converged = true;
         if let Some(next) = self.gate_before_checking(&slot) {
             return next;
@@ -87,7 +89,7 @@ impl Driver {
     }
 
     /// C-14: no dispatching CAS without an acknowledged status write.
-    pub(crate) fn witnessed(&mut self, slot: Slot, shown: bool, tick: &Tick) -> Next {
+    pub(crate) fn witnessed(&mut self, slot: FullSlot, shown: bool, tick: &Tick) -> Next {
         if shown {
             self.intent.witnessed = Some((self.intent.root, slot.version));
             self.retries.witness_failures = 0;
@@ -102,7 +104,7 @@ impl Driver {
         self.end_with(finding, tick)
     }
 
-    pub(crate) fn release(&mut self, slot: &Slot, why: Option<Finding>, tick: &Tick) -> Next {
+    pub(crate) fn release(&mut self, slot: &FullSlot, why: Option<Finding>, tick: &Tick) -> Next {
         match release(slot, tick.now) {
             Some(record) => self.write_record(slot, record, After::Released(why), tick),
             None => self.halt(),

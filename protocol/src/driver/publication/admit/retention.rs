@@ -11,7 +11,7 @@ use crate::driver::moves::PlannedMove;
 use crate::driver::publication::{After, Call, Driver, End, Next, Requeue, State, Tick};
 use crate::observation::database::{DatabaseAnswer, DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::members::{MembersAnswer, Scope};
-use crate::record::{Destination, Record, Retained, Slot};
+use crate::record::{Destination, FullRecord, FullSlot, Retained};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::limits::{RETAINED_MAX, SET_STANDSTILL_MS, STALLED_REOBSERVE_MS};
@@ -31,7 +31,7 @@ pub(crate) struct Moves {
     /// Verified writes of moves. They are not phases of the publication.
     pub(crate) written: usize,
     /// the final record that the upkeep read last, if it has fenced names.
-    pub(crate) fenced: Option<Box<Record>>,
+    pub(crate) fenced: Option<Box<FullRecord>>,
 }
 
 impl Driver {
@@ -53,12 +53,12 @@ impl Driver {
         self.moves.candidate.is_some()
     }
 
-    pub(crate) fn fenced_record(&self) -> Option<&Record> {
+    pub(crate) fn fenced_record(&self) -> Option<&FullRecord> {
         self.moves.fenced.as_deref()
     }
 
     /// Whether the pass goes on with this record: its own, or the move that it has been working on.
-    pub(crate) fn follows(&self, record: &Record) -> bool {
+    pub(crate) fn follows(&self, record: &FullRecord) -> bool {
         let seen = self.seen_slot.as_ref().map(|slot| &slot.record);
         record.operation == self.intent.operation
             || seen.is_some_and(|seen| seen.is_move() && seen.operation == record.operation)
@@ -67,13 +67,11 @@ impl Driver {
     /// A move that comes before anything else in this pass.
     pub(crate) fn first_move(
         &mut self,
-        slot: Option<&Slot>,
+        slot: Option<&FullSlot>,
         missing: Option<&Finding>,
         tick: &Tick,
     ) -> Option<Next> {
-        if let Some(slot) =
-            slot.filter(|slot| self.is_upkeep() && slot.record.is_held_by_set(&self.extension))
-        {
+        if let Some(slot) = slot.filter(|slot| self.is_upkeep() && slot.record.is_held_by_set()) {
             return Some(self.examine_other_set(slot.clone(), missing, tick));
         }
         if self.moves.upkeep.is_some() {
@@ -94,8 +92,8 @@ impl Driver {
     }
 
     /// the generation that has this rollback's candidate name, if a move could take it now.
-    pub(crate) fn staged(&self, slot: &Slot) -> Option<Retained> {
-        let generations = slot.record.generations(&self.extension);
+    pub(crate) fn staged(&self, slot: &FullSlot) -> Option<Retained> {
+        let generations = slot.record.generations();
         let wanted = retention::restored(&self.intent.names, &self.terms.retention, &generations).ok()??;
         (wanted.name == self.intent.names.candidate).then(|| wanted.clone())
     }
@@ -111,7 +109,7 @@ impl Driver {
     /// C-11, in a pass that serves no publication.
     pub(crate) fn upkeep_asked_owner(
         &mut self,
-        slot: &Slot,
+        slot: &FullSlot,
         gone: Option<bool>,
         tick: &Tick,
     ) -> Option<Next> {
@@ -122,7 +120,7 @@ impl Driver {
     /// `owner_gone` is none until the owner of a PREPARED slot has been asked for.
     fn keep_up(
         &mut self,
-        slot: Option<&Slot>,
+        slot: Option<&FullSlot>,
         missing: Option<&Finding>,
         owner_gone: Option<bool>,
         tick: &Tick,
@@ -135,9 +133,8 @@ impl Driver {
             return next;
         }
         let next = slot.zip(self.moves.upkeep.as_ref());
-        let next = next.and_then(|(slot, upkeep)| {
-            Some((slot, upkeep.next_task(&slot.record, &self.extension, &self.moves.refused)?))
-        });
+        let next = next
+            .and_then(|(slot, upkeep)| Some((slot, upkeep.next_task(&slot.record, &self.moves.refused)?)));
         let idle = next.as_ref().is_none_or(|(_, (at_ms, _))| tick.now.wall_ms < *at_ms);
         if let Some(refusal) = self.moves.refusal.take_if(|_| idle) {
             return self.end_unheld(vec![refusal], tick);
@@ -171,7 +168,7 @@ impl Driver {
     }
 
     /// after the first admission of a rollback, the move to its candidate name.
-    pub(crate) fn stage(&mut self, slot: Option<&Slot>) -> Option<Next> {
+    pub(crate) fn stage(&mut self, slot: Option<&FullSlot>) -> Option<Next> {
         let candidate = self.moves.candidate.take()?;
         let name = std::mem::replace(&mut self.intent.names.candidate, candidate.clone());
         let generation = self.generations(slot).into_iter().find(|kept| kept.name == name);
@@ -181,11 +178,11 @@ impl Driver {
         })
     }
 
-    fn generations(&self, slot: Option<&Slot>) -> Vec<Retained> {
-        slot.map(|slot| slot.record.generations(&self.extension)).unwrap_or_default()
+    fn generations(&self, slot: Option<&FullSlot>) -> Vec<Retained> {
+        slot.map(|slot| slot.record.generations()).unwrap_or_default()
     }
 
-    fn plan_move(&mut self, over: Slot, generation: Retained, to: Destination) -> Next {
+    fn plan_move(&mut self, over: FullSlot, generation: Retained, to: Destination) -> Next {
         let planned = PlannedMove { over, generation, to, leftover: false };
         let mut ask = self.ask(Scope::Each, planned.names());
         ask.health_of = Some(self.intent.names.target.clone());
@@ -226,8 +223,7 @@ impl Driver {
             Ok(database) => database,
             Err(findings) => return self.end_with_all(findings, tick),
         };
-        let first =
-            planned.record((intent, &self.extension), (now, database), answer, (tick.now, &tick.random));
+        let first = planned.record(intent, (now, database), answer, (tick.now, &tick.random));
         let sizes = self.moves.upkeep.as_ref().map(|upkeep| &upkeep.sizes);
         let sizes = sizes.filter(|_| planned.to == Destination::Dropped);
         let first = first.and_then(|first| {

@@ -2,25 +2,20 @@
 
 use crate::authority::control_table::bound_to;
 use crate::authority::read::AuthorityRead;
-use crate::driver::examination::{Examination, Facts, Objection, last_check};
+use crate::driver::examination::{Facts, Objection, last_check};
 use crate::driver::publication::{After, Driver, Next, State, Tick};
-use crate::record::Slot;
+use crate::record::FullSlot;
 use crate::strategy;
 use crate::types::code::ErrorCode;
 use crate::types::rule::Rule;
 
 impl Driver {
     /// Asks for the next read, or acts on the result.
-    pub(crate) fn check_last(&mut self, slot: Slot, facts: Facts, tick: &Tick) -> Next {
+    pub(crate) fn check_last(&mut self, slot: FullSlot, facts: Facts, tick: &Tick) -> Next {
         let (examination, mut writers) = (self.examination(Some(&slot), &facts), Vec::new());
-        let seen = slot.record.without_absent(&self.extension);
-        let (record, extension) = seen.as_ref().map_or((&slot.record, &self.extension), |(r, e)| (r, e));
-        let result = last_check(
-            &Examination { extension, ..examination },
-            record,
-            self.is_committed_to_set(),
-            &mut writers,
-        );
+        let seen = slot.record.without_absent();
+        let record = seen.as_ref().unwrap_or(&slot.record);
+        let result = last_check(&examination, record, self.is_committed_to_set(), &mut writers);
         self.note_writers(writers);
         facts.members.iter().for_each(|members| self.note_versions(members));
         match result {
@@ -39,7 +34,7 @@ impl Driver {
     }
 
     /// D-1, last read before the CAS: every member must read the PREPARED record that was judged.
-    pub(crate) fn revalidated_slot(&mut self, slot: &Slot, read: &AuthorityRead, tick: &Tick) -> Next {
+    pub(crate) fn revalidated_slot(&mut self, slot: &FullSlot, read: &AuthorityRead, tick: &Tick) -> Next {
         let found = match self.judge(read, tick) {
             Ok(found) => found,
             Err(finding) => return self.end_with(finding, tick),
@@ -48,7 +43,7 @@ impl Driver {
             return self.end_with(finding, tick);
         }
         // D-1, D-2: an endpoint that reaches a stranger would observe drift after the dispatch, or send it there.
-        let bound = &self.extension.whole(&slot.record.payload.inventory);
+        let bound = &slot.record.cluster();
         let stranger = read.rows.iter().any(|(server, _)| bound.by_uuid(server).is_none());
         if stranger || read.rows.len() + read.failures.len() != bound.members.len() {
             let message = "members: the endpoints reach other servers than the cluster's replicas; list one URL for each replica";
@@ -74,6 +69,6 @@ impl Driver {
             return self.held_back(tick);
         }
         let next = strategy::begin(&slot.record, self.intent.deadlines, tick.now, &tick.random);
-        self.write_record(slot, next, After::Dispatch, tick)
+        self.write_record(slot, slot.record.changed_to(next), After::Dispatch, tick)
     }
 }

@@ -3,13 +3,13 @@
 use crate::authority::Write;
 use crate::authority::local::LocalOutcome;
 use crate::driver::publication::{After, Driver, Next, State, Tick};
-use crate::record::Slot;
+use crate::record::FullSlot;
 use crate::types::phase::{Actor, Edge, edge};
 
 impl Driver {
     /// Writes the next record of the same operation, in the same phase or along an edge that queues nothing. If the write is
     /// verified, the orders are sent and [`Self::sent_local`] gets their outcomes.
-    pub(crate) fn write_permitting(&mut self, from: &Slot, write: Write, tick: &Tick) -> Next {
+    pub(crate) fn write_permitting(&mut self, from: &FullSlot, write: Write, tick: &Tick) -> Next {
         if let Some(next) = self.gate_before_writing(from, &write, &After::Local, tick) {
             return next;
         }

@@ -9,7 +9,7 @@ use crate::driver::publication::{
     After, BACKOFF_DOUBLINGS_MAX, Call, Driver, End, Next, Requeue, State, Tick,
 };
 use crate::observation::members::{MembersAnswer, Scope};
-use crate::record::{SetEnding, Slot};
+use crate::record::{FullSlot, SetEnding};
 use crate::strategy::exchange::classify::Classification;
 use crate::strategy::partitions::{Replacement, Stop};
 use crate::types::finding::Severity;
@@ -19,10 +19,10 @@ use crate::verdict::evidence;
 /// What one look at a dispatched record is waiting for: tables, running statements, sync, parts.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum PartitionRead {
-    Members(Slot),
-    Running(Slot, MembersAnswer),
-    Sync(Slot, MembersAnswer),
-    Look(Slot, MembersAnswer),
+    Members(FullSlot),
+    Running(FullSlot, MembersAnswer),
+    Sync(FullSlot, MembersAnswer),
+    Look(FullSlot, MembersAnswer),
 }
 
 impl Driver {
@@ -31,16 +31,16 @@ impl Driver {
         call
     }
 
-    fn replacement<'a>(&'a self, slot: &'a Slot, tick: &'a Tick) -> Option<Replacement<'a>> {
+    fn replacement<'a>(&'a self, slot: &'a FullSlot, tick: &'a Tick) -> Option<Replacement<'a>> {
         let revert = match &self.set.stage {
             SetStage::Committed(_, Some(SetEnding::Revert(verdict))) => Some(verdict),
             _ => None,
         };
-        Some(Replacement::of(&slot.record, &self.extension, tick.now, &tick.random)?.under(revert))
+        Some(Replacement::of(&slot.record, tick.now, &tick.random)?.under(revert))
     }
 
     /// Begins a look, if the record is replacing partitions.
-    pub(crate) fn observe_partitions(&mut self, slot: &Slot, tick: &Tick) -> Option<Next> {
+    pub(crate) fn observe_partitions(&mut self, slot: &FullSlot, tick: &Tick) -> Option<Next> {
         let mut ask = self.ask(Scope::Each, self.replacement(slot, tick)?.names());
         ask.health_of = Some(slot.record.payload.names.target.clone());
         self.remember(slot, tick);
@@ -51,7 +51,7 @@ impl Driver {
     /// T-4: an acknowledgement is stored before anything else is done.
     pub(crate) fn partitions_sent(
         &mut self,
-        slot: &Slot,
+        slot: &FullSlot,
         outcomes: &[LocalOutcome],
         tick: &Tick,
     ) -> Option<Next> {
@@ -77,7 +77,8 @@ impl Driver {
         let PartitionRead::Members(slot) = step else { return self.halt() };
         let Some(replacement) = self.replacement(&slot, tick) else { return self.halt() };
         let ((states, stop), running) = (replacement.states(&members), replacement.running());
-        self.observed.evidence = Some(evidence::digest(&slot, evidence::queue_digest(Some(&[])), &members));
+        self.observed.evidence =
+            Some(evidence::digest(&slot.base(), evidence::queue_digest(Some(&[])), &members));
         (self.observed.states, self.observed.class, self.observed.looked_at_version) =
             (states, Some(Classification::InProgress), Some(slot.version));
         if self.doubts_partition_members(stop.as_ref().map(|stop| stop.class)) {
@@ -92,7 +93,7 @@ impl Driver {
         }
     }
 
-    fn sync_partitions(&mut self, slot: Slot, members: MembersAnswer, tick: &Tick) -> Next {
+    fn sync_partitions(&mut self, slot: FullSlot, members: MembersAnswer, tick: &Tick) -> Next {
         let Some(replacement) = self.replacement(&slot, tick) else { return self.halt() };
         let syncs = replacement.syncs();
         self.awaiting(PartitionRead::Sync(slot, members), Next::Sync(syncs))
@@ -129,8 +130,8 @@ impl Driver {
         }
     }
 
-    fn write_partitions(&mut self, slot: &Slot, write: Write, tick: &Tick) -> Next {
-        let Write { record, extension, orders } = &write;
+    fn write_partitions(&mut self, slot: &FullSlot, write: Write, tick: &Tick) -> Next {
+        let Write { record, orders } = &write;
         match self.intent.denied.clone() {
             _ if orders.is_empty() => {}
             Some(denied) => return self.end_with(denied, tick),
@@ -138,7 +139,7 @@ impl Driver {
             None => {}
         }
         if record.phase == Phase::Abandoned {
-            if extension.partial.as_ref().is_some_and(|partial| !partial.reverts) {
+            if record.extension.partial.as_ref().is_some_and(|partial| !partial.reverts) {
                 self.observed.class = Some(Classification::FailedUnchanged);
             }
             return self.write(slot, write, After::Repaired, tick);

@@ -5,7 +5,7 @@ use crate::driver::publication::{After, Call, Driver, Next, State, Tick};
 use crate::observation::failure::ReadFailure;
 use crate::observation::queue::{QueueDoubt, QueueRow, QueueView};
 use crate::observation::unread::read_failure;
-use crate::record::{Record, Slot};
+use crate::record::{FullRecord, FullSlot};
 use crate::types::code::ErrorCode;
 use crate::types::identity::{Action, CorrelationToken, Random};
 use crate::types::rule::Rule;
@@ -17,14 +17,19 @@ const UNPARSABLE_ENTRY: &str = "SELECT from system.distributed_ddl_queue as the 
 impl Driver {
     /// Runs the scan that would follow the dispatch, for a token that no statement has (epochs start at 1).
     /// `cleanup` is the record to write next; the publication itself goes on with D-1.
-    pub(crate) fn check_queue(&mut self, slot: Slot, cleanup: Option<Box<Record>>) -> Next {
+    pub(crate) fn check_queue(&mut self, slot: FullSlot, cleanup: Option<Box<FullRecord>>) -> Next {
         let unused = CorrelationToken::draw(self.intent.operation, Action::Publish, 0, &Random([0; 32]));
         self.state = State::CheckingQueue(slot, cleanup);
         Call::Scan(self.intent.names.cluster.clone(), vec![unused]).into()
     }
 
     /// A scan costs thousands of Keeper requests, so it is not repeated if this observation has made one.
-    pub(crate) fn check_queue_for_cleanup(&mut self, slot: Slot, next: Box<Record>, tick: &Tick) -> Next {
+    pub(crate) fn check_queue_for_cleanup(
+        &mut self,
+        slot: FullSlot,
+        next: Box<FullRecord>,
+        tick: &Tick,
+    ) -> Next {
         let scanned =
             self.observed.queues.values().any(|view| *view != QueueView::Unknown(QueueDoubt::Unreadable));
         if scanned {
@@ -35,8 +40,8 @@ impl Driver {
 
     pub(crate) fn queue_checked(
         &mut self,
-        slot: Slot,
-        cleanup: Option<Box<Record>>,
+        slot: FullSlot,
+        cleanup: Option<Box<FullRecord>>,
         rows: &Result<Vec<QueueRow>, ReadFailure>,
         tick: &Tick,
     ) -> Next {
@@ -47,7 +52,7 @@ impl Driver {
         }
     }
 
-    pub(crate) fn dispatch_cleanup(&mut self, slot: &Slot, next: Record, tick: &Tick) -> Next {
+    pub(crate) fn dispatch_cleanup(&mut self, slot: &FullSlot, next: FullRecord, tick: &Tick) -> Next {
         if tick.stopping {
             self.held_back(tick)
         } else {

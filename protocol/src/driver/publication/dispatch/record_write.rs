@@ -6,7 +6,7 @@ use crate::driver::ports::{Order, SendOutcome};
 use crate::driver::publication::outcome::requeue::cleanup_pause;
 use crate::driver::publication::{Call, Driver, End, Next, Requeue, State, Tick};
 use crate::receipt::Look;
-use crate::record::{Record, Slot, VersionedRow};
+use crate::record::{FullRecord, FullSlot, VersionedRow};
 use crate::sql::parse::Statement;
 use crate::strategy;
 use crate::strategy::exchange::classify::Classification;
@@ -37,16 +37,22 @@ pub(crate) enum After {
 
 impl Driver {
     /// Writes the next record of the same operation, with the extension that it has.
-    pub(crate) fn write_record(&mut self, from: &Slot, record: Record, after: After, tick: &Tick) -> Next {
-        self.write(from, (record, self.extension.clone()).into(), after, tick)
+    pub(crate) fn write_record(
+        &mut self,
+        from: &FullSlot,
+        record: FullRecord,
+        after: After,
+        tick: &Tick,
+    ) -> Next {
+        self.write(from, record.into(), after, tick)
     }
 
     /// C-3 over the transition table's word: only a dispatching edge can yield a permit.
-    pub(crate) fn write(&mut self, from: &Slot, write: Write, after: After, tick: &Tick) -> Next {
+    pub(crate) fn write(&mut self, from: &FullSlot, write: Write, after: After, tick: &Tick) -> Next {
         if let Some(next) = self.gate_before_writing(from, &write, &after, tick) {
             return next;
         }
-        let Write { record, extension, .. } = &write;
+        let record = &write.record;
         let dispatches = after == After::Dispatch;
         let actor = match after {
             After::Prepared => Actor::Taker,
@@ -62,14 +68,14 @@ impl Driver {
         }
         if dispatches && record.phase.is_dispatched() && record.is_partial() {
             // This write commits to the whole list of partitions, and permits nothing (T-3).
-            return match extension.partial {
+            return match record.extension.partial {
                 Some(_) => self.begin_cas(Some(from), write, None, After::Local, tick),
                 None => self.halt(),
             };
         }
         let last = record.last_dispatch().filter(|_| dispatches);
         let statement = last.and_then(|last| strategy::statement(record, last));
-        let statement = statement.map(|statement| extension.addressed(statement));
+        let statement = statement.map(|statement| record.extension.addressed(statement));
         if dispatches && statement.is_none() {
             return self.halt();
         }
@@ -79,7 +85,7 @@ impl Driver {
     /// Sends the compare-and-swap. The caller has judged the transition.
     pub(crate) fn begin_cas(
         &mut self,
-        from: Option<&Slot>,
+        from: Option<&FullSlot>,
         write: impl Into<Write>,
         statement: Option<Statement>,
         after: After,
@@ -121,7 +127,7 @@ impl Driver {
     }
 
     fn write_judged(&mut self, result: Result<Verified, Unverified>, after: After, tick: &Tick) -> Next {
-        let Verified { slot, extension, permit, local } = match result {
+        let Verified { slot, permit, local } = match result {
             Ok(written) => written,
             Err(why) => {
                 return match unwritten(why) {
@@ -130,8 +136,8 @@ impl Driver {
                 };
             }
         };
-        self.note_repair_progress(&extension);
-        self.extension = extension;
+        self.note_repair_progress(&slot.record.extension);
+        self.extension = slot.record.extension.clone();
         if slot.record.is_move() {
             self.moves.written += 1;
         } else {
@@ -184,7 +190,7 @@ impl Driver {
         }
     }
 
-    fn send(&mut self, slot: Slot, permit: DispatchPermit) -> Next {
+    fn send(&mut self, slot: FullSlot, permit: DispatchPermit) -> Next {
         let order = Order { statement: permit.statement().clone() };
         self.dispatched += 1;
         self.state = State::Sending(slot);
@@ -192,7 +198,7 @@ impl Driver {
     }
 
     /// D-3: whatever the answer, the queue is looked up.
-    pub(crate) fn sent(&mut self, slot: &Slot, outcome: SendOutcome, tick: &Tick) -> Next {
+    pub(crate) fn sent(&mut self, slot: &FullSlot, outcome: SendOutcome, tick: &Tick) -> Next {
         match outcome {
             // F: the read-back of the dispatch is this observation's first read of the record.
             SendOutcome::Answered => self.observe(slot.clone(), tick),

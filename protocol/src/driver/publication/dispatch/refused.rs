@@ -9,7 +9,7 @@ use crate::driver::publication::outcome::requeue::is_about_the_way;
 use crate::driver::publication::{After, Call, Driver, End, Next, Requeue, State, Tick};
 use crate::observation::failure::ReadFailure;
 use crate::observation::queue::{QueueDoubt, QueueRow, QueueView};
-use crate::record::{Record, Slot};
+use crate::record::{FullRecord, FullSlot};
 use crate::strategy;
 use crate::strategy::decision::{Allowance, Decision, Evidence};
 use crate::strategy::exchange::classify::{Cause, Classification};
@@ -40,7 +40,7 @@ impl Driver {
         self.retries.refused.as_ref().filter(|_| confirming).map(|(refusal, _)| &refusal.server)
     }
 
-    pub(crate) fn forget_settled_refusal(&mut self, slot: Option<&Slot>) {
+    pub(crate) fn forget_settled_refusal(&mut self, slot: Option<&FullSlot>) {
         self.retries
             .refused
             .take_if(|(refusal, _)| !slot.is_some_and(|slot| refusal.is_open_in(&slot.record)));
@@ -49,12 +49,12 @@ impl Driver {
     /// The record that takes the refused dispatch back, if queue and tables agree that the statement never ran.
     pub(crate) fn without_refused(
         &mut self,
-        slot: &Slot,
+        slot: &FullSlot,
         class: Classification,
         evidence: &Evidence,
         allowance: Allowance,
         tick: &Tick,
-    ) -> Option<Record> {
+    ) -> Option<FullRecord> {
         self.retries.refused.as_ref()?;
         if slot.record.phase == Phase::Dispatching {
             if evidence.states.values().any(MemberState::is_published) {
@@ -73,15 +73,14 @@ impl Driver {
         before.epoch -= 1;
         // Both were true of the previous statement, or did not matter, when the refused one was dispatched.
         let allowance = Allowance { visibility_over: true, retry_failed_drop: true, ..allowance };
-        match strategy::decide(&before, &self.extension, evidence, allowance, tick.now, &tick.random).decision
-        {
-            Decision::Dispatch(next) if next.phase == slot.record.phase => Some(*next),
+        match strategy::decide(&before, evidence, allowance, tick.now, &tick.random).decision {
+            Decision::Dispatch(next) if next.phase == slot.record.phase => Some(before.changed_to(*next)),
             _ => None,
         }
     }
 
     /// Asks the initiator for the entry before `next` is written.
-    pub(crate) fn confirm_refusal(&mut self, slot: Slot, next: Record) -> Next {
+    pub(crate) fn confirm_refusal(&mut self, slot: FullSlot, next: FullRecord) -> Next {
         let Some((refusal, _)) = &self.retries.refused else { return self.halt() };
         let tokens = vec![refusal.token.clone()];
         if next.phase == Phase::Released {
@@ -97,8 +96,8 @@ impl Driver {
 
     pub(crate) fn refusal_scanned(
         &mut self,
-        slot: Slot,
-        next: Record,
+        slot: FullSlot,
+        next: FullRecord,
         rows: &Result<Vec<QueueRow>, ReadFailure>,
         tick: &Tick,
     ) -> Next {

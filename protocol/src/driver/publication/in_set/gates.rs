@@ -7,7 +7,7 @@ use crate::admission::Admitted;
 use crate::authority::Write;
 use crate::driver::intent::check_size;
 use crate::driver::publication::{After, Call, Driver, End, Next, Report, Requeue, State, Tick};
-use crate::record::{Direction, Extension, Membership, Orderer, Record, SetEnding, Slot, VerdictNote};
+use crate::record::{Direction, FullRecord, FullSlot, Membership, Orderer, SetEnding, VerdictNote};
 use crate::sql::parse::TableName;
 use crate::strategy::repair;
 use crate::types::canonical::Digest;
@@ -65,7 +65,7 @@ pub(crate) struct InSet {
     /// What the record will say of the set, and all of the set's tables.
     joins: Option<Box<(Membership, Vec<TableName>)>>,
     /// The record as it was last read or written.
-    known: Option<Box<(Slot, Extension)>>,
+    known: Option<Box<FullSlot>>,
     /// The pass over the set is ending.
     dismissed: bool,
     /// A driver that ran alone has found work for a coordinator.
@@ -76,9 +76,9 @@ pub(crate) struct InSet {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 #[allow(clippy::large_enum_variant, reason = "a driver has one at most")]
 pub(crate) enum Pending {
-    Take(Option<Slot>, Admitted),
-    Check(Slot),
-    Write(Slot, Write, After),
+    Take(Option<FullSlot>, Admitted),
+    Check(FullSlot),
+    Write(FullSlot, Write, After),
 }
 
 impl Driver {
@@ -103,7 +103,7 @@ impl Driver {
         if let State::Stopped(gate, _) = &self.state { Some(*gate) } else { None }
     }
 
-    pub(crate) fn known(&self) -> Option<&(Slot, Extension)> {
+    pub(crate) fn known(&self) -> Option<&FullSlot> {
         self.set.known.as_deref()
     }
 
@@ -124,21 +124,21 @@ impl Driver {
 
     /// The set has committed with this driver's record.
     pub(crate) fn committed(&mut self) {
-        if let Some((slot, _)) = self.known() {
+        if let Some(slot) = self.known() {
             self.set.stage = SetStage::Committed(slot.record.fence_digest(), None);
             self.terms.automatic_repair = true;
         }
     }
 
     /// The coordinator has stored a decision in the version that this driver is about to replace.
-    pub(crate) fn decided(&mut self, slot: &Slot, extension: &Extension) {
+    pub(crate) fn decided(&mut self, slot: &FullSlot) {
         if let State::Stopped(_, pending) = &mut self.state
             && let Pending::Write(from, write, _) = pending.as_mut()
             && from.version + 1 == slot.version
         {
             *from = slot.clone();
-            write.extension.set.clone_from(&extension.set);
-            self.extension = extension.clone();
+            write.record.extension.set.clone_from(&slot.record.extension.set);
+            self.extension = slot.record.extension.clone();
             self.seen_slot = Some(slot.clone());
             self.note_known(Some(slot));
         }
@@ -162,16 +162,16 @@ impl Driver {
     }
 
     /// `slot` was read or written together with the driver's present extension.
-    pub(crate) fn note_known(&mut self, slot: Option<&Slot>) {
+    pub(crate) fn note_known(&mut self, slot: Option<&FullSlot>) {
         if self.set.stage != SetStage::Alone {
-            self.set.known = slot.map(|slot| Box::new((slot.clone(), self.extension.clone())));
+            self.set.known = slot.map(|slot| Box::new(slot.clone()));
         }
     }
 
     /// What a set makes of the first read of the record.
     pub(crate) fn first_in_set(
         &mut self,
-        slot: Option<&Slot>,
+        slot: Option<&FullSlot>,
         missing: Option<&Finding>,
         tick: &Tick,
     ) -> Option<Next> {
@@ -195,17 +195,17 @@ impl Driver {
     }
 
     /// S-4, Q-1: stores the set's direction in this table's record, unless it is there. The repair does the rest.
-    fn order_revert(&mut self, slot: &Slot, verdict: &VerdictNote, tick: &Tick) -> Option<Next> {
+    fn order_revert(&mut self, slot: &FullSlot, verdict: &VerdictNote, tick: &Tick) -> Option<Next> {
         // T-5: partitions go back by their own strategy.
         let is_partial = slot.record.is_partial() && slot.record.phase.is_dispatched();
-        if is_partial || repair::is_ordered_by_set(&self.extension) {
+        if is_partial || repair::is_ordered_by_set(&slot.record) {
             return None;
         }
         let (direction, seed) = (Direction::Revert, verdict.evidence);
-        Some(match repair::order(&slot.record, &self.extension, direction, Orderer::Set, seed, tick.now) {
-            Ok((mut record, extension)) => {
+        Some(match repair::order(&slot.record, direction, Orderer::Set, seed, tick.now) {
+            Ok(mut record) => {
                 record.note_once(verdict, tick.now.wall_ms);
-                self.write(slot, (record, extension).into(), After::Repaired, tick)
+                self.write(slot, record.into(), After::Repaired, tick)
             }
             // C-12 has taken the dispatch back since the coordinator's read.
             Err(_) if slot.record.phase == Phase::Prepared => self.finish(End::Waiting, vec![], Requeue::Now),
@@ -232,7 +232,7 @@ impl Driver {
     }
 
     /// S-1: the table has passed admission and its checks.
-    pub(crate) fn gate_before_taking(&mut self, slot: Option<&Slot>, bound: &Admitted) -> Option<Next> {
+    pub(crate) fn gate_before_taking(&mut self, slot: Option<&FullSlot>, bound: &Admitted) -> Option<Next> {
         if self.set.stage == SetStage::Alone {
             return (!self.guests().is_empty()).then(|| self.leave_to_set());
         }
@@ -241,23 +241,23 @@ impl Driver {
     }
 
     /// Adds the membership to the record that takes the slot.
-    pub(crate) fn enlisted(&self, prepared: (Record, Extension)) -> Result<(Record, Extension), Finding> {
+    pub(crate) fn enlisted(&self, prepared: FullRecord) -> Result<FullRecord, Finding> {
         let Some((membership, tables)) = self.set.joins.as_deref() else { return Ok(prepared) };
-        let (mut record, mut extension) = prepared;
+        let mut record = prepared;
         if membership.guest {
             record.payload.owner.created_ms = 0;
         }
-        extension.set = Some(Box::new(membership.at_most(tables)));
-        if !record.can_store(&extension) {
+        record.extension.set = Some(Box::new(membership.at_most(tables)));
+        if !record.can_store() {
             let message = "the operator has not yet upgraded the control table's binding row, which a set needs; retrying";
             return Err(Rule::O2.waits(ErrorCode::AuthorityUnavailable, message));
         }
-        check_size(&record, &extension)?;
-        extension.set = Some(Box::new(membership.clone()));
-        Ok((record, extension))
+        check_size(&record)?;
+        record.extension.set = Some(Box::new(membership.clone()));
+        Ok(record)
     }
 
-    pub(crate) fn gate_before_checking(&mut self, slot: &Slot) -> Option<Next> {
+    pub(crate) fn gate_before_checking(&mut self, slot: &FullSlot) -> Option<Next> {
         let waits = self.extension.set.is_some() && !self.set.open.contains(&Gate::Taken);
         waits.then(|| self.stop(Gate::Taken, Pending::Check(slot.clone())))
     }
@@ -265,13 +265,13 @@ impl Driver {
     /// Every write of a driver's own record comes through here. None = it is made as it is.
     pub(crate) fn gate_before_writing(
         &mut self,
-        from: &Slot,
+        from: &FullSlot,
         write: &Write,
         after: &After,
         tick: &Tick,
     ) -> Option<Next> {
-        let Write { record, extension, .. } = write;
-        let is_first = extension.set.as_ref().filter(|_| *after != After::Prepared)?.first.is_none();
+        let record = &write.record;
+        let is_first = record.extension.set.as_ref().filter(|_| *after != After::Prepared)?.first.is_none();
         if from.record.ruled().is_some() {
             return Some(self.finish(End::Waiting, vec![], Requeue::Now));
         }
@@ -284,14 +284,18 @@ impl Driver {
     }
 
     /// S-2: in place of a release. Before the commit, the coordinator aborts when this driver has ended.
-    fn keep_held(&mut self, from: &Slot, after: After, tick: &Tick) -> Next {
+    fn keep_held(&mut self, from: &FullSlot, after: After, tick: &Tick) -> Next {
         match after {
             // C-12, N-6: the statement is known not to have been sent, so the table waits for a new dispatch.
             after if from.record.phase == Phase::Dispatching => {
-                let mut record = Record { phase: Phase::Prepared, epoch: 0, ..from.record.clone() };
+                let mut record = from.record.changed_to(crate::record::Record {
+                    phase: Phase::Prepared,
+                    epoch: 0,
+                    ..from.record.base.clone()
+                });
                 record.payload.dispatches.clear();
                 record.payload.updated_ms = tick.now.wall_ms;
-                self.begin_cas(Some(from), (record, self.extension.clone()), None, after, tick)
+                self.begin_cas(Some(from), record, None, after, tick)
             }
             // A second operator may have swapped the tables since the record was read.
             After::Released(Some(why)) if self.is_committed_to_set() => {
@@ -317,13 +321,15 @@ impl Driver {
     }
 
     /// D-6: the queue result would have been stored with the first step of the cleanup, which may now be days away.
-    fn keep_receipt(&mut self, from: &Slot, next: &Record, tick: &Tick) -> Next {
+    fn keep_receipt(&mut self, from: &FullSlot, next: &FullRecord, tick: &Tick) -> Next {
         let published =
             next.payload.dispatches.first().filter(|first| first.is_accounted() && !next.is_partial());
         let Some(published) = published.filter(|known| from.record.last_dispatch() != Some(known)) else {
             return self.finish(End::Waiting, vec![], Requeue::Never);
         };
-        let mut record = Record { phase: Phase::InProgress, ..from.record.clone() };
+        let mut record = from
+            .record
+            .changed_to(crate::record::Record { phase: Phase::InProgress, ..from.record.base.clone() });
         record.payload.dispatches = vec![published.clone()];
         record.payload.updated_ms = tick.now.wall_ms;
         self.write_record(from, record, After::Stored, tick)

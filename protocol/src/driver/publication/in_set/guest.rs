@@ -7,22 +7,22 @@ use crate::driver::publication::{Call, Driver, Next, State, Tick};
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::{MembersAnswer, Scope};
-use crate::record::{MemberTables, Retention, Slot};
+use crate::record::{FullSlot, MemberTables, Retention};
 use crate::types::code::ErrorCode;
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
 
 impl Driver {
     /// The record is free. It goes on binding the table that it binds now, so that the drift watch sees no change.
-    pub(crate) fn admit_guest(&mut self, slot: Option<Slot>, tick: &Tick) -> Next {
+    pub(crate) fn admit_guest(&mut self, slot: Option<FullSlot>, tick: &Tick) -> Next {
         let Some(slot) = slot else {
             self.state = State::AdmittingGuest;
             return Call::Members(self.ask(Scope::Each, vec![self.intent.names.target.clone()])).into();
         };
-        let Slot { record, .. } = &slot;
+        let FullSlot { record, .. } = &slot;
         let replaced = record.phase == Phase::Completed || record.is_move();
         let live = |tables: MemberTables| tables.predecessor.filter(|_| !replaced).unwrap_or(tables.desired);
-        let tables = self.extension.tables(&record.payload).into_iter().map(live).collect();
+        let tables = record.tables().into_iter().map(live).collect();
         let inventory = record.payload.inventory.clone();
         self.hold_guest(Some(&slot), inventory, tables, tick)
     }
@@ -53,16 +53,16 @@ impl Driver {
     }
 
     /// U-1: a guest's record lists its new children from the moment that it is taken, before any of them can be published.
-    fn as_guest(&self, slot: Option<&Slot>) -> Assessment {
+    fn as_guest(&self, slot: Option<&FullSlot>) -> Assessment {
         let mut held = Assessment::default();
-        held.references = slot.map(|slot| slot.record.references_after(&self.extension)).unwrap_or_default();
+        held.references = slot.map(|slot| slot.record.references_after()).unwrap_or_default();
         self.terms.references.new_children.iter().for_each(|child| held.references.list_child(child));
         held
     }
 
     fn hold_guest(
         &mut self,
-        slot: Option<&Slot>,
+        slot: Option<&FullSlot>,
         inventory: Inventory,
         tables: Vec<GenerationIdentity>,
         tick: &Tick,

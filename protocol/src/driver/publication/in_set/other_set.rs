@@ -4,7 +4,7 @@ use crate::authority::{PendingCas, Unverified};
 use crate::driver::intent::Intent;
 use crate::driver::publication::{Call, Driver, End, Input, Next, Requeue, State, Tick, record_read};
 use crate::driver::set::standing::{Change, Clearing, Standing, View, clearing, standing};
-use crate::record::{Extension, Slot};
+use crate::record::FullSlot;
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
 use crate::types::identity::target_key;
@@ -34,10 +34,10 @@ pub struct Met {
 /// The call that the driver waits for. The flag says that the write is an abort.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum OtherSet {
-    ReadingFirst(Slot),
+    ReadingFirst(FullSlot),
     Writing(PendingCas, bool),
     ReadingBack(PendingCas, bool),
-    AskingOwner(Slot),
+    AskingOwner(FullSlot),
 }
 
 impl Driver {
@@ -46,12 +46,17 @@ impl Driver {
     }
 
     /// C-11 does not apply: only the set's first record tells whether this one may be freed.
-    pub(crate) fn examine_other_set(&mut self, slot: Slot, missing: Option<&Finding>, tick: &Tick) -> Next {
+    pub(crate) fn examine_other_set(
+        &mut self,
+        slot: FullSlot,
+        missing: Option<&Finding>,
+        tick: &Tick,
+    ) -> Next {
         if missing.is_some() || self.met.writes >= WRITES_PER_PASS_MAX {
             return self.wait_for_set(&slot, tick);
         }
         let Some(first) = self.extension.set.as_ref().and_then(|set| set.first.as_ref()) else {
-            let first = (slot.clone(), self.extension.clone());
+            let first = slot.clone();
             return self.judge_set(slot, Some(&first), tick);
         };
         let TableName { database, table } = &first.target;
@@ -69,9 +74,7 @@ impl Driver {
             (OtherSet::ReadingFirst(slot), Input::Slot(read)) => {
                 let reader = Intent { witnessed: None, ..self.intent.clone() };
                 match record_read::judge(&reader, &read, 0) {
-                    Ok(found) => {
-                        self.judge_set(slot, found.slot.map(|first| (first, found.extension)).as_ref(), tick)
-                    }
+                    Ok(found) => self.judge_set(slot, found.slot.as_ref(), tick),
                     Err(_) => self.wait_for_set(&slot, tick),
                 }
             }
@@ -97,39 +100,38 @@ impl Driver {
         }
     }
 
-    fn judge_set(&mut self, slot: Slot, first: Option<&(Slot, Extension)>, tick: &Tick) -> Next {
-        let first_view = first.map(|(first, extension)| View::of(first, extension));
-        let view = View::of(&slot, &self.extension);
-        let stood_still = first.is_some_and(|(first, _)| self.has_stood_still(first, tick));
+    fn judge_set(&mut self, slot: FullSlot, first: Option<&FullSlot>, tick: &Tick) -> Next {
+        let first_view = first.map(View::of);
+        let view = View::of(&slot);
+        let stood_still = first.is_some_and(|first| self.has_stood_still(first, tick));
         let is_committed = matches!(standing(&view, first_view.as_ref()), Standing::Committed(_));
         match (clearing(&view, first_view.as_ref(), stood_still), first) {
-            (Some(Clearing::Release), _) => self.clear(&slot, &self.extension.clone(), false, tick),
-            (Some(Clearing::Abort), Some((first, extension))) => self.clear(first, extension, true, tick),
+            (Some(Clearing::Release), _) => self.clear(&slot, false, tick),
+            (Some(Clearing::Abort), Some(first)) => self.clear(first, true, tick),
             _ if is_committed && self.is_upkeep() => self.carry_set(slot, tick),
             _ => self.wait_for_set(&slot, tick),
         }
     }
 
     /// S-3: by this process's monotonic clock, from its first read of the attempt.
-    fn has_stood_still(&mut self, first: &Slot, tick: &Tick) -> bool {
+    fn has_stood_still(&mut self, first: &FullSlot, tick: &Tick) -> bool {
         let (attempt, now) = (first.record.fence, tick.now.boot_ms);
         self.retries.watched.take_if(|(watched, _)| *watched != attempt);
         let (_, since) = *self.retries.watched.get_or_insert((attempt, now));
         now.saturating_sub(since) >= SET_STANDSTILL_MS
     }
 
-    fn clear(&mut self, slot: &Slot, extension: &Extension, aborts: bool, tick: &Tick) -> Next {
+    fn clear(&mut self, slot: &FullSlot, aborts: bool, tick: &Tick) -> Next {
         let Some(server) = self.server.clone() else { return self.halt() };
         self.met.writes += 1;
         self.moves.written += 1;
-        let (record, extension) = Change::Release.apply(slot, extension, tick.now);
-        let (cas, mutation) =
-            PendingCas::new(Some(slot), (record, extension), None, server.clone(), tick.now);
+        let record = Change::Release.apply(slot, tick.now);
+        let (cas, mutation) = PendingCas::new(Some(slot), record, None, server.clone(), tick.now);
         self.await_other_set(OtherSet::Writing(cas, aborts), Call::Mutate(server, mutation))
     }
 
     /// S-4: the upkeep leaves a committed set to its object for as long as that exists, or makes progress.
-    fn carry_set(&mut self, slot: Slot, tick: &Tick) -> Next {
+    fn carry_set(&mut self, slot: FullSlot, tick: &Tick) -> Next {
         let payload = &slot.record.payload;
         if tick.now.wall_ms < payload.updated_ms.saturating_add(SET_STANDSTILL_MS) {
             return self.wait_for_set(&slot, tick);
@@ -142,7 +144,7 @@ impl Driver {
         self.await_other_set(OtherSet::AskingOwner(slot), ask)
     }
 
-    fn wait_for_set(&mut self, slot: &Slot, tick: &Tick) -> Next {
+    fn wait_for_set(&mut self, slot: &FullSlot, tick: &Tick) -> Next {
         if self.is_upkeep() {
             return self.finish(End::Succeeded, vec![], Requeue::AfterMs(SET_STANDSTILL_MS));
         }

@@ -5,7 +5,7 @@ use crate::driver::examination::Read;
 use crate::driver::publication::{Call, Driver, Input, Next, State, Tick};
 use crate::observation::database::{DatabaseAnswer, LogEntries};
 use crate::observation::queue::{QueueDoubt, QueueView};
-use crate::record::Record;
+use crate::record::FullRecord;
 use crate::strategy::decision::Evidence;
 use crate::strategy::exchange::replica::{Drift, MemberState};
 use crate::types::code::ErrorCode;
@@ -62,7 +62,7 @@ impl Driver {
     }
 
     /// Corrects an observation by what it read of the database. Returns the findings about recovering replicas.
-    pub(crate) fn weigh_database(&mut self, record: &Record, evidence: &mut Evidence) -> Vec<Finding> {
+    pub(crate) fn weigh_database(&mut self, record: &FullRecord, evidence: &mut Evidence) -> Vec<Finding> {
         let Some(answer) = self.observed.database.take() else { return Vec::new() };
         let (subject, inventory) = (self.subject(), &record.payload.inventory);
         for (_, state) in evidence.states.iter_mut().filter(|(server, _)| answer.may_be_recovering(server)) {

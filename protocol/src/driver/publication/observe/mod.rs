@@ -16,7 +16,7 @@ use crate::observation::database::DatabaseAnswer;
 use crate::observation::failure::ReadFailure;
 use crate::observation::members::{MembersAnswer, Scope};
 use crate::observation::queue::{QueueDoubt, QueueRow, QueueView};
-use crate::record::Slot;
+use crate::record::FullSlot;
 use crate::strategy;
 use crate::strategy::decision::{Allowance, Decision};
 use crate::strategy::exchange::classify::Classification;
@@ -54,7 +54,7 @@ pub(crate) struct Observed {
 
 impl Driver {
     /// Begins one observation: the queue first, if some dispatch has no stored receipt.
-    pub(crate) fn observe(&mut self, slot: Slot, tick: &Tick) -> Next {
+    pub(crate) fn observe(&mut self, slot: FullSlot, tick: &Tick) -> Next {
         // The holder of a permit may have released it meanwhile (C-12): admission's again, not a failure.
         if matches!(slot.record.phase, Phase::Prepared | Phase::Released) {
             return self.finish(End::Waiting, vec![], Requeue::Now);
@@ -80,7 +80,7 @@ impl Driver {
     }
 
     /// D-5: the wait counts from this observer's first read of the version.
-    pub(crate) fn remember(&mut self, slot: &Slot, tick: &Tick) {
+    pub(crate) fn remember(&mut self, slot: &FullSlot, tick: &Tick) {
         if self.memory.seen.is_none_or(|(version, _)| version != slot.version) {
             self.memory.seen = Some((slot.version, tick.now.boot_ms));
             self.memory.attempt = 0;
@@ -88,7 +88,7 @@ impl Driver {
         }
     }
 
-    pub(crate) fn queue_read(&mut self, slot: Slot, rows: &Result<Vec<QueueRow>, ReadFailure>) -> Next {
+    pub(crate) fn queue_read(&mut self, slot: FullSlot, rows: &Result<Vec<QueueRow>, ReadFailure>) -> Next {
         self.observed.queue_evidence = Some(evidence::queue_digest(rows.as_deref().ok()));
         let record = &slot.record;
         let open = record.payload.dispatches.iter().filter(|d| !d.is_accounted());
@@ -104,8 +104,8 @@ impl Driver {
         self.read_members(slot, queues)
     }
 
-    fn read_members(&mut self, slot: Slot, queues: BTreeMap<u64, QueueView>) -> Next {
-        let mut ask = self.ask(Scope::Each, slot.record.names_with(&self.extension));
+    fn read_members(&mut self, slot: FullSlot, queues: BTreeMap<u64, QueueView>) -> Next {
+        let mut ask = self.ask(Scope::Each, slot.record.table_names());
         ask.health_of = Some(slot.record.payload.names.target.clone());
         self.state = State::ObservingMembers(slot, queues);
         Call::Members(ask).into()
@@ -119,7 +119,7 @@ impl Driver {
     /// The record was read again: a changed version discards the observation (F).
     pub(crate) fn observed(
         &mut self,
-        slot: Slot,
+        slot: FullSlot,
         queues: BTreeMap<u64, QueueView>,
         answer: &MembersAnswer,
         read: &AuthorityRead,
@@ -138,8 +138,8 @@ impl Driver {
             _ => return self.finish(End::Waiting, vec![], Requeue::Now),
         }
         self.observed.evidence =
-            self.observed.queue_evidence.map(|queue| evidence::digest(&slot, queue, answer));
-        let mut evidence = strategy::evidence(&slot.record, &self.extension, answer, queues);
+            self.observed.queue_evidence.map(|queue| evidence::digest(&slot.base(), queue, answer));
+        let mut evidence = strategy::evidence(&slot.record, answer, queues);
         let mut findings = self.weigh_database(&slot.record, &mut evidence);
         let today = self.intent.deadlines;
         // A missing entry is the last one's: what was dispatched before it is settled (G-4).
@@ -155,8 +155,7 @@ impl Driver {
                 || self.dispatched >= DISPATCHES_PER_PASS_MAX,
             deadlines: today,
         };
-        let decided =
-            strategy::decide(&slot.record, &self.extension, &evidence, allowance, tick.now, &tick.random);
+        let decided = strategy::decide(&slot.record, &evidence, allowance, tick.now, &tick.random);
         // P-6: a replica that began to recover between two queries tears an observation too.
         let may_be_recovering = decided.decision == Decision::FailClosed && self.extension.database.is_some();
         if self.observed.torn_reads.repeats(&evidence.states, may_be_torn(decided.class) || may_be_recovering)
@@ -180,13 +179,17 @@ impl Driver {
             return self.repair(slot, found, seen_for, tick);
         }
         match decided.decision {
-            Decision::Store(next) => self.write_record(&slot, *next, After::Stored, tick),
+            Decision::Store(next) => {
+                self.write_record(&slot, slot.record.changed_to(*next), After::Stored, tick)
+            }
             Decision::Dispatch(next) => match cleanup_pause(&slot.record, &self.observed.states, seen_for) {
                 // Many things start a pass early. Only a person's change cuts the pause short.
                 Some((finding, rest)) if !allowance.retry_failed_drop => {
                     self.finish(End::Waiting, vec![finding], rest)
                 }
-                _ => self.check_queue_for_cleanup(slot, next, tick),
+                _ => {
+                    self.check_queue_for_cleanup(slot.clone(), Box::new(slot.record.changed_to(*next)), tick)
+                }
             },
             Decision::Done if slot.record.is_move() => self.moved(),
             Decision::Done => self.final_phase(slot.record.phase),

@@ -6,7 +6,7 @@ use crate::driver::publication::{Call, Driver, End, Next, Requeue};
 use crate::observation::backlog::Backlog;
 use crate::observation::inventory::Inventory;
 use crate::observation::members::MembersAnswer;
-use crate::record::Slot;
+use crate::record::FullSlot;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,7 +29,7 @@ impl Driver {
     pub(crate) fn end(
         &mut self,
         ended: Ended,
-        slot: &Slot,
+        slot: &FullSlot,
         (answer, read): (&MembersAnswer, &AuthorityRead),
         seen_for_ms: u64,
     ) -> Next {

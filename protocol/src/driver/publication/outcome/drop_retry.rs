@@ -8,7 +8,7 @@
 
 use super::requeue::is_about_the_way;
 use crate::driver::publication::{Driver, End, ObjectState, Report};
-use crate::record::Slot;
+use crate::record::FullSlot;
 use crate::strategy::exchange::classify::{Classification, CleanupBlock};
 use crate::types::code::ErrorCode;
 use crate::types::phase::Phase;
@@ -36,7 +36,7 @@ pub struct AcceptedRetry {
 
 impl Driver {
     /// Whether somebody asked to retry the last cleanup statement of this record now.
-    pub(crate) fn retry_is_requested(&self, slot: &Slot) -> bool {
+    pub(crate) fn retry_is_requested(&self, slot: &FullSlot) -> bool {
         // A change says nothing about a statement that was sent after it.
         (self.intent.changed && self.dispatched == 0)
             || self.retries.requested_epoch == Some(slot.record.epoch)

@@ -41,7 +41,7 @@ impl Driver {
         let own = self.seen_slot.take().filter(|s| s.record.operation == self.intent.operation);
         Call::Finish(Box::new(Report {
             end,
-            slot: own,
+            slot: own.map(|slot| slot.base()),
             class: self.observed.class,
             findings: self.with_refusal(end, findings),
             warnings: std::mem::take(&mut self.warnings),

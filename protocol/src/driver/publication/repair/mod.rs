@@ -9,7 +9,7 @@ use crate::authority::local::{LocalOrder, LocalOutcome};
 use crate::driver::publication::{After, Driver, End, Next, Requeue, Tick};
 use crate::observation::members::MembersAnswer;
 use crate::observation::queue::QueueDoubt;
-use crate::record::{Direction, Extension, Orderer, Record, Repair, Slot};
+use crate::record::{Direction, Extension, FullRecord, FullSlot, Orderer, Repair};
 use crate::strategy::decision::{Decision, Evidence, Step};
 use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::strategy::partitions::withdrawn;
@@ -47,7 +47,7 @@ pub struct Progress {
 #[derive(Debug)]
 pub(crate) struct Repairing {
     /// What the next write starts from.
-    record: Record,
+    record: FullRecord,
     repair: Repair,
     held: Vec<Holding>,
     turn: Turn,
@@ -68,7 +68,7 @@ impl Driver {
     }
 
     /// whether a statement without an entry is no longer waited for. Safety does not depend on it, so any clock will do.
-    fn is_given_up(&self, record: &Record, seen_for_ms: u64, tick: &Tick) -> bool {
+    fn is_given_up(&self, record: &FullRecord, seen_for_ms: u64, tick: &Tick) -> bool {
         record.last_dispatch().is_some_and(|last| {
             let age_ms = seen_for_ms.max(tick.now.wall_ms.saturating_sub(last.at_ms));
             last.entry.is_some() || age_ms > ENTRY_EXPECTED_MS
@@ -76,14 +76,14 @@ impl Driver {
     }
 
     /// a cleanup statement is fenced by the next one, so whoever repairs need not wait for it either.
-    pub(crate) fn skips_cleanup_wait(&self, record: &Record, seen_for_ms: u64, tick: &Tick) -> bool {
+    pub(crate) fn skips_cleanup_wait(&self, record: &FullRecord, seen_for_ms: u64, tick: &Tick) -> bool {
         self.repairs() && record.phase.is_cleanup() && self.is_given_up(record, seen_for_ms, tick)
     }
 
     /// None if the observation is for sections F and G to act on.
     pub(crate) fn repairing(
         &mut self,
-        record: &Record,
+        record: &FullRecord,
         (decided, evidence, answer): (&Step, &Evidence, &MembersAnswer),
         seen_for_ms: u64,
         tick: &Tick,
@@ -91,7 +91,7 @@ impl Driver {
         if !self.repairs() || !repair::applies(record) {
             return None;
         }
-        let held = repair::holdings(record, &self.extension, evidence, answer);
+        let held = repair::holdings(record, evidence, answer);
         let mut next = repair::successor(record, evidence, tick.now);
         let repair = match &self.extension.repair {
             Some(stored) => {
@@ -102,10 +102,10 @@ impl Driver {
             None if self.is_forbidden() => return None,
             None if held.is_ok() && has_stopped(decided, self.is_given_up(record, seen_for_ms, tick)) => {
                 let (seed, finish) = (Digest::of_bytes(&tick.random.0), Direction::Finish);
-                match repair::order(&next, &self.extension, finish, Orderer::Operator, seed, tick.now) {
-                    Ok((ordered, extension)) => {
+                match repair::order(&next, finish, Orderer::Operator, seed, tick.now) {
+                    Ok(ordered) => {
                         next = ordered;
-                        *extension.repair?
+                        *next.extension.repair.clone()?
                     }
                     Err(finding) => return Some(Err(finding)),
                 }
@@ -116,7 +116,7 @@ impl Driver {
             Ok(held) => held,
             Err(finding) => return Some(Err(finding)),
         };
-        let turn = repair::next(record, &self.extension, &repair, &held, tick.now.wall_ms);
+        let turn = repair::next(record, &repair, &held, tick.now.wall_ms);
         // Until the cleanup begins, a proof counts only while the members still show it.
         let is_over = turn == Turn::Proved && repair.is_finished();
         (!is_over).then_some(Ok(Repairing { record: next, repair, held, turn }))
@@ -124,7 +124,7 @@ impl Driver {
 
     pub(crate) fn repair(
         &mut self,
-        slot: Slot,
+        slot: FullSlot,
         found: Result<Repairing, Finding>,
         seen_for_ms: u64,
         tick: &Tick,
@@ -141,10 +141,10 @@ impl Driver {
             Turn::Stopped(finding) => return self.repair_waits(finding, tick),
             Turn::Proved => {
                 let reverted = repair.direction == Direction::Revert;
-                let extension = self.with_repair(Repair { proved_ms: Some(tick.now.wall_ms), ..repair });
+                record.extension = self.with_repair(Repair { proved_ms: Some(tick.now.wall_ms), ..repair });
                 record.payload.error = None;
                 record.phase = if reverted { Phase::Abandoned } else { record.phase };
-                return self.write(&slot, (record, extension).into(), After::Repaired, tick);
+                return self.write(&slot, record.into(), After::Repaired, tick);
             }
         };
         if seen_for_ms < batch.pause_ms {
@@ -159,8 +159,9 @@ impl Driver {
         // Y-6: the new table of a rebuild takes inserts as soon as one replica serves it.
         let checks =
             batch.publishes && repair.ordered_by != Orderer::Verdict && self.extension.rebuild.is_none();
-        let extension = self.with_repair(Repair { nonce: Digest::of_bytes(&tick.random.0), ..batch.repair });
-        let write = Write { record, extension, orders };
+        record.extension =
+            self.with_repair(Repair { nonce: Digest::of_bytes(&tick.random.0), ..batch.repair });
+        let write = Write { record, orders };
         if checks {
             let places = places(&slot.record.payload.names, &held);
             return self.check_new_table(slot, places, write, tick);
@@ -171,7 +172,7 @@ impl Driver {
     ///
     pub(crate) fn write_if_unchanged(
         &mut self,
-        slot: &Slot,
+        slot: &FullSlot,
         write: Write,
         found: Revalidation,
         tick: &Tick,
@@ -216,7 +217,7 @@ impl Driver {
     }
 
     /// The proof is stored.
-    pub(crate) fn repaired(&mut self, slot: Slot, tick: &Tick) -> Next {
+    pub(crate) fn repaired(&mut self, slot: FullSlot, tick: &Tick) -> Next {
         if slot.record.phase.is_final() {
             return self.finish(End::Failed, vec![self.abandoned()], Requeue::Never);
         }
@@ -230,7 +231,7 @@ impl Driver {
                 "the set was reverted, so the table has its old partitions; the candidate was not dropped";
             return Rule::T5.blocks(ErrorCode::OutcomeUnknown, message);
         }
-        if let Some(why) = self.seen_slot.as_ref().and_then(|slot| withdrawn(&slot.record, &self.extension)) {
+        if let Some(why) = self.seen_slot.as_ref().and_then(|slot| withdrawn(&slot.record)) {
             return why;
         }
         let reverted = self.extension.repair.as_deref().filter(|repair| repair.is_reverted());
@@ -269,7 +270,7 @@ impl Driver {
         Extension { repair: Some(Box::new(repair)), ..self.extension.clone() }
     }
 
-    fn pause_repair(&mut self, slot: &Slot, batch: &Batch, rest_ms: u64) -> Next {
+    fn pause_repair(&mut self, slot: &FullSlot, batch: &Batch, rest_ms: u64) -> Next {
         let mut members: Vec<_> = batch.statements.iter().map(|(member, _)| member).collect();
         members.dedup();
         let members: Vec<String> =
@@ -326,7 +327,7 @@ fn has_stopped(decided: &Step, given_up: bool) -> bool {
 }
 
 /// each statement has a token of its own, and so a query id of its own.
-fn orders(record: &Record, batch: &Batch, tick: &Tick) -> Option<Vec<LocalOrder>> {
+fn orders(record: &FullRecord, batch: &Batch, tick: &Tick) -> Option<Vec<LocalOrder>> {
     let (operation, step) = (record.operation, batch.repair.steps.len());
     let numbered = batch.statements.iter().zip(0..);
     let orders = numbered.map(|((member, statement), number)| {

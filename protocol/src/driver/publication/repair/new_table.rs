@@ -7,7 +7,7 @@ use crate::admission::revalidation::Revalidation;
 use crate::driver::examination::Read;
 use crate::driver::publication::{Call, Driver, Next, State, Tick};
 use crate::observation::members::MembersAnswer;
-use crate::record::Slot;
+use crate::record::FullSlot;
 use crate::strategy::repair::Holding;
 use crate::types::identity::Names;
 use crate::types::rule::Rule;
@@ -15,7 +15,7 @@ use crate::types::rule::Rule;
 /// A check in progress.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Checking {
-    slot: Slot,
+    slot: FullSlot,
     /// What follows if the table is unchanged.
     write: Write,
     places: Vec<Place>,
@@ -45,7 +45,7 @@ impl Driver {
     /// Begins the check. It ends in [`Self::new_table_checked`].
     pub(crate) fn check_new_table(
         &mut self,
-        slot: Slot,
+        slot: FullSlot,
         places: Vec<Place>,
         write: Write,
         tick: &Tick,
@@ -68,8 +68,7 @@ impl Driver {
             let writer = self.judge_activity(&check.members).into_iter().find(|its| !its.is_about(Rule::N3));
             let (record, declared) = (&check.slot.record, self.intent.declared_internal_replication);
             let members = std::mem::take(&mut check.members);
-            let found =
-                new_table::judge(record, &self.extension, declared, &self.terms, &members).and(writer);
+            let found = new_table::judge(record, declared, &self.terms, &members).and(writer);
             if found != Revalidation::Holds || self.extension.checked.is_none() {
                 return self.new_table_checked(*check, found, tick);
             }
@@ -97,12 +96,7 @@ impl Driver {
         } else if let Some(place) = check.places.get(check.reads - check.places.len()) {
             Read::Contents(place.content_ask(names, &self.terms.checks)).into()
         } else {
-            let found = new_table::judge_content(
-                &check.slot.record,
-                &self.extension,
-                &self.terms.checks,
-                &check.contents,
-            );
+            let found = new_table::judge_content(&check.slot.record, &self.terms.checks, &check.contents);
             return self.new_table_checked(*check, found, tick);
         };
         self.state = State::CheckingNewTable(check);

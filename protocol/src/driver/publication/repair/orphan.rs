@@ -2,7 +2,7 @@
 
 use crate::driver::due::Upkeep;
 use crate::driver::publication::{Driver, End, Next, Requeue, Tick};
-use crate::record::{Orderer, Slot};
+use crate::record::{FullSlot, Orderer};
 
 /// How often the upkeep asks whether the object is still there.
 const OWNER_AGAIN_MS: u64 = 15_000;
@@ -18,12 +18,12 @@ impl Driver {
     pub(crate) fn carry_on(
         &mut self,
         upkeep: &Upkeep,
-        slot: &Slot,
+        slot: &FullSlot,
         owner_gone: Option<bool>,
         tick: &Tick,
     ) -> Option<Next> {
         let record = &slot.record;
-        if !upkeep.carries_on(record, &self.extension) {
+        if !upkeep.carries_on(record) {
             return None;
         }
         match owner_gone {
@@ -35,7 +35,7 @@ impl Driver {
                 Some(self.observe(slot.clone(), tick))
             }
             Some(false) => {
-                let task = upkeep.next_task(record, &self.extension, &[]);
+                let task = upkeep.next_task(record, &[]);
                 let is_idle = task.is_none_or(|(due_ms, _)| due_ms > tick.now.wall_ms);
                 is_idle.then(|| self.finish(End::Succeeded, vec![], Requeue::AfterMs(OWNER_AGAIN_MS)))
             }
