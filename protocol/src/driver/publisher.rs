@@ -63,11 +63,11 @@ where
     let retries = std::mem::take(&mut tracker.retries);
     let mut driver = Driver::new(intent, tracker.memory.clone()).with_retries(retries).with_terms(terms);
     let mut report = drive(&mut driver, ports, || hold().is_some(), &written).await;
-    tracker.retries.clone_from(driver.retries());
-    if driver.needs_set() {
+    tracker.retries.clone_from(&driver.pass.retries);
+    if driver.pass.set.needs_set {
         let mut conclusion = Box::pin(set::reconcile_alone(request, tracker, ports, hold, written)).await;
-        conclusion.met.reset += driver.met().reset;
-        conclusion.met.reference_resets += driver.met().reference_resets;
+        conclusion.met.reset += driver.pass.met.reset;
+        conclusion.met.reference_resets += driver.pass.met.reference_resets;
         return conclusion;
     }
     if report.held == Some(Held::Stopping) {
@@ -76,8 +76,8 @@ where
     }
     let mut conclusion =
         tracker.after_pass(object, operation, inputs_digest, report, ports.environment.now());
-    conclusion.extension.clone_from(driver.extension());
-    driver.tell(&mut conclusion);
+    conclusion.extension.clone_from(&driver.pass.extension);
+    driver.pass.add_to(&mut conclusion);
     conclusion
 }
 
@@ -119,7 +119,7 @@ where
 {
     let mut driver = Driver::new(intent, memory).with_retries(std::mem::take(retries));
     let report = drive(&mut driver, ports, stopping, written).await;
-    retries.clone_from(driver.retries());
+    retries.clone_from(&driver.pass.retries);
     report
 }
 
@@ -140,14 +140,16 @@ where
     loop {
         let env = ports.environment;
         let tick = Tick { now: env.now(), random: env.random(), stopping: stopping() };
-        let known = driver.passed().len();
+        let known = driver.pass.report.passed.len();
         let next = driver.step(reply, &tick);
-        driver.passed().iter().skip(known).copied().for_each(&written);
+        driver.pass.report.passed.iter().skip(known).copied().for_each(&written);
         reply = match next {
             Next::Place(request) => {
                 let Ports { control, catalog, ddl, environment, .. } = *ports;
                 let ports = placement::Ports { control, catalog, ddl, environment };
-                let outcome = Box::pin(placement::pass(&request, driver.placing(), &ports, &stopping)).await;
+                let outcome =
+                    Box::pin(placement::pass(&request, &mut driver.pass.retries.placing, &ports, &stopping))
+                        .await;
                 Reply::Placed(Box::new(outcome))
             }
             Next::Read(read) => Reply::Read(read.perform(ports.control, ports.catalog).await),

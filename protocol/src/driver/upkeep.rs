@@ -106,9 +106,10 @@ where
     let Remembered { memory, retries, set, waits } = std::mem::take(remembered);
     let mut driver = Driver::new(intent.clone(), memory).with_retries(retries).with_upkeep(upkeep);
     let mut report = drive(&mut driver, ports, &stopping, |_| {}).await;
-    *remembered = Remembered { memory: report.memory.clone(), retries: driver.retries().clone(), set, waits };
-    let reference_resets = driver.met().reference_resets;
-    if let Some(membership) = driver.extension().set.as_ref().filter(|_| driver.needs_set()) {
+    *remembered =
+        Remembered { memory: report.memory.clone(), retries: driver.pass.retries.clone(), set, waits };
+    let reference_resets = driver.pass.met.reference_resets;
+    if let Some(membership) = driver.pass.extension.set.as_ref().filter(|_| driver.pass.set.needs_set) {
         let carried = Box::pin(carry((membership.id, intent), &mut remembered.set, ports, stopping)).await;
         // When the set has ended, the next pass looks at what the target retains.
         let ended = Report { requeue: Requeue::Now, ..Report::of_nothing(End::Succeeded, vec![]) };
@@ -122,13 +123,13 @@ where
         };
     }
     let advanced = report.slot.clone().filter(|_| !report.passed.is_empty());
-    let mut written = advanced.map(|slot| (slot, driver.extension().clone()));
-    let mut writes = driver.move_writes() + report.passed.len();
+    let mut written = advanced.map(|slot| (slot, driver.pass.extension.clone()));
+    let mut writes = driver.pass.move_writes + report.passed.len();
     if report.slot.as_ref().is_some_and(|slot| slot.record.phase.is_final()) {
         // The publication has ended, and may have left a table to expire or a name to clear.
         (report.end, report.findings, report.requeue) = (End::Succeeded, Vec::new(), Requeue::Now);
     }
-    if let Some(record) = driver.fenced_record().filter(|_| report.end != End::Halted) {
+    if let Some(record) = driver.pass.chores.fenced.as_ref().filter(|_| report.end != End::Halted) {
         let now = ports.environment.now();
         let waits = &mut remembered.waits;
         waits.note(record, now);
@@ -145,5 +146,5 @@ where
         }
         report.requeue = report.requeue.min(again);
     }
-    Outcome { report, writes, written, repair: driver.repair_progress(), reference_resets }
+    Outcome { report, writes, written, repair: driver.pass.repair, reference_resets }
 }

@@ -135,7 +135,7 @@ impl Engine {
 
     /// What a finished pass leaves to the next.
     pub(crate) fn retries_of(&mut self, driver: u32) -> Option<u32> {
-        let retries = self.drivers.get(driver).retries().clone();
+        let retries = self.drivers.get(driver).pass.retries.clone();
         (retries != Retries::default()).then(|| self.retries.id(retries))
     }
 
@@ -165,7 +165,7 @@ impl Engine {
             next.note_refusal(self.sent(*call, *sent)?.1);
         }
         let call = next.step(reply, &tick.real());
-        if let Some(class) = next.forget_what_only_reports_show() {
+        if let Some(class) = next.pass.forget_what_only_reports_show() {
             self.note_class(class);
             if let Next::Call(call) = &call {
                 self.judge_decision(class, key, call)?;

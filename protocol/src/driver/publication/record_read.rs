@@ -1,6 +1,8 @@
 //! C-9, C-13, F-2: what a read of the slot by every member means.
 
+use super::Memory;
 use crate::admission::read_failures;
+use crate::authority::Now;
 use crate::authority::control_table::{FacadeSeen, still_there, under_root};
 use crate::authority::read::AuthorityRead;
 use crate::driver::intent::Intent;
@@ -72,6 +74,20 @@ pub(crate) fn judge(intent: &Intent, read: &AuthorityRead, stale_ms: u64) -> Res
         listed(intent, slot, shown)?;
     }
     Ok(SlotRead { slot, server: server.clone(), missing, facades: read.facades.clone() })
+}
+
+/// [`judge`] for a reader that remembers since when the members disagree.
+pub(crate) fn judge_at(
+    intent: &Intent,
+    read: &AuthorityRead,
+    memory: &mut Memory,
+    now: Now,
+) -> Result<SlotRead, Finding> {
+    let since = memory.stale_since.take().unwrap_or(now.boot_ms);
+    judge(intent, read, now.boot_ms.saturating_sub(since)).inspect_err(|finding| {
+        let lasts = finding.is_about(Rule::C13) || finding.code == ErrorCode::AuthorityLost;
+        memory.stale_since = lasts.then_some(since);
+    })
 }
 
 /// F-2: whether this read shows that the authority over the intent's operation is lost.

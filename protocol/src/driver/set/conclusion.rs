@@ -4,7 +4,7 @@ use super::SetTracker;
 use super::coordinator::{Outcome, Role};
 use super::pass::{Pass, Table};
 use crate::driver::{
-    Conclusion, Driver, End, Held, Memory, Met, ObjectState, Report, Requeue, RetryStatus, Tick, troubled,
+    Conclusion, End, Held, Memory, Met, ObjectState, Report, Requeue, RetryStatus, Tick, troubled,
 };
 use crate::record::{Ending, FullSlot, SetEnding};
 use crate::types::canonical::Digest;
@@ -84,7 +84,8 @@ impl Pass {
         let report = self.report(outcome, &all, alone, tick);
         let shown = self.shown().and_then(|at| self.tables[at].known.clone());
         let moves: usize = all.iter().map(|table| table.move_writes).sum();
-        let passed = self.tables.iter().filter_map(|table| table.driver.as_ref()).map(|d| d.passed().len());
+        let passed =
+            self.tables.iter().filter_map(|table| table.driver.as_ref()).map(|d| d.pass.report.passed.len());
         let writes = self.writes + moves + passed.sum::<usize>();
         let mut met = Met::default();
         met.waited_for = all.iter().find_map(|table| table.met.waited_for.clone());
@@ -270,7 +271,7 @@ impl Table {
             self.tracker.after_pass(&object, self.intent.operation, inputs, report, tick.now);
         conclusion.extension =
             self.known.as_ref().map(|slot| slot.record.extension.clone()).unwrap_or_default();
-        self.driver.iter().for_each(|driver| Driver::tell(driver, &mut conclusion));
+        self.driver.iter().for_each(|driver| driver.pass.add_to(&mut conclusion));
         conclusion
     }
 }

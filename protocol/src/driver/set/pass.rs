@@ -9,7 +9,7 @@ use crate::authority::read::AuthorityRead;
 use crate::authority::{Now, Unverified, Verified};
 use crate::driver::intent::{Intent, invariant};
 use crate::driver::rebuilt::earlier_operation;
-use crate::driver::{Driver, Gate, Report, SetStage, Tick, Tracker, read_record, unwritten};
+use crate::driver::{Driver, Gate, Report, SetStage, Tick, Tracker, read_record_at, unwritten};
 use crate::record::{FullSlot, Membership, SetEnding};
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
@@ -108,18 +108,14 @@ impl Pass {
 
     pub(super) fn read(&mut self, at: usize, read: &AuthorityRead, now: Now) {
         let table = &mut self.tables[at];
-        let since = table.tracker.memory.stale_since.unwrap_or(now.boot_ms);
-        match read_record(&table.intent, read, now.boot_ms.saturating_sub(since)) {
+        match read_record_at(&table.intent, read, &mut table.tracker.memory, now) {
             Ok(found) => {
-                table.tracker.memory.stale_since = None;
                 self.server = Some(found.server);
                 self.coordinator.tables[at].is_read = true;
                 self.learn(at, found.slot);
                 self.recognize();
             }
             Err(finding) => {
-                let lasts = finding.is_about(Rule::C13) || finding.code == ErrorCode::AuthorityLost;
-                table.tracker.memory.stale_since = lasts.then_some(since);
                 table.trouble = Some(finding);
                 self.coordinator.fail();
             }
@@ -172,9 +168,9 @@ impl Pass {
     pub(super) fn ran(&mut self, at: usize, report: Report) {
         let table = &mut self.tables[at];
         let Some(driver) = &table.driver else { return };
-        let (gate, known) = (driver.gate(), driver.known().cloned());
+        let (gate, known) = (driver.gate(), driver.pass.set.known.as_deref().cloned());
         if gate.is_none() {
-            table.tracker.retries.clone_from(driver.retries());
+            table.tracker.retries.clone_from(&driver.pass.retries);
             table.report = Some(report);
         }
         self.coordinator.tables[at].run = gate.map_or(Run::Ended, Run::At);
@@ -190,10 +186,12 @@ impl Pass {
             self.tables.iter().filter_map(|table| Some((table.intent.operation, table.driver.as_ref()?)));
         let results: Vec<_> = drivers
             .clone()
-            .filter_map(|(operation, driver)| Some((operation, &driver.audit()?.checked)))
+            .filter_map(|(operation, driver)| {
+                Some((operation, &driver.pass.admission.audit.as_ref()?.checked))
+            })
             .collect();
         let needed = self.demand.judge(&results);
-        let guests: Vec<TableName> = drivers.flat_map(|(_, driver)| driver.guests()).collect();
+        let guests: Vec<TableName> = drivers.flat_map(|(_, driver)| driver.pass.guests()).collect();
         self.approval_digest = needed.as_ref().map(|needed| needed.digest);
         match needed.map(|needed| needed.given).transpose() {
             Ok(approval) => self.coordinator.approve(approval),
@@ -205,7 +203,9 @@ impl Pass {
                 let intent = intents::guest(&self.like, self.set, name, &tick.random);
                 self.coordinator.enlist(name, intent.key(), Role::Guest);
                 self.tables[at].intent = intent;
-                let refers = |table: &&Table| table.driver.as_ref().is_some_and(|it| it.refers_to(name));
+                let refers = |table: &&Table| {
+                    table.driver.as_ref().is_some_and(|it| it.pass.admission.parents.contains(name))
+                };
                 let children = self.tables.iter().filter(refers).map(|it| it.name.clone()).collect();
                 self.tables[at].terms.references.new_children = children;
             }

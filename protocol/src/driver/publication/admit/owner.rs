@@ -1,7 +1,9 @@
 //! C-11, Q-1: whether the object that holds the Keeper record is gone.
 
-use crate::driver::publication::{Call, Driver, Next, State, Tick};
-use crate::record::FullSlot;
+use super::{ownership, placement, upkeep};
+use crate::driver::placement::Goal;
+use crate::driver::publication::{Call, Pass, Stage, Then, Tick};
+use crate::record::{FullRecord, FullSlot, Orderer};
 use crate::types::identity::FenceToken;
 use crate::types::limits::SET_STANDSTILL_MS;
 
@@ -16,29 +18,50 @@ pub(crate) struct Watched {
     is_left: bool,
 }
 
-impl Driver {
-    pub(crate) fn is_foreign(&self, slot: &FullSlot) -> bool {
-        slot.record.payload.owner.kube_uid != self.intent.owner.kube_uid
-    }
+/// Asks Kubernetes for the owner of this record.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct AskingOwner {
+    slot: FullSlot,
+}
 
+impl AskingOwner {
     /// Nobody can look up an object of another Kubernetes cluster, so it counts as gone when its record has stood still. If it
     /// does exist, the two operators meet at the record's version, like two of one cluster.
-    pub(crate) fn ask_for_owner(&mut self, slot: FullSlot, tick: &Tick) -> Next {
-        if self.is_foreign(&slot) {
-            let is_gone = self.needs_no_object() || self.is_left(&slot, tick);
-            return self.owner_answered(slot, Some(is_gone), tick);
+    pub(super) fn begin(pass: &mut Pass, slot: FullSlot, tick: &Tick) -> Then {
+        if pass.is_foreign(&slot) {
+            let is_gone = needs_no_object(&slot.record) || is_left(&mut pass.retries.foreign, &slot, tick);
+            return Self { slot }.resume(pass, Some(is_gone), tick);
         }
         let ask = Call::OwnerGone(slot.record.payload.owner.clone());
-        self.state = State::AskingOwner(slot);
-        ask.into()
+        Stage::AskingOwner(Self { slot }).asks(ask)
     }
 
-    fn is_left(&mut self, slot: &FullSlot, tick: &Tick) -> bool {
-        let (fence, version, now_ms) = (slot.record.fence, slot.version, tick.now.boot_ms);
-        let watched = &mut self.retries.foreign;
-        watched.take_if(|it| it.fence != fence || (it.version != version && !it.is_left));
-        let it = watched.get_or_insert(Watched { fence, version, since_ms: now_ms, is_left: false });
-        it.is_left = now_ms.saturating_sub(it.since_ms) >= SET_STANDSTILL_MS;
-        it.is_left
+    /// Only an owner that is known to be gone frees a record (C-11). Its transition is finished first.
+    pub(crate) fn resume(self, pass: &mut Pass, gone: Option<bool>, tick: &Tick) -> Then {
+        if pass.upkeep.is_some() {
+            let gone = gone.unwrap_or(needs_no_object(&self.slot.record));
+            return upkeep::next(pass, &self.slot, None, Some(gone), tick);
+        }
+        match placement::candidate_in_transition(&self.slot) {
+            Some(candidate) if gone == Some(true) => {
+                placement::begin(&pass.intent, Goal::Candidate(candidate))
+            }
+            _ if gone == Some(true) => ownership::may_take(pass, Some(self.slot), None, tick),
+            _ => ownership::wait_for_holder(pass, &self.slot),
+        }
     }
+}
+
+/// a repair that a person has ordered goes on although its object may still exist; two passes may work on it. An
+/// automatic one does not, because only the object knows whether its approval and its access still hold.
+fn needs_no_object(record: &FullRecord) -> bool {
+    record.extension.repair.as_ref().is_some_and(|repair| repair.ordered_by != Orderer::Operator)
+}
+
+fn is_left(watched: &mut Option<Watched>, slot: &FullSlot, tick: &Tick) -> bool {
+    let (fence, version, now_ms) = (slot.record.fence, slot.version, tick.now.boot_ms);
+    watched.take_if(|it| it.fence != fence || (it.version != version && !it.is_left));
+    let it = watched.get_or_insert(Watched { fence, version, since_ms: now_ms, is_left: false });
+    it.is_left = now_ms.saturating_sub(it.since_ms) >= SET_STANDSTILL_MS;
+    it.is_left
 }

@@ -1,10 +1,16 @@
 //! The first decision of a pass: whose the Keeper record is (C-8, C-11), and whether this publication may be admitted.
 
+use super::{Admitting, absence, moving, placement, prepare, upkeep};
 use crate::authority::read::AuthorityRead;
-use crate::driver::examination::{Facts, drifted, expired, held_against};
-use crate::driver::publication::{Call, Driver, End, Next, Requeue, State, Tick};
+use crate::driver::examination::{drifted, expired, held_against};
+use crate::driver::publication::admit::first_look::FirstLook;
+use crate::driver::publication::admit::owner::AskingOwner;
+use crate::driver::publication::in_set::gates;
+use crate::driver::publication::in_set::other_set::OtherSet;
+use crate::driver::publication::repair::why_abandoned;
+use crate::driver::publication::{Call, End, Pass, Requeue, Stage, Then, Tick};
 use crate::driver::rebuilt::{Listed, earlier_operation};
-use crate::observation::members::{MembersAnswer, Scope};
+use crate::observation::members::MembersAnswer;
 use crate::record::{Ending, FullSlot};
 use crate::strategy::exchange::replica::member_states;
 use crate::types::code::ErrorCode;
@@ -13,160 +19,157 @@ use crate::types::identity::FenceToken;
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
 
-impl Driver {
-    pub(crate) fn slot_read(&mut self, read: &AuthorityRead, tick: &Tick) -> Next {
-        let found = match self.judge(read, tick) {
-            Ok(found) => found,
-            Err(finding) => return self.unread(finding, tick),
-        };
-        let (slot, missing) = (found.slot, found.missing);
-        self.seen_slot.clone_from(&slot);
-        // The coordinator decides this for all tables of a set together.
-        if let Some(slot) = slot.as_ref().filter(|_| !self.is_in_set()) {
-            self.intent.operation =
-                earlier_operation(&self.intent, &self.terms, slot).unwrap_or(self.intent.operation);
+pub(crate) fn open(pass: &mut Pass, read: &AuthorityRead, tick: &Tick) -> Then {
+    let found = match pass.judge(read, tick) {
+        Ok(found) => found,
+        Err(finding) => return unread(pass, finding),
+    };
+    let (slot, missing) = (found.slot, found.missing);
+    pass.seen_slot.clone_from(&slot);
+    // The coordinator decides this for all tables of a set together.
+    if let Some(slot) = slot.as_ref().filter(|_| !pass.set.is_member()) {
+        pass.intent.operation =
+            earlier_operation(&pass.intent, &pass.terms, slot).unwrap_or(pass.intent.operation);
+    }
+    if pass.upkeep.is_some() {
+        return upkeep::begin(pass, slot, missing.as_ref(), tick);
+    }
+    if let Some(then) = moving::unfinished(pass, slot.as_ref(), missing.as_ref(), tick) {
+        return then;
+    }
+    if let Some(then) = gates::after_first_read(pass, slot.as_ref(), missing.as_ref(), tick) {
+        return then;
+    }
+    let missing = absence::unexcused(pass, slot.as_ref(), read, missing);
+    match slot {
+        Some(slot) if slot.record.operation == pass.intent.operation => own_slot(pass, slot, missing, tick),
+        Some(slot) => foreign_slot(pass, slot, missing, tick),
+        None => may_take(pass, None, missing, tick),
+    }
+}
+
+/// The record could not be read. Where the servers answer all the same, somebody can still exchange the tables.
+fn unread(pass: &Pass, finding: Finding) -> Then {
+    let reached = matches!(finding.code, ErrorCode::AuthorityUnavailable | ErrorCode::AuthorityMalformed);
+    if reached && pass.intent.witnessed.is_none() && !pass.intent.deleted {
+        return FirstLook::before_ending(pass, vec![finding]);
+    }
+    finding.into()
+}
+
+fn own_slot(pass: &mut Pass, slot: FullSlot, missing: Option<Finding>, tick: &Tick) -> Then {
+    pass.report.converged = true;
+    match slot.record.phase {
+        Phase::Completed if pass.intent.witnessed.is_some() => Then::done(End::Succeeded),
+        // H-2: asked again by another object with the same invocation: report, and look whether it still holds.
+        Phase::Completed => {
+            let ask = pass.ask(slot.record.all_names());
+            Stage::LookingBack(LookingBack { slot }).asks(Call::Members(ask))
         }
-        if let Some(next) = self.first_move(slot.as_ref(), missing.as_ref(), tick) {
-            return next;
+        Phase::Abandoned => Then::fail(vec![why_abandoned(&slot.record)]),
+        Phase::Released => {
+            pass.report.converged = false;
+            may_take(pass, Some(slot), missing, tick)
         }
-        if let Some(next) = self.first_in_set(slot.as_ref(), missing.as_ref(), tick) {
-            return next;
+        Phase::Prepared => match missing {
+            // C-10: a member that cannot be read is no reason to release, but deletion and a deadline are.
+            Some(finding) if !pass.gives_up() && pass.intent.denied.is_none() => finding.into(),
+            _ => Then::Prepared(slot),
+        },
+        _ => Then::Observe(slot),
+    }
+}
+
+fn foreign_slot(pass: &mut Pass, slot: FullSlot, missing: Option<Finding>, tick: &Tick) -> Then {
+    let listed = slot.record.payload.recent.iter().rev().find(|r| r.operation == pass.intent.operation);
+    match listed.map(|r| r.ending) {
+        // F-2: an operation listed as completed reports success, wherever the slot is now.
+        Some(Ending::Completed) => {
+            pass.admission.listed = Listed::of(&slot, pass.intent.operation).map(Box::new);
+            return Then::done(End::Succeeded);
         }
-        let missing = self.unexcused(slot.as_ref(), read, missing);
-        let own = slot.as_ref().is_some_and(|s| s.record.operation == self.intent.operation);
-        match slot {
-            Some(slot) if own => self.own_slot(slot, missing, tick),
-            Some(slot) => self.foreign_slot(slot, missing, tick),
-            None => self.may_take(None, missing, tick),
-        }
+        Some(Ending::Abandoned) => return Then::fail(vec![abandoned()]),
+        Some(Ending::Released) | None => {}
+    }
+    if let Some(then) = placement::continue_transition(pass, &slot, tick) {
+        return then;
+    }
+    if pass.intent.deleted {
+        return Then::done(End::Gone);
+    }
+    if slot.record.phase.is_final() {
+        return may_take(pass, Some(slot), missing, tick);
+    }
+    if slot.record.extension.set.is_some() {
+        return OtherSet::begin(pass, slot, missing.as_ref(), tick);
     }
 
-    fn own_slot(&mut self, slot: FullSlot, missing: Option<Finding>, tick: &Tick) -> Next {
-        self.admission.converged = true;
-        match slot.record.phase {
-            Phase::Completed if self.intent.witnessed.is_some() => {
-                self.finish(End::Succeeded, vec![], Requeue::Never)
-            }
-            // H-2: asked again by another object with the same invocation: report, and look whether it still holds.
-            Phase::Completed => {
-                let ask = self.ask(Scope::Each, slot.record.all_names());
-                self.state = State::LookingBack(slot);
-                Call::Members(ask).into()
-            }
-            Phase::Abandoned => self.finish(End::Failed, vec![self.abandoned()], Requeue::Never),
-            Phase::Released => {
-                self.admission.converged = false;
-                self.may_take(Some(slot), missing, tick)
-            }
-            Phase::Prepared => match missing {
-                // C-10: a member that cannot be read is no reason to release, but deletion and a deadline are.
-                Some(finding) if !self.is_over() => self.end_with(finding, tick),
-                _ => self.prepared(slot, tick),
-            },
-            _ => self.observe(slot, tick),
-        }
+    // B-5: nothing is taken over while a member's view of the slot is missing.
+    if let (Phase::Prepared, Some(finding), None) = (slot.record.phase, &missing, expired(&pass.intent)) {
+        return FirstLook::before_ending(pass, vec![finding.clone()]);
     }
-
-    fn foreign_slot(&mut self, slot: FullSlot, missing: Option<Finding>, tick: &Tick) -> Next {
-        let listed = slot.record.payload.recent.iter().rev().find(|r| r.operation == self.intent.operation);
-        match listed.map(|r| r.ending) {
-            // F-2: an operation listed as completed reports success, wherever the slot is now.
-            Some(Ending::Completed) => {
-                self.admission.listed = Listed::of(&slot, self.intent.operation).map(Box::new);
-                return self.finish(End::Succeeded, vec![], Requeue::Never);
-            }
-            Some(Ending::Abandoned) => return self.finish(End::Failed, vec![abandoned()], Requeue::Never),
-            Some(Ending::Released) | None => {}
-        }
-        if let Some(next) = self.resume_transition(&slot, tick) {
-            return next;
-        }
-        if self.intent.deleted {
-            return self.finish(End::Gone, vec![], Requeue::Never);
-        }
-        if slot.record.phase.is_final() {
-            return self.may_take(Some(slot), missing, tick);
-        }
-        if self.extension.set.is_some() {
-            return self.examine_other_set(slot, missing.as_ref(), tick);
-        }
-
-        // B-5: nothing is taken over while a member's view of the slot is missing.
-        if let (Phase::Prepared, Some(finding), None) = (slot.record.phase, &missing, self.expired()) {
-            return self.wait_outside(vec![finding.clone()], tick);
-        }
-        if slot.record.phase == Phase::Prepared {
-            return self.ask_for_owner(slot, tick);
-        }
-        if self.is_foreign(&slot) {
-            // Only the upkeep can finish it, and it may not know of this record yet.
-            self.met.waited_for = Some(slot.record.target());
-        }
-        self.held(&slot, tick)
+    if slot.record.phase == Phase::Prepared {
+        return AskingOwner::begin(pass, slot, tick);
     }
-
-    /// C-11: only an owner that is gone opens a PREPARED slot.
-    pub(crate) fn owner_answered(&mut self, slot: FullSlot, gone: Option<bool>, tick: &Tick) -> Next {
-        if let Some(next) = self.upkeep_asked_owner(&slot, gone, tick) {
-            return next;
-        }
-        if let Some(next) = self.adopt_transition(&slot, gone) {
-            return next;
-        }
-        if gone == Some(true) { self.may_take(Some(slot), None, tick) } else { self.held(&slot, tick) }
+    if pass.is_foreign(&slot) {
+        // Only the upkeep can finish it, and it may not know of this record yet.
+        pass.met.waited_for = Some(slot.record.target());
     }
+    wait_for_holder(pass, &slot)
+}
 
-    pub(crate) fn held(&mut self, slot: &FullSlot, tick: &Tick) -> Next {
-        if let Some(expired) = self.expired() {
-            return self.finish(End::Failed, vec![expired], Requeue::Never);
-        }
-        self.wait_outside(vec![held_against(slot, &self.intent.owner)], tick)
+pub(crate) fn wait_for_holder(pass: &Pass, slot: &FullSlot) -> Then {
+    if let Some(expired) = expired(&pass.intent) {
+        return Then::fail(vec![expired]);
     }
+    FirstLook::before_ending(pass, vec![held_against(slot, &pass.intent.owner)])
+}
 
-    pub(crate) fn expired(&self) -> Option<Finding> {
-        expired(&self.intent)
+/// The record is free.
+pub(super) fn may_take(
+    pass: &mut Pass,
+    slot: Option<FullSlot>,
+    missing: Option<Finding>,
+    tick: &Tick,
+) -> Then {
+    if pass.intent.deleted {
+        return Then::done(End::Gone);
     }
-
-    /// C-10: a reason to release PREPARED whatever the members say.
-    fn is_over(&self) -> bool {
-        self.intent.deleted || self.intent.deadline_passed || self.intent.denied.is_some()
+    if let Some(expired) = expired(&pass.intent) {
+        return fail_expired(pass, slot.as_ref(), expired, tick);
     }
-
-    /// The record is free.
-    fn may_take(&mut self, slot: Option<FullSlot>, missing: Option<Finding>, tick: &Tick) -> Next {
-        if self.intent.deleted {
-            return self.finish(End::Gone, vec![], Requeue::Never);
-        }
-        if let Some(expired) = self.expired() {
-            return self.fail_expired(slot.as_ref(), expired, tick);
-        }
-        if let Some(denied) = self.intent.denied.clone() {
-            return self.end_with(denied, tick);
-        }
-        if let Some(finding) = missing {
-            return self.wait_outside(vec![finding], tick);
-        }
-        self.admit(slot, Facts::default(), tick)
+    if let Some(denied) = pass.intent.denied.clone() {
+        return denied.into();
     }
-
-    /// C-10: a PREPARED write that got no response could still land and take the slot for a failed object. So the slot is
-    /// first taken and released: the late write then no longer matches its version.
-    fn fail_expired(&mut self, slot: Option<&FullSlot>, expired: Finding, tick: &Tick) -> Next {
-        let version = slot.map(|slot| slot.version);
-        match self.retries.unanswered_prepare.take() {
-            Some((over, mut write)) if over == version && write.record.operation == self.intent.operation => {
-                write.record.fence = FenceToken::draw(&tick.random);
-                self.take_slot(slot, *write, tick)
-            }
-            _ => self.finish(End::Failed, vec![expired], Requeue::Never),
-        }
+    if let Some(finding) = missing {
+        return FirstLook::before_ending(pass, vec![finding]);
     }
+    Admitting { slot, facts: Box::default() }.judge(pass, tick)
+}
 
-    /// Reports a completed publication again, with a warning if the target has changed since (H-2).
-    pub(crate) fn looked_back(&mut self, slot: &FullSlot, answer: &MembersAnswer) -> Next {
-        self.observed.states = member_states(&slot.record, answer).0;
-        let findings = drifted(slot, answer).into_iter().collect();
-        self.finish(End::Succeeded, findings, Requeue::Never)
+/// C-10: a PREPARED write that got no response could still land and take the slot for a failed object. So the slot is
+/// first taken and released: the late write then no longer matches its version.
+fn fail_expired(pass: &mut Pass, slot: Option<&FullSlot>, expired: Finding, tick: &Tick) -> Then {
+    let version = slot.map(|slot| slot.version);
+    match pass.retries.unanswered_prepare.take() {
+        Some((over, mut write)) if over == version && write.record.operation == pass.intent.operation => {
+            write.record.fence = FenceToken::draw(&tick.random);
+            prepare::write(pass, slot, *write, tick)
+        }
+        _ => Then::fail(vec![expired]),
+    }
+}
+
+/// Reports a completed publication again, with a warning if the target has changed since (H-2).
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct LookingBack {
+    slot: FullSlot,
+}
+
+impl LookingBack {
+    pub(crate) fn resume(self, pass: &mut Pass, answer: &MembersAnswer) -> Then {
+        pass.report.states = member_states(&self.slot.record, answer).0;
+        Then::end(End::Succeeded, drifted(&self.slot, answer).into_iter().collect(), Requeue::Never)
     }
 }
 

@@ -1,132 +1,115 @@
 //! From admission to the last check: takes the record, shows its version in the status (C-14), or releases it (C-10).
 
+use super::{absence, moving};
 use crate::admission::Admitted;
 use crate::authority::Write;
 use crate::authority::control_table::record_format;
+use crate::driver::examination::expired;
 use crate::driver::intent::release;
-use crate::driver::publication::{
-    After, BACKOFF_DOUBLINGS_MAX, Call, Driver, End, Held, Next, Requeue, State, Tick,
-};
+use crate::driver::publication::dispatch::queue_check::QueueCheck;
+use crate::driver::publication::dispatch::record_write::Writing;
+use crate::driver::publication::in_set::gates;
+use crate::driver::publication::{After, Call, End, Pass, Requeue, Stage, Then, Tick};
 use crate::record::FullSlot;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 
-impl Driver {
-    /// Nothing stands against the operation any more.
-    pub(crate) fn prepare(&mut self, slot: Option<&FullSlot>, bound: Admitted, tick: &Tick) -> Next {
-        if let Some(next) = self.gate_before_taking(slot, &bound) {
-            return next;
-        }
-        if let Some((slot, excused)) = slot.zip(self.admission.excused.clone()) {
-            return self.prepare_excused(slot, *excused, bound, tick);
-        }
-        if let Some(next) = self.stage(slot) {
-            return next;
-        }
-        let format = record_format(&self.facades);
-        let prepared = self.intent.prepare(slot, bound, format, tick.now, &tick.random);
-        let rebuilt = self.terms.rebuild.as_ref().and_then(|gate| gate.sealed().ok()).map(Box::new);
-        let prepared = prepared.map(|mut record| {
-            record.extension.rebuild = rebuilt;
-            record
-        });
-        match prepared.and_then(|prepared| self.enlisted(prepared)) {
-            Ok(prepared) => self.take_slot(slot, prepared.into(), tick),
-            Err(finding) => self.end_with(finding, tick),
-        }
+pub(crate) fn take(pass: &mut Pass, slot: Option<&FullSlot>, admitted: Admitted, tick: &Tick) -> Then {
+    if let Some(then) = gates::before_taking(pass, slot, &admitted) {
+        return then;
     }
+    let record = if let Some((slot, excused)) = slot.zip(pass.admission.excused.as_ref()) {
+        excused.record(pass, slot, admitted, tick)
+    } else if let Some(then) = moving::to_candidate_name(pass, slot) {
+        return then;
+    } else {
+        let format = record_format(&pass.facades);
+        pass.intent.prepare(slot, admitted, format, tick.now, &tick.random).and_then(|mut record| {
+            let rebuilt = pass.terms.rebuild.as_ref().and_then(|gate| gate.sealed().ok());
+            record.extension.rebuild = rebuilt.map(Box::new);
+            pass.set.enlist(record)
+        })
+    };
+    record.map_or_else(Then::from, |record| write(pass, slot, record.into(), tick))
+}
 
-    pub(crate) fn take_slot(&mut self, slot: Option<&FullSlot>, prepared: Write, tick: &Tick) -> Next {
-        match slot {
-            Some(slot) => self.write(slot, prepared, After::Prepared, tick),
-            None => self.begin_cas(None, prepared, None, After::Prepared, tick),
-        }
+pub(super) fn write(pass: &Pass, over: Option<&FullSlot>, prepared: Write, tick: &Tick) -> Then {
+    match over {
+        Some(slot) => Then::write(slot, prepared, After::Prepared),
+        None => Writing::begin(pass, None, prepared, None, After::Prepared, tick),
     }
+}
 
-    /// PREPARED is ours, just written or found.
-    pub(crate) fn prepared(&mut self, slot: FullSlot, tick: &Tick) -> Next {
-        self.admission.converged = true;
-        if let Some(next) = self.gate_before_checking(&slot) {
-            return next;
-        }
-        if self.intent.deleted {
-            return self.release(&slot, None, tick);
-        }
-        if let Some(over) = self.expired().or_else(|| self.intent.denied.clone()) {
-            return self.release(&slot, Some(over), tick);
-        }
-        if self.absence_has_changed() {
-            return self.release(&slot, None, tick);
-        }
-        if self.extension.restores_in_place() {
-            self.look_under(&slot.record.payload.names.candidate);
-        }
-        if self.intent.suspended || tick.stopping {
-            return self.held_back(tick);
-        }
-        if !self.shows_version() {
-            return self.check_queue(slot, None);
-        }
-        if self.intent.witnessed == Some((self.intent.root, slot.version)) {
-            return self.check_queue(slot, None);
-        }
-        let shown = Call::Witness(self.intent.root, slot.version).into();
-        self.state = State::Witnessing(slot);
-        shown
+/// PREPARED is ours, just written or found.
+pub(crate) fn prepared(pass: &mut Pass, slot: FullSlot, tick: &Tick) -> Then {
+    pass.report.converged = true;
+    if let Some(then) = pass.set.before_checking(&slot) {
+        return then;
     }
-
-    /// Nothing is wrong, and nothing may begin now.
-    pub(crate) fn hold(&mut self, held: Held, tick: &Tick) -> Next {
-        self.held = Some(held);
-        self.memory.trouble_since = None;
-        let wait = self.backoff(BACKOFF_DOUBLINGS_MAX, tick);
-        self.finish(End::Waiting, vec![], wait)
+    if pass.intent.deleted {
+        return Then::Release(slot, None);
     }
-
-    pub(crate) fn held_back(&mut self, tick: &Tick) -> Next {
-        self.hold(if tick.stopping { Held::Stopping } else { Held::Suspended }, tick)
+    if let Some(over) = expired(&pass.intent).or_else(|| pass.intent.denied.clone()) {
+        return Then::Release(slot, Some(over));
     }
+    if absence::has_changed(&pass.admission, &slot.record) {
+        return Then::Release(slot, None);
+    }
+    if slot.record.extension.restores_in_place() {
+        moving::look_under(pass, &slot.record.payload.names.candidate);
+    }
+    if pass.intent.suspended || tick.stopping {
+        return Then::HoldBack;
+    }
+    if !pass.set.shows_version() {
+        return QueueCheck::begin(pass, slot, None);
+    }
+    if pass.intent.witnessed == Some((pass.intent.root, slot.version)) {
+        return QueueCheck::begin(pass, slot, None);
+    }
+    let show = Call::Witness(pass.intent.root, slot.version);
+    Stage::Witnessing(Witnessing { slot }).asks(show)
+}
 
-    /// C-14: no dispatching CAS without an acknowledged status write.
-    pub(crate) fn witnessed(&mut self, slot: FullSlot, shown: bool, tick: &Tick) -> Next {
+/// Writes the record's version into the status. No statement is sent until Kubernetes has acknowledged that (C-14).
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Witnessing {
+    slot: FullSlot,
+}
+
+impl Witnessing {
+    pub(crate) fn resume(self, pass: &mut Pass, shown: bool) -> Then {
+        let Self { slot } = self;
         if shown {
-            self.intent.witnessed = Some((self.intent.root, slot.version));
-            self.retries.witness_failures = 0;
-            return self.check_queue(slot, None);
+            pass.intent.witnessed = Some((pass.intent.root, slot.version));
+            pass.retries.witness_failures = 0;
+            return QueueCheck::begin(pass, slot, None);
         }
         let message = "the operator could not write the object's status, and sends no statement until it can";
         let finding = Rule::C14.waits(ErrorCode::CasConflict, message);
-        self.retries.witness_failures = self.retries.witness_failures.saturating_add(1);
-        if self.retries.status_is_unwritable() {
-            return self.release(&slot, Some(finding), tick);
+        pass.retries.witness_failures = pass.retries.witness_failures.saturating_add(1);
+        if pass.retries.status_is_unwritable() {
+            return Then::Release(slot, Some(finding));
         }
-        self.end_with(finding, tick)
+        finding.into()
     }
+}
 
-    pub(crate) fn release(&mut self, slot: &FullSlot, why: Option<Finding>, tick: &Tick) -> Next {
-        match release(slot, tick.now) {
-            Some(record) => self.write_record(slot, record, After::Released(why), tick),
-            None => self.halt(),
-        }
-    }
+pub(crate) fn give_back(slot: &FullSlot, why: Option<Finding>, tick: &Tick) -> Then {
+    release(slot, tick.now).map_or_else(Then::halt, |record| Then::write(slot, record, After::Released(why)))
+}
 
-    pub(crate) fn released(&mut self, why: Option<Finding>, tick: &Tick) -> Next {
-        match why {
-            _ if self.intent.deleted => self.finish(End::Gone, vec![], Requeue::Never),
-            Some(finding) if finding.code == ErrorCode::AdmissionDeadline => {
-                self.finish(End::Failed, vec![finding], Requeue::Never)
-            }
-            // T-5: each attempt writes the record, which resets the usual backoff.
-            Some(finding) if finding.code == ErrorCode::AccessDenied && self.retries.refusals > 0 => {
-                self.finish(End::Stalled, vec![finding], Requeue::AfterMs(self.refusal_pause_ms()))
-            }
-            Some(finding) => self.end_with(finding, tick),
-            // Not sent: a send path that stays broken must not spin through admissions (F-3).
-            None => {
-                let wait = self.backoff(BACKOFF_DOUBLINGS_MAX, tick);
-                self.finish(End::Waiting, vec![], wait)
-            }
+pub(crate) fn released(pass: &mut Pass, why: Option<Finding>, tick: &Tick) -> Then {
+    match why {
+        _ if pass.intent.deleted => Then::done(End::Gone),
+        Some(finding) if finding.code == ErrorCode::AdmissionDeadline => Then::fail(vec![finding]),
+        // T-5: each attempt writes the record, which resets the usual backoff.
+        Some(finding) if finding.code == ErrorCode::AccessDenied && pass.retries.refusals > 0 => {
+            Then::end(End::Stalled, vec![finding], Requeue::AfterMs(pass.retries.refusal_pause_ms()))
         }
+        Some(finding) => finding.into(),
+        // Not sent: a send path that stays broken must not spin through admissions (F-3).
+        None => pass.back_off(End::Waiting, vec![], tick),
     }
 }

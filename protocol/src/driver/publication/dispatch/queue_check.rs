@@ -1,12 +1,16 @@
 //! N-7: nothing is dispatched while the DDL queue cannot be read, because only the queue can prove what a statement did.
 
-use crate::driver::examination::Facts;
-use crate::driver::publication::{After, Call, Driver, Next, State, Tick};
+use crate::driver::examination::Answer;
+use crate::driver::publication::dispatch::last_check::LastCheck;
+use crate::driver::publication::observe::database::queue_rows;
+use crate::driver::publication::{After, Call, Pass, Reply, Stage, Then, Tick};
+use crate::observation::database::DatabaseAnswer;
 use crate::observation::failure::ReadFailure;
-use crate::observation::queue::{QueueDoubt, QueueRow, QueueView};
+use crate::observation::queue::{QueueDoubt, QueueView};
 use crate::observation::unread::read_failure;
-use crate::record::{FullRecord, FullSlot};
+use crate::record::{FullRecord, FullSlot, Record};
 use crate::types::code::ErrorCode;
+use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{Action, CorrelationToken, Random};
 use crate::types::rule::Rule;
 
@@ -14,68 +18,81 @@ const SYNTAX_ERROR: u32 = 62;
 const UNPARSABLE_ENTRY: &str = "SELECT from system.distributed_ddl_queue as the operator's user: the error names the entry. \
     If it is too long, raise that user's max_query_size. Otherwise delete it from Keeper once every host has finished it.";
 
-impl Driver {
-    /// Runs the scan that would follow the dispatch, for a token that no statement has (epochs start at 1).
-    /// `cleanup` is the record to write next; the publication itself goes on with D-1.
-    pub(crate) fn check_queue(&mut self, slot: FullSlot, cleanup: Option<Box<FullRecord>>) -> Next {
-        let unused = CorrelationToken::draw(self.intent.operation, Action::Publish, 0, &Random([0; 32]));
-        self.state = State::CheckingQueue(slot, cleanup);
-        Call::Scan(self.intent.names.cluster.clone(), vec![unused]).into()
+/// Runs the scan that would follow the dispatch.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct QueueCheck {
+    slot: FullSlot,
+    /// The record to write next. Without it the last check follows.
+    cleanup: Option<Box<FullRecord>>,
+}
+
+impl QueueCheck {
+    pub(crate) fn begin(pass: &Pass, slot: FullSlot, cleanup: Option<Box<FullRecord>>) -> Then {
+        // Epochs start at 1, so no statement has this token.
+        let unused = CorrelationToken::draw(pass.intent.operation, Action::Publish, 0, &Random([0; 32]));
+        Stage::QueueCheck(Self { slot, cleanup })
+            .asks(Call::Scan(pass.intent.names.cluster.clone(), vec![unused]))
     }
 
     /// A scan costs thousands of Keeper requests, so it is not repeated if this observation has made one.
-    pub(crate) fn check_queue_for_cleanup(
-        &mut self,
-        slot: FullSlot,
-        next: Box<FullRecord>,
-        tick: &Tick,
-    ) -> Next {
+    pub(crate) fn before_cleanup(pass: &Pass, slot: FullSlot, next: Record, tick: &Tick) -> Then {
+        let next = slot.record.changed_to(next);
         let scanned =
-            self.observed.queues.values().any(|view| *view != QueueView::Unknown(QueueDoubt::Unreadable));
+            pass.report.queues.values().any(|view| *view != QueueView::Unknown(QueueDoubt::Unreadable));
         if scanned {
-            return self.dispatch_cleanup(&slot, *next, tick);
+            return dispatch_cleanup(&slot, next, tick);
         }
-        self.check_queue(slot, Some(next))
+        Self::begin(pass, slot, Some(Box::new(next)))
     }
 
-    pub(crate) fn queue_checked(
-        &mut self,
-        slot: FullSlot,
-        cleanup: Option<Box<FullRecord>>,
-        rows: &Result<Vec<QueueRow>, ReadFailure>,
-        tick: &Tick,
-    ) -> Next {
-        match (rows, cleanup) {
-            (Err(failure), _) => self.queue_unreadable(*failure, tick),
-            (_, Some(next)) => self.dispatch_cleanup(&slot, *next, tick),
-            (_, None) => self.check_last(slot, Facts::default(), tick),
+    pub(crate) fn resume(self, pass: &mut Pass, reply: Reply, tick: &Tick) -> Then {
+        if let Reply::Read(Answer::Database(answer)) = &reply
+            && let Some(then) = self.against_log(pass, answer)
+        {
+            return then;
         }
-    }
-
-    pub(crate) fn dispatch_cleanup(&mut self, slot: &FullSlot, next: FullRecord, tick: &Tick) -> Next {
-        if tick.stopping {
-            self.held_back(tick)
-        } else {
-            self.write_record(slot, next, After::Dispatch, tick)
+        let Some(rows) = queue_rows(&self.slot.record, reply) else { return Then::halt() };
+        match (rows, self.cleanup) {
+            (Err(failure), _) => queue_unreadable(&self.slot.record, failure).into(),
+            (_, Some(next)) => dispatch_cleanup(&self.slot, *next, tick),
+            (_, None) => LastCheck::judge(pass, self.slot, Box::default()),
         }
     }
 
-    pub(crate) fn queue_unreadable(&mut self, failure: ReadFailure, tick: &Tick) -> Next {
-        let source = if self.extension.database.is_some() {
-            "the database's log"
-        } else {
-            "system.distributed_ddl_queue"
-        };
-        let waits = format!("No statement is sent while {source} cannot be read");
-        let finding = if failure == ReadFailure::Lacks(SYNTAX_ERROR) {
-            let message = format!(
-                "{waits}: the servers cannot parse one of its entries, ClickHouse error 62 (SYNTAX_ERROR)"
-            );
-            Rule::N7.waits(ErrorCode::CapabilityMissing, message).remedied(UNPARSABLE_ENTRY)
-        } else {
-            let cause = read_failure(&format!("in cluster {}", self.intent.names.cluster), failure);
-            Rule::N7.waits(cause.code, format!("{waits}; {}", cause.message)).remedied(cause.remedy)
-        };
-        self.end_with(finding, tick)
+    /// Every replica must follow the recorded log of a `Replicated` database before a statement goes into it (D-1).
+    fn against_log(&self, pass: &Pass, answer: &DatabaseAnswer) -> Option<Then> {
+        let inventory = &self.slot.record.payload.inventory;
+        let give_back = |why| Some(Then::Release(self.slot.clone(), Some(why)));
+        if self.cleanup.is_none() && answer.has_other_servers(inventory) {
+            let message = "members: a replica's server was replaced after the publication was admitted";
+            return give_back(Rule::D1.waits(ErrorCode::IdentityDrift, message));
+        }
+        let findings = answer.admit(&pass.subject(), inventory).err()?;
+        match findings.first().filter(|worst| worst.is_about(Rule::P6) && worst.severity == Severity::Block) {
+            Some(changed) if self.cleanup.is_none() => give_back(changed.clone()),
+            _ => Some(Then::Trouble(findings)),
+        }
+    }
+}
+
+pub(super) fn dispatch_cleanup(slot: &FullSlot, next: FullRecord, tick: &Tick) -> Then {
+    if tick.stopping { Then::HoldBack } else { Then::write(slot, next, After::Dispatch) }
+}
+
+pub(super) fn queue_unreadable(record: &FullRecord, failure: ReadFailure) -> Finding {
+    let source = if record.extension.database.is_some() {
+        "the database's log"
+    } else {
+        "system.distributed_ddl_queue"
+    };
+    let waits = format!("No statement is sent while {source} cannot be read");
+    if failure == ReadFailure::Lacks(SYNTAX_ERROR) {
+        let message = format!(
+            "{waits}: the servers cannot parse one of its entries, ClickHouse error 62 (SYNTAX_ERROR)"
+        );
+        Rule::N7.waits(ErrorCode::CapabilityMissing, message).remedied(UNPARSABLE_ENTRY)
+    } else {
+        let cause = read_failure(&format!("in cluster {}", record.payload.names.cluster), failure);
+        Rule::N7.waits(cause.code, format!("{waits}; {}", cause.message)).remedied(cause.remedy)
     }
 }

@@ -1,17 +1,20 @@
-//! One compare-and-swap of the record, what its result leads to, and the statement that only a verified one may send.
+//! One compare-and-swap of the record, and what its result leads to.
 
-use crate::authority::{DispatchPermit, MutationAnswer, PendingCas, Unverified, Verified, Write};
+use crate::authority::{PendingCas, Unverified, Verified, Write};
 use crate::driver::cas;
-use crate::driver::ports::{Order, SendOutcome};
+use crate::driver::publication::admit::{moving, prepare};
+use crate::driver::publication::dispatch::send::Sending;
+use crate::driver::publication::in_set::gates;
+use crate::driver::publication::in_set::other_set::OtherSet;
 use crate::driver::publication::outcome::requeue::cleanup_pause;
-use crate::driver::publication::{Call, Driver, End, Next, Requeue, State, Tick};
+use crate::driver::publication::repair::why_abandoned;
+use crate::driver::publication::{Call, End, Input, Pass, Stage, Then, Tick};
 use crate::receipt::Look;
-use crate::record::{FullRecord, FullSlot, VersionedRow};
+use crate::record::FullSlot;
 use crate::sql::parse::Statement;
 use crate::strategy;
 use crate::strategy::exchange::classify::Classification;
 use crate::types::finding::{Finding, Severity};
-use crate::types::identity::ServerUuid;
 use crate::types::phase::{Actor, Edge, Phase, edge};
 
 /// What a verified CAS leads to.
@@ -33,25 +36,25 @@ pub(crate) enum After {
     Refused,
     /// the proof of a repair was stored.
     Repaired,
+    /// A record of another set was released. On its first record, that aborts the set (S-3).
+    Cleared { aborts: bool },
 }
 
-impl Driver {
-    /// Writes the next record of the same operation, with the extension that it has.
-    pub(crate) fn write_record(
-        &mut self,
-        from: &FullSlot,
-        record: FullRecord,
-        after: After,
-        tick: &Tick,
-    ) -> Next {
-        self.write(from, record.into(), after, tick)
-    }
+/// A write that a stage asks for.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Update {
+    pub(crate) from: FullSlot,
+    pub(crate) write: Write,
+    pub(crate) after: After,
+}
 
-    /// C-3 over the transition table's word: only a dispatching edge can yield a permit.
-    pub(crate) fn write(&mut self, from: &FullSlot, write: Write, after: After, tick: &Tick) -> Next {
-        if let Some(next) = self.gate_before_writing(from, &write, &after, tick) {
-            return next;
+impl Update {
+    /// The transition table must have the edge, and only a dispatching edge can yield a permit (C-3).
+    pub(crate) fn begin(self, pass: &mut Pass, tick: &Tick) -> Then {
+        if let Some(then) = gates::before_writing(pass, &self, tick) {
+            return then;
         }
+        let Self { from, write, after } = self;
         let record = &write.record;
         let dispatches = after == After::Dispatch;
         let actor = match after {
@@ -64,155 +67,121 @@ impl Driver {
         let kept = !dispatches && from.record.phase == record.phase && record.phase.keeps_evidence();
         let allowed = if kept { Some(Edge::Advance) } else { edge(actor, from.record.phase, record.phase) };
         if allowed.is_none() || dispatches != (allowed == Some(Edge::Dispatch)) {
-            return self.halt();
+            return Then::halt();
+        }
+        if after == After::Local && allowed != Some(Edge::Advance) {
+            return Then::halt();
         }
         if dispatches && record.phase.is_dispatched() && record.is_partial() {
             // This write commits to the whole list of partitions, and permits nothing (T-3).
             return match record.extension.partial {
-                Some(_) => self.begin_cas(Some(from), write, None, After::Local, tick),
-                None => self.halt(),
+                Some(_) => Writing::begin(pass, Some(&from), write, None, After::Local, tick),
+                None => Then::halt(),
             };
         }
         let last = record.last_dispatch().filter(|_| dispatches);
         let statement = last.and_then(|last| strategy::statement(record, last));
         let statement = statement.map(|statement| record.extension.addressed(statement));
         if dispatches && statement.is_none() {
-            return self.halt();
+            return Then::halt();
         }
-        self.begin_cas(Some(from), write, statement, after, tick)
+        Writing::begin(pass, Some(&from), write, statement, after, tick)
     }
+}
 
-    /// Sends the compare-and-swap. The caller has judged the transition.
-    pub(crate) fn begin_cas(
-        &mut self,
+/// Waits for the answer to the write, and then for its read-back.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Writing {
+    cas: PendingCas,
+    after: After,
+    is_acknowledged: bool,
+}
+
+impl Writing {
+    /// The caller has judged the transition.
+    pub(crate) fn begin(
+        pass: &Pass,
         from: Option<&FullSlot>,
         write: impl Into<Write>,
         statement: Option<Statement>,
         after: After,
         tick: &Tick,
-    ) -> Next {
-        let Some(server) = self.server.clone() else { return self.halt() };
+    ) -> Then {
+        let Some(server) = pass.server.clone() else { return Then::halt() };
         let (cas, mutation) = PendingCas::new(from, write, statement, server.clone(), tick.now);
-        self.state = State::Writing(cas, after);
-        Call::Mutate(server, mutation).into()
+        Stage::Writing(Self { cas, after, is_acknowledged: false }).asks(Call::Mutate(server, mutation))
     }
 
-    pub(crate) fn write_answered(
-        &mut self,
-        cas: PendingCas,
-        after: After,
-        answer: MutationAnswer,
-        tick: &Tick,
-    ) -> Next {
-        if let Err(why) = answer.acknowledged() {
-            if after == After::Prepared && why == Unverified::Unknown {
-                let over = self.seen_slot.as_ref().map(|slot| slot.version);
-                self.retries.unanswered_prepare = Some((over, Box::new(cas.write())));
+    pub(crate) fn resume(self, pass: &mut Pass, input: Input, tick: &Tick) -> Then {
+        let result = match input {
+            Input::Mutated(answer) if !self.is_acknowledged => {
+                let Err(why) = answer.acknowledged() else { return self.read_back() };
+                if self.after == After::Prepared && why == Unverified::Unknown {
+                    let over = pass.seen_slot.as_ref().map(|slot| slot.version);
+                    pass.retries.unanswered_prepare = Some((over, Box::new(self.cas.write())));
+                }
+                Err(why)
             }
-            return self.write_judged(Err(why), after, tick);
-        }
-        let (server, key) = cas.exact_read();
-        self.state = State::ReadingBack(cas, after);
-        Call::ReadExact(server, key).into()
-    }
-
-    pub(crate) fn write_read_back(
-        &mut self,
-        cas: PendingCas,
-        read: Option<(ServerUuid, Option<VersionedRow>)>,
-        after: After,
-        tick: &Tick,
-    ) -> Next {
-        self.write_judged(cas.verify(read), after, tick)
-    }
-
-    fn write_judged(&mut self, result: Result<Verified, Unverified>, after: After, tick: &Tick) -> Next {
-        let Verified { slot, permit, local } = match result {
-            Ok(written) => written,
-            Err(why) => {
-                return match unwritten(why) {
-                    Some(finding) => self.end_with(finding, tick),
-                    None => self.halt(),
-                };
-            }
+            Input::Exact(read) if self.is_acknowledged => self.cas.verify(read),
+            _ => return Then::halt(),
         };
-        self.note_repair_progress(&slot.record.extension);
-        self.extension = slot.record.extension.clone();
-        if slot.record.is_move() {
-            self.moves.written += 1;
-        } else {
-            self.passed.push(slot.record.phase);
-            self.history.push(Look::written(
-                tick.now.wall_ms,
-                slot.version,
-                slot.record.phase,
-                self.observed.class,
-            ));
-        }
-        self.seen_slot = Some(slot.clone());
-        self.note_known(Some(&slot));
-        // From here on the record tells what they were.
-        (self.admission.target, self.admission.candidate) = (None, None);
-        match (after, permit) {
-            (After::Prepared, None) => self.prepared(slot, tick),
-            (After::Dispatch, Some(permit)) => self.send(slot, permit),
-            (After::Local, None) => {
-                self.state = State::SendingLocal(slot);
-                Next::SendLocal(local)
-            }
-            (After::Moving | After::Stored, None)
-                if slot.record.is_move() && slot.record.phase.is_final() =>
-            {
-                self.moved()
-            }
-            (After::Moving, None) => self.observe(slot, tick),
-            (After::Stored, None) if slot.record.phase.is_final() => {
-                self.finish(End::Succeeded, vec![], Requeue::Never)
-            }
-            (After::Stored, None) => {
-                let goes_on = self.observed.class == Some(Classification::Cleanup);
-                match cleanup_pause(&slot.record, &self.observed.states, 0).filter(|_| goes_on) {
-                    Some((finding, pause)) => {
-                        self.remember(&slot, tick);
-                        self.finish(End::Waiting, vec![finding], pause)
-                    }
-                    None => self.finish(End::Waiting, vec![], Requeue::Now),
-                }
-            }
-            (After::Repaired, None) => self.repaired(slot, tick),
-            (After::Refused, None) => self.refusal_released(),
-            // the next pass takes the table away from the candidate name, and only then ends the rollback.
-            (After::Released(_), None) if self.gives_up() && self.staged(&slot).is_some() => {
-                self.finish(End::Waiting, vec![], Requeue::Now)
-            }
-            (After::Released(why), None) => self.released(why, tick),
-            _ => self.halt(),
+        match (self.after, result) {
+            (_, Err(Unverified::NotSentOnce)) => Then::halt(),
+            (After::Cleared { aborts }, result) => OtherSet::cleared(pass, aborts && result.is_ok()),
+            (_, Err(why)) => unwritten(why).map_or_else(Then::halt, Then::from),
+            (after, Ok(verified)) => written(pass, verified, after, tick),
         }
     }
 
-    fn send(&mut self, slot: FullSlot, permit: DispatchPermit) -> Next {
-        let order = Order { statement: permit.statement().clone() };
-        self.dispatched += 1;
-        self.state = State::Sending(slot);
-        Call::Send(permit, order).into()
+    fn read_back(self) -> Then {
+        let (server, key) = self.cas.exact_read();
+        Stage::Writing(Self { is_acknowledged: true, ..self }).asks(Call::ReadExact(server, key))
     }
+}
 
-    /// D-3: whatever the answer, the queue is looked up.
-    pub(crate) fn sent(&mut self, slot: &FullSlot, outcome: SendOutcome, tick: &Tick) -> Next {
-        match outcome {
-            // F: the read-back of the dispatch is this observation's first read of the record.
-            SendOutcome::Answered => self.observe(slot.clone(), tick),
-            SendOutcome::Unknown => self.read_slot(State::Rereading),
-            SendOutcome::OneShotViolation => self.halt(),
-            // C-12: the permit goes into this one CAS. A cleanup step is simply dispatched again later (G-4).
-            SendOutcome::NotSent(permit) => match crate::driver::intent::release(slot, tick.now) {
-                Some(record) if permit.epoch() == slot.record.epoch => {
-                    drop(permit);
-                    self.write_record(slot, record, After::Released(None), tick)
-                }
-                _ => self.read_slot(State::Rereading),
-            },
+fn written(pass: &mut Pass, Verified { slot, permit, local }: Verified, after: After, tick: &Tick) -> Then {
+    let phase = slot.record.phase;
+    pass.repair.note(pass.extension.repair.as_deref(), &slot.record);
+    pass.note_written(&slot);
+    if slot.record.is_move() {
+        pass.move_writes += 1;
+    } else {
+        pass.report.passed.push(phase);
+        pass.report.history.push(Look::written(tick.now.wall_ms, slot.version, phase, pass.report.class));
+    }
+    // From here on the record tells what they were.
+    pass.report.target = None;
+    pass.report.candidate = None;
+    match (after, permit) {
+        (After::Prepared, None) => Then::Prepared(slot),
+        (After::Dispatch, Some(permit)) => Sending::queued(pass, slot, permit),
+        (After::Local, None) => Sending::local(slot, local),
+        (After::Moving | After::Stored, None) if slot.record.is_move() && phase.is_final() => {
+            moving::start_over(pass)
         }
+        (After::Stored, None) if phase.is_final() => Then::done(End::Succeeded),
+        (After::Stored, None) => {
+            let goes_on = pass.report.class == Some(Classification::Cleanup);
+            match cleanup_pause(&slot.record, &pass.report.states, 0).filter(|_| goes_on) {
+                Some((finding, pause)) => {
+                    pass.remember(&slot, tick);
+                    Then::end(End::Waiting, vec![finding], pause)
+                }
+                None => Then::again(),
+            }
+        }
+        (After::Repaired, None) if phase.is_final() => Then::fail(vec![why_abandoned(&slot.record)]),
+        (After::Moving | After::Repaired, None) => Then::Observe(slot),
+        (After::Refused, None) => {
+            let refusal = pass.retries.refused.take().map(|(_, finding)| finding);
+            pass.retries.pause_after_refusal(refusal)
+        }
+        // the next pass takes the table away from the candidate name, and only then ends the rollback.
+        (After::Released(_), None) if pass.gives_up() && moving::staged(pass, &slot).is_some() => {
+            Then::again()
+        }
+        (After::Released(why), None) => prepare::released(pass, why, tick),
+        _ => Then::halt(),
     }
 }
 
@@ -221,7 +190,7 @@ pub(crate) fn unwritten(why: Unverified) -> Option<Finding> {
     let mut finding = cas::reason_to_wait(why)?;
     match why {
         Unverified::Conflict => {
-            finding.message = "another reconcile changed the Keeper record first; retrying".into()
+            finding.message = "another reconcile changed the Keeper record first; retrying".into();
         }
         Unverified::Refused => finding.severity = Severity::Block,
         Unverified::Unknown | Unverified::NotSentOnce => {}

@@ -1,8 +1,12 @@
 //! S-3, S-5: what a publication, another set or the upkeep does about a record that a set holds.
 
-use crate::authority::{PendingCas, Unverified};
+use super::gates;
 use crate::driver::intent::Intent;
-use crate::driver::publication::{Call, Driver, End, Input, Next, Requeue, State, Tick, record_read};
+use crate::driver::publication::admit::ownership;
+use crate::driver::publication::dispatch::record_write::Writing;
+use crate::driver::publication::{
+    After, Call, End, Input, Pass, Requeue, Retries, Stage, Then, Tick, record_read,
+};
 use crate::driver::set::standing::{Change, Clearing, Standing, View, clearing, standing};
 use crate::record::FullSlot;
 use crate::sql::parse::TableName;
@@ -31,124 +35,99 @@ pub struct Met {
     writes: u32,
 }
 
-/// The call that the driver waits for. The flag says that the write is an abort.
+/// Finds out whether this record, which a set holds, can be freed.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum OtherSet {
     ReadingFirst(FullSlot),
-    Writing(PendingCas, bool),
-    ReadingBack(PendingCas, bool),
     AskingOwner(FullSlot),
 }
 
-impl Driver {
-    pub(crate) fn met(&self) -> &Met {
-        &self.met
-    }
-
+impl OtherSet {
     /// C-11 does not apply: only the set's first record tells whether this one may be freed.
-    pub(crate) fn examine_other_set(
-        &mut self,
-        slot: FullSlot,
-        missing: Option<&Finding>,
-        tick: &Tick,
-    ) -> Next {
-        if missing.is_some() || self.met.writes >= WRITES_PER_PASS_MAX {
-            return self.wait_for_set(&slot, tick);
+    pub(crate) fn begin(pass: &mut Pass, slot: FullSlot, missing: Option<&Finding>, tick: &Tick) -> Then {
+        if missing.is_some() || pass.met.writes >= WRITES_PER_PASS_MAX {
+            return wait(pass, &slot);
         }
-        let Some(first) = self.extension.set.as_ref().and_then(|set| set.first.as_ref()) else {
+        let Some(first) = slot.record.extension.set.as_ref().and_then(|set| set.first.as_ref()) else {
             let first = slot.clone();
-            return self.judge_set(slot, Some(&first), tick);
+            return judge_set(pass, slot, Some(&first), tick);
         };
         let TableName { database, table } = &first.target;
-        let key = target_key(self.intent.root, &self.intent.names.cluster, database, table);
-        self.await_other_set(OtherSet::ReadingFirst(slot), Call::ReadSlot(key.to_string()))
+        let key = target_key(pass.intent.root, &pass.intent.names.cluster, database, table);
+        Stage::OtherSet(Self::ReadingFirst(slot)).asks(Call::ReadSlot(key.to_string()))
     }
 
-    fn await_other_set(&mut self, step: OtherSet, call: Call) -> Next {
-        self.state = State::OtherSet(Box::new(step));
-        call.into()
-    }
-
-    pub(crate) fn other_set_answered(&mut self, step: OtherSet, input: Input, tick: &Tick) -> Next {
-        match (step, input) {
-            (OtherSet::ReadingFirst(slot), Input::Slot(read)) => {
-                let reader = Intent { witnessed: None, ..self.intent.clone() };
+    pub(crate) fn resume(self, pass: &mut Pass, input: Input, tick: &Tick) -> Then {
+        match (self, input) {
+            (Self::ReadingFirst(slot), Input::Slot(read)) => {
+                let reader = Intent { witnessed: None, ..pass.intent.clone() };
                 match record_read::judge(&reader, &read, 0) {
-                    Ok(found) => self.judge_set(slot, found.slot.as_ref(), tick),
-                    Err(_) => self.wait_for_set(&slot, tick),
+                    Ok(found) => judge_set(pass, slot, found.slot.as_ref(), tick),
+                    Err(_) => wait(pass, &slot),
                 }
             }
-            (OtherSet::Writing(cas, aborts), Input::Mutated(answer)) => match answer.acknowledged() {
-                Err(Unverified::NotSentOnce) => self.halt(),
-                Err(_) => self.read_slot(State::ReadingSlot),
-                Ok(()) => {
-                    let (server, key) = cas.exact_read();
-                    self.await_other_set(OtherSet::ReadingBack(cas, aborts), Call::ReadExact(server, key))
-                }
-            },
-            (OtherSet::ReadingBack(cas, aborts), Input::Exact(read)) => {
-                let reset = u32::from(aborts && cas.verify(read).is_ok());
-                self.met.reset += reset;
-                if self.is_guest() || !self.extension.references.is_default() {
-                    self.met.reference_resets += reset;
-                }
-                self.read_slot(State::ReadingSlot)
-            }
-            (OtherSet::AskingOwner(slot), Input::OwnerGone(Some(false))) => self.wait_for_set(&slot, tick),
-            (OtherSet::AskingOwner(_), Input::OwnerGone(_)) => self.leave_to_set(),
-            _ => self.halt(),
+            (Self::AskingOwner(slot), Input::OwnerGone(Some(false))) => wait(pass, &slot),
+            (Self::AskingOwner(_), Input::OwnerGone(_)) => gates::leave_to_set(pass),
+            _ => Then::halt(),
         }
     }
 
-    fn judge_set(&mut self, slot: FullSlot, first: Option<&FullSlot>, tick: &Tick) -> Next {
-        let first_view = first.map(View::of);
-        let view = View::of(&slot);
-        let stood_still = first.is_some_and(|first| self.has_stood_still(first, tick));
-        let is_committed = matches!(standing(&view, first_view.as_ref()), Standing::Committed(_));
-        match (clearing(&view, first_view.as_ref(), stood_still), first) {
-            (Some(Clearing::Release), _) => self.clear(&slot, false, tick),
-            (Some(Clearing::Abort), Some(first)) => self.clear(first, true, tick),
-            _ if is_committed && self.is_upkeep() => self.carry_set(slot, tick),
-            _ => self.wait_for_set(&slot, tick),
+    /// Whoever has won the write, the next read shows whether the record is free.
+    pub(crate) fn cleared(pass: &mut Pass, has_aborted: bool) -> Then {
+        pass.met.reset += u32::from(has_aborted);
+        if pass.set.is_guest() || !pass.extension.references.is_default() {
+            pass.met.reference_resets += u32::from(has_aborted);
         }
+        Then::ReadRecord(Stage::Opening)
     }
+}
 
-    /// S-3: by this process's monotonic clock, from its first read of the attempt.
-    fn has_stood_still(&mut self, first: &FullSlot, tick: &Tick) -> bool {
-        let (attempt, now) = (first.record.fence, tick.now.boot_ms);
-        self.retries.watched.take_if(|(watched, _)| *watched != attempt);
-        let (_, since) = *self.retries.watched.get_or_insert((attempt, now));
-        now.saturating_sub(since) >= SET_STANDSTILL_MS
+fn judge_set(pass: &mut Pass, slot: FullSlot, first: Option<&FullSlot>, tick: &Tick) -> Then {
+    let first_view = first.map(View::of);
+    let view = View::of(&slot);
+    let stood_still = first.is_some_and(|first| has_stood_still(&mut pass.retries, first, tick));
+    let is_committed = matches!(standing(&view, first_view.as_ref()), Standing::Committed(_));
+    match (clearing(&view, first_view.as_ref(), stood_still), first) {
+        (Some(Clearing::Release), _) => clear(pass, &slot, false, tick),
+        (Some(Clearing::Abort), Some(first)) => clear(pass, first, true, tick),
+        _ if is_committed && pass.upkeep.is_some() => carry_set(pass, slot, tick),
+        _ => wait(pass, &slot),
     }
+}
 
-    fn clear(&mut self, slot: &FullSlot, aborts: bool, tick: &Tick) -> Next {
-        let Some(server) = self.server.clone() else { return self.halt() };
-        self.met.writes += 1;
-        self.moves.written += 1;
-        let record = Change::Release.apply(slot, tick.now);
-        let (cas, mutation) = PendingCas::new(Some(slot), record, None, server.clone(), tick.now);
-        self.await_other_set(OtherSet::Writing(cas, aborts), Call::Mutate(server, mutation))
-    }
+/// S-3: by this process's monotonic clock, from its first read of the attempt.
+fn has_stood_still(retries: &mut Retries, first: &FullSlot, tick: &Tick) -> bool {
+    let (attempt, now) = (first.record.fence, tick.now.boot_ms);
+    retries.watched.take_if(|(watched, _)| *watched != attempt);
+    let (_, since) = *retries.watched.get_or_insert((attempt, now));
+    now.saturating_sub(since) >= SET_STANDSTILL_MS
+}
 
-    /// S-4: the upkeep leaves a committed set to its object for as long as that exists, or makes progress.
-    fn carry_set(&mut self, slot: FullSlot, tick: &Tick) -> Next {
-        let payload = &slot.record.payload;
-        if tick.now.wall_ms < payload.updated_ms.saturating_add(SET_STANDSTILL_MS) {
-            return self.wait_for_set(&slot, tick);
-        }
-        // An object may end before it has freed its guests, because it learns of them only from its own records.
-        if slot.record.is_guest() || payload.owner.kube_uid != self.intent.owner.kube_uid {
-            return self.leave_to_set();
-        }
-        let ask = Call::OwnerGone(payload.owner.clone());
-        self.await_other_set(OtherSet::AskingOwner(slot), ask)
-    }
+fn clear(pass: &mut Pass, slot: &FullSlot, aborts: bool, tick: &Tick) -> Then {
+    pass.met.writes += 1;
+    pass.move_writes += 1;
+    let released = Change::Release.apply(slot, tick.now);
+    Writing::begin(pass, Some(slot), released, None, After::Cleared { aborts }, tick)
+}
 
-    fn wait_for_set(&mut self, slot: &FullSlot, tick: &Tick) -> Next {
-        if self.is_upkeep() {
-            return self.finish(End::Succeeded, vec![], Requeue::AfterMs(SET_STANDSTILL_MS));
-        }
-        self.met.waited_for = Some(slot.record.target());
-        self.held(slot, tick)
+/// S-4: the upkeep leaves a committed set to its object for as long as that exists, or makes progress.
+fn carry_set(pass: &mut Pass, slot: FullSlot, tick: &Tick) -> Then {
+    let payload = &slot.record.payload;
+    if tick.now.wall_ms < payload.updated_ms.saturating_add(SET_STANDSTILL_MS) {
+        return wait(pass, &slot);
     }
+    // An object may end before it has freed its guests, because it learns of them only from its own records.
+    if slot.record.is_guest() || payload.owner.kube_uid != pass.intent.owner.kube_uid {
+        return gates::leave_to_set(pass);
+    }
+    let ask = Call::OwnerGone(payload.owner.clone());
+    Stage::OtherSet(OtherSet::AskingOwner(slot)).asks(ask)
+}
+
+fn wait(pass: &mut Pass, slot: &FullSlot) -> Then {
+    if pass.upkeep.is_some() {
+        return Then::end(End::Succeeded, vec![], Requeue::AfterMs(SET_STANDSTILL_MS));
+    }
+    pass.met.waited_for = Some(slot.record.target());
+    ownership::wait_for_holder(pass, slot)
 }

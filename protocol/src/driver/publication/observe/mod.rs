@@ -5,237 +5,245 @@ pub(super) mod explain;
 pub(super) mod overdue;
 pub(super) mod torn_reads;
 
-use crate::authority::read::AuthorityRead;
-use crate::driver::diagnose::Stuck;
-use crate::driver::publication::outcome::requeue::cleanup_pause;
-use crate::driver::publication::{
-    After, BACKOFF_DOUBLINGS_MAX, Call, DISPATCHES_PER_PASS_MAX, Driver, End, Next,
-    OBSERVATIONS_PER_PASS_MAX, POLL_DOUBLINGS_MAX, POLLS_OFTEN_MAX, Requeue, State, Tick,
+use super::{
+    After, BACKOFF_DOUBLINGS_MAX, Call, DISPATCHES_PER_PASS_MAX, End, Ending, Input, Memory,
+    OBSERVATIONS_PER_PASS_MAX, POLL_DOUBLINGS_MAX, POLLS_OFTEN_MAX, Pass, Reply, Requeue, Stage, Then, Tick,
 };
+use crate::authority::read::AuthorityRead;
+use crate::driver::examination::Answer;
+use crate::driver::publication::admit::{absence, moving};
+use crate::driver::publication::dispatch::partitions::Replacing;
+use crate::driver::publication::dispatch::queue_check::QueueCheck;
+use crate::driver::publication::dispatch::refused::RefusalCheck;
+use crate::driver::publication::outcome::requeue::cleanup_pause;
+use crate::driver::publication::repair::{Repairing, skips_cleanup_wait, why_abandoned};
 use crate::observation::database::DatabaseAnswer;
-use crate::observation::failure::ReadFailure;
-use crate::observation::members::{MembersAnswer, Scope};
-use crate::observation::queue::{QueueDoubt, QueueRow, QueueView};
-use crate::record::FullSlot;
+use crate::observation::members::MembersAnswer;
+use crate::observation::queue::{QueueDoubt, QueueView};
+use crate::record::{FullRecord, FullSlot};
 use crate::strategy;
 use crate::strategy::decision::{Allowance, Decision};
 use crate::strategy::exchange::classify::Classification;
-use crate::strategy::exchange::replica::MemberState;
 use crate::types::canonical::Digest;
-use crate::types::finding::Finding;
-use crate::types::identity::ServerUuid;
 use crate::types::limits::{STALLED_REOBSERVE_MS, UNOBSERVED_GRACE_MS};
 use crate::types::phase::Phase;
 use crate::verdict::evidence;
+use database::queue_rows;
 use explain::explain;
-use overdue::Ended;
+use overdue::Diagnosing;
 use std::collections::BTreeMap;
-use torn_reads::may_be_torn;
+use torn_reads::{TornReads, may_be_torn};
 
-/// What a pass has read since a statement was sent.
+/// What a pass keeps from one observation to the next.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Observed {
-    /// Observations in this pass.
-    pub(crate) count: u32,
-    /// When the last one began (monotonic), and the version of the record that it judged.
+    count: u32,
+    /// When the last one began (monotonic).
     looked_at: u64,
-    pub(crate) looked_at_version: Option<u64>,
-    pub(crate) torn_reads: torn_reads::TornReads,
+    torn_reads: TornReads,
     /// A `Replicated` database is read first, and judged with the members (P-6).
     database: Option<Box<DatabaseAnswer>>,
-    /// The digests that a verdict must quote (J-1): of the last scan, and of the whole observation.
-    pub(crate) queue_evidence: Option<Digest>,
-    pub(crate) evidence: Option<Digest>,
-    pub(crate) class: Option<Classification>,
-    pub(crate) states: BTreeMap<ServerUuid, MemberState>,
-    pub(crate) queues: BTreeMap<u64, QueueView>,
-    pub(crate) stuck: Option<Stuck>,
+    /// The last scan's part of the digest that a verdict must quote (J-1).
+    pub(super) queue_evidence: Option<Digest>,
 }
 
-impl Driver {
-    /// Begins one observation: the queue first, if some dispatch has no stored receipt.
-    pub(crate) fn observe(&mut self, slot: FullSlot, tick: &Tick) -> Next {
+/// What the queue shows of each open dispatch, by epoch.
+type Queues = BTreeMap<u64, QueueView>;
+
+/// The reads of one observation, in order. The tables come after the queue, so they show every statement that it calls finished.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) enum Observing {
+    /// The record is read first if the statement got no answer.
+    Rereading,
+    Queue {
+        slot: FullSlot,
+    },
+    Members {
+        slot: FullSlot,
+        queues: Queues,
+    },
+    Record {
+        slot: FullSlot,
+        queues: Queues,
+        members: MembersAnswer,
+    },
+}
+
+impl Observing {
+    pub(super) fn begin(pass: &mut Pass, slot: FullSlot, tick: &Tick) -> Then {
         // The holder of a permit may have released it meanwhile (C-12): admission's again, not a failure.
         if matches!(slot.record.phase, Phase::Prepared | Phase::Released) {
-            return self.finish(End::Waiting, vec![], Requeue::Now);
+            return Then::again();
         }
-        if let Some(next) = self.observe_partitions(&slot, tick) {
-            return next;
+        if let Some(then) = Replacing::begin(pass, &slot, tick) {
+            return then;
         }
-        self.observed.count += 1;
-        if self.observed.count > OBSERVATIONS_PER_PASS_MAX {
-            return self.finish(End::Waiting, vec![], Requeue::Now);
+        pass.observed.count += 1;
+        if pass.observed.count > OBSERVATIONS_PER_PASS_MAX {
+            return Then::again();
         }
-        self.remember(&slot, tick);
-        self.observed.looked_at = tick.now.boot_ms;
-        self.seen_slot = Some(slot.clone());
+        pass.remember(&slot, tick);
+        pass.observed.looked_at = tick.now.boot_ms;
+        pass.seen_slot = Some(slot.clone());
         let tokens = slot.record.open_tokens();
         // P-6: a Replicated database is read even without a token, to learn whether a replica is recovering.
-        if (tokens.is_empty() && self.extension.database.is_none()) || slot.record.phase.is_final() {
-            self.observed.queue_evidence = Some(evidence::queue_digest(Some(&[])));
-            return self.read_members(slot, BTreeMap::new());
+        if (tokens.is_empty() && slot.record.extension.database.is_none()) || slot.record.phase.is_final() {
+            pass.observed.queue_evidence = Some(evidence::queue_digest(Some(&[])));
+            return Self::read_members(pass, slot, BTreeMap::new());
         }
-        self.state = State::ObservingQueue(slot);
-        Call::Scan(self.intent.names.cluster.clone(), tokens).into()
+        Stage::Observing(Self::Queue { slot }).asks(Call::Scan(pass.intent.names.cluster.clone(), tokens))
     }
 
-    /// D-5: the wait counts from this observer's first read of the version.
-    pub(crate) fn remember(&mut self, slot: &FullSlot, tick: &Tick) {
-        if self.memory.seen.is_none_or(|(version, _)| version != slot.version) {
-            self.memory.seen = Some((slot.version, tick.now.boot_ms));
-            self.memory.attempt = 0;
-            self.memory.trouble_since = None;
-        }
-    }
-
-    pub(crate) fn queue_read(&mut self, slot: FullSlot, rows: &Result<Vec<QueueRow>, ReadFailure>) -> Next {
-        self.observed.queue_evidence = Some(evidence::queue_digest(rows.as_deref().ok()));
-        let record = &slot.record;
-        let open = record.payload.dispatches.iter().filter(|d| !d.is_accounted());
-        let queues = open
-            .map(|dispatch| {
-                let seen = match rows {
-                    Ok(rows) => record.queue_view(dispatch, rows),
-                    Err(_) => QueueView::Unknown(QueueDoubt::Unreadable),
-                };
-                (dispatch.epoch, seen)
-            })
-            .collect();
-        self.read_members(slot, queues)
-    }
-
-    fn read_members(&mut self, slot: FullSlot, queues: BTreeMap<u64, QueueView>) -> Next {
-        let mut ask = self.ask(Scope::Each, slot.record.table_names());
-        ask.health_of = Some(slot.record.payload.names.target.clone());
-        self.state = State::ObservingMembers(slot, queues);
-        Call::Members(ask).into()
-    }
-
-    /// Whether the pending [`Call::Members`] needs only [`crate::driver::ports::Catalog::states`].
-    pub(crate) fn needs_only_states(&self) -> bool {
-        matches!(self.state, State::ObservingMembers(..))
-    }
-
-    /// The record was read again: a changed version discards the observation (F).
-    pub(crate) fn observed(
-        &mut self,
-        slot: FullSlot,
-        queues: BTreeMap<u64, QueueView>,
-        answer: &MembersAnswer,
-        read: &AuthorityRead,
-        tick: &Tick,
-    ) -> Next {
-        let again = match self.judge(read, tick) {
-            Ok(found) => found.slot,
-            Err(finding) => return self.end_with(finding, tick),
-        };
-        match again {
-            Some(again) if again == slot => {}
-            Some(again) if again.record.operation == slot.record.operation => {
-                self.observed.torn_reads.forget_members();
-                return self.observe(again, tick);
-            }
-            _ => return self.finish(End::Waiting, vec![], Requeue::Now),
-        }
-        self.observed.evidence =
-            self.observed.queue_evidence.map(|queue| evidence::digest(&slot.base(), queue, answer));
-        let mut evidence = strategy::evidence(&slot.record, answer, queues);
-        let mut findings = self.weigh_database(&slot.record, &mut evidence);
-        let today = self.intent.deadlines;
-        // A missing entry is the last one's: what was dispatched before it is settled (G-4).
-        let sent = slot.record.last_dispatch().map_or(today, |last| today.of_sent(last.timeout_ms));
-        let seen_for = self.memory.seen.map_or(0, |(_, since)| self.observed.looked_at.saturating_sub(since));
-        let allowance = Allowance {
-            visibility_over: seen_for > sent.visibility_wait_ms()
-                || self.skips_cleanup_wait(&slot.record, seen_for, tick),
-            retry_failed_drop: self.retry_is_requested(&slot),
-            suspended: self.intent.suspended
-                || tick.stopping
-                || self.intent.denied.is_some()
-                || self.dispatched >= DISPATCHES_PER_PASS_MAX,
-            deadlines: today,
-        };
-        let decided = strategy::decide(&slot.record, &evidence, allowance, tick.now, &tick.random);
-        // P-6: a replica that began to recover between two queries tears an observation too.
-        let may_be_recovering = decided.decision == Decision::FailClosed && self.extension.database.is_some();
-        if self.observed.torn_reads.repeats(&evidence.states, may_be_torn(decided.class) || may_be_recovering)
-        {
-            return self.observe(slot, tick);
-        }
-        self.observed.class = Some(decided.class);
-        self.observed.looked_at_version = Some(slot.version);
-        // A recovering replica explains a wait, and never hides what a person must act on.
-        let at = if decided.class.is_transient() { findings.len() } else { 0 };
-        findings.splice(at..at, explain(&slot.record, decided.class, &evidence));
-        findings.extend(strategy::cleanup_findings(&slot.record, decided.class, answer));
-        let repairing = self.repairing(&slot.record, (&decided, &evidence, answer), seen_for, tick);
-        let taken_back = self.without_refused(&slot, decided.class, &evidence, allowance, tick);
-        self.observed.states = evidence.states;
-        self.observed.queues = evidence.queues;
-        if let Some(next) = taken_back {
-            return self.confirm_refusal(slot, next);
-        }
-        if let Some(found) = repairing {
-            return self.repair(slot, found, seen_for, tick);
-        }
-        match decided.decision {
-            Decision::Store(next) => {
-                self.write_record(&slot, slot.record.changed_to(*next), After::Stored, tick)
-            }
-            Decision::Dispatch(next) => match cleanup_pause(&slot.record, &self.observed.states, seen_for) {
-                // Many things start a pass early. Only a person's change cuts the pause short.
-                Some((finding, rest)) if !allowance.retry_failed_drop => {
-                    self.finish(End::Waiting, vec![finding], rest)
+    pub(super) fn resume(self, pass: &mut Pass, reply: Reply, tick: &Tick) -> Then {
+        match (self, reply) {
+            (Self::Rereading, Reply::Input(Input::Slot(read))) => match pass.judge(&read, tick) {
+                Ok(found) => {
+                    found.slot.filter(|it| follows(pass, it)).map_or_else(Then::again, Then::Observe)
                 }
-                _ => {
-                    self.check_queue_for_cleanup(slot.clone(), Box::new(slot.record.changed_to(*next)), tick)
-                }
+                Err(finding) => finding.into(),
             },
-            Decision::Done if slot.record.is_move() => self.moved(),
-            Decision::Done => self.final_phase(slot.record.phase),
-            Decision::Wait => {
-                if let Some(next) = self.wait_for_absent(&slot.record, tick) {
-                    return next;
+            (Self::Queue { slot }, reply) => Self::queue_read(pass, slot, reply),
+            (Self::Members { slot, queues }, Reply::Input(Input::Members(members))) => {
+                Then::ReadRecord(Stage::Observing(Self::Record { slot, queues, members }))
+            }
+            (Self::Record { slot, queues, members }, Reply::Input(Input::Slot(read))) => {
+                match pass.judge(&read, tick).map(|found| found.slot) {
+                    Ok(Some(again)) if again == slot => decide(pass, slot, queues, &members, &read, tick),
+                    // The answers may be about either version of the record, so they are discarded.
+                    Ok(Some(again)) if again.record.operation == slot.record.operation => {
+                        pass.observed.torn_reads.forget_members();
+                        Then::Observe(again)
+                    }
+                    Ok(_) => Then::again(),
+                    Err(finding) => finding.into(),
                 }
-                let ended = self.wait(decided.class, findings, allowance.visibility_over, tick);
-                self.end(ended, &slot, (answer, read), seen_for)
             }
-            Decision::FailClosed => {
-                let ended = (End::Stalled, findings, Requeue::AfterMs(STALLED_REOBSERVE_MS));
-                self.end(ended, &slot, (answer, read), seen_for)
-            }
+            _ => Then::halt(),
         }
     }
 
-    fn final_phase(&mut self, phase: Phase) -> Next {
-        match phase {
-            Phase::Completed => self.finish(End::Succeeded, vec![], Requeue::Never),
-            _ => self.finish(End::Failed, vec![self.abandoned()], Requeue::Never),
+    fn queue_read(pass: &mut Pass, slot: FullSlot, reply: Reply) -> Then {
+        if let Reply::Read(Answer::Database(answer)) = &reply {
+            pass.observed.database = Some(Box::new(answer.clone()));
         }
+        let Some(rows) = queue_rows(&slot.record, reply) else { return Then::halt() };
+        pass.observed.queue_evidence = Some(evidence::queue_digest(rows.as_deref().ok()));
+        let view = |dispatch| match &rows {
+            Ok(rows) => slot.record.queue_view(dispatch, rows),
+            Err(_) => QueueView::Unknown(QueueDoubt::Unreadable),
+        };
+        let open = slot.record.payload.dispatches.iter().filter(|dispatch| !dispatch.is_accounted());
+        let queues = open.map(|dispatch| (dispatch.epoch, view(dispatch))).collect();
+        Self::read_members(pass, slot, queues)
     }
 
-    /// Waiting that may resolve itself; errors among it count as stalled after their grace.
-    fn wait(
-        &mut self,
-        class: Classification,
-        findings: Vec<Finding>,
-        visibility_over: bool,
-        tick: &Tick,
-    ) -> Ended {
-        if class.code().is_none() {
-            self.memory.trouble_since = None;
-            let often = self.memory.attempt < POLLS_OFTEN_MAX;
-            let poll = self.backoff(if often { POLL_DOUBLINGS_MAX } else { BACKOFF_DOUBLINGS_MAX }, tick);
-            return (End::Waiting, findings, poll);
-        }
-        let since = *self.memory.trouble_since.get_or_insert(tick.now.boot_ms);
-        let waited = tick.now.boot_ms.saturating_sub(since);
-        // D-5 has a longer bound of its own; an entry that is not there by then is looked for rarely.
-        if class.cause() == Some("EntryNotFound") && visibility_over {
-            return (End::Stalled, findings, Requeue::AfterMs(STALLED_REOBSERVE_MS));
-        }
-        let over = class.cause() != Some("EntryNotFound") && waited > UNOBSERVED_GRACE_MS;
-        let again = self.backoff(BACKOFF_DOUBLINGS_MAX, tick);
-        (if over { End::Stalled } else { End::Waiting }, findings, again)
+    fn read_members(pass: &Pass, slot: FullSlot, queues: Queues) -> Then {
+        let ask = pass.ask_with_health(slot.record.table_names());
+        Stage::Observing(Self::Members { slot, queues }).asks(ask)
     }
+}
+
+/// Whether the pass goes on with this record: its own, or the move that it has been working on.
+fn follows(pass: &Pass, FullSlot { record, .. }: &FullSlot) -> bool {
+    let seen = pass.seen_slot.as_ref().map(|slot| &slot.record);
+    record.operation == pass.intent.operation
+        || seen.is_some_and(|seen| seen.is_move() && seen.operation == record.operation)
+}
+
+/// Acts on a complete observation.
+fn decide(
+    pass: &mut Pass,
+    slot: FullSlot,
+    queues: Queues,
+    answer: &MembersAnswer,
+    read: &AuthorityRead,
+    tick: &Tick,
+) -> Then {
+    pass.report.evidence =
+        pass.observed.queue_evidence.map(|queue| evidence::digest(&slot.base(), queue, answer));
+    let mut evidence = strategy::evidence(&slot.record, answer, queues);
+    let mut findings = database::weigh(pass, &slot.record, &mut evidence);
+    let seen_for = pass.memory.seen.map_or(0, |(_, since)| pass.observed.looked_at.saturating_sub(since));
+    let allowance = allowance(pass, &slot.record, seen_for, tick);
+    let decided = strategy::decide(&slot.record, &evidence, allowance, tick.now, &tick.random);
+    // P-6: a replica that began to recover between two queries tears an observation too.
+    let may_be_recovering =
+        decided.decision == Decision::FailClosed && slot.record.extension.database.is_some();
+    if pass.observed.torn_reads.repeats(&evidence.states, may_be_torn(decided.class) || may_be_recovering) {
+        return Then::Observe(slot);
+    }
+    pass.report.class = Some(decided.class);
+    pass.report.looked_at = Some(slot.version);
+    // A recovering replica explains a wait, and never hides what a person must act on.
+    let at = if decided.class.is_transient() { findings.len() } else { 0 };
+    findings.splice(at..at, explain(&slot.record, decided.class, &evidence));
+    findings.extend(strategy::cleanup_findings(&slot.record, decided.class, answer));
+    let repairing = Repairing::of(pass, &slot.record, (&decided, &evidence, answer), seen_for, tick);
+    let taken_back = pass.retries.without_refused(&slot, decided.class, &evidence, allowance, tick);
+    pass.report.states = evidence.states;
+    pass.report.queues = evidence.queues;
+    if let Some(next) = taken_back {
+        return RefusalCheck::begin(pass, slot, next);
+    }
+    if let Some(found) = repairing {
+        return Repairing::advance(found, pass, slot, seen_for, tick);
+    }
+    let end_with = |pass: &Pass, end, pause_ms| {
+        let ending = Ending { end, findings, requeue: Requeue::AfterMs(pause_ms) };
+        Diagnosing::before_ending(pass, ending, &slot.record, (answer, read), seen_for)
+    };
+    match decided.decision {
+        Decision::Store(next) => Then::write(&slot, slot.record.changed_to(*next), After::Stored),
+        Decision::Dispatch(next) => match cleanup_pause(&slot.record, &pass.report.states, seen_for) {
+            // Many things start a pass early. Only a person's change cuts the pause short.
+            Some((finding, rest)) if !allowance.retry_failed_drop => {
+                Then::end(End::Waiting, vec![finding], rest)
+            }
+            _ => QueueCheck::before_cleanup(pass, slot, *next, tick),
+        },
+        Decision::Done if slot.record.is_move() => moving::start_over(pass),
+        Decision::Done if slot.record.phase == Phase::Completed => Then::done(End::Succeeded),
+        Decision::Done => Then::fail(vec![why_abandoned(&slot.record)]),
+        Decision::Wait => {
+            if let Some(absent) = absence::awaited(&slot.record, &pass.report.states) {
+                return pass.back_off(End::Stalled, vec![absent], tick);
+            }
+            let (end, pause_ms) = wait(&mut pass.memory, decided.class, allowance.visibility_over, tick);
+            end_with(pass, end, pause_ms)
+        }
+        Decision::FailClosed => end_with(pass, End::Stalled, STALLED_REOBSERVE_MS),
+    }
+}
+
+fn allowance(pass: &Pass, record: &FullRecord, seen_for_ms: u64, tick: &Tick) -> Allowance {
+    let today = pass.intent.deadlines;
+    // A missing entry is the last one's: what was dispatched before it is settled (G-4).
+    let sent = record.last_dispatch().map_or(today, |last| today.of_sent(last.timeout_ms));
+    // A person's change says nothing about a statement that was sent after it.
+    let is_changed = pass.intent.changed && pass.dispatched == 0;
+    Allowance {
+        visibility_over: seen_for_ms > sent.visibility_wait_ms()
+            || skips_cleanup_wait(pass, record, seen_for_ms, tick),
+        retry_failed_drop: is_changed || pass.retries.requested_epoch == Some(record.epoch),
+        suspended: pass.is_forbidden() || tick.stopping || pass.dispatched >= DISPATCHES_PER_PASS_MAX,
+        deadlines: today,
+    }
+}
+
+/// The end and the pause for what may resolve itself. An error counts as stalled after its grace.
+fn wait(memory: &mut Memory, class: Classification, visibility_over: bool, tick: &Tick) -> (End, u64) {
+    if class.code().is_none() {
+        memory.trouble_since = None;
+        let doublings =
+            if memory.attempt < POLLS_OFTEN_MAX { POLL_DOUBLINGS_MAX } else { BACKOFF_DOUBLINGS_MAX };
+        return (End::Waiting, memory.backoff(doublings, &tick.random));
+    }
+    let since = *memory.trouble_since.get_or_insert(tick.now.boot_ms);
+    let waited = tick.now.boot_ms.saturating_sub(since);
+    // D-5 has a longer bound of its own; an entry that is not there by then is looked for rarely.
+    if class.cause() == Some("EntryNotFound") && visibility_over {
+        return (End::Stalled, STALLED_REOBSERVE_MS);
+    }
+    let over = class.cause() != Some("EntryNotFound") && waited > UNOBSERVED_GRACE_MS;
+    (if over { End::Stalled } else { End::Waiting }, memory.backoff(BACKOFF_DOUBLINGS_MAX, &tick.random))
 }

@@ -2,60 +2,63 @@
 
 use crate::authority::read::AuthorityRead;
 use crate::driver::diagnose::{self, StuckCause};
-use crate::driver::publication::{Call, Driver, End, Next, Requeue};
-use crate::observation::backlog::Backlog;
+use crate::driver::examination::Answer;
+use crate::driver::publication::{Call, Ending, Input, Pass, Reply, Stage, Then};
 use crate::observation::inventory::Inventory;
 use crate::observation::members::MembersAnswer;
-use crate::record::FullSlot;
-use crate::types::finding::Finding;
+use crate::record::FullRecord;
 use crate::types::identity::ServerUuid;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How a pass ends, and what is known so far of the statement that it waits for.
+/// Reads the backlog of the DDL queue, after the end of the pass has been decided.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) struct Overdue {
-    ended: Ended,
+pub(crate) struct Diagnosing {
+    ending: Ending,
     inventory: Inventory,
-    pub(crate) entry: String,
+    entry: String,
     unfinished: BTreeSet<ServerUuid>,
     signs: BTreeMap<ServerUuid, StuckCause>,
 }
 
-/// What was decided.
-pub(crate) type Ended = (End, Vec<Finding>, Requeue);
-
-impl Driver {
-    /// Ends a pass that waits: at once, or after the one read that a diagnosis takes.
-    pub(crate) fn end(
-        &mut self,
-        ended: Ended,
-        slot: &FullSlot,
+impl Diagnosing {
+    /// Only a statement that is overdue is worth the read.
+    pub(super) fn before_ending(
+        pass: &Pass,
+        mut ending: Ending,
+        record: &FullRecord,
         (answer, read): (&MembersAnswer, &AuthorityRead),
         seen_for_ms: u64,
-    ) -> Next {
-        if let Some(next) = self.wait_for_others(&ended, slot, answer, diagnose::is_overdue(seen_for_ms)) {
-            return next;
+    ) -> Then {
+        let is_overdue = diagnose::is_overdue(seen_for_ms);
+        if ending.findings.is_empty()
+            && let Some(finding) = pass.placed.awaited(record, answer, is_overdue)
+        {
+            ending.findings.push(finding);
+            return Then::End(ending);
         }
-        let waited =
-            diagnose::waited_for(&self.observed.queues).filter(|_| diagnose::is_overdue(seen_for_ms));
-        let Some((entry, unfinished)) = waited else {
-            return self.finish(ended.0, ended.1, ended.2);
+        let Some((entry, unfinished)) = diagnose::waited_for(&pass.report.queues).filter(|_| is_overdue)
+        else {
+            return Then::End(ending);
         };
-        let inventory = slot.record.payload.inventory.clone();
-        let overdue = Overdue {
-            ended,
+        let inventory = record.payload.inventory.clone();
+        let diagnosing = Self {
+            ending,
             entry: entry.to_owned(),
             unfinished: unfinished.into_iter().cloned().collect(),
             signs: diagnose::signs(&inventory, answer, read),
             inventory,
         };
-        self.state = crate::driver::publication::State::Diagnosing(Box::new(overdue));
-        Call::Backlog(self.intent.names.cluster.clone()).into()
+        Stage::Diagnosing(diagnosing).asks(Call::Backlog(pass.intent.names.cluster.clone()))
     }
 
-    pub(crate) fn diagnosed(&mut self, overdue: Overdue, backlog: Option<&[Backlog]>) -> Next {
-        let Overdue { ended, inventory, entry, unfinished, signs } = overdue;
-        self.observed.stuck = diagnose::diagnose(&inventory, &entry, &unfinished, &signs, backlog);
-        self.finish(ended.0, ended.1, ended.2)
+    pub(crate) fn resume(self, pass: &mut Pass, reply: Reply) -> Then {
+        let Self { ending, inventory, entry, unfinished, signs } = self;
+        let backlog = match reply {
+            Reply::Input(Input::Backlog(rows)) => rows.ok(),
+            Reply::Read(Answer::Database(answer)) => answer.backlog_for(&entry, &inventory).ok(),
+            _ => return Then::halt(),
+        };
+        pass.report.stuck = diagnose::diagnose(&inventory, &entry, &unfinished, &signs, backlog.as_deref());
+        Then::End(ending)
     }
 }

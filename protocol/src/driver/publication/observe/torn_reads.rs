@@ -1,7 +1,8 @@
 //! F: a read that a running statement may have torn is checked before it stops an operation.
 
+use super::Observed;
 use crate::authority::read::AuthorityRead;
-use crate::driver::publication::{Driver, End, Next, OBSERVATIONS_PER_PASS_MAX, Requeue, State, Tick};
+use crate::driver::publication::{OBSERVATIONS_PER_PASS_MAX, Pass, Stage, Then};
 use crate::strategy::exchange::classify::{Cause, Classification, CleanupBlock};
 use crate::strategy::exchange::replica::MemberState;
 use crate::types::code::ErrorCode;
@@ -37,17 +38,33 @@ impl TornReads {
     }
 }
 
-impl Driver {
+impl Observed {
     /// T-4: whether to read the members again before this class stops the replacement of partitions.
-    pub(crate) fn doubts_partition_members(&mut self, class: Option<Classification>) -> bool {
-        let repeats = self.observed.torn_reads.repeats(&self.observed.states, class.is_some_and(may_be_torn));
-        self.observed.count += u32::from(repeats);
-        repeats && self.observed.count <= OBSERVATIONS_PER_PASS_MAX
+    pub(crate) fn reads_again(
+        &mut self,
+        states: &BTreeMap<ServerUuid, MemberState>,
+        class: Option<Classification>,
+    ) -> bool {
+        let repeats = self.torn_reads.repeats(states, class.is_some_and(may_be_torn));
+        self.count += u32::from(repeats);
+        repeats && self.count <= OBSERVATIONS_PER_PASS_MAX
+    }
+}
+
+/// Reads the record again. The findings hold unless it has a newer version by now.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Confirming {
+    findings: Vec<Finding>,
+}
+
+impl Confirming {
+    pub(crate) fn begin(findings: Vec<Finding>) -> Then {
+        Then::ReadRecord(Stage::Confirming(Self { findings }))
     }
 
     /// Ends a pass that judged the tables without holding the record. Another operation may have taken the record since it was
     /// read, and half a swap looks like a broken table. After a whole swap, the candidate looks stale.
-    pub(crate) fn end_unheld(&mut self, findings: Vec<Finding>, tick: &Tick) -> Next {
+    pub(crate) fn before_ending(findings: Vec<Finding>) -> Then {
         let may_be_a_swap = |finding: &Finding| {
             finding.severity == Severity::Block
                 && matches!(
@@ -55,22 +72,19 @@ impl Driver {
                     ErrorCode::TargetInvalid | ErrorCode::UnsafeCleanupIdentity | ErrorCode::Superseded
                 )
         };
-        if findings.iter().any(may_be_a_swap) {
-            return self.read_slot(State::Confirming(findings));
-        }
-        self.end_with_all(findings, tick)
+        if findings.iter().any(may_be_a_swap) { Self::begin(findings) } else { Then::Trouble(findings) }
     }
 
-    /// The findings hold unless the record has a newer version by now.
-    pub(crate) fn confirmed(&mut self, findings: Vec<Finding>, read: &AuthorityRead, tick: &Tick) -> Next {
-        let judged = self.seen_slot.as_ref().map(|slot| slot.version);
+    pub(crate) fn resume(self, pass: &Pass, read: &AuthorityRead) -> Then {
+        let Self { findings } = self;
+        let judged = pass.seen_slot.as_ref().map(|slot| slot.version);
         if read.rows.iter().any(|(_, row)| row.as_ref().map(|row| row.version) > judged) {
-            return self.finish(End::Waiting, vec![], Requeue::Now);
+            return Then::again();
         }
         if findings.iter().any(|finding| finding.code == ErrorCode::Superseded) {
-            return self.finish(End::Failed, findings, Requeue::Never);
+            return Then::fail(findings);
         }
-        self.end_with_all(findings, tick)
+        Then::Trouble(findings)
     }
 }
 

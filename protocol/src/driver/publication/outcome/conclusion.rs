@@ -1,9 +1,7 @@
 //! The last decision of a pass: what becomes of the object, also when the record could not be read.
 
 use crate::admission::checks::Audit;
-use crate::driver::publication::{
-    Driver, End, Met, ObjectState, Progress, Report, Requeue, RetryStatus, WaitedFor,
-};
+use crate::driver::publication::{End, Met, ObjectState, Progress, Report, Requeue, RetryStatus, WaitedFor};
 use crate::record::Extension;
 use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::types::code::ErrorCode;
@@ -164,17 +162,6 @@ impl Conclusion {
             None => format!("{DEADLINE_PASSED}; create a new object"),
         });
         self.report.findings = vec![Rule::Api.blocks(ErrorCode::AdmissionDeadline, message)];
-    }
-}
-
-impl Driver {
-    /// Adds what the pass has found beside its report and its record.
-    pub(crate) fn tell(&self, conclusion: &mut Conclusion) {
-        conclusion.move_writes = self.move_writes();
-        conclusion.audit = self.audit().cloned().map(Box::new);
-        conclusion.repair = self.repair_progress();
-        conclusion.met.clone_from(&self.met);
-        conclusion.listed.clone_from(&self.admission.listed);
     }
 }
 

@@ -7,8 +7,7 @@
 //! A verdict, or a change of the labels, other annotations or the PublicationCluster, allows a retry in the next pass.
 
 use super::requeue::is_about_the_way;
-use crate::driver::publication::{Driver, End, ObjectState, Report};
-use crate::record::FullSlot;
+use crate::driver::publication::{End, ObjectState, Report};
 use crate::strategy::exchange::classify::{Classification, CleanupBlock};
 use crate::types::code::ErrorCode;
 use crate::types::phase::Phase;
@@ -32,15 +31,6 @@ pub struct AcceptedRetry {
     pub requested_at: String,
     /// The epoch of the failed statement.
     pub epoch: u64,
-}
-
-impl Driver {
-    /// Whether somebody asked to retry the last cleanup statement of this record now.
-    pub(crate) fn retry_is_requested(&self, slot: &FullSlot) -> bool {
-        // A change says nothing about a statement that was sent after it.
-        (self.intent.changed && self.dispatched == 0)
-            || self.retries.requested_epoch == Some(slot.record.epoch)
-    }
 }
 
 /// Changes that allow a retry, as far as this process has seen them.

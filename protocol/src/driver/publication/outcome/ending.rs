@@ -1,17 +1,22 @@
 //! How a pass ends, and its report.
 
-use crate::driver::intent::invariant;
-use crate::driver::publication::{Call, Driver, End, Next, Report, Requeue, State, Tick, troubled};
+use crate::driver::publication::admit::moving;
+use crate::driver::publication::repair::repairs;
+use crate::driver::publication::{
+    BACKOFF_DOUBLINGS_MAX, Call, Conclusion, End, Ending, Held, Pass, Report, Requeue, Then, Tick, troubled,
+};
+use crate::strategy::exchange::classify::Classification;
 use crate::types::finding::Finding;
+use crate::types::limits::REPAIR_REOBSERVE_MS;
 use crate::types::phase::Phase;
 
-impl Driver {
-    /// Ends the pass with a finding. What may pass by itself is waited for within a grace (F-3).
-    pub(crate) fn end_with(&mut self, finding: Finding, tick: &Tick) -> Next {
-        self.end_with_all(vec![finding], tick)
-    }
+/// The first looks at a record, which cover the life of a permit, come at least this often.
+const EARLY_LOOKS: u32 = 10;
+const EARLY_LOOK_MS: u64 = 3_000;
 
-    pub(crate) fn end_with_all(&mut self, findings: Vec<Finding>, tick: &Tick) -> Next {
+impl Pass {
+    /// What may pass by itself is waited for within a grace (F-3).
+    pub(crate) fn troubled(&mut self, findings: Vec<Finding>, tick: &Tick) -> Then {
         // C-14: what never showed a version was never dispatched; C-11 frees a slot that it may hold.
         // What was just seen in flight is not forgotten because the object's status was read before its witness.
         let in_flight = self.seen_slot.as_ref().is_some_and(|s| {
@@ -20,45 +25,56 @@ impl Driver {
                 && !s.record.phase.is_final()
         });
         if self.intent.deleted && self.intent.witnessed.is_none() && !in_flight {
-            return self.finish(End::Gone, vec![], Requeue::Never);
+            return Then::done(End::Gone);
         }
         let (end, requeue) = troubled(&mut self.memory, &findings, tick.now, &tick.random);
-        self.finish(end, findings, requeue)
+        Then::end(end, findings, requeue)
     }
 
-    pub(crate) fn halt(&mut self) -> Next {
-        self.finish(End::Halted, vec![invariant()], Requeue::Never)
+    /// Nothing is wrong, and nothing may begin now.
+    pub(crate) fn hold(&mut self, held: Held, tick: &Tick) -> Then {
+        self.report.held = Some(held);
+        self.memory.trouble_since = None;
+        self.back_off(End::Waiting, vec![], tick)
     }
 
-    pub(crate) fn finish(&mut self, end: End, findings: Vec<Finding>, requeue: Requeue) -> Next {
-        self.finished(end, findings, requeue).into()
+    pub(crate) fn back_off(&mut self, end: End, findings: Vec<Finding>, tick: &Tick) -> Then {
+        Then::end(end, findings, Requeue::AfterMs(self.memory.backoff(BACKOFF_DOUBLINGS_MAX, &tick.random)))
     }
 
-    pub(crate) fn finished(&mut self, end: End, findings: Vec<Finding>, requeue: Requeue) -> Call {
-        self.state = State::Done;
+    pub(crate) fn finish(&mut self, Ending { end, mut findings, requeue }: Ending) -> Call {
         let requeue = self.hurried(end, requeue);
-        let findings = self.told_of_move(findings);
-        let own = self.seen_slot.take().filter(|s| s.record.operation == self.intent.operation);
-        Call::Finish(Box::new(Report {
-            end,
-            slot: own.map(|slot| slot.base()),
-            class: self.observed.class,
-            findings: self.with_refusal(end, findings),
-            warnings: std::mem::take(&mut self.warnings),
-            states: std::mem::take(&mut self.observed.states),
-            queues: std::mem::take(&mut self.observed.queues),
-            stuck: self.observed.stuck.take(),
-            evidence: self.observed.evidence.take(),
-            held: self.held.take(),
-            converged: self.admission.converged,
-            passed: self.passed.clone(),
-            history: std::mem::take(&mut self.history),
-            looked_at: self.observed.looked_at_version,
-            target: self.admission.target.take(),
-            candidate: self.admission.candidate.take(),
-            server_versions: std::mem::take(&mut self.server_versions),
-            requeue,
-            memory: std::mem::take(&mut self.memory),
-        }))
+        moving::name_in_findings(self, &mut findings);
+        let findings = self.retries.with_refusal(end, findings);
+        let own = self.seen_slot.take().filter(|slot| slot.record.operation == self.intent.operation);
+        let slot = own.map(|slot| slot.base());
+        let memory = std::mem::take(&mut self.memory);
+        Call::Finish(Box::new(Report { end, slot, findings, requeue, memory, ..self.report.clone() }))
+    }
+
+    /// Nothing tells the operator that a fault has ended, so whoever repairs keeps looking.
+    fn hurried(&self, end: End, requeue: Requeue) -> Requeue {
+        let may_pass = end == End::Waiting || self.report.class.is_none_or(Classification::is_transient);
+        let is_open = match self.seen_slot.as_ref().map(|slot| &slot.record) {
+            Some(record) if record.operation != self.intent.operation => false,
+            Some(record) => record.phase.keeps_evidence() && (record.epoch == 1 || may_pass),
+            None => self.intent.witnessed.is_some(),
+        };
+        let is_early = end == End::Waiting && self.memory.attempt < EARLY_LOOKS;
+        match requeue {
+            Requeue::AfterMs(ms) if repairs(self) && is_open => {
+                Requeue::AfterMs(ms.min(if is_early { EARLY_LOOK_MS } else { REPAIR_REOBSERVE_MS }))
+            }
+            other => other,
+        }
+    }
+
+    /// Adds what the pass has found beside its report and its record.
+    pub(crate) fn add_to(&self, conclusion: &mut Conclusion) {
+        conclusion.move_writes = self.move_writes;
+        conclusion.audit.clone_from(&self.admission.audit);
+        conclusion.repair = self.repair;
+        conclusion.met.clone_from(&self.met);
+        conclusion.listed.clone_from(&self.admission.listed);
     }
 }

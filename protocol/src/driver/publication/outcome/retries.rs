@@ -1,6 +1,7 @@
 //! What one pass tells the next about calls that failed.
 
 use crate::authority::Write;
+use crate::authority::local::LocalOutcome;
 use crate::authority::refusal::Refusal;
 use crate::types::canonical::Digest;
 use crate::types::finding::Finding;
@@ -42,6 +43,15 @@ impl Retries {
     /// The object's status cannot be written, so it cannot publish and other objects should not wait for it.
     pub fn status_is_unwritable(&self) -> bool {
         self.witness_failures >= WITNESS_FAILURES_MAX
+    }
+
+    /// Remembers the error codes for the report. They decide nothing.
+    pub(crate) fn note_repair_answers(&mut self, outcomes: &[LocalOutcome]) {
+        for (server, outcome) in std::mem::take(&mut self.repair_servers).into_iter().zip(outcomes) {
+            if let LocalOutcome::Failed(code) = outcome {
+                self.repair_errors.insert(server, *code);
+            }
+        }
     }
 
     /// A write that takes a record for a set, and lands late, belongs to an attempt that cannot commit (S-3, S-5).

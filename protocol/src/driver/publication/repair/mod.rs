@@ -1,19 +1,19 @@
 //! Q: the steps of a pass that repairs a swap. From the stored direction to the stored proof, they replace those of section F.
 
 pub(super) mod new_table;
-pub(super) mod orphan;
 
+use super::{After, End, Pass, Requeue, Then, Tick};
 use crate::admission::revalidation::Revalidation;
 use crate::authority::Write;
-use crate::authority::local::{LocalOrder, LocalOutcome};
-use crate::driver::publication::{After, Driver, End, Next, Requeue, Tick};
+use crate::authority::local::LocalOrder;
 use crate::observation::members::MembersAnswer;
 use crate::observation::queue::QueueDoubt;
-use crate::record::{Direction, Extension, FullRecord, FullSlot, Orderer, Repair};
+use crate::record::{Direction, FullRecord, FullSlot, Orderer, Repair};
 use crate::strategy::decision::{Decision, Evidence, Step};
 use crate::strategy::exchange::classify::{Cause, Classification};
 use crate::strategy::partitions::withdrawn;
-use crate::strategy::repair::{self, Batch, Holding, Turn};
+use crate::strategy::repair;
+use crate::strategy::repair::{Batch, Holding, Turn};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
@@ -22,15 +22,12 @@ use crate::types::limits::{DISPATCH_PERMIT_MS_MAX, REPAIR_REOBSERVE_MS, UNOBSERV
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
 use crate::types::server_error::error_names;
-use new_table::places;
+use new_table::{NewTableCheck, places};
 
 /// A statement that was sent just before its permit expired is in the queue by then, unless something is wrong.
 const ENTRY_EXPECTED_MS: u64 = DISPATCH_PERMIT_MS_MAX + 1_000;
 /// The pauses before this many repeats of a RENAME add up to the grace of an unreachable replica.
 const REPEATS_UNTIL_BLOCKED: u32 = 10;
-/// The first looks at a record, which cover the life of a permit, come at least this often.
-const EARLY_LOOKS: u32 = 10;
-const EARLY_LOOK_MS: u64 = 3_000;
 const PAUSE_MS_MIN: u64 = 250;
 
 /// What a pass did about a repair, with its direction and who ordered it.
@@ -43,6 +40,20 @@ pub struct Progress {
     pub ended: Option<(Direction, Orderer)>,
 }
 
+impl Progress {
+    pub(super) fn note(&mut self, before: Option<&Repair>, written: &FullRecord) {
+        let Some(now) = written.extension.repair.as_deref() else { return };
+        let is_untouched = |repair: &Repair| repair.own_steps().is_empty() && repair.proved_ms.is_none();
+        let order = Some((now.direction, now.ordered_by));
+        if before.is_none_or(is_untouched) && !is_untouched(now) {
+            self.began = order;
+        }
+        if before.is_none_or(|repair| repair.proved_ms.is_none()) && now.proved_ms.is_some() {
+            self.ended = order;
+        }
+    }
+}
+
 /// What one observation means for a repair.
 #[derive(Debug)]
 pub(crate) struct Repairing {
@@ -53,54 +64,29 @@ pub(crate) struct Repairing {
     turn: Turn,
 }
 
-impl Driver {
-    pub(crate) fn repair_progress(&self) -> Progress {
-        self.repair_progress
-    }
-
-    fn repairs(&self) -> bool {
-        self.terms.automatic_repair || self.extension.repair.is_some() || self.extension.rebuild.is_some()
-    }
-
-    /// A half-swapped target must show as blocked meanwhile, not as waiting for the platform.
-    fn is_forbidden(&self) -> bool {
-        self.intent.suspended || self.intent.denied.is_some()
-    }
-
-    /// whether a statement without an entry is no longer waited for. Safety does not depend on it, so any clock will do.
-    fn is_given_up(&self, record: &FullRecord, seen_for_ms: u64, tick: &Tick) -> bool {
-        record.last_dispatch().is_some_and(|last| {
-            let age_ms = seen_for_ms.max(tick.now.wall_ms.saturating_sub(last.at_ms));
-            last.entry.is_some() || age_ms > ENTRY_EXPECTED_MS
-        })
-    }
-
-    /// a cleanup statement is fenced by the next one, so whoever repairs need not wait for it either.
-    pub(crate) fn skips_cleanup_wait(&self, record: &FullRecord, seen_for_ms: u64, tick: &Tick) -> bool {
-        self.repairs() && record.phase.is_cleanup() && self.is_given_up(record, seen_for_ms, tick)
-    }
-
+impl Repairing {
     /// None if the observation is for sections F and G to act on.
-    pub(crate) fn repairing(
-        &mut self,
+    pub(super) fn of(
+        pass: &mut Pass,
         record: &FullRecord,
         (decided, evidence, answer): (&Step, &Evidence, &MembersAnswer),
         seen_for_ms: u64,
         tick: &Tick,
-    ) -> Option<Result<Repairing, Finding>> {
-        if !self.repairs() || !repair::applies(record) {
+    ) -> Option<Result<Self, Finding>> {
+        if !repairs(pass) || !repair::applies(record) {
             return None;
         }
         let held = repair::holdings(record, evidence, answer);
         let mut next = repair::successor(record, evidence, tick.now);
-        let repair = match &self.extension.repair {
+        let repair = match &record.extension.repair {
             Some(stored) => {
                 // N-6 must not release an operation that has sent other statements.
-                self.retries.refused = None;
+                pass.retries.refused = None;
                 (**stored).clone()
             }
-            None if self.is_forbidden() => return None,
-            None if held.is_ok() && has_stopped(decided, self.is_given_up(record, seen_for_ms, tick)) => {
+            // A half-swapped target must show as blocked meanwhile, not as waiting for the platform.
+            None if pass.is_forbidden() => return None,
+            None if held.is_ok() && has_stopped(decided, is_given_up(record, seen_for_ms, tick)) => {
                 let (seed, finish) = (Digest::of_bytes(&tick.random.0), Direction::Finish);
                 match repair::order(&next, finish, Orderer::Operator, seed, tick.now) {
                     Ok(ordered) => {
@@ -122,196 +108,157 @@ impl Driver {
         (!is_over).then_some(Ok(Repairing { record: next, repair, held, turn }))
     }
 
-    pub(crate) fn repair(
-        &mut self,
+    pub(super) fn advance(
+        found: Result<Self, Finding>,
+        pass: &mut Pass,
         slot: FullSlot,
-        found: Result<Repairing, Finding>,
         seen_for_ms: u64,
         tick: &Tick,
-    ) -> Next {
+    ) -> Then {
         let Repairing { mut record, repair, held, turn } = match found {
             Ok(repairing) => repairing,
-            Err(finding) => return self.repair_waits(finding, tick),
+            Err(finding) => return wait(pass, finding, tick),
         };
         let batch = match turn {
             Turn::Send(batch) => batch,
             Turn::Mixed(finding) => {
-                return self.repair_waits(Finding { severity: Severity::Wait, ..finding }, tick);
+                return wait(pass, Finding { severity: Severity::Wait, ..finding }, tick);
             }
-            Turn::Stopped(finding) => return self.repair_waits(finding, tick),
+            Turn::Stopped(finding) => return wait(pass, finding, tick),
             Turn::Proved => {
                 let reverted = repair.direction == Direction::Revert;
-                record.extension = self.with_repair(Repair { proved_ms: Some(tick.now.wall_ms), ..repair });
+                record.extension.repair =
+                    Some(Box::new(Repair { proved_ms: Some(tick.now.wall_ms), ..repair }));
                 record.payload.error = None;
                 record.phase = if reverted { Phase::Abandoned } else { record.phase };
-                return self.write(&slot, record.into(), After::Repaired, tick);
+                return Then::write(&slot, record, After::Repaired);
             }
         };
         if seen_for_ms < batch.pause_ms {
-            return self.pause_repair(&slot, &batch, batch.pause_ms - seen_for_ms);
+            return pause(pass, &slot, &batch, batch.pause_ms - seen_for_ms);
         }
-        if self.is_forbidden() {
+        if pass.is_forbidden() {
             let message =
                 "no statement is sent while the cluster is suspended, or the namespace has no access";
-            return self.repair_waits(Rule::Q1.blocks(ErrorCode::VerdictStale, message), tick);
+            return wait(pass, Rule::Q1.blocks(ErrorCode::VerdictStale, message), tick);
         }
-        let Some(orders) = orders(&record, &batch, tick) else { return self.halt() };
+        let Some(orders) = orders(&record, &batch, tick) else { return Then::halt() };
         // Y-6: the new table of a rebuild takes inserts as soon as one replica serves it.
         let checks =
-            batch.publishes && repair.ordered_by != Orderer::Verdict && self.extension.rebuild.is_none();
-        record.extension =
-            self.with_repair(Repair { nonce: Digest::of_bytes(&tick.random.0), ..batch.repair });
+            batch.publishes && repair.ordered_by != Orderer::Verdict && record.extension.rebuild.is_none();
+        record.extension.repair =
+            Some(Box::new(Repair { nonce: Digest::of_bytes(&tick.random.0), ..batch.repair }));
         let write = Write { record, orders };
         if checks {
             let places = places(&slot.record.payload.names, &held);
-            return self.check_new_table(slot, places, write, tick);
+            return NewTableCheck::begin(pass, slot, places, write, tick);
         }
-        self.write_if_unchanged(&slot, write, Revalidation::Holds, tick)
+        write_if_unchanged(pass, &slot, write, Revalidation::Holds, tick)
     }
+}
 
-    ///
-    pub(crate) fn write_if_unchanged(
-        &mut self,
-        slot: &FullSlot,
-        write: Write,
-        found: Revalidation,
-        tick: &Tick,
-    ) -> Next {
-        let finding = match found {
-            Revalidation::Holds if tick.stopping => return self.held_back(tick),
-            Revalidation::Holds => {
-                self.retries.repair_servers = write.orders.iter().map(|it| it.server.clone()).collect();
-                return self.write_permitting(slot, write, tick);
-            }
-            Revalidation::Unreadable(finding) => finding,
-            Revalidation::Changed(finding) if finding.code == ErrorCode::CandidateNotConverged => finding,
-            Revalidation::Changed(finding) => {
-                let remedy = "run `repair --finish` to publish it as it is, or `repair --revert`";
-                Rule::Q2.blocks(finding.code, format!("{}; {remedy}", finding.message))
-            }
-        };
-        self.repair_waits(finding, tick)
-    }
+pub(super) fn repairs(pass: &Pass) -> bool {
+    pass.terms.automatic_repair || pass.extension.repair.is_some() || pass.extension.rebuild.is_some()
+}
 
-    /// Remembers the error codes for the report. They decide nothing.
-    pub(crate) fn note_repair_answers(&mut self, outcomes: &[LocalOutcome]) {
-        for (server, outcome) in std::mem::take(&mut self.retries.repair_servers).into_iter().zip(outcomes) {
-            if let LocalOutcome::Failed(code) = outcome {
-                self.retries.repair_errors.insert(server, *code);
-            }
-        }
-    }
+/// whether a statement without an entry is no longer waited for. Safety does not depend on it, so any clock will do.
+fn is_given_up(record: &FullRecord, seen_for_ms: u64, tick: &Tick) -> bool {
+    record.last_dispatch().is_some_and(|last| {
+        let age_ms = seen_for_ms.max(tick.now.wall_ms.saturating_sub(last.at_ms));
+        last.entry.is_some() || age_ms > ENTRY_EXPECTED_MS
+    })
+}
 
-    /// Called with the extension of a verified write, before it replaces the one that was read.
-    pub(crate) fn note_repair_progress(&mut self, written: &Extension) {
-        let Some(now) = written.repair.as_deref() else { return };
-        let before = self.extension.repair.as_deref();
-        let is_untouched = |repair: &Repair| repair.own_steps().is_empty() && repair.proved_ms.is_none();
-        let order = Some((now.direction, now.ordered_by));
-        if before.is_none_or(is_untouched) && !is_untouched(now) {
-            self.repair_progress.began = order;
-        }
-        if before.is_none_or(|repair| repair.proved_ms.is_none()) && now.proved_ms.is_some() {
-            self.repair_progress.ended = order;
-        }
-    }
+/// a cleanup statement is fenced by the next one, so whoever repairs need not wait for it either.
+pub(super) fn skips_cleanup_wait(pass: &Pass, record: &FullRecord, seen_for_ms: u64, tick: &Tick) -> bool {
+    repairs(pass) && record.phase.is_cleanup() && is_given_up(record, seen_for_ms, tick)
+}
 
-    /// The proof is stored.
-    pub(crate) fn repaired(&mut self, slot: FullSlot, tick: &Tick) -> Next {
-        if slot.record.phase.is_final() {
-            return self.finish(End::Failed, vec![self.abandoned()], Requeue::Never);
+/// Only a person may publish a new table that has changed since its admission.
+fn write_if_unchanged(
+    pass: &mut Pass,
+    slot: &FullSlot,
+    write: Write,
+    found: Revalidation,
+    tick: &Tick,
+) -> Then {
+    let finding = match found {
+        Revalidation::Holds if tick.stopping => return Then::HoldBack,
+        Revalidation::Holds => {
+            pass.retries.repair_servers = write.orders.iter().map(|it| it.server.clone()).collect();
+            return Then::write(slot, write, After::Local);
         }
-        self.observe(slot, tick)
-    }
+        Revalidation::Unreadable(finding) => finding,
+        Revalidation::Changed(finding) if finding.code == ErrorCode::CandidateNotConverged => finding,
+        Revalidation::Changed(finding) => {
+            let remedy = "run `repair --finish` to publish it as it is, or `repair --revert`";
+            Rule::Q2.blocks(finding.code, format!("{}; {remedy}", finding.message))
+        }
+    };
+    wait(pass, finding, tick)
+}
 
-    /// Why the operation in the record is ABANDONED.
-    pub(crate) fn abandoned(&self) -> Finding {
-        if self.extension.partial.as_ref().is_some_and(|partial| partial.reverts) {
-            let message =
-                "the set was reverted, so the table has its old partitions; the candidate was not dropped";
-            return Rule::T5.blocks(ErrorCode::OutcomeUnknown, message);
-        }
-        if let Some(why) = self.seen_slot.as_ref().and_then(|slot| withdrawn(&slot.record)) {
-            return why;
-        }
-        let reverted = self.extension.repair.as_deref().filter(|repair| repair.is_reverted());
-        let Some(home) = reverted.and_then(Repair::home) else {
-            return crate::driver::publication::abandoned();
-        };
-        let message = match self.extension.retention.restores {
-            Some(_) => {
-                "a repair reverted the rollback; the table that it was to restore is still retained".into()
-            }
-            None => format!(
-                "a repair reverted the publication; the new table is now {home}: publish it under that name, or drop it"
-            ),
-        };
-        Rule::Q4.blocks(ErrorCode::OutcomeUnknown, message)
+pub(super) fn why_abandoned(record: &FullRecord) -> Finding {
+    if record.extension.partial.as_ref().is_some_and(|partial| partial.reverts) {
+        let message =
+            "the set was reverted, so the table has its old partitions; the candidate was not dropped";
+        return Rule::T5.blocks(ErrorCode::OutcomeUnknown, message);
     }
+    if let Some(why) = withdrawn(record) {
+        return why;
+    }
+    let reverted = record.extension.repair.as_deref().filter(|repair| repair.is_reverted());
+    let Some(home) = reverted.and_then(Repair::home) else {
+        return crate::driver::publication::abandoned();
+    };
+    let message = match record.extension.retention.restores {
+        Some(_) => {
+            "a repair reverted the rollback; the table that it was to restore is still retained".into()
+        }
+        None => format!(
+            "a repair reverted the publication; the new table is now {home}: publish it under that name, or drop it"
+        ),
+    };
+    Rule::Q4.blocks(ErrorCode::OutcomeUnknown, message)
+}
 
-    /// Nothing tells the operator that a fault has ended, so whoever repairs keeps looking.
-    pub(crate) fn hurried(&self, end: End, requeue: Requeue) -> Requeue {
-        let may_pass = end == End::Waiting || self.observed.class.is_none_or(Classification::is_transient);
-        let is_open = match self.seen_slot.as_ref().map(|slot| &slot.record) {
-            Some(record) if record.operation != self.intent.operation => false,
-            Some(record) => record.phase.keeps_evidence() && (record.epoch == 1 || may_pass),
-            None => self.intent.witnessed.is_some(),
-        };
-        let is_early = end == End::Waiting && self.memory.attempt < EARLY_LOOKS;
-        match requeue {
-            Requeue::AfterMs(ms) if self.repairs() && is_open => {
-                Requeue::AfterMs(ms.min(if is_early { EARLY_LOOK_MS } else { REPAIR_REOBSERVE_MS }))
-            }
-            other => other,
+fn pause(pass: &Pass, slot: &FullSlot, batch: &Batch, rest_ms: u64) -> Then {
+    let mut members: Vec<_> = batch.statements.iter().map(|(member, _)| member).collect();
+    members.dedup();
+    let members: Vec<String> = members.iter().map(|it| slot.record.payload.inventory.name_of(it)).collect();
+    let message = format!("the last step did not take effect; trying again on {}", members.join(", "));
+    let lasts = batch.repair.steps.last().is_some_and(|last| last.repeats > REPEATS_UNTIL_BLOCKED);
+    let finding = for_status(pass, Rule::Q3.waits(ErrorCode::VerdictStale, message));
+    let end = if lasts { End::Stalled } else { End::Waiting };
+    Then::end(end, vec![finding], Requeue::AfterMs(rest_ms.max(PAUSE_MS_MIN)))
+}
+
+/// F-3: what may pass by itself blocks only after its grace.
+fn wait(pass: &mut Pass, finding: Finding, tick: &Tick) -> Then {
+    let since = *pass.memory.trouble_since.get_or_insert(tick.now.boot_ms);
+    let lasts = tick.now.boot_ms.saturating_sub(since) > UNOBSERVED_GRACE_MS;
+    let finding = for_status(pass, finding);
+    if lasts || finding.severity == Severity::Block {
+        return Then::end(End::Stalled, vec![finding], Requeue::AfterMs(REPAIR_REOBSERVE_MS));
+    }
+    pass.back_off(End::Waiting, vec![finding], tick)
+}
+
+/// Words a finding for the publication's status: no verdict is at fault, and the servers' last answers may explain it.
+fn for_status(pass: &Pass, mut finding: Finding) -> Finding {
+    if finding.code == ErrorCode::VerdictStale {
+        finding.code = pass.report.class.and_then(Classification::code).unwrap_or(ErrorCode::OutcomeUnknown);
+    }
+    finding.message.insert_str(0, "repair: ");
+    let failed = pass.retries.repair_errors.iter();
+    if let Some(slot) = pass.seen_slot.as_ref().filter(|_| finding.is_about(Rule::Q3)) {
+        let on = |server| slot.record.payload.inventory.name_of_server(server);
+        let codes = failed.clone().map(|(server, code)| format!("last error: code {code} on {}", on(server)));
+        for part in codes.chain(error_names(failed.map(|(_, code)| *code))) {
+            finding.message = format!("{}; {part}", finding.message);
         }
     }
-
-    fn with_repair(&self, repair: Repair) -> Extension {
-        Extension { repair: Some(Box::new(repair)), ..self.extension.clone() }
-    }
-
-    fn pause_repair(&mut self, slot: &FullSlot, batch: &Batch, rest_ms: u64) -> Next {
-        let mut members: Vec<_> = batch.statements.iter().map(|(member, _)| member).collect();
-        members.dedup();
-        let members: Vec<String> =
-            members.iter().map(|it| slot.record.payload.inventory.name_of(it)).collect();
-        let message = format!("the last step did not take effect; trying again on {}", members.join(", "));
-        let lasts = batch.repair.steps.last().is_some_and(|last| last.repeats > REPEATS_UNTIL_BLOCKED);
-        let finding = self.of_repair(Rule::Q3.waits(ErrorCode::VerdictStale, message));
-        let end = if lasts { End::Stalled } else { End::Waiting };
-        self.finish(end, vec![finding], Requeue::AfterMs(rest_ms.max(PAUSE_MS_MIN)))
-    }
-
-    /// F-3: what may pass by itself blocks only after its grace.
-    fn repair_waits(&mut self, finding: Finding, tick: &Tick) -> Next {
-        let since = *self.memory.trouble_since.get_or_insert(tick.now.boot_ms);
-        let lasts = tick.now.boot_ms.saturating_sub(since) > UNOBSERVED_GRACE_MS;
-        let finding = self.of_repair(finding);
-        if lasts || finding.severity == Severity::Block {
-            return self.finish(End::Stalled, vec![finding], Requeue::AfterMs(REPAIR_REOBSERVE_MS));
-        }
-        let pause = self.backoff(crate::driver::publication::BACKOFF_DOUBLINGS_MAX, tick);
-        self.finish(End::Waiting, vec![finding], pause)
-    }
-
-    /// Words a finding for the publication's status: no verdict is at fault, and the servers' last answers may explain it.
-    fn of_repair(&self, mut finding: Finding) -> Finding {
-        if finding.code == ErrorCode::VerdictStale {
-            finding.code =
-                self.observed.class.and_then(Classification::code).unwrap_or(ErrorCode::OutcomeUnknown);
-        }
-        finding.message.insert_str(0, "repair: ");
-        let failed = self.retries.repair_errors.iter();
-        if let Some(slot) = self.seen_slot.as_ref().filter(|_| finding.is_about(Rule::Q3)) {
-            let on = |server| slot.record.payload.inventory.name_of_server(server);
-            let codes =
-                failed.clone().map(|(server, code)| format!("last error: code {code} on {}", on(server)));
-            for part in codes.chain(error_names(failed.map(|(_, code)| *code))) {
-                finding.message = format!("{}; {part}", finding.message);
-            }
-        }
-        finding
-    }
+    finding
 }
 
 /// whether the operation would stop here, and has stored what it can.

@@ -1,20 +1,22 @@
 //! reads the new table once more before it becomes the target anywhere: writers, convergence, rows and content version.
 
-use super::Write;
+use super::write_if_unchanged;
+use crate::admission::activity::ActivityAnswer;
 use crate::admission::checks::ContentAnswer;
-use crate::admission::new_table::{self, Place};
+use crate::admission::new_table;
+use crate::admission::new_table::Place;
 use crate::admission::revalidation::Revalidation;
-use crate::driver::examination::Read;
-use crate::driver::publication::{Call, Driver, Next, State, Tick};
+use crate::authority::Write;
+use crate::driver::examination::{Answer, Read, writers};
+use crate::driver::publication::{Input, Pass, Reply, Stage, Then, Tick};
 use crate::observation::members::MembersAnswer;
 use crate::record::FullSlot;
 use crate::strategy::repair::Holding;
 use crate::types::identity::Names;
 use crate::types::rule::Rule;
 
-/// A check in progress.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) struct Checking {
+pub(crate) struct NewTableCheck {
     slot: FullSlot,
     /// What follows if the table is unchanged.
     write: Write,
@@ -23,13 +25,7 @@ pub(crate) struct Checking {
     reads: usize,
     members: MembersAnswer,
     contents: ContentAnswer,
-}
-
-impl Checking {
-    /// N-2: writers are read before the first row count.
-    pub(crate) fn needs_activity(&self) -> bool {
-        self.reads == 0
-    }
+    pub(crate) activity: Option<ActivityAnswer>,
 }
 
 /// Where the members of a repair have the new table.
@@ -41,69 +37,72 @@ pub(in crate::driver) fn places(names: &Names, held: &[Holding]) -> Vec<Place> {
     }))
 }
 
-impl Driver {
-    /// Begins the check. It ends in [`Self::new_table_checked`].
-    pub(crate) fn check_new_table(
-        &mut self,
+impl NewTableCheck {
+    pub(super) fn begin(
+        pass: &mut Pass,
         slot: FullSlot,
         places: Vec<Place>,
         write: Write,
         tick: &Tick,
-    ) -> Next {
+    ) -> Then {
         let (members, contents) = (MembersAnswer::default(), ContentAnswer::default());
-        self.read_new_table(Box::new(Checking { slot, write, places, reads: 0, members, contents }), tick)
+        Self { slot, write, places, reads: 0, members, contents, activity: None }.read_on(pass, tick)
     }
 
-    pub(crate) fn new_table_read(
-        &mut self,
-        mut check: Box<Checking>,
-        answer: &MembersAnswer,
-        tick: &Tick,
-    ) -> Next {
-        let Some(place) = check.places.get(check.reads) else { return self.halt() };
-        place.collect(&check.slot.record.payload.names, answer, &mut check.members);
-        check.reads += 1;
-        if check.reads == check.places.len() {
-            // Replicas that serve different tables are worse than a race with the target's writers.
-            let writer = self.judge_activity(&check.members).into_iter().find(|its| !its.is_about(Rule::N3));
-            let (record, declared) = (&check.slot.record, self.intent.declared_internal_replication);
-            let members = std::mem::take(&mut check.members);
-            let found = new_table::judge(record, declared, &self.terms, &members).and(writer);
-            if found != Revalidation::Holds || self.extension.checked.is_none() {
-                return self.new_table_checked(*check, found, tick);
+    /// N-2: writers are read before the first row count.
+    pub(crate) fn needs_activity(&self) -> bool {
+        self.reads == 0
+    }
+
+    pub(crate) fn resume(mut self, pass: &mut Pass, reply: Reply, tick: &Tick) -> Then {
+        match (self.place(), reply) {
+            (Some(place), Reply::Input(Input::Members(answer))) if self.reads < self.places.len() => {
+                place.collect(&self.slot.record.payload.names, &answer, &mut self.members);
+            }
+            (Some(place), Reply::Read(Answer::Contents(_, answer))) if self.reads >= self.places.len() => {
+                place.collect_contents(&answer, &mut self.contents);
+            }
+            _ => return Then::halt(),
+        }
+        self.reads += 1;
+        if self.reads == self.places.len() {
+            let found = self.judge_members(pass);
+            if found != Revalidation::Holds || self.slot.record.extension.checked.is_none() {
+                return write_if_unchanged(pass, &self.slot, self.write, found, tick);
             }
         }
-        self.read_new_table(check, tick)
+        self.read_on(pass, tick)
     }
 
-    pub(crate) fn new_contents_read(
-        &mut self,
-        mut check: Box<Checking>,
-        answer: &ContentAnswer,
-        tick: &Tick,
-    ) -> Next {
-        let at = check.reads.checked_sub(check.places.len());
-        let Some(place) = at.and_then(|at| check.places.get(at)) else { return self.halt() };
-        place.collect_contents(answer, &mut check.contents);
-        check.reads += 1;
-        self.read_new_table(check, tick)
+    /// The place that the next answer is about.
+    fn place(&self) -> Option<Place> {
+        self.places.iter().chain(&self.places).nth(self.reads).cloned()
     }
 
-    fn read_new_table(&mut self, check: Box<Checking>, tick: &Tick) -> Next {
-        let names = &check.slot.record.payload.names;
-        let next = if let Some(place) = check.places.get(check.reads) {
-            Call::Members(place.ask(names)).into()
-        } else if let Some(place) = check.places.get(check.reads - check.places.len()) {
-            Read::Contents(place.content_ask(names, &self.terms.checks)).into()
-        } else {
-            let found = new_table::judge_content(&check.slot.record, &self.terms.checks, &check.contents);
-            return self.new_table_checked(*check, found, tick);
+    fn read_on(self, pass: &mut Pass, tick: &Tick) -> Then {
+        let (record, checks) = (&self.slot.record, &pass.terms.checks);
+        let read = match self.place() {
+            Some(place) if self.reads < self.places.len() => Read::Members(place.ask(&record.payload.names)),
+            Some(place) => Read::Contents(place.content_ask(&record.payload.names, checks)),
+            None => {
+                let found = new_table::judge_content(record, checks, &self.contents);
+                return write_if_unchanged(pass, &self.slot, self.write, found, tick);
+            }
         };
-        self.state = State::CheckingNewTable(check);
-        next
+        Stage::NewTableCheck(Box::new(self)).asks(read)
     }
 
-    fn new_table_checked(&mut self, check: Checking, found: Revalidation, tick: &Tick) -> Next {
-        self.write_if_unchanged(&check.slot, check.write, found, tick)
+    fn judge_members(&self, pass: &mut Pass) -> Revalidation {
+        let record = &self.slot.record;
+        // `new_table::judge` reports members that do not agree on who they are.
+        let writer = pass.inventory(&self.members).ok().and_then(|now| {
+            let cluster = record.extension.whole(&now);
+            let (warnings, against) = writers(&pass.intent.names, &cluster, self.activity.as_ref());
+            pass.note_writers(warnings);
+            // Replicas that serve different tables are worse than a race with the target's writers.
+            against.into_iter().find(|its| !its.is_about(Rule::N3))
+        });
+        new_table::judge(record, pass.intent.declared_internal_replication, &pass.terms, &self.members)
+            .and(writer)
     }
 }

@@ -1,0 +1,100 @@
+//! A pass that serves no publication. It expires retained tables, and takes up a repair whose object is gone.
+
+use crate::driver::due::{Task, has_fences};
+use crate::driver::examination::held_by;
+use crate::driver::moves::PlannedMove;
+use crate::driver::publication::admit::moving::Moving;
+use crate::driver::publication::admit::owner::AskingOwner;
+use crate::driver::publication::in_set::other_set::OtherSet;
+use crate::driver::publication::observe::torn_reads::Confirming;
+use crate::driver::publication::{End, Pass, Requeue, Then, Tick};
+use crate::record::{FullRecord, FullSlot};
+use crate::types::finding::Finding;
+use crate::types::limits::{SET_STANDSTILL_MS, STALLED_REOBSERVE_MS};
+use crate::types::phase::Phase;
+
+/// How often the upkeep asks whether the object is still there.
+const OWNER_AGAIN_MS: u64 = 15_000;
+
+/// What such a pass has to leave undone.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Chores {
+    /// The tasks that it could not begin, and why not the first of them.
+    refused: Vec<Task>,
+    refusal: Option<Finding>,
+    /// The final record that it read last, if that has fenced names to clear.
+    pub(crate) fenced: Option<Box<FullRecord>>,
+}
+
+pub(super) fn begin(pass: &mut Pass, slot: Option<FullSlot>, missing: Option<&Finding>, tick: &Tick) -> Then {
+    match slot {
+        Some(slot) if slot.record.is_held_by_set() => OtherSet::begin(pass, slot, missing, tick),
+        Some(slot) => next(pass, &slot, missing, None, tick),
+        None => {
+            pass.chores.fenced = None;
+            pass.chores.idle(Requeue::Never)
+        }
+    }
+}
+
+/// `owner_gone` is none until the record's owner has been asked for.
+pub(super) fn next(
+    pass: &mut Pass,
+    slot: &FullSlot,
+    missing: Option<&Finding>,
+    owner_gone: Option<bool>,
+    tick: &Tick,
+) -> Then {
+    let Some(upkeep) = &pass.upkeep else { return Then::halt() };
+    let record = &slot.record;
+    pass.chores.fenced = has_fences(record).then(|| Box::new(record.clone()));
+    if upkeep.carries_on(record) {
+        let is_idle = upkeep.next_task(record, &[]).is_none_or(|(at_ms, _)| at_ms > tick.now.wall_ms);
+        match owner_gone {
+            None => return AskingOwner::begin(pass, slot.clone(), tick),
+            Some(true) => {
+                pass.intent.operation = record.operation;
+                pass.intent.names.clone_from(&record.payload.names);
+                pass.terms.automatic_repair = upkeep.automatic_repair;
+                return Then::Observe(slot.clone());
+            }
+            Some(false) if is_idle => {
+                return Then::end(End::Succeeded, vec![], Requeue::AfterMs(OWNER_AGAIN_MS));
+            }
+            Some(false) => {}
+        }
+    }
+    let Some((due_ms, task)) = upkeep.next_task(record, &pass.chores.refused) else {
+        return pass.chores.idle(Requeue::Never);
+    };
+    if due_ms > tick.now.wall_ms {
+        return pass.chores.idle(Requeue::AfterMs(due_ms - tick.now.wall_ms));
+    }
+    let may_be_orphaned = slot.record.phase == Phase::Prepared;
+    match (task, missing) {
+        (Task::Resume, _) => Then::Observe(slot.clone()),
+        (_, Some(finding)) => finding.clone().into(),
+        _ if may_be_orphaned && owner_gone.is_none() => AskingOwner::begin(pass, slot.clone(), tick),
+        _ if !slot.record.phase.is_final() && owner_gone != Some(true) => {
+            let again_ms = if pass.is_foreign(slot) { SET_STANDSTILL_MS } else { STALLED_REOBSERVE_MS };
+            Then::end(End::Waiting, vec![held_by(slot)], Requeue::AfterMs(again_ms))
+        }
+        _ if pass.is_forbidden() || tick.stopping => Then::HoldBack,
+        (Task::Move(generation, to), None) => Moving::begin(pass, slot, generation, to),
+    }
+}
+
+impl Chores {
+    /// The reason may concern one retained table only, so the others get their turn before it is reported.
+    pub(super) fn skip(&mut self, planned: &PlannedMove, why: Finding) {
+        self.refused.push(Task::Move(planned.generation.clone(), planned.to.clone()));
+        self.refusal.get_or_insert(why);
+    }
+
+    fn idle(&mut self, requeue: Requeue) -> Then {
+        match self.refusal.take() {
+            Some(refusal) => Confirming::before_ending(vec![refusal]),
+            None => Then::end(End::Succeeded, vec![], requeue),
+        }
+    }
+}

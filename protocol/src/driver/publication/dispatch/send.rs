@@ -1,0 +1,69 @@
+//! The statements that a verified write has permitted, and their answers (C-6).
+
+use super::partitions;
+use crate::authority::DispatchPermit;
+use crate::authority::local::{LocalOutcome, LocalPermit};
+use crate::authority::refusal::Refusal;
+use crate::driver::intent::release;
+use crate::driver::ports::{Order, SendOutcome};
+use crate::driver::publication::observe::Observing;
+use crate::driver::publication::{After, Call, Input, Next, Pass, Reply, Retries, Stage, Then, Tick};
+use crate::record::FullSlot;
+
+/// Waits for the answer to a queued statement, or to statements for single servers.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Sending {
+    slot: FullSlot,
+    is_local: bool,
+}
+
+impl Sending {
+    pub(super) fn queued(pass: &mut Pass, slot: FullSlot, permit: DispatchPermit) -> Then {
+        let order = Order { statement: permit.statement().clone() };
+        pass.dispatched += 1;
+        Stage::Sending(Self { slot, is_local: false }).asks(Call::Send(permit, order))
+    }
+
+    pub(super) fn local(slot: FullSlot, permits: Vec<LocalPermit>) -> Then {
+        Stage::Sending(Self { slot, is_local: true }).asks(Next::SendLocal(permits))
+    }
+
+    pub(crate) fn note_refusal(&self, retries: &mut Retries, refusal: Option<Refusal>) {
+        retries.refusals = if refusal.is_some() { retries.refusals.saturating_add(1) } else { 0 };
+        retries.refused = refusal.map(|refusal| {
+            let finding = refusal.finding(&self.slot.record);
+            (refusal, finding)
+        });
+    }
+
+    pub(crate) fn resume(self, pass: &mut Pass, reply: Reply, tick: &Tick) -> Then {
+        match reply {
+            Reply::Input(Input::Sent(outcome)) if !self.is_local => sent(self.slot, outcome, tick),
+            Reply::SentLocal(outcomes)
+                if self.is_local && !outcomes.contains(&LocalOutcome::OneShotViolation) =>
+            {
+                pass.retries.note_repair_answers(&outcomes);
+                partitions::sent(pass, &self.slot, &outcomes, tick).unwrap_or(Then::Observe(self.slot))
+            }
+            _ => Then::halt(),
+        }
+    }
+}
+
+/// No answer proves what the statement did, so the queue is always looked up (D-3).
+fn sent(slot: FullSlot, outcome: SendOutcome, tick: &Tick) -> Then {
+    match outcome {
+        // F: the read-back of the dispatch is this observation's first read of the record.
+        SendOutcome::Answered => Then::Observe(slot),
+        SendOutcome::Unknown => Then::ReadRecord(Stage::Observing(Observing::Rereading)),
+        SendOutcome::OneShotViolation => Then::halt(),
+        // C-12: the permit goes into this one CAS. A cleanup step is simply dispatched again later (G-4).
+        SendOutcome::NotSent(permit) => match release(&slot, tick.now) {
+            Some(record) if permit.epoch() == slot.record.epoch => {
+                drop(permit);
+                Then::write(&slot, record, After::Released(None))
+            }
+            _ => Then::ReadRecord(Stage::Observing(Observing::Rereading)),
+        },
+    }
+}

@@ -1,0 +1,177 @@
+//! What the stages of a pass share: the request, the record as it was last seen, and the report so far.
+
+use super::record_read::{self, SlotRead};
+use super::{Call, End, Memory, Met, Progress, Report, Retries, Tick};
+use crate::admission::Terms;
+use crate::authority::control_table::FacadeSeen;
+use crate::authority::read::AuthorityRead;
+use crate::driver::due::Upkeep;
+use crate::driver::intent::Intent;
+use crate::driver::publication::admit::Admission;
+use crate::driver::publication::admit::placement::Placed;
+use crate::driver::publication::admit::upkeep::Chores;
+use crate::driver::publication::in_set::gates::InSet;
+use crate::driver::publication::observe::Observed;
+use crate::observation::inventory::Inventory;
+use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
+use crate::record::{Extension, FullSlot};
+use crate::sql::parse::TableName;
+use crate::types::finding::Finding;
+use crate::types::identity::ServerUuid;
+use crate::types::rule::Rule;
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Pass {
+    pub(super) intent: Intent,
+    pub(super) terms: Terms,
+    /// The pass serves no publication, and does what is due.
+    pub(super) upkeep: Option<Upkeep>,
+    pub(super) memory: Memory,
+    pub(crate) retries: Retries,
+    /// The record that the next write replaces.
+    pub(super) seen_slot: Option<FullSlot>,
+    /// Of the last read or write, even if the pass does not go on with that record. The conclusion shows it.
+    pub(crate) extension: Extension,
+    /// The server to write to: one that answered in this pass.
+    pub(super) server: Option<ServerUuid>,
+    /// The control table on each replica, as the last read of the record showed it (B-5).
+    pub(super) facades: Vec<(ServerUuid, FacadeSeen)>,
+    pub(super) dispatched: u32,
+    pub(crate) admission: Admission,
+    pub(crate) chores: Chores,
+    pub(super) placed: Placed,
+    pub(super) observed: Observed,
+    pub(crate) set: InSet,
+    pub(crate) report: Report,
+    pub(crate) met: Met,
+    pub(crate) repair: Progress,
+    /// Verified writes that are not phases of the publication.
+    pub(crate) move_writes: usize,
+}
+
+impl Pass {
+    pub(super) fn new(intent: Intent, memory: Memory) -> Self {
+        Self {
+            intent,
+            terms: Terms::default(),
+            upkeep: None,
+            memory,
+            retries: Retries::default(),
+            seen_slot: None,
+            extension: Extension::default(),
+            server: None,
+            facades: Vec::new(),
+            dispatched: 0,
+            admission: Admission::default(),
+            chores: Chores::default(),
+            placed: Placed::default(),
+            observed: Observed::default(),
+            set: InSet::default(),
+            report: Report::of_nothing(End::Waiting, Vec::new()),
+            met: Met::default(),
+            repair: Progress::default(),
+            move_writes: 0,
+        }
+    }
+
+    pub(super) fn gives_up(&self) -> bool {
+        self.intent.deleted || self.intent.deadline_passed
+    }
+
+    /// The platform allows no statement now.
+    pub(super) fn is_forbidden(&self) -> bool {
+        self.intent.suspended || self.intent.denied.is_some()
+    }
+
+    /// The record's owner is an object of another Kubernetes cluster.
+    pub(crate) fn is_foreign(&self, slot: &FullSlot) -> bool {
+        slot.record.payload.owner.kube_uid != self.intent.owner.kube_uid
+    }
+
+    /// U-3: the tables whose records must be held while this one is published. Known once it has passed its checks.
+    pub(crate) fn guests(&self) -> Vec<TableName> {
+        self.terms.guests.iter().chain(&self.admission.guests).cloned().collect()
+    }
+
+    pub(super) fn ask(&self, names: Vec<String>) -> MembersAsk {
+        MembersAsk {
+            scope: Scope::Each,
+            cluster: self.intent.names.cluster.clone(),
+            database: self.intent.names.database.clone(),
+            names,
+            health_of: None,
+            count_of: None,
+        }
+    }
+
+    pub(super) fn ask_with_health(&self, names: Vec<String>) -> Call {
+        Call::Members(MembersAsk { health_of: Some(self.intent.names.target.clone()), ..self.ask(names) })
+    }
+
+    pub(super) fn inventory(&self, answer: &MembersAnswer) -> Result<Inventory, Finding> {
+        crate::admission::inventory(
+            &self.intent.names.cluster,
+            self.intent.declared_internal_replication,
+            answer,
+        )
+    }
+
+    /// How a finding about a `Replicated` database begins.
+    pub(crate) fn subject(&self) -> String {
+        format!("database: {}", self.intent.names.database)
+    }
+
+    pub(super) fn judge(&mut self, read: &AuthorityRead, tick: &Tick) -> Result<SlotRead, Finding> {
+        let found = record_read::judge_at(&self.intent, read, &mut self.memory, tick.now)?;
+        let record = found.slot.as_ref().map(|slot| &slot.record);
+        self.server = Some(found.server.clone());
+        self.facades.clone_from(&found.facades);
+        self.extension = record.map(|record| record.extension.clone()).unwrap_or_default();
+        self.set.note(found.slot.as_ref());
+        self.retries.refused.take_if(|(refusal, _)| !record.is_some_and(|record| refusal.is_open_in(record)));
+        Ok(found)
+    }
+
+    pub(super) fn note_written(&mut self, slot: &FullSlot) {
+        self.extension.clone_from(&slot.record.extension);
+        self.seen_slot = Some(slot.clone());
+        self.set.note(Some(slot));
+    }
+
+    /// D-5: the wait counts from this observer's first read of the version.
+    pub(crate) fn remember(&mut self, slot: &FullSlot, tick: &Tick) {
+        if self.memory.seen.is_none_or(|(version, _)| version != slot.version) {
+            self.memory.seen = Some((slot.version, tick.now.boot_ms));
+            self.memory.attempt = 0;
+            self.memory.trouble_since = None;
+        }
+    }
+
+    pub(super) fn note_versions(&mut self, answer: &MembersAnswer) {
+        let version = |m: &MemberAnswer| (m.server_uuid.clone(), m.server_version.clone());
+        self.report.server_versions.extend(answer.members.iter().map(version));
+    }
+
+    /// The latest writers replace those seen at admission. They come first, because a status cuts long lists.
+    pub(crate) fn note_writers(&mut self, warnings: Vec<Finding>) {
+        if !warnings.is_empty() {
+            self.report.warnings.retain(|warning| !warning.is_about(Rule::N3) && !warnings.contains(warning));
+            self.report.warnings.splice(..0, warnings);
+        }
+    }
+
+    /// For the model checker: states that differ only in what a later report would say are one state.
+    #[cfg(test)]
+    pub(crate) fn forget_what_only_reports_show(&mut self) -> Option<crate::classify::Classification> {
+        let report = std::mem::replace(&mut self.report, Report::of_nothing(End::Waiting, Vec::new()));
+        self.report.target = report.target;
+        self.report.candidate = report.candidate;
+        self.observed.queue_evidence = None;
+        self.admission.listed = None;
+        self.chores.fenced = None;
+        self.move_writes = 0;
+        self.repair = Progress::default();
+        self.retries.keep_only_the_refusal();
+        report.class
+    }
+}

@@ -1,0 +1,171 @@
+//! The stages of a pass, and what each of them can return.
+#![allow(clippy::large_enum_variant, reason = "a driver has one of each at a time")]
+
+use super::{After, End, Input, Next, Pass, Reply, Requeue, Tick};
+use crate::admission::Admitted;
+use crate::authority::Write;
+use crate::driver::intent::invariant;
+use crate::driver::publication::admit::first_look::FirstLook;
+use crate::driver::publication::admit::moving::Moving;
+use crate::driver::publication::admit::owner::AskingOwner;
+use crate::driver::publication::admit::ownership::LookingBack;
+use crate::driver::publication::admit::prepare::Witnessing;
+use crate::driver::publication::admit::{Admitting, ownership, placement};
+use crate::driver::publication::dispatch::last_check::LastCheck;
+use crate::driver::publication::dispatch::partitions::Replacing;
+use crate::driver::publication::dispatch::queue_check::QueueCheck;
+use crate::driver::publication::dispatch::record_write::{Update, Writing};
+use crate::driver::publication::dispatch::refused::RefusalCheck;
+use crate::driver::publication::dispatch::send::Sending;
+use crate::driver::publication::in_set::gates::Stopped;
+use crate::driver::publication::in_set::guest;
+use crate::driver::publication::in_set::other_set::OtherSet;
+use crate::driver::publication::observe::Observing;
+use crate::driver::publication::observe::overdue::Diagnosing;
+use crate::driver::publication::observe::torn_reads::Confirming;
+use crate::driver::publication::repair::new_table::NewTableCheck;
+use crate::record::FullSlot;
+use crate::types::finding::Finding;
+
+/// The stage whose call the shell is performing.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) enum Stage {
+    Start,
+    /// The first read of the record, also after a move or a transition.
+    Opening,
+    AskingOwner(AskingOwner),
+    OtherSet(OtherSet),
+    FirstLook(FirstLook),
+    LookingBack(LookingBack),
+    Admitting(Admitting),
+    /// The tables of a guest that has no record yet (U-3).
+    AdmittingGuest,
+    Confirming(Confirming),
+    Moving(Box<Moving>),
+    /// A transition brings the candidate to the replicas that hold the target (V-4).
+    Placing,
+    Witnessing(Witnessing),
+    QueueCheck(QueueCheck),
+    LastCheck(LastCheck),
+    Writing(Writing),
+    Sending(Sending),
+    RefusalCheck(RefusalCheck),
+    Observing(Observing),
+    Replacing(Replacing),
+    NewTableCheck(Box<NewTableCheck>),
+    Diagnosing(Diagnosing),
+    Stopped(Box<Stopped>),
+    Done,
+}
+
+impl Stage {
+    pub(crate) fn asks(self, call: impl Into<Next>) -> Then {
+        Then::Wait(self, call.into())
+    }
+
+    pub(super) fn resume(self, pass: &mut Pass, mut reply: Reply, tick: &Tick) -> Then {
+        // Admission finds the holders of a placed table by itself.
+        if !matches!(self, Self::Admitting(_)) {
+            placement::narrow(pass, matches!(self, Self::Moving(_)), &mut reply);
+            if let Reply::Input(Input::Members(answer)) = &reply {
+                pass.note_versions(answer);
+            }
+        }
+        match (self, reply) {
+            (Self::Start, Reply::Input(Input::Begin)) => Then::ReadRecord(Self::Opening),
+            (Self::Opening, Reply::Input(Input::Slot(read))) => ownership::open(pass, &read, tick),
+            (Self::AskingOwner(stage), Reply::Input(Input::OwnerGone(gone))) => {
+                stage.resume(pass, gone, tick)
+            }
+            (Self::OtherSet(stage), Reply::Input(input)) => stage.resume(pass, input, tick),
+            (Self::FirstLook(stage), Reply::Input(Input::Members(answer))) => stage.resume(pass, &answer),
+            (Self::LookingBack(stage), Reply::Input(Input::Members(answer))) => stage.resume(pass, &answer),
+            (Self::Admitting(stage), reply) => stage.resume(pass, reply, tick),
+            (Self::AdmittingGuest, Reply::Input(Input::Members(answer))) => guest::resume(pass, &answer),
+            (Self::Confirming(stage), Reply::Input(Input::Slot(read))) => stage.resume(pass, &read),
+            (Self::Moving(stage), reply) => stage.resume(pass, reply, tick),
+            (Self::Placing, Reply::Placed(outcome)) => placement::resume(pass, *outcome),
+            (Self::Witnessing(stage), Reply::Input(Input::Witnessed(shown))) => stage.resume(pass, shown),
+            (Self::QueueCheck(stage), reply) => stage.resume(pass, reply, tick),
+            (Self::LastCheck(stage), reply) => stage.resume(pass, reply, tick),
+            (Self::Writing(stage), Reply::Input(input)) => stage.resume(pass, input, tick),
+            (Self::Sending(stage), reply) => stage.resume(pass, reply, tick),
+            (Self::RefusalCheck(stage), reply) => stage.resume(pass, reply, tick),
+            (Self::Observing(stage), reply) => stage.resume(pass, reply, tick),
+            (Self::Replacing(stage), reply) => stage.resume(pass, reply, tick),
+            (Self::NewTableCheck(stage), reply) => stage.resume(pass, reply, tick),
+            (Self::Diagnosing(stage), reply) => stage.resume(pass, reply),
+            (Self::Stopped(stage), Reply::Input(Input::Begin)) => stage.resume(&pass.set, tick),
+            _ => Then::halt(),
+        }
+    }
+}
+
+/// What happens next.
+#[derive(Debug)]
+#[must_use]
+pub(crate) enum Then {
+    /// The shell makes the call, and the stage gets its result.
+    Wait(Stage, Next),
+    /// The same for a read of the target's record on every replica.
+    ReadRecord(Stage),
+    /// Nothing stands against the operation, so it takes the free record.
+    Take(Option<FullSlot>, Admitted),
+    /// The operation holds the record, and has sent nothing.
+    Prepared(FullSlot),
+    /// The operation frees the record, and then reports the finding.
+    Release(FullSlot, Option<Finding>),
+    Write(Update),
+    Observe(FullSlot),
+    /// The pass ends, because the cluster is suspended or the process is stopping.
+    HoldBack,
+    /// The pass ends. The findings decide whether it counts as waiting or as blocked (F-3).
+    Trouble(Vec<Finding>),
+    End(Ending),
+}
+
+impl Then {
+    pub(crate) fn write(from: &FullSlot, write: impl Into<Write>, after: After) -> Self {
+        Self::Write(Update { from: from.clone(), write: write.into(), after })
+    }
+
+    pub(crate) fn end(end: End, findings: Vec<Finding>, requeue: Requeue) -> Self {
+        Self::End(Ending { end, findings, requeue })
+    }
+
+    pub(crate) fn done(end: End) -> Self {
+        Self::end(end, Vec::new(), Requeue::Never)
+    }
+
+    pub(crate) fn fail(findings: Vec<Finding>) -> Self {
+        Self::end(End::Failed, findings, Requeue::Never)
+    }
+
+    /// Leaves the rest to a pass that follows at once.
+    pub(crate) fn again() -> Self {
+        Self::end(End::Waiting, Vec::new(), Requeue::Now)
+    }
+
+    pub(crate) fn halt() -> Self {
+        Self::End(Ending::halted())
+    }
+}
+
+impl From<Finding> for Then {
+    fn from(finding: Finding) -> Self {
+        Self::Trouble(vec![finding])
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Ending {
+    pub(crate) end: End,
+    pub(crate) findings: Vec<Finding>,
+    pub(crate) requeue: Requeue,
+}
+
+impl Ending {
+    pub(super) fn halted() -> Self {
+        Self { end: End::Halted, findings: vec![invariant()], requeue: Requeue::Never }
+    }
+}
