@@ -4,6 +4,7 @@ use crate::admission::Admitted;
 use crate::admission::preflight::Accepted;
 use crate::authority::Now;
 use crate::observation::generation::GenerationIdentity;
+use crate::observation::inventory::Inventory;
 use crate::record::{Ending, Extension, FullRecord, FullSlot, MemberTables, Owner, Payload, Recent, Record};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
@@ -86,34 +87,9 @@ impl Intent {
         let is_own = over.is_some_and(|slot| slot.record.operation == self.operation);
         self.check_direction(if is_own { &before } else { &[] }, &by_member)?;
         check_path(&before, &by_member)?;
-        let base = Record {
-            operation: self.operation,
-            fence: FenceToken::draw(random),
-            phase: Phase::Prepared,
-            epoch: 0,
-            payload: Payload {
-                schema: format,
-                owner: self.owner.clone(),
-                root: self.root,
-                names: self.names.clone(),
-                rows: self.rows,
-                row_count: bound.row_count,
-                plan_digest: self.plan,
-                inventory_digest: bound.inventory.digest(),
-                inventory: bound.inventory,
-                predecessor: bound.predecessor,
-                desired: bound.desired,
-                dispatches: Vec::new(),
-                fenced: over.map(|s| s.record.fences()).unwrap_or_default(),
-                recent: over.map(|s| s.record.recent_with_self(s.version)).unwrap_or_default(),
-                verdicts: Vec::new(),
-                earlier_verdicts: over.map(|s| s.record.settled_verdicts()).unwrap_or_default(),
-                prepared_ms: now.wall_ms,
-                updated_ms: now.wall_ms,
-                error: None,
-                receipt: None,
-            },
-        };
+        let mut base = self.first_record(over, format, bound.inventory, bound.desired, now, random);
+        base.payload.predecessor = bound.predecessor;
+        base.payload.row_count = bound.row_count;
         let inherited = over.map(|slot| slot.record.inheritance(&base.payload.inventory)).unwrap_or_default();
         let loads = loads.unwrap_or(inherited.loads);
         let references = assessed.map_or(inherited.references, |assessed| assessed.references);
@@ -127,6 +103,53 @@ impl Intent {
         }
         check_size(&record)?;
         Ok(record)
+    }
+
+    /// What any operation starts from when it takes the record. Fences, history and verdicts outlive the one before it.
+    pub(super) fn first_record(
+        &self,
+        over: Option<&FullSlot>,
+        format: u32,
+        inventory: Inventory,
+        desired: GenerationIdentity,
+        now: Now,
+        random: &Random,
+    ) -> Record {
+        Record {
+            operation: self.operation,
+            fence: FenceToken::draw(random),
+            phase: Phase::Prepared,
+            epoch: 0,
+            payload: Payload {
+                schema: format,
+                owner: self.owner.clone(),
+                root: self.root,
+                names: self.names.clone(),
+                rows: self.rows,
+                row_count: 0,
+                plan_digest: self.plan,
+                inventory_digest: inventory.digest(),
+                inventory,
+                predecessor: None,
+                desired,
+                dispatches: Vec::new(),
+                fenced: over.map(|s| s.record.fences()).unwrap_or_default(),
+                recent: over.map(|s| s.record.recent_with_self(s.version)).unwrap_or_default(),
+                verdicts: Vec::new(),
+                earlier_verdicts: over.map(|s| s.record.settled_verdicts()).unwrap_or_default(),
+                prepared_ms: now.wall_ms,
+                updated_ms: now.wall_ms,
+                error: None,
+                receipt: None,
+            },
+        }
+    }
+
+    /// An operation that publishes nothing, and so has no plan and expects no rows.
+    pub(super) fn for_move(&self, operation: Digest, candidate: String) -> Self {
+        let names = Names { candidate, ..self.names.clone() };
+        let rows = RowExpectation::Between { min: 0, max: None };
+        Self { operation, plan: operation, names, rows, ..self.clone() }
     }
 
     /// B-7 (m), C-9, api: what the slot's history refuses.

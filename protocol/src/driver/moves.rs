@@ -7,15 +7,13 @@ use crate::observation::database::ReplicatedDatabase;
 use crate::observation::generation::{GenerationIdentity, TableFact};
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::members::MembersAnswer;
-use crate::record::{
-    Destination, Extension, FullRecord, FullSlot, MemberTables, Move, Payload, Record, Retained,
-};
+use crate::record::{Destination, Extension, FullRecord, FullSlot, MemberTables, Move, Payload, Retained};
 use crate::strategy;
 use crate::strategy::exchange::classify::Classification;
 use crate::types::canonical::Canonical;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
-use crate::types::identity::{FenceToken, Names, Random, RowExpectation};
+use crate::types::identity::Random;
 use crate::types::limits::{FENCED_NAMES_MAX, RETAINED_MAX};
 use crate::types::phase::{Actor, Phase, edge};
 use crate::types::remedies;
@@ -87,31 +85,11 @@ impl PlannedMove {
         extension.retention.moves = Some(Move { generation: self.generation.operation, to });
         let operation =
             Canonical::new("move/v1").bytes(last.key().bytes()).number(*version).bytes(&random.0).digest();
-        let base = Record {
-            operation,
-            fence: FenceToken::draw(random),
-            phase: if exists { Phase::Committed } else { Phase::Completed },
-            epoch: 0,
-            payload: Payload {
-                owner: intent.owner.clone(),
-                names: Names { candidate: self.generation.name.clone(), ..last.payload.names.clone() },
-                rows: RowExpectation::Between { min: 0, max: None },
-                row_count: 0,
-                plan_digest: operation,
-                inventory_digest: inventory.digest(),
-                inventory,
-                dispatches: Vec::new(),
-                fenced,
-                recent: last.recent_with_self(*version),
-                verdicts: Vec::new(),
-                earlier_verdicts: last.settled_verdicts(),
-                prepared_ms: now.wall_ms,
-                updated_ms: now.wall_ms,
-                error: None,
-                receipt: None,
-                ..last.payload.clone()
-            },
-        };
+        let intent = intent.for_move(operation, self.generation.name.clone());
+        let Payload { schema, desired, .. } = &last.payload;
+        let mut base =
+            intent.first_record(Some(&self.over), *schema, inventory, desired.clone(), now, random);
+        base.phase = if exists { Phase::Committed } else { Phase::Completed };
         let mut record = FullRecord { base, extension };
         record.bind(tables);
         if exists {

@@ -13,17 +13,17 @@ use super::verdict::SlotName;
 use crate::admission::inventory;
 use crate::admission::leftover::{Leftover, Mention, kept};
 use crate::admission::preflight::{Subject, leftover as preflight};
-use crate::authority::Write;
 use crate::authority::control_table::{bound_to, record_format};
+use crate::authority::{Now, Write};
 use crate::observation::database::{DatabaseAsk, LogEntries, is_replicated};
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Inventory;
 use crate::observation::members::{MembersAsk, Scope};
-use crate::record::{Destination, Extension, FullRecord, FullSlot, Owner, Payload, Record, Retained, v2};
+use crate::record::{Destination, Extension, FullRecord, FullSlot, Owner, Retained, v2};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
-use crate::types::identity::{FenceToken, Names, Random, RootId, ServerUuid};
+use crate::types::identity::{Names, Random, RootId, ServerUuid};
 use crate::types::limits::{Deadlines, RETAINED_MAX};
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
@@ -200,29 +200,9 @@ fn without_history(
     table: &GenerationIdentity,
     random: &Random,
 ) -> FullSlot {
-    let payload = Payload {
-        schema: v2::SCHEMA,
-        owner: intent.owner.clone(),
-        root: intent.root,
-        names: Names { candidate: intent.names.retired(random), ..intent.names.clone() },
-        rows: intent.rows,
-        row_count: 0,
-        plan_digest: intent.plan,
-        inventory_digest: inventory.digest(),
-        inventory: inventory.clone(),
-        predecessor: None,
-        desired: table.clone(),
-        dispatches: Vec::new(),
-        fenced: Vec::new(),
-        recent: Vec::new(),
-        verdicts: Vec::new(),
-        earlier_verdicts: Vec::new(),
-        prepared_ms: 0,
-        updated_ms: 0,
-        error: None,
-        receipt: None,
-    };
-    let (operation, fence) = (intent.operation, FenceToken::draw(random));
-    let base = Record { operation, fence, phase: Phase::Completed, epoch: 0, payload };
+    let intent = intent.for_move(intent.operation, intent.names.retired(random));
+    let never = Now { boot_ms: 0, wall_ms: 0 };
+    let mut base = intent.first_record(None, v2::SCHEMA, inventory.clone(), table.clone(), never, random);
+    base.phase = Phase::Completed;
     FullSlot { record: FullRecord { base, extension: Extension::default() }, version: 0 }
 }

@@ -8,15 +8,16 @@ use crate::authority::{Now, Unverified, Write};
 use crate::driver::cas;
 use crate::driver::intent::{check_size, too_many_fences};
 use crate::driver::ports::ControlTable;
+use crate::driver::upkeep::intent;
 use crate::observation::generation::GenerationIdentity;
 use crate::observation::inventory::Member;
 use crate::placement::{Round, Situation, Survey};
-use crate::record::{Extension, FullRecord, MemberTables, Owner, Payload, Placement, Record, Transition};
+use crate::record::{Extension, FullRecord, MemberTables, Owner, Placement, Transition};
 use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
-use crate::types::identity::{FenceToken, Names, RETIRED_INFIX, Random, RowExpectation};
-use crate::types::limits::{FENCED_NAMES_MAX, RETAINED_MAX};
+use crate::types::identity::{RETIRED_INFIX, Random};
+use crate::types::limits::{Deadlines, FENCED_NAMES_MAX, RETAINED_MAX};
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
 
@@ -124,41 +125,13 @@ impl Change {
                 Rule::R5.waits(ErrorCode::AuthorityConflict, "the oldest retained table expires first")
             );
         }
-        let payload = Payload {
-            schema: record_format(&held.facades),
-            owner: owner.clone(),
-            root: name.root,
-            names: Names {
-                cluster: name.cluster.clone(),
-                database: name.database.clone(),
-                target: name.target.clone(),
-                // No table has this name, and later operations do not remember it.
-                candidate: format!("{}{RETIRED_INFIX}", name.target),
-            },
-            rows: RowExpectation::Between { min: 0, max: None },
-            row_count: 0,
-            plan_digest: self.operation,
-            inventory_digest: survey.inventory.digest(),
-            inventory: survey.inventory.clone(),
-            predecessor: None,
-            desired: desired.clone(),
-            dispatches: Vec::new(),
-            fenced,
-            recent: last.map(|slot| slot.record.recent_with_self(slot.version)).unwrap_or_default(),
-            verdicts: Vec::new(),
-            earlier_verdicts: last.map(|slot| slot.record.settled_verdicts()).unwrap_or_default(),
-            prepared_ms: now.wall_ms,
-            updated_ms: now.wall_ms,
-            error: None,
-            receipt: None,
-        };
-        let base = Record {
-            operation: self.operation,
-            fence: FenceToken::draw(random),
-            phase: self.phase,
-            epoch: 0,
-            payload,
-        };
+        // No table has this name, and later operations do not remember it.
+        let candidate = format!("{}{RETIRED_INFIX}", name.target);
+        // A transition queues no statement, so its record stores no timeout.
+        let deadlines = Deadlines { statement_timeout_ms: 0 };
+        let intent = intent(name, owner.clone(), deadlines).for_move(self.operation, candidate);
+        let format = record_format(&held.facades);
+        let base = intent.first_record(last, format, survey.inventory.clone(), desired.clone(), now, random);
         let transition = Some(Box::new(self.transition.clone()));
         let references = last.map(|slot| slot.record.references_after()).unwrap_or_default();
         let spans = last.map(|slot| slot.record.spans()).unwrap_or_default();
