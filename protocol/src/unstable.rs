@@ -11,7 +11,7 @@ pub use crate::admission::retention::forgotten;
 pub use crate::admission::writes::LastWrite;
 pub use crate::driver::examination::{Answer, Examined, Facts, Preview, Read, Stage, preview};
 pub use crate::driver::prune::{Prunable, Pruner};
-pub use crate::driver::rebuilt::Listed;
+pub use crate::driver::recreated::Listed;
 pub use crate::driver::verdict::excuse::pass_excuse;
 pub use crate::driver::verdict::follow::{follow_cluster, follow_record, follow_target};
 pub use crate::placement::new_server::{Remedy, candidate_copies, lacking};

@@ -10,7 +10,7 @@ use crate::authority::Now;
 use crate::authority::read::AuthorityRead;
 use crate::driver::intent::{Intent, invariant};
 use crate::driver::ports::{Catalog, ControlTable};
-use crate::driver::rebuilt::earlier_operation;
+use crate::driver::recreated::earlier_operation;
 use crate::driver::{abandoned, read_record};
 use crate::observation::inventory::Inventory;
 use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};

@@ -8,7 +8,7 @@ use crate::admission::Terms;
 use crate::authority::read::AuthorityRead;
 use crate::authority::{Now, Unverified, Verified};
 use crate::driver::intent::{Intent, invariant};
-use crate::driver::rebuilt::earlier_operation;
+use crate::driver::recreated::earlier_operation;
 use crate::driver::{Driver, Gate, Report, SetStage, Tick, Tracker, read_record_at, unwritten};
 use crate::record::{FullSlot, Membership, SetEnding};
 use crate::sql::parse::TableName;

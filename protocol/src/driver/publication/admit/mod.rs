@@ -33,7 +33,7 @@ pub(crate) struct Admission {
     /// The tables on the other side of a reference, whose records the publication must hold too (U-3).
     pub(crate) guests: Vec<TableName>,
     /// H-2: the operation has completed, and another has taken the record since.
-    pub(crate) listed: Option<Box<crate::driver::rebuilt::Listed>>,
+    pub(crate) listed: Option<Box<crate::driver::recreated::Listed>>,
     /// The tables that the target will refer to.
     pub(crate) parents: Vec<TableName>,
     /// The replicas that a rollback goes without.

@@ -9,7 +9,7 @@ use crate::driver::publication::in_set::gates;
 use crate::driver::publication::in_set::other_set::OtherSet;
 use crate::driver::publication::repair::why_abandoned;
 use crate::driver::publication::{Call, End, Pass, Requeue, Stage, Then, Tick};
-use crate::driver::rebuilt::{Listed, earlier_operation};
+use crate::driver::recreated::{Listed, earlier_operation};
 use crate::observation::members::MembersAnswer;
 use crate::record::{Ending, FullSlot};
 use crate::strategy::exchange::replica::member_states;

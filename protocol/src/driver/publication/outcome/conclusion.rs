@@ -36,7 +36,7 @@ pub struct Conclusion {
     pub met: Met,
     /// H-2: what the record says of a completed operation that no longer holds it.
     #[doc(hidden)]
-    pub listed: Option<Box<crate::driver::rebuilt::Listed>>,
+    pub listed: Option<Box<crate::driver::recreated::Listed>>,
 }
 
 impl Conclusion {
