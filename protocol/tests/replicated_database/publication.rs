@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::panic)] // the helpers are part of the tests
 
-use crate::database_log::{ABANDONED, COMMITTED, PATH, database, entry, local, log, replica};
+use crate::replicated_database::log::{ABANDONED, COMMITTED, PATH, database, entry, local, log, replica};
 use crate::support::build::{self, CANDIDATE, NEW, OLD, TARGET};
 use crate::support::ports::Worker;
 use crate::support::verdicts::slot_name;

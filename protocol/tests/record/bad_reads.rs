@@ -1,7 +1,7 @@
 //! C-9, C-13, F-2, F-3, H-2: what stale, lost, torn and malformed reads of the slot mean.
 #![allow(clippy::panic)]
 
-use crate::slot::{code, holding, other, pass};
+use crate::record::ownership::{code, holding, other, pass};
 use crate::support::build::{
     CANDIDATE, NEW, OLD, TARGET, fact, generation, intent, prepared, random, record_in,
 };

@@ -1,7 +1,7 @@
 //! D-1 over answers of members: right before the dispatch everything must hold as PREPARED bound it.
 #![allow(clippy::panic)]
 
-use crate::admission::Change;
+use crate::admission::tables::Change;
 use crate::support::build::{CANDIDATE, NEW, OLD, TARGET, admissible, answer, fact, record_in};
 use publication_protocol::phase::Phase;
 use publication_protocol::ports::ReadFailure;

@@ -1,8 +1,8 @@
 //! writes to the live table, over the real driver.
 #![allow(clippy::unwrap_used)]
 
+use crate::admission::stale_candidate::{Dated, created};
 use crate::retention::{intent, put, world};
-use crate::stale::{Dated, created};
 use crate::support::build::{self, ALIEN, CANDIDATE, NEW, OLD, TARGET};
 use crate::support::ports::Worker;
 use crate::support::run::until_end;

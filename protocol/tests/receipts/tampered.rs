@@ -1,7 +1,7 @@
 //! A receipt that somebody changed is refused, also by one who can make its digests fit again.
 #![allow(clippy::unwrap_used)]
 
-use crate::receipt::{completed, partial, receipt_of};
+use crate::receipts::contents::{completed, partial, receipt_of};
 use crate::support::build::{TARGET, server};
 use publication_protocol::phase::Phase::{self, Completed, Dispatching, Prepared, Released};
 use publication_protocol::receipt::{Document, Flaw, Look, verify};

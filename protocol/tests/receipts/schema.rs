@@ -160,13 +160,13 @@ fn receipts() -> Vec<Document> {
 fn every_receipt_is_of_the_published_schema_and_uses_all_of_it() {
     let schema = schema();
     let mut validator = Validator { schema: schema.clone(), used: BTreeSet::new() };
-    let sharded = crate::shard_records::receipt_of_two_shards().1;
+    let sharded = crate::shards::records::receipt_of_two_shards().1;
     let mut replicated = sharded.clone();
     replicated.extension.database = serde_json::from_value(json!({"keeperPath": "/databases/db"})).unwrap();
     let (mut rebuilt, mut extension) = (sharded.clone(), serde_json::to_value(&sharded.extension).unwrap());
     extension["rebuild"] = json!({"uid": "u", "proof": "0".repeat(64)});
     rebuilt.extension = serde_json::from_value(extension).unwrap();
-    let (mut referring, tables) = (sharded.clone(), crate::references::related());
+    let (mut referring, tables) = (sharded.clone(), crate::checks::references::related());
     let references = &mut referring.extension.references;
     *references = tables.record(CHILD).unwrap().1.references;
     references.standing = references.wanted().to_vec();
@@ -176,10 +176,10 @@ fn every_receipt_is_of_the_published_schema_and_uses_all_of_it() {
         .into_iter()
         .map(Into::into)
         .chain([
-            crate::check_gate::approved_receipt(),
-            crate::repair::receipt_of_a_repair(),
+            crate::checks::gate::approved_receipt(),
+            crate::recovery::automatic_repair::receipt_of_a_repair(),
             crate::partitions::receipt(),
-            crate::placed::receipt(),
+            crate::placement::publication::receipt(),
             crate::retention::absent::receipt(),
             sharded,
             replicated.sealed(),
@@ -223,17 +223,17 @@ fn what_the_schema_refuses_is_refused() {
 /// Whoever gets a finding looks it up.
 #[test]
 fn every_finding_is_on_the_page() {
-    let page = include_str!("../../docs/operations/receipts.md");
+    let page = include_str!("../../../docs/operations/receipts.md");
     let sources = [
-        include_str!("../src/receipt/mod.rs"),
-        include_str!("../src/receipt/extended.rs"),
-        include_str!("../src/receipt/live.rs"),
-        include_str!("../src/receipt/set.rs"),
-        include_str!("../src/receipt/verify.rs"),
-        include_str!("../src/receipt/verify/members.rs"),
-        include_str!("../src/receipt/verify/order.rs"),
-        include_str!("../src/receipt/verify/repair.rs"),
-        include_str!("../src/receipt/verify/steps.rs"),
+        include_str!("../../src/receipt/mod.rs"),
+        include_str!("../../src/receipt/extended.rs"),
+        include_str!("../../src/receipt/live.rs"),
+        include_str!("../../src/receipt/set.rs"),
+        include_str!("../../src/receipt/verify.rs"),
+        include_str!("../../src/receipt/verify/members.rs"),
+        include_str!("../../src/receipt/verify/order.rs"),
+        include_str!("../../src/receipt/verify/repair.rs"),
+        include_str!("../../src/receipt/verify/steps.rs"),
     ];
     let mut names = BTreeSet::new();
     for text in sources.iter().flat_map(|source| source.split('"').skip(1).step_by(2)) {

@@ -1,0 +1,4 @@
+//! Tables that only some replicas hold.
+
+pub mod publication;
+mod transitions;

@@ -1,0 +1,7 @@
+//! Grants, dependents, limits and server versions.
+
+mod findings;
+mod grants;
+mod servers;
+mod versions;
+mod views;

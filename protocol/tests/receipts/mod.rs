@@ -1,0 +1,6 @@
+//! Audit receipts.
+
+pub mod contents;
+mod live;
+mod schema;
+mod tampered;

@@ -1,0 +1,4 @@
+//! Publications in a `Replicated` database.
+
+pub mod log;
+mod publication;

@@ -1,0 +1,6 @@
+//! What a pass reports.
+
+mod blocked;
+mod conclusions;
+mod messages;
+mod stuck;

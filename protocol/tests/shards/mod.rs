@@ -1,0 +1,5 @@
+//! Clusters with several shards.
+
+mod admission;
+mod distribution;
+pub mod records;
