@@ -13,6 +13,7 @@ pub mod evidence;
 mod faults;
 pub mod http;
 pub mod interruption;
+pub mod kafka;
 pub mod keeper;
 pub mod kubernetes;
 pub mod leash;

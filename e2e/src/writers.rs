@@ -15,7 +15,8 @@ use crate::poll::{Seen, eventually};
 pub const EVENTS: &str = "id UInt64, user_id UInt32, at DateTime";
 /// Rows that were there before the writers have lower ids.
 pub const FIRST_ID: u64 = 1 << 40;
-const TOO_MANY_PARTS: i32 = 252;
+/// The errors that the guide tells writers to retry.
+const REFUSED: [i32; 2] = [252, 741];
 const WITHIN: Duration = Duration::from_secs(180);
 
 /// `count` rows with the ids from 0, in three months.
@@ -49,9 +50,9 @@ pub struct Writer {
 pub struct Written {
     /// Each id with the table that it was sent to.
     pub acknowledged: BTreeMap<u64, String>,
-    /// The insert broke off, or failed with another error than 252.
-    pub in_doubt: BTreeSet<u64>,
-    /// How often an insert got error 252, and was sent again.
+    /// The codes of all other errors. None stands for an insert that broke off.
+    errors: BTreeSet<Option<i32>>,
+    /// How often an insert was refused, and sent again.
     pub refusals: u64,
 }
 
@@ -59,6 +60,8 @@ pub struct Written {
 #[derive(Debug)]
 pub struct Writers {
     tasks: JoinSet<()>,
+    /// Any other error but a refusal fails [`Self::stop`].
+    pub expected_errors: &'static [Option<i32>],
     begun: Instant,
     stop: Arc<AtomicBool>,
     written: Arc<Mutex<Written>>,
@@ -68,8 +71,13 @@ impl Writers {
     /// Each inserts one row, waits for `pace`, and so on.
     pub fn start(writers: Vec<Writer>, pace: Duration) -> Self {
         let begun = Instant::now();
-        let mut running =
-            Self { tasks: JoinSet::new(), begun, stop: Arc::default(), written: Arc::default() };
+        let mut running = Self {
+            tasks: JoinSet::new(),
+            expected_errors: &[],
+            begun,
+            stop: Arc::default(),
+            written: Arc::default(),
+        };
         let ids = Arc::new(AtomicU64::new(FIRST_ID));
         for Writer { client, table, settings } in writers {
             let (ids, stop, written) =
@@ -88,10 +96,11 @@ impl Writers {
                         let mut written = written.lock().unwrap_or_else(PoisonError::into_inner);
                         match answer {
                             Ok(_) => drop(written.acknowledged.insert(id, table.clone())),
-                            Err(Error::Sql { code: Some(TOO_MANY_PARTS), .. }) => {
+                            Err(Error::Sql { code: Some(code), .. }) if REFUSED.contains(&code) => {
                                 (refused, written.refusals) = (Some(id), written.refusals + 1);
                             }
-                            Err(_) => drop(written.in_doubt.insert(id)),
+                            Err(Error::Sql { code, .. }) => drop(written.errors.insert(code)),
+                            Err(_) => drop(written.errors.insert(None)),
                         }
                     }
                     tokio::time::sleep(pace).await;
@@ -114,7 +123,7 @@ impl Writers {
             .await
     }
 
-    /// Waits until error 252 has been answered so often.
+    /// Waits until inserts have been refused so often.
     pub async fn refused(&self, times: u64) -> Result<()> {
         let count = || self.written.lock().unwrap_or_else(PoisonError::into_inner).refusals;
         eventually(WITHIN, "refused inserts", || async { Ok(Seen::when(count() >= times, count())) }).await
@@ -126,7 +135,12 @@ impl Writers {
         let ended =
             tokio::time::timeout(WITHIN, async { while self.tasks.join_next().await.is_some() {} }).await;
         ended.map_err(|_| Error::other("writers", "an insert is still being refused"))?;
-        Ok(std::mem::take(&mut *self.written.lock().unwrap_or_else(PoisonError::into_inner)))
+        let mut written = std::mem::take(&mut *self.written.lock().unwrap_or_else(PoisonError::into_inner));
+        written.errors.retain(|code| !self.expected_errors.contains(code));
+        if !written.errors.is_empty() {
+            return Err(Error::other("writers", format!("undocumented errors {:?}", written.errors)));
+        }
+        Ok(written)
     }
 }
 

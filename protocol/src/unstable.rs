@@ -21,8 +21,8 @@ pub use crate::verdict::follow::{Followed, MEMBERSHIP_KEY, is_behind};
 /// Y: rebuilding a live table.
 pub mod rebuild {
     pub use crate::driver::rebuild::site::{
-        Change, Deletion, Description, Effort, Keys, Logged, MISFIT, Order, QUERY_PREFIX, Question, Site,
-        Statement, Tally,
+        Background, Change, Deletion, Description, Effort, Keys, Logged, MISFIT, Order, QUERY_PREFIX,
+        Question, Site, Statement, Tally, Writes,
     };
     pub use crate::driver::rebuild::{Memory, Readiness, Report, Request, View, Wish, pass, plan, turn_key};
     pub use crate::observation::rebuild::{Both, Ends, Look, LookAsk, Mutation, Part, Server, Table};
@@ -33,7 +33,7 @@ pub mod rebuild {
     pub use crate::rebuild::method::{Method, Unit};
     pub use crate::rebuild::side::{Column, Expiry, Family, Side, Structure};
     pub use crate::rebuild::storage::{Storage, Volume};
-    pub use crate::rebuild::writers::Writer;
+    pub use crate::rebuild::writers::{Profile, Writer};
     pub use crate::record::rebuild::{Ending, REBUILD_PREFIX, Rebuild, Stage, rebuild_key};
     pub use crate::sql::marks::Mark;
 }

@@ -67,6 +67,7 @@ pub(crate) fn request(
         RebuildRisk::LostInserts => Risk::LostInserts,
         RebuildRisk::RepeatedInserts => Risk::RepeatedInserts,
         RebuildRisk::Deduplication => Risk::Deduplication,
+        RebuildRisk::ChangedColumns => Risk::ChangedColumns,
     };
     let created = object.creation_timestamp().map_or(0, |at| at.0.as_millisecond());
     Ok(Request {

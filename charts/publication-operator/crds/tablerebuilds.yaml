@@ -48,13 +48,15 @@ spec:
                 items:
                   description: |-
                     `LostInserts`: writers that get no error lose the rows of the pause. `RepeatedInserts`: a writer's retry may double rows.
-                    `Deduplication`: the new table merges or hides rows that the old one keeps apart.
+                    `Deduplication`: the new table merges or hides rows that the old one keeps apart. `ChangedColumns`: inserts of the last hour, or a view,
+                    would not fit the new columns.
                   enum:
                   - LostInserts
                   - RepeatedInserts
                   - Deduplication
+                  - ChangedColumns
                   type: string
-                maxItems: 3
+                maxItems: 4
                 type: array
               candidate:
                 description: An empty table with the new definition, named `<target>__pub_<suffix>`. Columns are matched by name.
@@ -329,6 +331,13 @@ spec:
                 description: 'Set if the audit after the switch has failed: the rows that only the old table has. With 0 it was changed in another way.'
                 format: int64
                 type: integer
+              lateRowsQueries:
+                additionalProperties:
+                  maxLength: 524288
+                  type: string
+                description: For one server of each shard that has such rows, the query that selects them there.
+                maxProperties: 256
+                type: object
               observedGeneration:
                 description: The `metadata.generation` that this status describes.
                 format: int64
@@ -348,7 +357,7 @@ spec:
                 maxItems: 16
                 type: array
               pausedSince:
-                description: Set while inserts are paused.
+                description: Set from just before inserts are paused until they are let in again.
                 format: date-time
                 type: string
               phase:
@@ -367,6 +376,13 @@ spec:
                 description: The ClusterPublication that switches the table. It has the checks, the approval and the receipt.
                 maxLength: 253
                 type: string
+              refusedInserts:
+                additionalProperties:
+                  format: int64
+                  type: integer
+                description: How many inserts of each user got error 252 or 741 because of a pause, by the query logs. Each retry counts again.
+                maxProperties: 16
+                type: object
               retainedTable:
                 description: The name of the old table. It is set once the new table is the target.
                 maxLength: 256

@@ -118,6 +118,8 @@ pub struct Part {
     pub checksum: u64,
     /// When the TTL of its last row ends, or 0.
     pub expires_seconds: u64,
+    /// A lightweight DELETE hides some of its rows.
+    pub is_masked: bool,
 }
 
 /// While a part keeps these numbers, each of its rows keeps its offset.
@@ -130,6 +132,11 @@ pub(crate) struct RowsId {
 }
 
 impl Part {
+    /// How its name begins. A mutation keeps that.
+    pub fn blocks(&self) -> String {
+        format!("{}_{}_{}", self.partition, self.min_block, self.max_block)
+    }
+
     pub(crate) fn rows_id(&self) -> RowsId {
         RowsId { min_block: self.min_block, max_block: self.max_block, rows: self.rows }
     }

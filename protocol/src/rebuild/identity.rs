@@ -218,7 +218,7 @@ impl<'a> Identities<'a> {
         }
         if self.may_join() {
             warnings.push(
-                "the new table merges rows with the same new keys, which the old one kept apart".to_owned(),
+                "later rows with the same new keys will merge, also where the old table would keep them apart".to_owned(),
             );
         }
         let spans_partitions =

@@ -2,6 +2,7 @@
 
 use super::expression::reads;
 use super::identity::{Identities, Scan};
+use super::inserts::unfilled;
 use super::mapping::Mapping;
 use super::side::{Column, Expiry, Family, Side, Structure};
 use crate::observation::rebuild::{Both, Table};
@@ -56,6 +57,7 @@ impl Method {
         check_engines(&mapping)?;
         let identities = Identities::of(&mapping, terms.deduplicates);
         let split_scans = identities.split_scans();
+        let unfilled = unfilled(&mapping).map(|it| format!("an update can miss its row if it {it}"));
         let counted = counted(&mapping);
         let unit = match mapping.old.family {
             _ if split_scans.is_none() => Unit::Partition,
@@ -69,7 +71,7 @@ impl Method {
             scans: [split_scans.unwrap_or_default(), identities.join_scans()].concat(),
             old_partition: old_partition(&mapping).filter(|_| !identities.may_join_partitions()),
             counted,
-            warnings: identities.warnings(),
+            warnings: identities.warnings().into_iter().chain(unfilled).collect(),
             mapping,
         })
     }

@@ -5,6 +5,8 @@ pub(crate) mod changes;
 pub(crate) mod chunk;
 mod expression;
 pub(crate) mod identity;
+mod inserts;
+mod kafka;
 pub(crate) mod mapping;
 pub(crate) mod method;
 pub(crate) mod side;
@@ -21,4 +23,6 @@ pub enum Risk {
     RepeatedInserts,
     /// The candidate merges or hides rows that the target keeps.
     Deduplication,
+    /// A writer's inserts would fail on the candidate's columns, or fill the wrong ones.
+    ChangedColumns,
 }

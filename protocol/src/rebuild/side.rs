@@ -31,6 +31,11 @@ impl Column {
         !self.is_alias() && !self.is_ephemeral()
     }
 
+    /// Whether an INSERT without a column list fills it.
+    pub(super) fn is_ordinary(&self) -> bool {
+        self.is_stored() && self.kind != "MATERIALIZED"
+    }
+
     pub(super) fn is_alias(&self) -> bool {
         self.kind == "ALIAS"
     }

@@ -1,9 +1,12 @@
 //! Y-4, Y-9: the tables through which rows reach the target, and what a pause does to their writers.
 
-use super::Risk;
+use super::inserts::{Insert, forwarded_misfit};
+use super::mapping::Mapping;
+use super::{Risk, kafka};
 use crate::admission::activity::{ActivityAnswer, Inlets, RunningQuery};
 use crate::admission::preflight::rights::DatabaseScope;
-use crate::observation::rebuild::Look;
+use crate::admission::preflight::versions::line;
+use crate::observation::rebuild::{Look, Table};
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -14,6 +17,8 @@ use std::collections::{BTreeMap, BTreeSet};
 const PASSING: [&str; 7] =
     ["MaterializedView", "Null", "Distributed", "Buffer", "Alias", "Proxy", "StorageProxy"];
 const FEEDERS_MAX: usize = 64;
+/// The first server line whose Kafka consumers are tested under a pause.
+const KAFKA_TESTED_FROM: (u32, u32) = (25, 8);
 
 /// Recent inserts that are alike, from the query log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -26,22 +31,60 @@ pub struct Writer {
     pub queues_all_shards: bool,
 }
 
-/// The ways into a target, with the engine of each table on them.
-#[derive(Debug)]
-pub(crate) struct Inflow {
-    inlets: Inlets,
-    engines: BTreeMap<TableName, String>,
+/// What applies to the inserts that a server makes by itself.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Profile {
+    pub version: String,
+    pub ignores_view_errors: bool,
 }
 
-impl Inflow {
+/// What a writer will notice of the rebuild.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Effect {
+    risk: Option<Risk>,
+    pub(crate) text: String,
+}
+
+/// The first of these whose risk is not accepted.
+pub(crate) fn unaccepted(effects: &BTreeSet<Effect>, accepted: &BTreeSet<Risk>) -> Option<Finding> {
+    effects.iter().find_map(|Effect { risk, text }| {
+        let risk = risk.filter(|risk| !accepted.contains(risk))?;
+        let message = format!("writers: {text}; change that, or add {risk} to spec.accept");
+        Some(Rule::Y9.blocks(ErrorCode::DependentsPresent, message))
+    })
+}
+
+/// The ways into a target.
+#[derive(Debug)]
+pub(crate) struct Inflow<'a> {
+    inlets: Inlets,
+    /// Once for each server that has them.
+    tables: Vec<&'a Table>,
+    is_sharded: bool,
+}
+
+impl<'a> Inflow<'a> {
     /// `look` has the tables of `inlets`.
-    pub(crate) fn new(inlets: Inlets, look: &Look) -> Self {
+    pub(crate) fn new(inlets: Inlets, look: &'a Look, is_sharded: bool) -> Self {
         let tables = look.servers.iter().flat_map(|server| &server.tables).filter(|it| inlets.has(&it.name));
-        Self { engines: tables.map(|it| (it.name.clone(), it.engine.clone())).collect(), inlets }
+        Self { tables: tables.collect(), inlets, is_sharded }
     }
 
     fn is(&self, table: &TableName, engine: &str) -> bool {
-        self.engines.get(table).is_some_and(|its| its.ends_with(engine))
+        self.tables.iter().any(|it| it.name == *table && it.engine.ends_with(engine))
+    }
+
+    /// A stored table refuses an insert before anything behind it gets a row.
+    fn reached_from<'b>(&'b self, start: &'b TableName) -> BTreeSet<&'b TableName> {
+        self.inlets.reached_from(start, |table| self.is(table, "MergeTree"))
+    }
+
+    /// Each Kafka table, with the tables whose pause it meets first.
+    pub(crate) fn consumers(&self) -> BTreeMap<TableName, Vec<TableName>> {
+        let consumers = self.tables.iter().filter(|it| kafka::is_consumer(it));
+        consumers
+            .map(|it| (it.name.clone(), self.reached_from(&it.name).into_iter().cloned().collect()))
+            .collect()
     }
 
     /// The stored tables that feed the target, the farthest level first.
@@ -72,11 +115,13 @@ impl Inflow {
         Ok(levels.into_values().rev().collect())
     }
 
-    /// A table such as Kafka or Memory, which has no pause and whose inserts no process list shows.
+    /// A table such as RabbitMQ or Memory, which has no pause and whose inserts no system table shows.
     pub(crate) fn unpausable(&self) -> Option<Finding> {
-        let (TableName { database, table }, engine) = self.engines.iter().find(|(name, engine)| {
-            name.table.starts_with(".inner")
-                || !(engine.ends_with("MergeTree") || PASSING.contains(&engine.as_str()))
+        let Table { name: TableName { database, table }, engine, .. } = self.tables.iter().find(|it| {
+            it.name.table.starts_with(".inner")
+                || !(it.engine.ends_with("MergeTree")
+                    || PASSING.contains(&it.engine.as_str())
+                    || kafka::is_consumer(it))
         })?;
         let message = format!(
             "target: {database}.{table} ({engine}) feeds it and cannot be paused; use cutover: Manual, and detach its view for the switch"
@@ -85,42 +130,85 @@ impl Inflow {
     }
 
     pub(crate) fn has_buffer(&self) -> bool {
-        self.engines.values().any(|engine| engine == "Buffer")
+        self.tables.iter().any(|it| it.engine == "Buffer")
     }
 
-    /// Each writer with what it will notice, and the first whose risk is not accepted. `writers` is none without a query log.
-    pub(crate) fn judge(
+    /// `writers` is none without a query log. `mapping` is none if the candidate is refused anyway.
+    pub(crate) fn on_clients(
         &self,
         writers: Option<&[Writer]>,
-        sharded: bool,
-        accepted: &BTreeSet<Risk>,
-    ) -> (Vec<String>, Option<Finding>) {
-        let mut seen = BTreeSet::new();
-        for writer in writers.unwrap_or_default() {
-            if let Some(into) = self.inlets.entered_by(&writer.query) {
-                let (risk, effect) = self.effect(writer, into, sharded);
-                let user = if writer.query.user.is_empty() { "the server" } else { &writer.query.user };
-                // The server only passes on rows of the other writers.
-                if risk.is_some() || !writer.query.user.is_empty() {
-                    seen.insert((risk, format!("{user} into {}.{}: {effect}", into.database, into.table)));
-                }
+        mapping: Option<&Mapping>,
+    ) -> BTreeSet<Effect> {
+        let Some(writers) = writers else {
+            let text = "unknown, because a server has no system.query_log: an insert that does not wait could be lost";
+            return [Effect { risk: Some(Risk::LostInserts), text: text.to_owned() }].into();
+        };
+        let mut effects = BTreeSet::new();
+        for writer in writers {
+            let Some(into) = self.inlets.entered_by(&writer.query) else { continue };
+            let user = if writer.query.user.is_empty() { "the server" } else { &writer.query.user };
+            let effect = |risk, text: &str| Effect {
+                risk,
+                text: format!("{user} into {}.{}: {text}", into.database, into.table),
+            };
+            let (risk, text) = self.of_the_pause(writer, into);
+            // The server only passes on rows of the other writers.
+            if risk.is_some() || !writer.query.user.is_empty() {
+                effects.insert(effect(risk, text));
             }
+            // When it flushes an asynchronous insert, it adds a column list that the client has not sent.
+            let is_direct = self.inlets.is_end(into) && !writer.query.user.is_empty();
+            let misfit = mapping.filter(|_| is_direct).and_then(|it| Insert::logged(&writer.query).misfit(it));
+            effects.extend(misfit.map(|text| effect(Some(Risk::ChangedColumns), &text)));
         }
-        if writers.is_none() {
-            let unknown = "unknown, because a server has no system.query_log: an insert that does not wait could be lost";
-            seen.insert((Some(Risk::LostInserts), unknown.to_owned()));
-        }
-        let against = seen.iter().find_map(|(risk, writer)| {
-            let risk = risk.filter(|risk| !accepted.contains(risk))?;
-            let message = format!("writers: {writer}; change that, or add {risk} to spec.accept");
-            Some(Rule::Y9.blocks(ErrorCode::DependentsPresent, message))
-        });
-        (seen.into_iter().rev().map(|(_, writer)| writer).collect(), against)
+        effects
     }
 
-    fn effect(&self, writer: &Writer, into: &TableName, sharded: bool) -> (Option<Risk>, &'static str) {
-        // A stored table refuses the insert before anything behind it gets a row.
-        let reached = self.inlets.reached_from(into, |table| self.is(table, "MergeTree"));
+    /// A Distributed or Buffer table that nothing writes to is left out.
+    pub(crate) fn on_forwarders(&self, writers: &[Writer], mapping: &Mapping) -> Vec<Effect> {
+        let views = self.inlets.tables().filter(|it| self.is(it, "MaterializedView"));
+        let entered = BTreeSet::from_iter(
+            writers.iter().filter_map(|it| self.inlets.entered_by(&it.query)).chain(views),
+        );
+        let used = BTreeSet::from_iter(entered.into_iter().flat_map(|it| self.reached_from(it)));
+        let is_last = |it: &&&Table| {
+            used.contains(&it.name) && self.inlets.after(&it.name).any(|to| self.inlets.is_end(to))
+        };
+        let misfit =
+            |it: &&Table| Some(on_table(it, Some(Risk::ChangedColumns), &forwarded_misfit(it, mapping)?));
+        self.tables.iter().filter(is_last).filter_map(misfit).collect()
+    }
+
+    pub(crate) fn on_consumers(&self, profiles: &[Profile]) -> BTreeSet<Effect> {
+        let is_untested = profiles.iter().any(|it| line(&it.version) < Some(KAFKA_TESTED_FROM));
+        let ignores_errors = profiles.iter().any(|it| it.ignores_view_errors);
+        let mut effects = BTreeSet::new();
+        for table in self.tables.iter().filter(|it| kafka::is_consumer(it)) {
+            let loses = kafka::commits_early(table)
+                .or(ignores_errors
+                    .then_some("with materialized_views_ignore_errors, messages of the pause are lost"))
+                .or(is_untested
+                    .then_some("before ClickHouse 25.8, it is not shown to read refused messages again"));
+            effects.insert(match loses {
+                Some(text) => on_table(table, Some(Risk::LostInserts), text),
+                None => on_table(table, None, "reads the messages of the pause afterwards"),
+            });
+            // The views of one table store nothing until each has taken the block. Further on, a refusal comes too late for that.
+            let reached = self.reached_from(&table.name);
+            let forks =
+                reached.iter().filter(|it| !self.is(it, "MergeTree") && self.inlets.views_of(it) > 1).count();
+            let reaches = |engine: &str| reached.iter().any(|it| self.is(it, engine));
+            let safe_forks = usize::from(!(is_untested || reaches("Distributed") || reaches("Buffer")));
+            if forks > safe_forks || (self.is_sharded && reaches("Distributed")) {
+                let text = "reading messages again can double them behind another view, or on another shard";
+                effects.insert(on_table(table, Some(Risk::RepeatedInserts), text));
+            }
+        }
+        effects
+    }
+
+    fn of_the_pause(&self, writer: &Writer, into: &TableName) -> (Option<Risk>, &'static str) {
+        let reached = self.reached_from(into);
         let reaches = |engine: &str| reached.iter().any(|table| self.is(table, engine));
         let forks = reached.iter().any(|table| self.is(table, "Null") && self.inlets.views_of(table) > 1);
         if writer.unwaited && !self.is(into, "Buffer") {
@@ -129,15 +217,19 @@ impl Inflow {
             (Some(Risk::LostInserts), "with materialized_views_ignore_errors, rows of the pause are lost")
         } else if forks {
             (Some(Risk::RepeatedInserts), "a retry can double rows behind the second view of a Null table")
-        } else if sharded && reaches("Distributed") && !writer.queues_all_shards {
+        } else if self.is_sharded && reaches("Distributed") && !writer.queues_all_shards {
             let effect = "a retry can double one shard's rows, unless inserts run in the background with prefer_localhost_replica = 0";
             (Some(Risk::RepeatedInserts), effect)
         } else if self.is(into, "Buffer") || (self.is(into, "Distributed") && writer.queues_all_shards) {
             (None, "its rows arrive after the pause")
         } else {
-            (None, "gets error 252 during the pause, and must retry")
+            (None, "gets error 252 or 741 during the pause, and must retry")
         }
     }
+}
+
+fn on_table(table: &Table, risk: Option<Risk>, text: &str) -> Effect {
+    Effect { risk, text: format!("{}.{} ({}): {text}", table.name.database, table.name.table, table.engine) }
 }
 
 /// A view of the candidate's name would get every copied row.

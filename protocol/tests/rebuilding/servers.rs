@@ -205,10 +205,18 @@ impl Servers {
             Question::Source(chunk) => checksum(old.ids_of(chunk)),
             Question::Landed(ranges) => checksum(new.ids(Some(ranges))),
             Question::Undeleted(deletion) => vec![Tally::default(); deleted(new, deletion).len().min(1)],
+            Question::Alive { table, parts, .. } => {
+                let each = side(&table.table)?.parts.iter().map(|part| Tally {
+                    partition: format!("{}_{}_{}", part.partition, part.blocks.0, part.blocks.1),
+                    rows: part.rows.len() as u64,
+                    hash: 0,
+                });
+                each.filter(|it| parts.contains(&it.partition)).collect()
+            }
             Question::Miscounted { ranges, .. } => {
-                let by_partition = ranges.is_some() && method.old_partition.is_some();
+                let by_partition = method.old_partition.is_some();
                 let mut surplus: BTreeMap<String, i64> = BTreeMap::new();
-                for (ids, step) in [(old.ids(ranges.as_ref()), 1), (new.ids(None), -1)] {
+                for (ids, step) in [(old.ids(Some(ranges)), 1), (new.ids(None), -1)] {
                     for id in ids {
                         let partition =
                             if by_partition { partition_of(OLD, id).to_string() } else { String::new() };

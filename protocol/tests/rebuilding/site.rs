@@ -18,10 +18,10 @@ use publication_protocol::ports::{
 use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
-    Both, Change, Column, Description, Effort, Logged, Look, LookAsk, Method, Mutation, Order, Part,
-    Question, Server, Site, Statement, Structure, Table, Tally, View, Writer,
+    Background, Both, Change, Column, Description, Effort, Logged, Look, LookAsk, Method, Mutation, Order,
+    Part, Question, Server, Site, Statement, Structure, Table, Tally, View, Writer, Writes,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 /// Section K leaves out an ALTER that arrives later than this after its permit has expired.
@@ -134,7 +134,7 @@ fn shown((name, number): (&str, u64), ttl: &str, replica: &Replica, with_parts: 
             rows,
             bytes: rows * 8,
             checksum: hash(&part.rows),
-            expires_seconds: 0,
+            ..Part::default()
         };
         shown.add_part(listed, part.mutation.max(min_block));
     }
@@ -225,16 +225,8 @@ impl Site for Ports {
         &self.worker
     }
 
-    async fn look(&self, ask: &LookAsk) -> Look {
-        Catalog::look(self, ask).await
-    }
-
-    async fn activity(&self) -> ActivityAnswer {
-        Catalog::activity(self).await
-    }
-
-    async fn sync(&self, asks: &[SyncAsk]) -> Vec<LocalOutcome> {
-        Catalog::sync(self, asks).await
+    fn catalog(&self) -> &(impl Catalog + Sync) {
+        self
     }
 
     async fn describe(&self, _: &Names) -> Result<Description, Finding> {
@@ -278,8 +270,12 @@ impl Site for Ports {
         Ok(self.with(|world, _| !world.unfinished().is_empty()))
     }
 
-    async fn flushing(&self) -> Result<BTreeSet<ServerUuid>, Finding> {
-        Ok(BTreeSet::new())
+    async fn background_writes(&self, _: &Background) -> Result<Writes, Finding> {
+        Ok(Writes::new())
+    }
+
+    async fn refused_inserts(&self, _: u64) -> Result<Vec<(RunningQuery, u64)>, Finding> {
+        Ok(Vec::new())
     }
 
     async fn uncommitted(
@@ -335,6 +331,10 @@ impl Site for Ports {
     }
 
     fn announce(&self, _: &View) {}
+
+    fn shows_the_pause(&self) -> bool {
+        true
+    }
 
     fn is_interrupted(&self) -> bool {
         false

@@ -97,7 +97,7 @@ pub(crate) struct TableRebuildSpec {
     pub suspend: bool,
     /// Risks that would otherwise block the rebuild.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = 3))]
+    #[schemars(length(max = 4))]
     pub accept: Vec<RebuildRisk>,
     /// Tests that the candidate must pass when it has caught up, before inserts are paused.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -120,12 +120,14 @@ pub(crate) enum Cutover {
 }
 
 /// `LostInserts`: writers that get no error lose the rows of the pause. `RepeatedInserts`: a writer's retry may double rows.
-/// `Deduplication`: the new table merges or hides rows that the old one keeps apart.
+/// `Deduplication`: the new table merges or hides rows that the old one keeps apart. `ChangedColumns`: inserts of the last hour, or a view,
+/// would not fit the new columns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub(crate) enum RebuildRisk {
     LostInserts,
     RepeatedInserts,
     Deduplication,
+    ChangedColumns,
 }
 
 /// `Pending`: the target has not been touched. `Verifying`: the operator scans the keys of all rows. `CaughtUp`: it copies new rows as they
@@ -193,13 +195,17 @@ pub(crate) struct TableRebuildStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(max = 256)))]
     pub warnings: Vec<String>,
-    /// Set while inserts are paused.
+    /// Set from just before inserts are paused until they are let in again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused_since: Option<Time>,
     /// The length of each pause, in milliseconds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     pub pause_milliseconds: Vec<i64>,
+    /// How many inserts of each user got error 252 or 741 because of a pause, by the query logs. Each retry counts again.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(extend("maxProperties" = REBUILD_WRITERS_MAX))]
+    pub refused_inserts: BTreeMap<String, i64>,
     /// The name of the old table. It is set once the new table is the target.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]
@@ -207,6 +213,10 @@ pub(crate) struct TableRebuildStatus {
     /// Set if the audit after the switch has failed: the rows that only the old table has. With 0 it was changed in another way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub late_rows: Option<i64>,
+    /// For one server of each shard that has such rows, the query that selects them there.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(extend("maxProperties" = 256, "additionalProperties" = {"type": "string", "maxLength": 524_288}))]
+    pub late_rows_queries: BTreeMap<String, String>,
     /// When the rebuild ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub completion_time: Option<Time>,

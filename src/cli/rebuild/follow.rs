@@ -19,6 +19,8 @@ pub(super) const POLL: Duration = Duration::from_millis(300);
 const LOG_EVERY: Duration = Duration::from_secs(30);
 /// How long the API server may stay away.
 const PATIENCE: Duration = Duration::from_secs(60);
+/// An operator writes the status every second of a pause.
+const SILENCE: Duration = Duration::from_secs(5);
 
 pub(super) async fn follow(scene: &Scene<'_>, mut object: TableRebuild) -> Result<u8, Stop> {
     let (command, name) = (scene.command(), scene.table.name());
@@ -71,12 +73,42 @@ pub(super) async fn follow(scene: &Scene<'_>, mut object: TableRebuild) -> Resul
             format!("The rebuild has not finished, and continues without this command: {command}"),
         ),
     };
+    let text = [vec![text], consequences(scene, &object)].concat().join("\n");
     if scene.args.output == Format::Table {
         tell(&(), Format::Table, |()| screen(&text))?;
     } else {
         note(&text);
     }
     tell_object(scene, &object).map(|()| code)
+}
+
+/// What the rebuild has done to the writers, whatever its outcome.
+fn consequences(scene: &Scene<'_>, object: &TableRebuild) -> Vec<String> {
+    let Some(status) = &object.status else { return Vec::new() };
+    let mut lines = Vec::from_iter(how_to_lift(scene, object));
+    if !status.refused_inserts.is_empty() {
+        let each = Vec::from_iter(
+            status.refused_inserts.iter().map(|(user, count)| format!("{count} of user {user}")),
+        );
+        lines.push(format!(
+            "Refused inserts: {}. Their rows are missing unless the client has sent them again.",
+            each.join(", ")
+        ));
+    }
+    for (server, query) in &status.late_rows_queries {
+        lines.push(format!(
+            "To select the rows that only the old table has, run this on {server}:\n  {query}"
+        ));
+    }
+    lines
+}
+
+fn how_to_lift(scene: &Scene<'_>, object: &TableRebuild) -> Option<String> {
+    let since = object.status.as_ref()?.paused_since.as_ref()?.0;
+    Some(format!(
+        "Inserts have been paused since {since}. If the operator has stopped, let them in: {} --lift",
+        scene.command()
+    ))
 }
 
 /// The one document of `-o json` and `-o yaml`.
@@ -89,7 +121,13 @@ async fn watch(scene: &Scene<'_>, object: &mut TableRebuild) -> Result<(), Stop>
     let line = std::io::stderr().is_terminal().then(|| Line);
     let (begun, mut said, mut logged, mut answered) =
         (Instant::now(), String::new(), Instant::now(), Instant::now());
+    let mut silent_since = Some(begun);
     loop {
+        if silent_since.take_if(|it| it.elapsed() > SILENCE).is_some()
+            && let Some(advice) = how_to_lift(scene, object)
+        {
+            note(&format!("\n{advice}"));
+        }
         if let Some(status) = current(object) {
             if status.outcome.is_some() || is_suspended(status) || awaits_switch(status) {
                 return Ok(());
@@ -109,7 +147,13 @@ async fn watch(scene: &Scene<'_>, object: &mut TableRebuild) -> Result<(), Stop>
         }
         tokio::time::sleep(POLL).await;
         match scene.again(object).await {
-            Ok(Some(now)) => (*object, answered) = (now, Instant::now()),
+            Ok(Some(now)) => {
+                answered = Instant::now();
+                if now.status != object.status {
+                    silent_since = Some(answered);
+                }
+                *object = now;
+            }
             Ok(None) => return Err(Stop::Refused(format!("TableRebuild {} was deleted", object.name_any()))),
             Err(Stop::Unknown(_)) if answered.elapsed() < PATIENCE => {}
             Err(stop) => return Err(stop),
@@ -162,6 +206,7 @@ fn step(scene: &Scene<'_>, status: &TableRebuildStatus) -> String {
             )
         }
         (Some(error), _) => format!("{phase}: {}", error.message),
+        (None, _) if status.paused_since.is_some() => format!("{phase}: inserts are paused"),
         (None, _) => phase.to_string(),
     }
 }

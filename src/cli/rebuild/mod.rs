@@ -81,7 +81,7 @@ pub(super) struct Args {
     #[arg(long, value_name = "COLUMN=SQL", value_parser = assignment, help_heading = CHANGE)]
     set: Vec<(String, String)>,
     /// A risk that would otherwise block the rebuild. Repeat it, or separate risks with commas.
-    #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = ["LostInserts", "RepeatedInserts", "Deduplication"], help_heading = PACE)]
+    #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = ["LostInserts", "RepeatedInserts", "Deduplication", "ChangedColumns"], help_heading = PACE)]
     accept: Vec<String>,
     /// Let inserts in again and try later, if the switch has not begun this long after they were paused. Defaults to 10s.
     #[arg(long, value_name = "DURATION", value_parser = pause, help_heading = PACE)]

@@ -113,12 +113,14 @@ impl Target {
         let only = |sign: char, these: &[String], those: &[String]| -> Vec<String> {
             these.iter().filter(|line| !those.contains(line)).map(|line| format!("{sign} {line}")).collect()
         };
-        let lines = [only('-', &old, &new), only('+', &new, &old)].concat();
-        Ok(if lines.is_empty() && old != new {
-            vec!["the columns are in another order".to_owned()]
-        } else {
-            lines
-        })
+        let mut lines = [only('-', &old, &new), only('+', &new, &old)].concat();
+        let order = Vec::from_iter(other.columns.iter().map(|it| it.name.as_str()));
+        let kept =
+            Vec::from_iter(self.columns.iter().map(|it| it.name.as_str()).filter(|it| order.contains(it)));
+        if !order.starts_with(&kept) {
+            lines.push(format!("the columns are in another order: {}", order.join(", ")));
+        }
+        Ok(lines)
     }
 
     /// The columns that the other table lacks, or computes where this one stores them.

@@ -10,7 +10,7 @@ use publication_protocol::unstable::rebuild::{Look, LookAsk, Part, Server, Table
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-type PartRow = (String, String, u64, u64, u64, u64, u64, u64, u64);
+type PartRow = (String, String, u64, u64, u64, u64, u64, u64, u64, u8);
 
 const HURRIED: Duration = Duration::from_secs(3);
 
@@ -47,11 +47,20 @@ async fn one(connection: &Connection, endpoint: &Endpoint, ask: &LookAsk) -> Res
             foreign_mutation: mutations.map_or(0, |(.., foreign)| *foreign),
             ..Table::named(TableName { database: database.clone(), table: name.clone() })
         };
-        for (_, partition, min_block, max_block, version, rows, bytes, checksum, expires_seconds) in
+        for (_, partition, min_block, max_block, version, rows, bytes, checksum, expires_seconds, masked) in
             parts.iter().filter(|it| is_own(&it.0)).cloned()
         {
             table.add_part(
-                Part { partition, min_block, max_block, rows, bytes, checksum, expires_seconds },
+                Part {
+                    partition,
+                    min_block,
+                    max_block,
+                    rows,
+                    bytes,
+                    checksum,
+                    expires_seconds,
+                    is_masked: masked != 0,
+                },
                 version,
             );
         }

@@ -2,6 +2,8 @@
 
 mod pinned;
 
+pub(crate) use super::sql::rebuild::late_rows;
+
 use super::authority::Authority;
 use super::catalog::MemberCatalog;
 use super::ddl::DistributedDdl;
@@ -15,21 +17,21 @@ use super::transport::{Endpoint, settings};
 use crate::environment::{System, now};
 use clickhouse::Row;
 use futures::future::{join_all, try_join_all};
-use publication_protocol::activity::{ActivityAnswer, RunningQuery};
+use publication_protocol::activity::RunningQuery;
 use publication_protocol::admission::read_failure;
 use publication_protocol::authority::Now;
-use publication_protocol::authority::local::{LocalOutcome, SyncAsk};
+use publication_protocol::authority::local::LocalOutcome;
 use publication_protocol::finding::Finding;
 use publication_protocol::identity::{Names, Random, ServerUuid};
 use publication_protocol::ports::{Catalog, ControlTable, Ddl, Environment, ReadFailure, Silence};
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
-    Both, Change, Column, Description, Effort, Logged, Look, LookAsk, Method, Mutation, Order, QUERY_PREFIX,
-    Question, Site, Statement, Storage, Structure, Tally, View, Volume, Writer,
+    Background, Both, Change, Column, Description, Effort, Logged, Method, Mutation, Order, Profile,
+    QUERY_PREFIX, Question, Site, Statement, Storage, Structure, Tally, View, Volume, Writer, Writes,
 };
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -50,6 +52,7 @@ pub(crate) struct Servers<'a> {
     /// Of one comparison.
     pub(crate) memory_bytes: u64,
     pub(crate) announce: &'a (dyn Fn(&View) + Sync),
+    pub(crate) shows_the_pause: &'a (dyn Fn() -> bool + Sync),
     pub(crate) is_interrupted: &'a (dyn Fn() -> bool + Sync),
 }
 
@@ -79,6 +82,7 @@ impl Servers<'_> {
             user: None,
             memory_bytes: 0,
             announce: &|_| {},
+            shows_the_pause: &|| false,
             is_interrupted: &|| false,
         }
     }
@@ -140,7 +144,9 @@ impl Servers<'_> {
         let tables = Both { old: &names.target, new: &names.candidate };
         let structures = structures(&mut stack, tables)?;
         let storage = vec![storage(&mut stack, tables, endpoint)?];
-        let mut found = Description { structures, storage, hides_rows: false };
+        let ignores_view_errors = stack.rows::<(u8,)>()? != [(0,)];
+        let profiles = vec![Profile { version: stack.version.clone(), ignores_view_errors }];
+        let mut found = Description { profiles, structures, storage, hides_rows: false };
         found.hides_rows = !stack.rows::<(String,)>()?.is_empty();
         let query =
             sql::hidden_rows(&TableName { database: names.database.clone(), table: names.target.clone() });
@@ -220,16 +226,8 @@ impl Site for Servers<'_> {
         &self.control
     }
 
-    async fn look(&self, ask: &LookAsk) -> Look {
-        self.catalog.look(ask).await
-    }
-
-    async fn activity(&self) -> ActivityAnswer {
-        self.catalog.activity().await
-    }
-
-    async fn sync(&self, asks: &[SyncAsk]) -> Vec<LocalOutcome> {
-        self.catalog.sync(asks).await
+    fn catalog(&self) -> &(impl Catalog + Sync) {
+        &self.catalog
     }
 
     async fn describe(&self, names: &Names) -> Result<Description, Finding> {
@@ -238,6 +236,7 @@ impl Site for Servers<'_> {
             return Err(read_failure(endpoint, *failure));
         }
         let together = |mut first: Description, other: Description| {
+            first.profiles.extend(other.profiles);
             first.storage.extend(other.storage);
             first.hides_rows |= other.hides_rows;
             first
@@ -296,12 +295,23 @@ impl Site for Servers<'_> {
         Ok(!entries.map_err(|failure| read_failure("the DDL queue", failure))?.is_empty())
     }
 
-    async fn flushing(&self) -> Result<BTreeSet<ServerUuid>, Finding> {
-        let each =
-            self.connection.endpoints().iter().map(|endpoint| self.rows::<(i64,)>(endpoint, sql::flushing()));
-        let busy =
-            try_join_all(each).await?.into_iter().filter(|(_, tasks)| tasks.iter().any(|count| count.0 > 0));
-        Ok(busy.map(|(server, _)| server).collect())
+    async fn background_writes(&self, of: &Background) -> Result<Writes, Finding> {
+        let mut reads = Vec::new();
+        for endpoint in self.connection.endpoints() {
+            reads.extend(
+                sql::background_writes(of).into_iter().map(|read| self.rows::<(String,)>(endpoint, read)),
+            );
+        }
+        let each = try_join_all(reads).await?.into_iter();
+        Ok(each.flat_map(|(server, rows)| rows.into_iter().map(move |(id,)| (server.clone(), id))).collect())
+    }
+
+    async fn refused_inserts(&self, since_seconds: u64) -> Result<Vec<(RunningQuery, u64)>, Finding> {
+        let each = self.logged(|| sql::refused_inserts(since_seconds)).await?;
+        let counted = |(user, database, head, function, count)| {
+            (RunningQuery { id: String::new(), user, database, head, function }, count)
+        };
+        Ok(each.into_iter().flatten().flatten().map(counted).collect())
     }
 
     async fn uncommitted(
@@ -351,6 +361,10 @@ impl Site for Servers<'_> {
 
     fn announce(&self, view: &View) {
         (self.announce)(view);
+    }
+
+    fn shows_the_pause(&self) -> bool {
+        (self.shows_the_pause)()
     }
 
     fn is_interrupted(&self) -> bool {

@@ -22,6 +22,8 @@ use std::time::Duration;
 use tracing::Instrument;
 
 const UNRESOLVED_MS: u64 = 2_000;
+/// A stopping operator tries so many more passes to end its pause. Then the switch needs the next leader.
+const PASSES_AFTER_STOP: u32 = 4;
 
 impl Guarded for TableRebuild {
     const FINALIZER: &'static str = REBUILD_FINALIZER;
@@ -57,14 +59,20 @@ async fn reconciled(object: &TableRebuild, ctx: &Context) -> kube::Result<Action
         return Ok(Action::await_change());
     }
     let mut memory = ctx.memory.remove(&uid);
+    let mut passes_after_stop = 0;
     // A pause is followed to its end even if somebody removes the object by force.
     let report = loop {
         let report = run(object, ctx, &reporter, &mut memory)
             .await
             .unwrap_or_else(|why| Report::Again(UNRESOLVED_MS, Some(why)));
-        let is_paused = memory.view.record.as_ref().is_some_and(|record| record.stage.may_pause());
+        passes_after_stop += u32::from(shared.stop.is_set());
+        let goes_on = memory.view.record.as_ref().is_some_and(|record| match passes_after_stop {
+            0 => record.stage.may_pause(),
+            1..=PASSES_AFTER_STOP => record.paused_ms.is_some(),
+            _ => false,
+        });
         match &report {
-            Report::Again(ms, _) if is_paused && !shared.stop.is_set() => {
+            Report::Again(ms, _) if goes_on => {
                 let _ = futures::join!(
                     reporter.show(&memory.view, &report),
                     tokio::time::sleep(Duration::from_millis(*ms))
@@ -144,8 +152,11 @@ async fn run(
             shared.wake.publication_named(publication.clone());
         }
     };
+    let shows_the_pause = || reporter.shows_the_pause();
     let mut servers = Servers::new(Arc::new(connect(&shared.client, &cluster).await?.reusing_connections()));
-    (servers.announce, servers.is_interrupted) = (&announce, &is_interrupted);
+    servers.announce = &announce;
+    servers.shows_the_pause = &shows_the_pause;
+    servers.is_interrupted = &is_interrupted;
     let permitted =
         rebuild::permit((&shared.client, Asker::Operator), (object, &cluster), &mut request, &mut servers)
             .await;

@@ -22,15 +22,26 @@ pub(super) struct Reporter<'a> {
     ctx: &'a Context,
     /// The last view of the running pass, and when it came.
     latest: watch::Sender<(View, Instant)>,
+    /// The pass waits until the status shows its pause.
+    pausing: Notify,
 }
 
 impl<'a> Reporter<'a> {
     pub(super) fn new(object: &'a TableRebuild, ctx: &'a Context) -> Self {
-        Self { object, ctx, latest: watch::Sender::new((View::default(), Instant::now())) }
+        Self {
+            object,
+            ctx,
+            latest: watch::Sender::new((View::default(), Instant::now())),
+            pausing: Notify::new(),
+        }
     }
 
     fn shown(&self) -> Option<TableRebuildStatus> {
         self.ctx.shown.get(&self.object.uid().unwrap_or_default())
+    }
+
+    pub(super) fn shows_the_pause(&self) -> bool {
+        self.shown().is_some_and(|it| it.paused_since.is_some())
     }
 
     pub(super) fn has_ended(&self) -> bool {
@@ -41,6 +52,9 @@ impl<'a> Reporter<'a> {
     pub(super) fn note(&self, view: &View) -> bool {
         let stage = |view: &View| view.record.as_ref().map(|record| record.stage);
         let (before, _) = self.latest.send_replace((view.clone(), Instant::now()));
+        if stage(view) == Some(Stage::Paused) && !self.shows_the_pause() {
+            self.pausing.notify_one();
+        }
         before.record.is_some() && stage(&before) != stage(view) && stage(view) != Some(Stage::Paused)
     }
 
@@ -81,7 +95,11 @@ impl<'a> Reporter<'a> {
         // It finishes its write, so that an older status never lands on a newer one.
         let showing = async {
             let mut alive = begun;
-            while timeout(TICK, ended.notified()).await.is_err() {
+            loop {
+                tokio::select! {
+                    () = ended.notified() => break,
+                    _ = timeout(TICK, self.pausing.notified()) => {}
+                }
                 let is_paused =
                     || self.latest.borrow().0.record.as_ref().is_some_and(|it| it.stage.may_pause());
                 let (mut view, since) = self.latest.borrow().clone();

@@ -4,13 +4,16 @@ use crate::api::{
     ConditionType, Cutover, ErrorStatus, MESSAGE_BYTES_MAX, Outcome, REBUILD_WRITERS_MAX, Reason,
     RebuildPhase, TableRebuild, TableRebuildStatus, Word,
 };
+use crate::clickhouse::rebuild::late_rows as late_rows_query;
 use crate::kubernetes::conditions::{Conditions, cut};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::rule::Rule;
+use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{Ending, Report, Stage, View};
+use std::cmp::Reverse;
 
 fn ending(view: &View) -> Option<&Ending> {
     view.record.as_ref().filter(|record| record.stage == Stage::Ended)?.ending.as_ref()
@@ -77,6 +80,13 @@ pub(in crate::controller) fn project(
     if !view.warnings.is_empty() {
         status.warnings = view.warnings.iter().map(|warning| cut(warning, MESSAGE_BYTES_MAX)).collect();
     }
+    if let Some(refused) = &view.refused_inserts {
+        let mut most = Vec::from_iter(refused);
+        most.sort_by_key(|(_, count)| Reverse(**count));
+        most.truncate(REBUILD_WRITERS_MAX);
+        status.refused_inserts =
+            most.into_iter().filter_map(|(user, count)| Some((user.clone(), number(*count)?))).collect();
+    }
     let rate = view.bytes_per_second.filter(|_| phase == RebuildPhase::Copying);
     status.seconds_left = rate.and_then(|rate| number(view.bytes_left.checked_div(rate)?));
     let lag = |since_ms: u64| Some((now.0.as_millisecond() - number(since_ms)?).max(0) / 1_000);
@@ -88,6 +98,12 @@ pub(in crate::controller) fn project(
         status.pause_milliseconds = record.pauses_ms.iter().copied().filter_map(number).collect();
         if let Some(Ending::Switched { old_table, late_rows }) = &record.ending {
             (status.retained_table, status.late_rows) = (Some(old_table.clone()), late_rows.and_then(number));
+            let table = TableName { database: record.names.database.clone(), table: old_table.clone() };
+            let queries = record
+                .late_blocks
+                .iter()
+                .map(|(server, blocks)| (server.clone(), late_rows_query(&table, blocks)));
+            status.late_rows_queries = queries.collect();
         }
     }
     status.completion_time = has_ended.then(|| now.clone());
@@ -103,7 +119,14 @@ pub(in crate::controller) fn project(
         remedy: why.remedy.map(|remedy| cut(remedy, MESSAGE_BYTES_MAX)),
     });
     let is_manual = phase == RebuildPhase::CaughtUp && object.spec.cutover == Some(Cutover::Manual);
+    let paused = format!(
+        "{}inserts are paused; if no operator runs, `publication-operator rebuild {} --lift` lets them in",
+        why.as_ref().map(|why| format!("{}; ", why.message)).unwrap_or_default(),
+        object.spec.target
+    );
     let (reason, message): (Reason, &str) = match &why {
+        Some(why) if status.paused_since.is_some() => (why.code.into(), &paused),
+        None if status.paused_since.is_some() => (Word::Progressing.into(), &paused),
         Some(why) => (why.code.into(), &why.message),
         None if has_ended => {
             (Word::Published.into(), "every replica serves the new table, with every row of the old one")

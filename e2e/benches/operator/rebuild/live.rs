@@ -6,6 +6,7 @@ use publication_e2e::error::{Context, Error};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
 use publication_e2e::poll::{Seen, eventually};
+use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use publication_e2e::writers::{FIRST_ID, Writer, Writers, is_late};
 use publication_e2e::{Environment, Result};
 use serde::Deserialize;
@@ -49,8 +50,10 @@ impl<'a> Live<'a> {
         let new = format!("{old}__pub_new");
         shape.create(env, &name, shape.old_key()).await?;
         shape.create(env, &format!("{name}__pub_new"), shape.new_key()).await?;
-        for month in 202_601..=202_603 {
-            long(env, &format!("ALTER TABLE {old} ATTACH PARTITION {month} FROM {DATABASE}.{SOURCE}"))
+        let partitions =
+            long(env, &format!("SELECT DISTINCT _partition_id FROM {DATABASE}.{SOURCE}")).await?;
+        for id in partitions.lines() {
+            long(env, &format!("ALTER TABLE {old} ATTACH PARTITION ID '{id}' FROM {DATABASE}.{SOURCE}"))
                 .await?;
         }
         env.cluster.sql_everywhere(&format!("SYSTEM SYNC REPLICA {old}")).await?;
@@ -73,7 +76,11 @@ impl<'a> Live<'a> {
     pub async fn copy_and_exchange(&self) -> Result<Duration> {
         let Self { old, new, .. } = self;
         let begun = Instant::now();
-        long(self.env, &format!("INSERT INTO {new} SELECT * FROM {old}")).await?;
+        long(
+            self.env,
+            &format!("INSERT INTO {new} SETTINGS max_partitions_per_insert_block = 0 SELECT * FROM {old}"),
+        )
+        .await?;
         let copy = begun.elapsed();
         self.exchange().await?;
         let begun = Instant::now();
@@ -99,8 +106,7 @@ impl<'a> Live<'a> {
         long(self.env, &format!("DROP VIEW {old}_view {on}")).await.map(drop)
     }
 
-    /// From creating the object to `Succeeded`, and the longest pause.
-    pub async fn rebuild(&self) -> Result<(Duration, f64)> {
+    async fn create_rebuild(&self) -> Result<String> {
         let name = self.name.replace('_', "-");
         let manifest = json!({
             "apiVersion": "clickhouse.dpone.dev/v1alpha1",
@@ -109,12 +115,16 @@ impl<'a> Live<'a> {
             "spec": {
                 "clusterRef": {"name": CLUSTER_OBJECT, "namespace": PLATFORM}, "database": DATABASE,
                 "target": self.name, "candidate": format!("{}__pub_new", self.name),
-                // A Summing partition that gets inserts is copied in the pause.
-                "maxPauseSeconds": if self.shape == Shape::Summing { 600 } else { 10 },
             },
         });
-        let begun = Instant::now();
         self.env.control_plane.create(Kind::Rebuild, SPACE, manifest).await?;
+        Ok(name)
+    }
+
+    /// From creating the object to `Succeeded`, and the time of all pauses.
+    pub async fn rebuild(&self) -> Result<(Duration, f64)> {
+        let begun = Instant::now();
+        let name = self.create_rebuild().await?;
         let ended =
             |object: &Value| object["status"]["outcome"].is_string().then(|| object["status"].clone());
         let status = self.env.wait_for(Kind::Rebuild, SPACE, &name, WITHIN, "an outcome", ended).await?;
@@ -122,7 +132,19 @@ impl<'a> Live<'a> {
             return Err(Error::other(name, status));
         }
         let pauses = status["pauseMilliseconds"].as_array().into_iter().flatten().filter_map(Value::as_f64);
-        Ok((begun.elapsed(), pauses.reduce(f64::max).context("a pause")?))
+        Ok((begun.elapsed(), pauses.sum()))
+    }
+
+    /// Starts a rebuild, and returns while its pause is held open.
+    pub async fn paused(self) -> Result<Writers> {
+        let sealed = self.env.rule(
+            Rule::new(Fault::HoldAnswer)
+                .kind(StatementKind::Alter)
+                .containing("__pub_new` MODIFY SETTING max_parts"),
+        )?;
+        self.create_rebuild().await?;
+        sealed.reached(1, WITHIN).await?;
+        Ok(self.writers)
     }
 
     pub async fn peaks(&self) -> Result<Peaks> {

@@ -3,7 +3,12 @@
 mod live;
 mod shape;
 
+use std::time::Instant;
+
 use publication_e2e::cluster::query;
+use publication_e2e::kubernetes::Kind;
+use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
+use publication_e2e::operator::OperatorLaunch;
 use publication_e2e::{Environment, Result, demo};
 
 use crate::bed::{self, DATABASE};
@@ -32,7 +37,30 @@ pub async fn measure() -> Result<Vec<Figure>> {
     }
     let operator = env.operator(0)?.process().pid();
     figures.push(Figure::new("rebuild: operator's peak memory", "MiB", memory(operator, "VmHWM:")?));
+    figures.push(leader_killed(&mut env).await?);
     Ok(figures)
+}
+
+/// Two operators with the chart's lease. The time is from the death of the leader in a pause to the next acknowledged insert.
+async fn leader_killed(env: &mut Environment) -> Result<Figure> {
+    env.operator(0)?.kill9().await?;
+    let pod = |name: &str| {
+        OperatorLaunch::new(name, env.operator_kubeconfig.clone()).arg("--leader-elect").env("POD_NAME", name)
+    };
+    let (first, second) = (pod("first"), pod("second"));
+    let leader = env.launch_operator(first).await?;
+    let mut cluster =
+        env.control_plane.object(Kind::Cluster, PLATFORM, CLUSTER_OBJECT).await?.unwrap_or_default();
+    let mut proxied = env.publication_cluster();
+    proxied["spec"]["access"] = cluster["spec"]["access"].take();
+    bed::examined(env, &proxied).await?;
+    env.launch_operator(second).await?;
+    Shape::MergeTree.create(env, SOURCE, Shape::MergeTree.old_key()).await?;
+    let writers = Live::start(env, Shape::MergeTree, 0, "killed").await?.paused().await?;
+    env.operator(leader)?.kill9().await?;
+    let killed = Instant::now();
+    writers.acknowledged(1).await?;
+    Ok(Figure::new("rebuild: pause after the leader's death", "ms", ms(killed.elapsed())).goal(25_000.0))
 }
 
 async fn compare(env: &Environment, shape: Shape, rows: u64) -> Result<Vec<Figure>> {
@@ -57,7 +85,7 @@ async fn compare(env: &Environment, shape: Shape, rows: u64) -> Result<Vec<Figur
     figures.extend(table.judge(&name("operator")).await?.map(|figure| figure.goal(0.0)));
     figures.extend([
         Figure::new(name("rebuild"), "ms", ms(time)).against(ms(time_by_hand)).goal_times(1.5),
-        Figure::new(name("longest pause"), "ms", pause_ms).goal(2_000.0),
+        Figure::new(name("pause"), "ms", pause_ms).goal(500.0),
         Figure::new(name("longest statement"), "ms", peaks.statement_ms).against(by_hand.statement_ms),
         Figure::new(name("peak query memory"), "MiB", peaks.memory_mib).against(by_hand.memory_mib),
     ]);

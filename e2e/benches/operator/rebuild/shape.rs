@@ -13,6 +13,8 @@ pub enum Shape {
     Summing,
     /// A MergeTree of 100 columns.
     Wide,
+    /// A MergeTree of 400 partitions.
+    Partitioned,
 }
 
 fn listed(variable: &str) -> Option<Vec<String>> {
@@ -21,7 +23,7 @@ fn listed(variable: &str) -> Option<Vec<String>> {
 }
 
 impl Shape {
-    const ALL: [Self; 4] = [Self::MergeTree, Self::Replacing, Self::Summing, Self::Wide];
+    const ALL: [Self; 5] = [Self::MergeTree, Self::Replacing, Self::Summing, Self::Wide, Self::Partitioned];
 
     pub fn selected() -> Result<Vec<Self>> {
         let Some(names) = listed("BENCH_ENGINE") else { return Ok(Self::ALL.to_vec()) };
@@ -66,18 +68,20 @@ impl Shape {
     pub async fn create(self, env: &Environment, table: &str, key: &str) -> Result<()> {
         let keeper = "'/clickhouse/tables/{uuid}/{shard}', '{replica}'";
         let engine = match self {
-            Self::MergeTree | Self::Wide => format!("ReplicatedMergeTree({keeper})"),
+            Self::MergeTree | Self::Partitioned | Self::Wide => format!("ReplicatedMergeTree({keeper})"),
             Self::Replacing => format!("ReplicatedReplacingMergeTree({keeper}, at)"),
             Self::Summing => format!("ReplicatedSummingMergeTree({keeper}, hits)"),
         };
         // The writers leave these to their defaults.
         let more = match self {
-            Self::MergeTree | Self::Replacing => String::new(),
+            Self::MergeTree | Self::Partitioned | Self::Replacing => String::new(),
             Self::Summing => ", hits UInt64 DEFAULT 1".to_owned(),
             Self::Wide => (3..100).map(attribute).collect(),
         };
+        let partition =
+            if self == Self::Partitioned { "intDiv(toUInt32(at), 16790)" } else { "toYYYYMM(at)" };
         let definition =
-            format!("({EVENTS}{more}) ENGINE = {engine} PARTITION BY toYYYYMM(at) ORDER BY ({key})");
+            format!("({EVENTS}{more}) ENGINE = {engine} PARTITION BY {partition} ORDER BY ({key})");
         env.cluster.create_table(DATABASE, table, &definition).await
     }
 }
@@ -91,5 +95,8 @@ fn attribute(n: u32) -> String {
 }
 
 pub fn load(table: &str, rows: u64) -> String {
-    format!("INSERT INTO {DATABASE}.{table} (id, user_id, at) {}", events(rows))
+    format!(
+        "INSERT INTO {DATABASE}.{table} (id, user_id, at) SETTINGS max_partitions_per_insert_block = 0, min_insert_block_size_rows = 25000000, min_insert_block_size_bytes = 500000000 {}",
+        events(rows)
+    )
 }

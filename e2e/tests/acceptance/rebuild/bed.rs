@@ -120,7 +120,10 @@ impl Stage {
     /// A killed server loses what its Buffer table holds. A Distributed queue sends an unanswered insert again, which by default
     /// only the table deduplicates, and not its views.
     pub async fn writers_that_survive_a_server(&self) -> Result<Writers> {
-        self.start_writers(&["spread", "stored", "nothing"], RESENT).await
+        let mut writers = self.start_writers(&["spread", "stored", "nothing"], RESENT).await?;
+        // A server that is down does not answer, and one that starts has read-only tables.
+        writers.expected_errors = &[None, Some(242)];
+        Ok(writers)
     }
 
     async fn start_writers(&self, through: &[&str], queued: &'static [(&str, &str)]) -> Result<Writers> {

@@ -2,6 +2,7 @@
 
 use super::bed::{LONG, OLD, ROWS};
 use super::{ALL_WAYS, NEW_KEY, PAUSED, SEALED, on};
+use crate::commands::cli::{run, text};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, condition};
@@ -128,6 +129,14 @@ pub async fn audit(s: &mut Stage) -> Result<()> {
     exchange.release();
     let status = s.rebuild_says("Failed", "has 7 rows that were not copied").await?;
     let old = format!("{}.{}", s.database, status["retainedTable"].as_str().unwrap());
+
+    let args = ["rebuild", "events", "-n", SPACE, "--database", &s.database];
+    let said = text(&run(s.env.control_plane.kubeconfig(), &args, "").await?);
+    let late = said
+        .lines()
+        .find(|line| line.contains("SELECT * FROM"))
+        .ok_or_else(|| Error::other("no query", &said))?;
+    s.everywhere_gives(late, &s.on_first("SELECT * FROM {db}.loaded").await?).await?;
 
     let is_kept = |cluster: &Value| {
         condition(cluster, "ExpiryBlocked")?["message"].as_str()?.contains("audit").then_some(())

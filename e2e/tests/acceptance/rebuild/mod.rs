@@ -9,6 +9,7 @@ mod model;
 mod refusals;
 mod scale;
 mod trial;
+mod writers;
 
 use crate::case::{Case, case};
 use crate::shapes::{ONE_SERVER, TWO_BY_TWO};
@@ -20,7 +21,7 @@ use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use publication_e2e::writers::{EVENTS, events};
 use serde_json::{Value, json};
 
-pub const AREA: &[&[Case]] = &[CASES, command::CASES, scale::CASES];
+pub const AREA: &[&[Case]] = &[CASES, command::CASES, scale::CASES, writers::CASES];
 
 const CASES: &[Case] = &[
     case("rebuild_under_writers", 2, |s| Box::pin(under_writers(s))).by_default(),
@@ -138,7 +139,8 @@ async fn with_other_columns(s: &mut Stage) -> Result<()> {
     .await?;
     let rows = "SELECT count(), sum(cityHash64(toString((id, `it's`, drawn, next)))) FROM {db}.events";
     let before = s.on_first(rows).await?;
-    s.rebuild(json!({"dropColumns": ["gone"], "maxBytesPerSecond": "100Mi"})).await?;
+    s.rebuild(json!({"dropColumns": ["gone"], "accept": ["ChangedColumns"], "maxBytesPerSecond": "100Mi"}))
+        .await?;
     s.rebuild_is("outcome", "Succeeded").await?;
     s.everywhere_gives(rows, &before).await?;
     s.everywhere_gives(

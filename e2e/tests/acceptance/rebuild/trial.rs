@@ -119,6 +119,13 @@ impl<'a> Trial<'a> {
 
     /// Starts a rebuild with these further fields. It waits for [`Self::switch`].
     pub async fn start(&self, mut spec: Value) -> Result<()> {
+        // The test's own inserts have the old columns.
+        let accepted = spec["accept"].as_array().cloned().unwrap_or_default();
+        spec["accept"] = accepted.into_iter().chain([json!("ChangedColumns")]).collect();
+        self.start_with_only(spec).await
+    }
+
+    pub async fn start_with_only(&self, mut spec: Value) -> Result<()> {
         spec["target"] = json!(self.target);
         spec["candidate"] = json!(self.candidate);
         spec["cutover"] = json!("Manual");

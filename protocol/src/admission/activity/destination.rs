@@ -29,6 +29,20 @@ pub(super) fn of_query(query: &RunningQuery) -> Vec<TableName> {
     found.into_iter().flatten().collect()
 }
 
+/// What follows the table, or the table function, of an INSERT.
+pub(crate) fn after_destination(query: &RunningQuery) -> Vec<Token> {
+    let tokens = lex(&query.head);
+    let rest = after(&tokens, &["INSERT", "INTO"]).unwrap_or_default();
+    let rest = match strip(rest, &["TABLE"]).unwrap_or(rest) {
+        [keyword, _, call @ ..] if keyword.is_word("FUNCTION") => {
+            &call[crate::sql::parse::parenthesised(call).map_or(0, |arguments| arguments.len() + 2)..]
+        }
+        [_, Token::Symbol('.'), _, rest @ ..] | [_, rest @ ..] => rest,
+        [] => &[],
+    };
+    rest.to_vec()
+}
+
 /// The table of an ALTER or a TRUNCATE.
 pub(crate) fn altered(query: &RunningQuery) -> Option<TableName> {
     let tokens = lex(&query.head);

@@ -57,7 +57,8 @@ impl Inlets {
         self.routes.iter().filter(|(from, _)| from == table).count()
     }
 
-    fn after<'a>(&'a self, table: &'a TableName) -> impl Iterator<Item = &'a TableName> {
+    /// The inlets that this one passes its rows to.
+    pub(crate) fn after<'a>(&'a self, table: &'a TableName) -> impl Iterator<Item = &'a TableName> {
         let leaving = self.routes.iter().filter(move |(from, _)| from == table && !self.is_end(table));
         leaving.filter_map(|(_, to)| self.named(to))
     }

@@ -7,12 +7,14 @@ use super::site::Site;
 use super::{Run, Step, query_log};
 use crate::observation::rebuild::{Look, LookAsk, Server, Table};
 use crate::observation::unread::read_failures;
-use crate::rebuild::chunk::left;
+use crate::rebuild::chunk::{Chunk, left};
 use crate::record::rebuild::{Ending, Group};
+use std::collections::BTreeMap;
 
 const AUTHENTICATION_FAILED: u32 = 516;
 
-pub(super) async fn audit<S: Site>(run: &Run<'_, S>, before: &Look) -> Step<Ending> {
+/// Gives the record its ending.
+pub(super) async fn audit<S: Site>(run: &mut Run<'_, S>, before: &Look) -> Step<()> {
     let record = &run.record;
     let old = |look: &Look| -> Vec<(Server, Table)> {
         let own =
@@ -32,16 +34,26 @@ pub(super) async fn audit<S: Site>(run: &Run<'_, S>, before: &Look) -> Step<Endi
     let tables = old(&look);
     let was_altered = tables.iter().any(|(_, table)| !record.designs.contains(&table.design()));
     let mut late_rows = (has_lost_a_part || was_altered).then_some(0);
+    let mut late_blocks = BTreeMap::new();
     for group in &record.groups {
         let own = Vec::from_iter(
             tables.iter().filter(|(server, table)| server.group_of(table) == group.tables.old),
         );
-        if !is_as_sealed(run, group, &own).await? {
-            *late_rows.get_or_insert(0) +=
-                own.iter().map(|(_, table)| left(group, table).rows).max().unwrap_or(0);
+        if is_as_sealed(run, group, &own).await? {
+            continue;
+        }
+        let rows = late_rows.get_or_insert(0);
+        let late = own.iter().map(|(server, table)| (left(group, table).rows, server, table));
+        if let Some((more @ 1.., server, table)) = late.max_by_key(|(rows, ..)| *rows) {
+            *rows += more;
+            let ranges = Chunk::all(group, &table.ends).ranges;
+            late_blocks
+                .insert(server.label.clone(), ranges.into_iter().map(|(id, it)| (id, it.start)).collect());
         }
     }
-    Ok(Ending::Switched { old_table, late_rows })
+    run.record.late_blocks = late_blocks;
+    run.record.ending = Some(Ending::Switched { old_table, late_rows });
+    Ok(())
 }
 
 async fn is_as_sealed<S: Site>(run: &Run<'_, S>, group: &Group, replicas: &[&(Server, Table)]) -> Step<bool> {

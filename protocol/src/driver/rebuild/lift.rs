@@ -1,10 +1,11 @@
 //! Y-6 to Y-8: ends a pause, audits the old table, and restores the settings. Each step follows from what the servers show.
 
 use super::audit::audit;
-use super::pause::{Inserts, POLL_MS, inserts};
+use super::drain::writes;
+use super::pause::named;
 use super::settings::{Change, alter, remembered};
-use super::site::{Site, Statement};
-use super::{Run, Step, Stop};
+use super::site::{Background, Site, Statement, Writes};
+use super::{POLL_MS, Run, Step, Stop};
 use crate::authority::PendingCas;
 use crate::driver::cas;
 use crate::driver::intent::{invariant, release};
@@ -13,7 +14,6 @@ use crate::observation::unread::read_failures;
 use crate::record::rebuild::{Ending, Rebuild, Stage};
 use crate::record::{self, Extension, Record, Slot};
 use crate::sql::marks::Mark;
-use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::identity::target_key;
 use crate::types::phase::Phase;
@@ -78,7 +78,7 @@ async fn fence<S: Site>(run: &Run<'_, S>) -> Step<Fate> {
 
 /// Returns when no table is paused, and when all settings are restored if the rebuild has an ending.
 /// `earlier` keeps the inserts that were running at the end of the switch.
-pub(super) async fn lift<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Inserts>) -> Step<()> {
+pub(super) async fn lift<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Writes>) -> Step<()> {
     if !matches!(run.record.stage, Stage::Lifting | Stage::Ended) {
         run.record.stage = Stage::Lifting;
         run.save().await?;
@@ -133,12 +133,11 @@ enum Turn {
     Waits(&'static str),
 }
 
-async fn turn<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Inserts>, is_renewed: bool) -> Step<Turn> {
+async fn turn<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Writes>, is_renewed: bool) -> Step<Turn> {
+    let begun_ms = run.site.now().wall_ms;
     let fate = fence(run).await?;
-    let feeders =
-        run.record.feeders.iter().flatten().cloned().map(|(database, table)| TableName { database, table });
     let ask = LookAsk {
-        others: feeders.collect(),
+        others: run.record.feeders.iter().flatten().map(named).collect(),
         parts_of: Vec::new(),
         hurried: true,
         ..LookAsk::of(&run.record.names)
@@ -170,7 +169,7 @@ async fn turn<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Inserts>, is_r
     if !(look.servers.is_empty() || look.servers.iter().any(is_paused))
         && let Some(since_ms) = run.record.paused_ms.take()
     {
-        run.record.pauses_ms.push(run.site.now().wall_ms.saturating_sub(since_ms));
+        run.record.pauses_ms.push(begun_ms.saturating_sub(since_ms));
         run.record.pauses_ms.drain(..run.record.pauses_ms.len().saturating_sub(PAUSES_KEPT));
         run.save().await?;
     }
@@ -179,11 +178,15 @@ async fn turn<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Inserts>, is_r
         Fate::Dispatched => Ok(Turn::Waits("waiting for the publication to switch every replica")),
         Fate::Switched if !matches!(run.record.ending, Some(Ending::Switched { .. })) => {
             // An insert that found the old table by name may start on it as soon as that is no longer paused.
-            let running = inserts(run.site, &run.record.names).await?;
+            let background =
+                Background { has_buffer: false, consumers: run.record.consumers.iter().map(named).collect() };
+            let running = writes(run.site, &run.record.names, &background).await?;
             *earlier = Some(earlier.as_ref().map_or_else(|| running.clone(), |before| before & &running));
-            if earlier.as_ref().is_some_and(Inserts::is_empty) {
-                run.record.ending = Some(audit(run, &look).await?);
+            if earlier.as_ref().is_some_and(Writes::is_empty) {
+                audit(run, &look).await?;
                 run.save().await?;
+            } else {
+                run.site.sleep(LATE_POLL_MS).await;
             }
             Ok(Turn::Waits("auditing the old table, once its running inserts have ended"))
         }

@@ -6,12 +6,14 @@
 
 mod audit;
 mod copy;
+mod drain;
 mod failure;
 mod journal;
 mod lift;
 mod pair;
 mod pause;
 mod query_log;
+mod rehearsal;
 mod settings;
 pub(crate) mod site;
 mod steps;
@@ -43,6 +45,8 @@ use survey::first_survey;
 /// Each round leaves parts in the candidate, so a rebuild that waits for a person takes its time.
 const IDLE_MS: u64 = 5_000;
 const RETRY_MS: u64 = 500;
+/// While inserts are paused.
+const POLL_MS: u64 = 15;
 
 /// What a TableRebuild and its surroundings ask for.
 #[derive(Debug, Clone)]
@@ -120,6 +124,8 @@ pub struct View {
     /// The writers, each with what it will notice.
     pub writers: Vec<String>,
     pub warnings: Vec<String>,
+    /// By user. None until the query logs have been read after a pause.
+    pub refused_inserts: Option<BTreeMap<String, u64>>,
 }
 
 impl View {
@@ -146,7 +152,7 @@ pub struct Memory {
     steps: Steps,
     /// Until then an earlier ALTER may arrive, so the record stays in [`Stage::Lifting`]. By the monotonic clock.
     late_until_ms: u64,
-    inserts_at_switch: Option<pause::Inserts>,
+    inserts_at_switch: Option<site::Writes>,
 }
 
 /// How a pass has ended. The rebuild is over if the record in [`Memory::view`] is in [`Stage::Ended`].
@@ -271,6 +277,10 @@ async fn with_record<S: Site>(site: &S, request: &Request, memory: &mut Memory) 
     }
     if run.record.stage.may_pause() || run.record.ending.is_some() {
         lift::lift(&mut run, inserts_at_switch).await?;
+        if !run.record.pauses_ms.is_empty() {
+            // A log that cannot be read must not keep the rebuild from ending.
+            run.view.refused_inserts = query_log::refused_inserts(site, &run.record).await.ok();
+        }
     } else if run.view.record.as_ref() != Some(&run.record) {
         run.save().await?;
     }
@@ -326,9 +336,11 @@ async fn start<S: Site>(
         hidden_changes: 0,
         replaced: Vec::new(),
         feeders: Vec::new(),
+        consumers: Vec::new(),
         paused_ms: None,
         pauses_ms: Vec::new(),
         attempts: Attempts { generation: request.generation, pauses: 0 },
         ending: None,
+        late_blocks: BTreeMap::new(),
     })
 }

@@ -3,7 +3,8 @@
 use super::failure::done;
 use super::site::Site;
 use super::{Step, Stop, settings};
-use crate::authority::local::SyncAsk;
+use crate::authority::local::{LocalOutcome, SyncAsk};
+use crate::driver::ports::Catalog;
 use crate::observation::rebuild::{Both, Ends, Look, Server, Table};
 use crate::observation::unread::read_failures;
 use crate::record::rebuild::Rebuild;
@@ -14,6 +15,7 @@ use crate::types::identity::Names;
 use crate::types::rule::Rule;
 
 const SYNC_SECONDS: u64 = 10;
+const TIMEOUT_EXCEEDED: u32 = 159;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Pair<'a> {
@@ -108,8 +110,15 @@ pub(super) async fn sync(site: &impl Site, mut tables: Vec<(&Server, &Table)>) -
         table: table.name.clone(),
         wait_seconds: SYNC_SECONDS,
     });
-    let outcomes = site.sync(&Vec::from_iter(asks)).await;
+    let outcomes = site.catalog().sync(&Vec::from_iter(asks)).await;
     for ((server, table), outcome) in tables.iter().zip(outcomes) {
+        if outcome == LocalOutcome::Failed(TIMEOUT_EXCEEDED) {
+            let message = format!(
+                "waiting for {}, which is behind: it has not fetched all parts of {}",
+                server.label, table.name.table
+            );
+            return Err(Rule::Y4.waits(ErrorCode::CandidateNotConverged, message));
+        }
         done(&format!("SYSTEM SYNC REPLICA {}", table.name.table), &server.label, outcome)?;
     }
     Ok(())

@@ -1,12 +1,13 @@
 //! Y-4 to Y-6: pauses the writers, copies the remainder, and lets the publication dispatch.
 
 use super::copy::{Copier, Round};
+use super::drain::drain;
 use super::lift::{Fate, publication};
 use super::pair::{Pair, sync, sync_both, uncommitted};
 use super::site::Site;
 use super::survey::Survey;
-use super::{Run, Step, settings};
-use crate::admission::activity::Inlets;
+use super::together::within;
+use super::{POLL_MS, Run, Step, settings};
 use crate::admission::rebuild::unchanged;
 use crate::observation::rebuild::{Look, LookAsk, Server, Table};
 use crate::observation::unread::read_failures;
@@ -15,48 +16,23 @@ use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
-use crate::types::identity::{Names, ServerUuid};
+use crate::types::identity::Names;
 use crate::types::rule::Rule;
-use std::collections::BTreeSet;
 
-pub(super) const POLL_MS: u64 = 15;
-
-/// Running statements, by server and query id.
-pub(super) type Inserts = BTreeSet<(ServerUuid, String)>;
+/// How long the status may take to show the pause.
+const SHOWN_WITHIN_MS: u64 = 5_000;
 
 pub(super) fn waits(message: impl Into<String>) -> Finding {
     Rule::Y4.waits(ErrorCode::CandidateNotConverged, message)
 }
 
-/// The running statements that can add rows to the target.
-pub(super) async fn inserts(site: &impl Site, names: &Names) -> Result<Inserts, Finding> {
-    let activity = site.activity().await;
-    read_failures(&activity.failures).map_or(Ok(()), Err)?;
-    let inlets = Inlets::of(LookAsk::of(names).target, &activity.members);
-    let all = activity.members.iter().flat_map(|its| its.queries.iter().map(move |query| (its, query)));
-    let writing = all.filter(|(_, query)| inlets.entered_by(query).is_some());
-    Ok(writing.map(|(its, query)| (its.server_uuid.clone(), query.id.clone())).collect())
-}
-
-/// Waits for the inserts and Buffer flushes that are running now. ClickHouse checks the pause only when one starts.
-pub(super) async fn drain(site: &impl Site, names: &Names, has_buffer: bool) -> Step<()> {
-    let mut flushing = if has_buffer { site.flushing().await? } else { BTreeSet::new() };
-    let mut running = inserts(site, names).await?;
-    while !running.is_empty() {
-        site.sleep(POLL_MS).await;
-        running = &running & &inserts(site, names).await?;
-    }
-    while !flushing.is_empty() {
-        flushing = &flushing & &site.flushing().await?;
-    }
-    Ok(())
+pub(super) fn named((database, table): &(String, String)) -> TableName {
+    TableName { database: database.clone(), table: table.clone() }
 }
 
 /// The levels of feeding tables, then the target, and last the candidate.
 fn levels(names: &Names, feeders: &[Vec<(String, String)>]) -> Vec<Vec<TableName>> {
     let own = [&names.target, &names.candidate].map(|table| vec![(names.database.clone(), table.clone())]);
-    let named =
-        |(database, table): &(String, String)| TableName { database: database.clone(), table: table.clone() };
     feeders.iter().chain(&own).map(|level| level.iter().map(named).collect()).collect()
 }
 
@@ -85,16 +61,28 @@ pub(super) async fn begin<S: Site>(run: &mut Run<'_, S>, survey: &Survey) -> Ste
         record.uuids.new.insert(pair.tables.new.uuid.clone());
     }
     record.feeders.clone_from(&survey.feeders);
-    (record.stage, record.paused_ms) = (Stage::Paused, Some(run.site.now().wall_ms));
+    record.consumers = survey.consumers.keys().map(|it| (it.database.clone(), it.table.clone())).collect();
+    record.stage = Stage::Paused;
+    record.paused_ms = Some(run.site.now().wall_ms);
     record.attempts.pauses += 1;
     run.save().await?;
-    let taken = run.journal.take_turn(turn.as_ref()).await;
-    if taken.is_err() {
-        // Another rebuild was faster. No table was paused, so this was no attempt.
-        run.record.paused_ms = None;
-        run.record.attempts.pauses -= 1;
-    }
-    taken
+    let allowed = run.journal.take_turn(turn.as_ref()).await.and(wait_until_shown(run.site).await);
+    // No table is paused yet. So the pause counts from now, or else this was no attempt.
+    run.record.paused_ms = allowed.is_ok().then(|| run.site.now().wall_ms);
+    run.record.attempts.pauses -= u32::from(allowed.is_err());
+    allowed
+}
+
+/// If the operator dies in the pause, only the status tells people why inserts fail.
+async fn wait_until_shown(site: &impl Site) -> Step<()> {
+    let shown = async {
+        while !site.shows_the_pause() {
+            site.sleep(POLL_MS).await;
+        }
+    };
+    Ok(within(site, SHOWN_WITHIN_MS, shown)
+        .await
+        .ok_or_else(|| waits("waiting until the status can be written"))?)
 }
 
 /// Returns when the publication has dispatched. `doing` names the present step, for when the time runs out.
@@ -109,57 +97,50 @@ pub(super) async fn switch<S: Site>(
     let candidate = levels.pop().unwrap_or_default();
     for level in levels {
         *doing = "pausing the tables";
-        pause(run, survey, level).await?;
+        pause(run, survey, &level).await?;
+        let background = survey.background(|table| level.contains(table));
         *doing = "waiting for running inserts";
-        drain(site, &names, survey.has_buffer).await?;
+        drain(site, &names, &background).await?;
     }
     *doing = "copying and comparing the remainder";
     let (everywhere, groups) = (Pair::all(&names, &survey.look)?, Pair::copiers(&run.record, &survey.look)?);
     sync(site, groups.iter().map(Pair::target).collect()).await?;
     while !complete(run, copier, survey, (&everywhere, &groups)).await? {
-        stay(site)?;
+        site.sleep(POLL_MS).await;
     }
     *doing = "waiting for the replicas to show the same parts";
-    pause(run, survey, candidate).await?;
+    pause(run, survey, &candidate).await?;
     // One replica may have done a merge that another has not.
     while unchanged(&run.record, &site.look(&LookAsk::of(&names)).await).is_err() {
-        stay(site)?;
+        site.sleep(POLL_MS).await;
         complete(run, copier, survey, (&everywhere, &groups)).await?;
     }
     run.record.stage = Stage::Sealed;
     run.save().await?;
     *doing = "waiting for the publication";
     while publication(run).await?.0 == Fate::Unchanged {
-        stay(site)?;
         site.sleep(POLL_MS * 2).await;
     }
     Ok(())
 }
 
-/// Returns when every replica shows the tables as paused.
-async fn pause<S: Site>(run: &mut Run<'_, S>, survey: &Survey, level: Vec<TableName>) -> Step<()> {
+/// Returns when the tables are paused on every replica.
+async fn pause<S: Site>(run: &mut Run<'_, S>, survey: &Survey, level: &[TableName]) -> Step<()> {
     if !run.journal.is_fresh() {
         run.save().await?;
     }
     let paused = |(server, table)| (server, table, Mark::Pause, Some(Mark::Pause.value().to_owned()));
-    settings::alter(run, among(&survey.look, &level).map(paused).collect()).await?;
-    let ask = LookAsk { others: level, parts_of: Vec::new(), ..LookAsk::of(&run.record.names) };
+    settings::alter(run, among(&survey.look, level).map(paused).collect()).await?;
     // In a `Replicated` database the other replicas follow the log.
-    loop {
+    let ask = LookAsk { others: level.to_vec(), parts_of: Vec::new(), ..LookAsk::of(&run.record.names) };
+    let mut is_pending = among(&survey.look, level).any(|(_, table)| table.in_replicated_database);
+    while is_pending {
+        run.site.sleep(POLL_MS).await;
         let look = run.site.look(&ask).await;
         read_failures(&look.failures).map_or(Ok(()), Err)?;
-        if among(&look, &ask.others).all(|(_, table)| table.has(Mark::Pause)) {
-            return Ok(());
-        }
+        is_pending = among(&look, level).any(|(_, table)| !table.has(Mark::Pause));
     }
-}
-
-fn stay(site: &impl Site) -> Result<(), Finding> {
-    if site.is_interrupted() {
-        Err(waits("the operator is stopping, or the object has changed"))
-    } else {
-        Ok(())
-    }
+    Ok(())
 }
 
 /// Copies what is left. True if nothing more has arrived, and the record has the versions that the proof has compared.

@@ -2,15 +2,33 @@
 
 use super::failure::done;
 use super::site::{Logged, Site};
-use crate::admission::activity::altered;
+use crate::admission::activity::{Inlets, altered};
+use crate::observation::rebuild::LookAsk;
 use crate::rebuild::changes::Partitions;
 use crate::record::rebuild::{Group, Rebuild};
 use crate::types::finding::Finding;
+use std::collections::BTreeMap;
 
 /// A server keeps its last seconds of queries in memory.
 pub(super) async fn flush(site: &impl Site) -> Result<(), Finding> {
     let outcomes = site.flush_logs().await;
     outcomes.into_iter().try_for_each(|(server, outcome)| done("SYSTEM FLUSH LOGS", &server, outcome))
+}
+
+/// How many inserts of each user the pauses have refused.
+pub(super) async fn refused_inserts(
+    site: &impl Site,
+    record: &Rebuild,
+) -> Result<BTreeMap<String, u64>, Finding> {
+    flush(site).await?;
+    let inlets = Inlets::of(LookAsk::of(&record.names).target, &site.activity().await.members);
+    let mut by_user = BTreeMap::new();
+    for (query, count) in site.refused_inserts(record.started_seconds).await? {
+        if inlets.entered_by(&query).is_some() {
+            *by_user.entry(query.user).or_default() += count;
+        }
+    }
+    Ok(by_user)
 }
 
 /// The statements since the rebuild's start whose effect a merge or a later mutation can hide from `system.parts`.

@@ -2,15 +2,15 @@
 
 use super::View;
 use crate::admission::activity::{ActivityAnswer, RunningQuery};
-use crate::authority::local::{LocalOutcome, SyncAsk};
-use crate::driver::ports::{ControlTable, Environment};
+use crate::authority::local::LocalOutcome;
+use crate::driver::ports::{Catalog, ControlTable, Environment};
 use crate::observation::rebuild::{Both, Ends, Look, LookAsk, Mutation};
 use crate::rebuild::chunk::{Chunk, Ranges};
 use crate::rebuild::identity::Scan;
 use crate::rebuild::method::Method;
 use crate::rebuild::side::Structure;
 use crate::rebuild::storage::Storage;
-use crate::rebuild::writers::Writer;
+use crate::rebuild::writers::{Profile, Writer};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
@@ -25,9 +25,13 @@ pub const MISFIT: u32 = 20_000;
 /// The servers, and the process around the rebuild.
 pub trait Site: Environment + Sync {
     fn control(&self) -> &(impl ControlTable + Sync);
-    fn look(&self, ask: &LookAsk) -> impl Future<Output = Look> + Send;
-    fn activity(&self) -> impl Future<Output = ActivityAnswer> + Send;
-    fn sync(&self, asks: &[SyncAsk]) -> impl Future<Output = Vec<LocalOutcome>> + Send;
+    fn catalog(&self) -> &(impl Catalog + Sync);
+    fn look(&self, ask: &LookAsk) -> impl Future<Output = Look> + Send {
+        self.catalog().look(ask)
+    }
+    fn activity(&self) -> impl Future<Output = ActivityAnswer> + Send {
+        self.catalog().activity()
+    }
     fn describe(&self, names: &Names) -> impl Future<Output = Result<Description, Finding>> + Send;
     /// `SYSTEM FLUSH LOGS` on every server, with the name of each.
     fn flush_logs(&self) -> impl Future<Output = Vec<(String, LocalOutcome)>> + Send;
@@ -50,8 +54,13 @@ pub trait Site: Environment + Sync {
     ) -> impl Future<Output = Result<Option<Vec<Writer>>, Finding>> + Send;
     /// Y-4: whether the DDL queue has an unfinished entry.
     fn has_backlog(&self) -> impl Future<Output = Result<bool, Finding>> + Send;
-    /// Y-4: the servers on which a Buffer table is flushing, which no process list shows.
-    fn flushing(&self) -> impl Future<Output = Result<BTreeSet<ServerUuid>, Finding>> + Send;
+    /// Y-4.
+    fn background_writes(&self, of: &Background) -> impl Future<Output = Result<Writes, Finding>> + Send;
+    /// Y-9: the logged inserts since this time that a pause or a switch has refused, each kind with its number.
+    fn refused_inserts(
+        &self,
+        since_seconds: u64,
+    ) -> impl Future<Output = Result<Vec<(RunningQuery, u64)>, Finding>> + Send;
     /// Y-2: the lowest uncommitted block of each partition below these Keeper paths.
     fn uncommitted(
         &self,
@@ -72,12 +81,26 @@ pub trait Site: Environment + Sync {
     fn sleep(&self, ms: u64) -> impl Future<Output = ()> + Send;
     /// The rebuild has made progress, or its record has changed.
     fn announce(&self, view: &View);
+    /// Whether people can see the announced pause yet.
+    fn shows_the_pause(&self) -> bool;
     /// The process is stopping or the object has changed, so no pause begins or lasts.
     fn is_interrupted(&self) -> bool;
 }
 
+/// Running writes, each with its server and a text that stays the same until it has ended.
+pub type Writes = BTreeSet<(ServerUuid, String)>;
+
+/// The writers that no process list shows.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Background {
+    pub has_buffer: bool,
+    /// Kafka tables.
+    pub consumers: Vec<TableName>,
+}
+
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Description {
+    pub profiles: Vec<Profile>,
     pub structures: Both<Structure>,
     pub storage: Vec<Storage>,
     /// A row policy hides rows of the target from the user that copies them.
@@ -103,9 +126,10 @@ pub enum Question {
     Landed(Ranges),
     /// Y-3: a row if the candidate has any of these.
     Undeleted(Deletion),
-    /// Y-3: a row if the tables differ in the number of rows that are alive at this time. With ranges of the target, a row for each
-    /// of its partitions that differs.
-    Miscounted { ranges: Option<Ranges>, alive_at_seconds: u64 },
+    /// Y-3: how many rows of each of these parts are alive at this time. The answer has the part in place of a partition.
+    Alive { table: TableName, parts: Vec<String>, alive_at_seconds: u64 },
+    /// Y-3: a row for each partition in which these ranges of the target have another number of such rows than the candidate.
+    Miscounted { ranges: Ranges, alive_at_seconds: u64 },
     /// Y-11: a row if the scan finds a fault, in these ranges of the target or between them and its other rows below `ends`.
     Scan { scan: Scan, ranges: Ranges, ends: Ends, keys: Keys },
     /// Y-1: fails unless the expression has a value for each of these rows.

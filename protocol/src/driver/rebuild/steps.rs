@@ -4,6 +4,7 @@ use super::copy::{Copier, Round};
 use super::pair::Pair;
 use super::pause::{self, waits};
 use super::query_log::HiddenChanges;
+use super::rehearsal::{Rehearsal, time_the_drain, time_the_seal};
 use super::site::Site;
 use super::survey::{Survey, survey};
 use super::together::within;
@@ -53,9 +54,11 @@ impl Steps {
         self.catch_up(run, &method).await?;
         wait_for_checks_and_cutover(run)?;
         self.wait_until_a_pause_can_succeed(run)?;
+        // The first count may take minutes, which would outdate the survey.
+        time_the_seal(run, &mut self.copier, &method).await?;
         let survey = survey_for_the_pause(run).await?;
         self.follow_hidden_changes(run, &method).await?;
-        self.catch_up(run, &method).await?;
+        self.rehearse(run, &survey).await?;
         self.pause_and_switch(run, &survey).await
     }
 
@@ -91,8 +94,17 @@ impl Steps {
         Ok(method)
     }
 
-    /// One round. It passes if that has caught up, and was short enough for a pause to hold another.
-    async fn catch_up<S: Site>(&mut self, run: &mut Run<'_, S>, method: &Method) -> Step<()> {
+    async fn rehearse<S: Site>(&mut self, run: &mut Run<'_, S>, survey: &Survey) -> Step<()> {
+        let rehearsal = Rehearsal {
+            drain_ms: time_the_drain(run, &survey.background(|_| true)).await?,
+            round_ms: self.catch_up(run, &survey.method).await?,
+            seal_ms: time_the_seal(run, &mut self.copier, &survey.method).await?,
+        };
+        Ok(rehearsal.fits(run.request.max_pause_ms)?)
+    }
+
+    /// One round, and its time. It passes if that has caught up, and was short enough for a pause to hold another.
+    async fn catch_up<S: Site>(&mut self, run: &mut Run<'_, S>, method: &Method) -> Step<u64> {
         match self.copier.pace.wait_ms(run.throttle(), run.site.now().boot_ms) {
             0 => {}
             ms if ms <= IDLE_MS => run.site.sleep(ms).await,
@@ -106,16 +118,11 @@ impl Steps {
             return Err(Stop::Later(0, None));
         }
         run.view.caught_up_ms = Some(begun.wall_ms);
-        let needed_ms = 2 * (run.site.now().boot_ms - begun.boot_ms);
-        if needed_ms > run.request.max_pause_ms {
-            let message = format!(
-                "copying and checking the newest rows needs a pause of {} s; if that lasts, raise maxPauseSeconds or maxBytesPerSecond",
-                needed_ms.div_ceil(1_000)
-            );
-            return Err(Stop::Later(0, Some(waits(message))));
-        }
+        let round_ms = run.site.now().boot_ms - begun.boot_ms;
+        let alone = Rehearsal { round_ms, ..Rehearsal::default() };
+        alone.fits(run.request.max_pause_ms).map_err(|why| Stop::Later(0, Some(why)))?;
         run.record.stage = Stage::Proved;
-        Ok(())
+        Ok(round_ms)
     }
 
     fn wait_until_a_pause_can_succeed<S: Site>(&self, run: &Run<'_, S>) -> Step<()> {
@@ -163,6 +170,7 @@ impl Steps {
             Some(Ok(())) => waits("the statement was not sent"),
             Some(Err(Stop::Wait(why))) => why,
             Some(Err(stop)) => return Err(stop),
+            None if site.is_interrupted() => waits("the operator is stopping, or the object has changed"),
             None => waits(format!("maxPauseSeconds ran out while {doing}")),
         };
         self.backoff =
@@ -195,9 +203,6 @@ fn wait_for_checks_and_cutover<S>(run: &Run<'_, S>) -> Step<()> {
 
 async fn survey_for_the_pause<S: Site>(run: &mut Run<'_, S>) -> Step<Survey> {
     let (site, request) = (run.site, run.request);
-    // A long insert would use up the pause, so it is waited for before.
-    let drained = within(site, request.max_pause_ms, pause::drain(site, &request.names, false)).await;
-    drained.ok_or_else(|| waits("waiting for a long insert into the target"))??;
     let survey = survey(site, request, run.view).await?;
     survey.unpausable.clone().map_or(Ok(()), Err)?;
     Pair::all(&request.names, &survey.look)?.iter().try_for_each(|pair| pair.keeps_options(&run.record))?;

@@ -2,7 +2,7 @@
 
 use super::failure::{is_about_a_row, is_transient, misfit, refused};
 use super::pair::Pair;
-use super::site::{Effort, Keys, Question, Site};
+use super::site::{Background, Effort, Keys, Question, Site};
 use super::{Request, View, query_log};
 use crate::admission::activity::Inlets;
 use crate::observation::rebuild::{Ends, Look, LookAsk, Server, Table};
@@ -12,11 +12,13 @@ use crate::rebuild::chunk::{Chunk, Ranges};
 use crate::rebuild::mapping::invalid_expression;
 use crate::rebuild::method::{Method, Terms};
 use crate::rebuild::storage::Storage;
-use crate::rebuild::writers::{Inflow, fires_view};
+use crate::rebuild::writers::{Inflow, fires_view, unaccepted};
+use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 use crate::types::server_error::server_error;
+use std::collections::BTreeMap;
 
 /// Over all shards. The record has an entry for each.
 pub(super) const PARTITIONS_MAX: usize = 3_000;
@@ -28,11 +30,24 @@ const NOT_DETERMINISTIC: u32 = 704;
 pub(super) struct Survey {
     pub(super) method: Method,
     pub(super) feeders: Vec<Vec<(String, String)>>,
-    pub(super) has_buffer: bool,
+    has_buffer: bool,
+    /// Each Kafka table, with the tables whose pause it meets first.
+    pub(super) consumers: BTreeMap<TableName, Vec<TableName>>,
     /// It stands against a pause, but not against the copy.
     pub(super) unpausable: Option<Finding>,
     /// With the feeding tables.
     pub(super) look: Look,
+}
+
+impl Survey {
+    /// Those that have to be waited for once these tables are paused.
+    pub(super) fn background(&self, is_paused: impl Fn(&TableName) -> bool) -> Background {
+        let consumers = self.consumers.iter().filter(|(_, reached)| reached.iter().any(&is_paused));
+        Background {
+            has_buffer: self.has_buffer,
+            consumers: consumers.map(|(table, _)| table.clone()).collect(),
+        }
+    }
 }
 
 /// Fills in the sizes and the writers, also if it refuses.
@@ -47,19 +62,26 @@ pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View)
     let first = copiers.first().ok_or_else(crate::driver::intent::invariant)?;
     view.bytes = copiers.iter().flat_map(|pair| &pair.tables.old.parts).map(|part| part.bytes).sum();
 
-    let inflow = Inflow::new(inlets, &look);
-    query_log::flush(site).await?;
-    let writers = site.writers(&ask.others).await?;
-    let (writers, harmed) = inflow.judge(writers.as_deref(), copiers.len() > 1, &request.accepted);
-    view.writers = writers;
-
     let described = site.describe(names).await?;
     let terms = Terms {
         dropped: &request.dropped_columns,
         expressions: &request.expressions,
         deduplicates: request.accepted.contains(&Risk::Deduplication),
     };
-    let method = Method::of(first.tables, &described.structures, terms)?;
+    let method = Method::of(first.tables, &described.structures, terms);
+
+    let inflow = Inflow::new(inlets, &look, copiers.len() > 1);
+    query_log::flush(site).await?;
+    let writers = site.writers(&ask.others).await?;
+    let mapping = method.as_ref().ok().map(|it| &it.mapping);
+    let clients = inflow.on_clients(writers.as_deref(), mapping);
+    let mut tables = inflow.on_consumers(&described.profiles);
+    tables.extend(
+        mapping.iter().flat_map(|it| inflow.on_forwarders(writers.as_deref().unwrap_or_default(), it)),
+    );
+    view.writers = (&clients | &tables).into_iter().rev().map(|it| it.text).collect();
+
+    let method = method?;
     view.warnings.clone_from(&method.warnings);
     view.warnings.extend(described.storage.iter().find_map(Storage::drop_warning));
     let partitions: usize = copiers.iter().map(|pair| pair.tables.old.partitions().len()).sum();
@@ -75,12 +97,20 @@ pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View)
         return Err(Rule::Y1.blocks(ErrorCode::AccessDenied, message));
     }
     let feeders = inflow.feeders(&request.databases)?;
-    let unpausable = inflow.unpausable();
+    // With a manual cutover, a view can be detached or changed just before the switch.
+    let unpausable = inflow.unpausable().or(unaccepted(&tables, &request.accepted));
     let against = fires_view(&method.mapping.new.name, &activity)
-        .or(harmed)
+        .or(unaccepted(&clients, &request.accepted))
         .or(unpausable.clone().filter(|_| !request.manual));
     against.map_or(Ok(()), Err)?;
-    Ok(Survey { method, feeders, has_buffer: inflow.has_buffer(), unpausable, look })
+    Ok(Survey {
+        method,
+        feeders,
+        has_buffer: inflow.has_buffer(),
+        consumers: inflow.consumers(),
+        unpausable,
+        look,
+    })
 }
 
 /// The survey before the start, when the candidate must be empty and the proof must be able to run.
@@ -156,7 +186,7 @@ async fn try_expressions(
 async fn try_queries(site: &impl Site, method: &Method, server: &Server) -> Result<(), Finding> {
     let mut questions = vec![Question::Source(Chunk::default()), Question::Landed(Ranges::new())];
     if method.counted.is_some() {
-        questions.push(Question::Miscounted { ranges: Some(Ranges::new()), alive_at_seconds: 0 });
+        questions.push(Question::Miscounted { ranges: Ranges::new(), alive_at_seconds: 0 });
     }
     for scan in method.scans.iter().cloned() {
         questions.push(Question::Scan {

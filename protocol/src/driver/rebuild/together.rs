@@ -41,9 +41,15 @@ pub(super) async fn join_all<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
     all.into_iter().filter_map(|(_, result)| result).collect()
 }
 
-/// None if the time runs out first. The work is then dropped, which is as safe as a crash.
+/// None if the time runs out first, or the pass is interrupted. The work is then dropped, which is as safe as a crash.
 pub(super) async fn within<T>(site: &impl Site, ms: u64, work: impl Future<Output = T>) -> Option<T> {
-    let (mut work, mut timer) = (pin!(work), pin!(site.sleep(ms)));
+    let until_ms = site.now().boot_ms + ms;
+    let timer = async {
+        while site.now().boot_ms < until_ms && !site.is_interrupted() {
+            site.sleep(super::POLL_MS).await;
+        }
+    };
+    let (mut work, mut timer) = (pin!(work), pin!(timer));
     poll_fn(|context| match work.as_mut().poll(context) {
         Poll::Ready(result) => Poll::Ready(Some(result)),
         Poll::Pending => timer.as_mut().poll(context).map(|()| None),

@@ -6,7 +6,7 @@ mod group;
 pub(crate) use group::{Group, Open, Proved, Seal, Sliced, Watermark};
 
 use super::{Owner, RawRow};
-use crate::observation::rebuild::Both;
+use crate::observation::rebuild::{Both, Ends};
 use crate::sql::marks::Mark;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
@@ -14,7 +14,7 @@ use crate::types::finding::Finding;
 use crate::types::identity::{Names, RootId, ServerUuid, target_key};
 use crate::types::rule::Rule;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How the keys of these rows begin.
 pub const REBUILD_PREFIX: &str = "rebuild:";
@@ -58,6 +58,9 @@ pub struct Rebuild {
     pub(crate) replaced: Vec<Replaced>,
     /// Database and name of the tables that are paused before the target, level by level.
     pub(crate) feeders: Vec<Vec<(String, String)>>,
+    /// The same of the Kafka tables that feed it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) consumers: Vec<(String, String)>,
     /// When the present pause began, by the wall clock.
     pub paused_ms: Option<u64>,
     /// The lengths of the last pauses.
@@ -65,6 +68,9 @@ pub struct Rebuild {
     pub(crate) attempts: Attempts,
     /// Decided before the settings are restored. It is final in [`Stage::Ended`].
     pub ending: Option<Ending>,
+    /// After a failed audit: a server of each shard whose old table has late rows, and their first block in each partition.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub late_blocks: BTreeMap<String, Ends>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, strum::IntoStaticStr)]

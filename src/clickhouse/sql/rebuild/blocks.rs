@@ -1,12 +1,27 @@
 //! Y-2: selects rows by their block numbers. Conditions on a part's name let the server skip the other parts.
 
-use crate::clickhouse::sql::{literals, table};
-use publication_protocol::unstable::rebuild::{Chunk, Family, Method, Ranges, Slice, Unit};
+use crate::clickhouse::sql::{literal, literals, table};
+use publication_protocol::sqltext::TableName;
+use publication_protocol::unstable::rebuild::{Chunk, Ends, Family, Method, Ranges, Slice, Unit};
 use std::ops::Range;
 
 // Unlike `splitByChar`, `extract` keeps `_part` LowCardinality, so it does not run for each row.
 pub(super) const FIRST_BLOCK: &str = "toUInt64(extract(_part, '_([0-9]+)'))";
 const LAST_BLOCK: &str = "toUInt64(extract(_part, '_[0-9]+_([0-9]+)'))";
+/// The partition and both of these.
+pub(super) const BLOCKS: &str = "extract(_part, '^[^_]+_[0-9]+_[0-9]+')";
+
+/// Y-8: the query that people run for the rows from these blocks on.
+pub(crate) fn late_rows(old: &TableName, first_blocks: &Ends) -> String {
+    let each = first_blocks
+        .iter()
+        .map(|(id, block)| format!("(_partition_id = {} AND __block >= {block})", literal(id)));
+    format!(
+        "WITH greatest({FIRST_BLOCK}, least(_block_number, {LAST_BLOCK})) AS __block SELECT * FROM {} WHERE {}",
+        table(old),
+        Vec::from_iter(each).join(" OR ")
+    )
+}
 
 /// What follows FROM for these rows of the target. It ends in a condition.
 pub(super) fn rows_of(method: &Method, Chunk { ranges, slice }: &Chunk) -> String {

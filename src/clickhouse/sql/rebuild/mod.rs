@@ -4,20 +4,20 @@ mod blocks;
 mod keys;
 pub(in crate::clickhouse) mod rows;
 
+pub(crate) use blocks::late_rows;
+
 use super::activity::{HEAD, called};
 use super::aftermath::drop_limit;
 use super::{Inner, Sql, literal, literals, table};
 use publication_protocol::identity::Names;
 use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{LookAsk, Mark, QUERY_PREFIX};
+use publication_protocol::unstable::rebuild::{Background, LookAsk, Mark, QUERY_PREFIX};
 
 /// The clock, the tables, their databases' engines and the running statements. With `parts_of`, also paths, parts and mutations.
 pub(in crate::clickhouse) fn look(ask: &LookAsk) -> Vec<Inner> {
     let (database, target) = (literal(&ask.target.database), &ask.target.table);
     let all = || ask.others.iter().chain([&ask.target]);
     let databases = literals(all().map(|name| name.database.as_str()));
-    let pairs =
-        Vec::from_iter(all().map(|name| format!("({}, {})", literal(&name.database), literal(&name.table))));
     let family =
         |column: &str| format!("database = {database} AND startsWith({column}, {})", literal(target));
     let mut reads = vec![
@@ -28,7 +28,7 @@ pub(in crate::clickhouse) fn look(ask: &LookAsk) -> Vec<Inner> {
         format!(
             "SELECT database, name, toString(uuid), engine, engine_full, create_table_query FROM system.tables \
              WHERE database IN ({databases}) AND ((database, name) IN ({}) OR ({}))",
-            pairs.join(", "),
+            pairs(all()),
             format_args!("database = {database} AND startsWith(name, {})", literal(&format!("{target}__"))),
         ),
         format!("SELECT name FROM system.databases WHERE name IN ({databases}) AND engine = 'Replicated'"),
@@ -45,12 +45,13 @@ pub(in crate::clickhouse) fn look(ask: &LookAsk) -> Vec<Inner> {
         );
         reads.push(format!(
             "SELECT table, partition_id, min_block_number, max_block_number, data_version, rows, data_uncompressed_bytes, \
-             cityHash64(hash_of_all_files), toUInt64(delete_ttl_info_max) FROM system.parts WHERE {these} AND active"
+             cityHash64(hash_of_all_files), toUInt64(delete_ttl_info_max), toUInt8(has_lightweight_delete) \
+             FROM system.parts WHERE {these} AND active"
         ));
         reads.push(format!(
             "SELECT table, min(is_done), maxIf(toUInt64OrZero(extract(mutation_id, '[0-9]+')) + 1, position(command, '{QUERY_PREFIX}') = 0) \
              FROM system.mutations WHERE {these} GROUP BY table"
-));
+        ));
     }
     reads.into_iter().map(Inner).collect()
 }
@@ -66,9 +67,9 @@ pub(in crate::clickhouse) fn finished_mutations(name: &TableName) -> Inner {
     ))
 }
 
-/// Columns and keys of both tables, their bytes on each disk, the disks, the candidate's volumes, the limit on a DROP, and the row
-/// policies that could apply.
-pub(in crate::clickhouse) fn describe(names: &Names) -> [Inner; 7] {
+/// Columns and keys of both tables, their bytes on each disk, the disks, the candidate's volumes, the limit on a DROP, what the
+/// default profile says of errors in views, and the row policies that could apply.
+pub(in crate::clickhouse) fn describe(names: &Names) -> [Inner; 8] {
     let (database, candidate) = (literal(&names.database), literal(&names.candidate));
     let both = literals([names.target.as_str(), names.candidate.as_str()]);
     [
@@ -90,6 +91,7 @@ pub(in crate::clickhouse) fn describe(names: &Names) -> [Inner; 7] {
              WHERE policy_name IN (SELECT storage_policy FROM system.tables WHERE database = {database} AND name = {candidate})"
         ),
         format!("SELECT bytes FROM (SELECT {} AS bytes)", drop_limit("max_table_size_to_drop")),
+        "SELECT toUInt8(getSetting('materialized_views_ignore_errors'))".to_owned(),
         format!(
             "SELECT table FROM system.row_policies WHERE database = {database} AND table IN ('', {})",
             literal(&names.target)
@@ -148,10 +150,16 @@ pub(in crate::clickhouse) fn hidden_changes(target: &str, since_seconds: u64) ->
 pub(in crate::clickhouse) fn writers(tables: &[TableName]) -> Inner {
     let on = |setting: &str| format!("Settings['{setting}'] IN ('1', 'true')");
     let off = |setting: &str| format!("Settings['{setting}'] IN ('0', 'false')");
+    // The whole column list is needed, but nothing of what follows it in ever new variants.
+    let up_to_rows = format!(
+        "replaceRegexpOne({HEAD}, {}, {})",
+        literal(r"(?is)(\s(?:SELECT\s+[^\s,)]|VALUES\s*\(\s*\?)).*"),
+        literal(r"\1")
+    );
     let names: Vec<String> = tables.iter().map(|name| mentions(&name.table)).collect();
     Inner(format!(
         "SELECT who, place, head, called, unwaited, ignores, queues FROM (SELECT DISTINCT toValidUTF8(user) AS who, \
-         toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 512)) AS head, {} AS called, \
+         toValidUTF8(current_database) AS place, toValidUTF8(substring({up_to_rows}, 1, 32768)) AS head, {} AS called, \
          toUInt8({} AND ({} OR query_kind = 'AsyncInsertFlush')) AS unwaited, toUInt8({}) AS ignores, \
          toUInt8({} AND NOT {} AND NOT {}) AS queues \
          FROM system.query_log WHERE event_date >= yesterday() AND event_time > now() - 3600 AND is_initial_query \
@@ -167,10 +175,39 @@ pub(in crate::clickhouse) fn writers(tables: &[TableName]) -> Inner {
     ))
 }
 
-pub(in crate::clickhouse) fn flushing() -> Inner {
-    Inner(
-        "SELECT value FROM system.metrics WHERE metric = 'BackgroundBufferFlushSchedulePoolTask'".to_owned(),
-    )
+/// Y-9. A client that waits for an asynchronous insert has its own row beside that of the flush.
+pub(in crate::clickhouse) fn refused_inserts(since_seconds: u64) -> Inner {
+    Inner(format!(
+        "SELECT toValidUTF8(user) AS who, toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 512)) AS head, \
+         {} AS called, count() FROM system.query_log \
+         WHERE event_date >= toDate(toDateTime({since_seconds})) - 1 AND event_time >= toDateTime({since_seconds}) AND is_initial_query \
+         AND (query_kind = 'Insert' OR Settings['wait_for_async_insert'] IN ('0', 'false')) \
+         AND (exception_code = 741 OR (exception_code = 252 AND position(exception, '{}') > 0)) GROUP BY who, place, head, called",
+        called(),
+        Mark::Pause.setting(),
+    ))
+}
+
+/// Y-4: each read gives texts that stay the same while a write lasts.
+///
+/// A Kafka cycle takes its consumers only after it has passed the pause, so an unused consumer counts too. The cycle has ended when
+/// they have been returned, or when it has failed without them.
+pub(in crate::clickhouse) fn background_writes(of: &Background) -> Vec<Inner> {
+    let flush = "SELECT metric FROM system.metrics WHERE metric = 'BackgroundBufferFlushSchedulePoolTask' AND value > 0";
+    let cycles = format!(
+        "SELECT concat(toString((database, table, last_used)), \
+         arrayJoin([toString(exceptions.time), if(is_currently_used, 'used', toString(exceptions.time))])) AS cycle \
+         FROM system.kafka_consumers WHERE (database, table) IN ({})",
+        pairs(&of.consumers)
+    );
+    let reads = [of.has_buffer.then(|| flush.to_owned()), (!of.consumers.is_empty()).then_some(cycles)];
+    reads.into_iter().flatten().map(Inner).collect()
+}
+
+fn pairs<'a>(names: impl IntoIterator<Item = &'a TableName>) -> String {
+    let each =
+        names.into_iter().map(|name| format!("({}, {})", literal(&name.database), literal(&name.table)));
+    Vec::from_iter(each).join(", ")
 }
 
 /// Y-2: an insert holds an ephemeral node for its block until it commits.

@@ -1,12 +1,12 @@
 //! Y-1, Y-2, Y-5: the SQL that copies, deletes and compares a rebuild's rows. No value leaves the server.
 
-use super::blocks::{FIRST_BLOCK, rows_of, within};
+use super::blocks::{BLOCKS, FIRST_BLOCK, rows_of, within};
 use super::keys;
 use crate::clickhouse::conversion::{Conversion, Type};
 use crate::clickhouse::sql::{Sql, hashable, identifier, literal, literals, table};
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::unstable::rebuild::{
-    Chunk, Deletion, Expiry, Inserted, MISFIT, Method, QUERY_PREFIX, Question, Ranges, Source,
+    Both, Chunk, Deletion, Expiry, Inserted, MISFIT, Method, QUERY_PREFIX, Question, Ranges, Source,
 };
 
 /// TIMEOUT_EXCEEDED.
@@ -104,9 +104,17 @@ pub(in crate::clickhouse) fn ask(method: &Method, question: &Question) -> Sql {
         Question::Undeleted(deletion) => {
             format!("SELECT {FOUND} FROM {candidate} WHERE {} LIMIT 1", deleted(method, deletion))
         }
-        Question::Miscounted { ranges, alive_at_seconds } => {
-            miscounted(method, ranges.as_ref(), *alive_at_seconds)
+        Question::Alive { table: name, parts, alive_at_seconds } => {
+            let Both { old, new } = alive(method, *alive_at_seconds);
+            format!(
+                "SELECT CAST({BLOCKS}, 'String') AS __partition, sum(__alive) AS __rows, toUInt64(0) AS __hash \
+                 FROM (SELECT _part, countIf({}) AS __alive FROM {} WHERE {BLOCKS} IN ({}) GROUP BY _part) GROUP BY __partition",
+                if *name == method.mapping.old.name { old } else { new },
+                table(name),
+                literals(parts.iter().map(String::as_str)),
+            )
         }
+        Question::Miscounted { ranges, alive_at_seconds } => miscounted(method, ranges, *alive_at_seconds),
         Question::Scan { scan, ranges, ends, keys } => keys::scan(method, scan, ranges, ends, *keys),
         Question::Values { expression, chunk } => {
             checksum(&format!("byteSize(tuple({expression}))"), &rows_of(method, chunk))
@@ -143,45 +151,25 @@ fn hash(method: &Method, value: fn(&Inserted) -> String) -> String {
     format!("CAST(cityHash64({}), 'UInt64')", Vec::from_iter(each).join(", "))
 }
 
-fn miscounted(method: &Method, ranges: Option<&Ranges>, alive_at_seconds: u64) -> String {
-    let expired = method.counted.clone().unwrap_or_default().map(|rules| {
-        let each = rules.iter().map(|Expiry { at, condition }| {
-            format!("toDateTime({at}) <= toDateTime({alive_at_seconds}) AND ({condition})")
+/// For each table, the condition that no TTL of either has ended for a row by this time.
+fn alive(method: &Method, at_seconds: u64) -> Both<String> {
+    method.counted.clone().unwrap_or_default().map(|rules| {
+        let expired = rules.iter().map(|Expiry { at, condition }| {
+            format!("toDateTime({at}) <= toDateTime({at_seconds}) AND ({condition})")
         });
-        Vec::from_iter(each.chain(["0".to_owned()])).join(" OR ")
-    });
+        format!("NOT ifNull({}, 0)", Vec::from_iter(expired.chain(["0".to_owned()])).join(" OR "))
+    })
+}
+
+fn miscounted(method: &Method, ranges: &Ranges, alive_at_seconds: u64) -> String {
+    let Both { old: old_alive, new: new_alive } = alive(method, alive_at_seconds);
     let (old, new) = (table(&method.mapping.old.name), table(&method.mapping.new.name));
-    let count = |id: &str, sign: &str, rows: String| {
-        format!("SELECT toString({id}) AS __id, {sign}toInt64(count()) AS __surplus FROM {rows}")
-    };
-    let counts = match ranges {
-        // All rows less the expired ones. The server knows the first number, and can skip parts for the second.
-        None => vec![
-            count("''", "-", format!("{old} WHERE {}", expired.old)),
-            count("''", "", format!("{new} WHERE {}", expired.new)),
-            count("''", "", old),
-            count("''", "-", new),
-        ],
-        Some(ranges) => {
-            let (old_id, new_id) =
-                method.old_partition.as_ref().map_or(("''", "''"), |id| ("_partition_id", id));
-            vec![
-                count(
-                    old_id,
-                    "",
-                    format!(
-                        "{old} WHERE {} AND NOT ifNull({}, 0) GROUP BY __id",
-                        within(ranges),
-                        expired.old
-                    ),
-                ),
-                count(new_id, "-", format!("{new} WHERE NOT ifNull({}, 0) GROUP BY __id", expired.new)),
-            ]
-        }
-    };
+    let (old_id, new_id) = method.old_partition.as_ref().map_or(("''", "''"), |id| ("_partition_id", id));
     format!(
-        "SELECT CAST(__id, 'String') AS __partition, toUInt64(abs(sum(__surplus))) AS __rows, toUInt64(0) AS __hash \
-         FROM ({}) GROUP BY __id HAVING __rows > 0 LIMIT 3000",
-        counts.join(" UNION ALL ")
+        "SELECT CAST(__id, 'String') AS __partition, toUInt64(abs(sum(__surplus))) AS __rows, toUInt64(0) AS __hash FROM (\
+         SELECT toString({old_id}) AS __id, toInt64(count()) AS __surplus FROM {old} WHERE {} AND {old_alive} GROUP BY __id UNION ALL \
+         SELECT toString({new_id}) AS __id, -toInt64(count()) AS __surplus FROM {new} WHERE {new_alive} GROUP BY __id\
+         ) GROUP BY __id HAVING __rows > 0 LIMIT 3000",
+        within(ranges),
     )
 }

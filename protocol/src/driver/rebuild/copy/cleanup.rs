@@ -8,11 +8,9 @@ use super::snapshot::Snapshot;
 use crate::driver::rebuild::failure::{done, is_transient, refused};
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::site::{Change, Deletion, Effort, Question, Site};
-use crate::driver::rebuild::together::join_all;
 use crate::driver::rebuild::{Run, Step, Stop};
 use crate::observation::rebuild::{Both, Table};
 use crate::rebuild::changes::{self, Partitions, Replay, is_candidate_intact};
-use crate::rebuild::chunk::Ranges;
 use crate::rebuild::method::Method;
 use crate::rebuild::tails::Tails;
 use crate::record::rebuild::{Group, Rebuild, Stage};
@@ -31,7 +29,7 @@ pub(in crate::driver::rebuild) struct Cleaner {
     /// By group: the target when the candidate last agreed with it.
     agreed: BTreeMap<usize, Table>,
     /// The groups whose two tables had different row counts in a pause.
-    miscounted: BTreeSet<usize>,
+    pub(super) miscounted: BTreeSet<usize>,
     setbacks: usize,
     /// The fewest rows that were left at a correction.
     rows_left: Option<u64>,
@@ -139,31 +137,6 @@ impl Cleaner {
         Ok(condition)
     }
 
-    /// A merge can hide a dropped part, and put the rows of an attached one into no chunk or into two.
-    pub(super) async fn counts_agree(
-        &mut self,
-        site: &impl Site,
-        method: &Method,
-        pairs: &[Pair<'_>],
-    ) -> Step<bool> {
-        if method.counted.is_none() {
-            return Ok(true);
-        }
-        let counts = pairs
-            .iter()
-            .map(|pair| site.ask(method, &pair.server.uuid, count(pair, None), Effort::default()))
-            .collect();
-        for (at, found) in join_all(counts).await.into_iter().enumerate() {
-            if !found
-                .map_err(|code| refused("the count of both tables", &pairs[at].server.label, code))?
-                .is_empty()
-            {
-                self.miscounted.insert(at);
-            }
-        }
-        Ok(self.miscounted.is_empty())
-    }
-
     /// Finds the partitions behind a wrong count. True if it has voided any.
     async fn recount<S: Site>(
         &mut self,
@@ -178,8 +151,12 @@ impl Cleaner {
             return Ok(false);
         }
         outside_of_a_pause(&run.record)?;
-        let copied = group.copied.iter().map(|(id, done)| (id.clone(), 0..done.end)).collect();
-        let differing = ask(run.site, method, pair, count(pair, Some(copied)), pace).await?;
+        let ranges = group.copied.iter().map(|(id, done)| (id.clone(), 0..done.end)).collect();
+        let count = Question::Miscounted {
+            ranges,
+            alive_at_seconds: pair.server.now_seconds + EXPIRY_MARGIN_SECONDS,
+        };
+        let differing = ask(run.site, method, pair, count, pace).await?;
         self.miscounted.remove(&at);
         self.correct(run, at, |group| {
             if differing.iter().all(|id| group.copied.contains_key(id)) {
@@ -233,10 +210,6 @@ fn outside_of_a_pause(record: &Rebuild) -> Result<(), Finding> {
         ));
     }
     Ok(())
-}
-
-fn count(pair: &Pair<'_>, ranges: Option<Ranges>) -> Question {
-    Question::Miscounted { ranges, alive_at_seconds: pair.server.now_seconds + EXPIRY_MARGIN_SECONDS }
 }
 
 /// The partitions in the answer.

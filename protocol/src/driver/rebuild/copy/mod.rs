@@ -1,6 +1,7 @@
 //! Y-2, Y-3, Y-5, Y-11: the copy, on all replica groups at once. [`Copier::round`] lists its steps.
 
 mod cleanup;
+mod count;
 mod keys;
 mod merges;
 mod open;
@@ -17,6 +18,7 @@ use crate::rebuild::method::Method;
 use crate::rebuild::tails::Tails;
 use crate::record::rebuild::{Group, Stage};
 use cleanup::Cleaner;
+use count::Counter;
 use merges::Merges;
 use pace::Pace;
 use snapshot::Snapshot;
@@ -25,6 +27,7 @@ use snapshot::Snapshot;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Copier {
     pub(super) cleaner: Cleaner,
+    pub(super) counter: Counter,
     pub(super) pace: Pace,
     merges: Merges,
     /// In the order of the record's groups.
@@ -82,8 +85,17 @@ impl Copier {
         let is_copied = |(group, pair): (&Group, &Pair<'_>)| {
             left(group, pair.tables.old).rows == 0 && cleanup::is_clean(group, method, pair)
         };
-        Ok(run.record.groups.iter().zip(pairs).all(is_copied)
-            && self.cleaner.counts_agree(run.site, method, pairs).await?)
+        if !run.record.groups.iter().zip(pairs).all(is_copied) {
+            return Ok(false);
+        }
+        for (at, rows) in self.counter.count(run, method, pairs).await?.into_iter().enumerate() {
+            let Some((old, new)) = rows.old.zip(rows.new) else { return Ok(false) };
+            if old != new {
+                self.cleaner.miscounted.insert(at);
+                self.counter = Counter::default();
+            }
+        }
+        Ok(self.cleaner.miscounted.is_empty())
     }
 
     fn record_progress<S: Site>(&mut self, run: &mut Run<'_, S>, pairs: &[Pair<'_>]) {

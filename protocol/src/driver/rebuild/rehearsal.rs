@@ -1,0 +1,102 @@
+//! Y-4: the steps of a pause, while inserts still run. What would be slow or fail in the pause does so here instead.
+
+use super::copy::Copier;
+use super::drain::drain;
+use super::pair::{Pair, sync_both};
+use super::pause::waits;
+use super::site::{Background, Site};
+use super::together::within;
+use super::{Run, Step};
+use crate::admission::preflight::PreflightAsk;
+use crate::admission::unhealthy;
+use crate::driver::examination::admission_ask;
+use crate::driver::ports::Catalog;
+use crate::observation::members::MembersAnswer;
+use crate::observation::rebuild::LookAsk;
+use crate::observation::unread::read_failures;
+use crate::rebuild::method::Method;
+use crate::types::finding::Finding;
+
+/// How long each step has taken.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Rehearsal {
+    pub(super) drain_ms: u64,
+    pub(super) round_ms: u64,
+    pub(super) seal_ms: u64,
+}
+
+impl Rehearsal {
+    /// The work may take twice as long in the pause. The cycle of a Kafka consumer does not.
+    pub(super) fn fits(self, max_pause_ms: u64) -> Result<(), Finding> {
+        let needed_ms = self.drain_ms + 2 * (self.round_ms + self.seal_ms);
+        if needed_ms <= max_pause_ms {
+            return Ok(());
+        }
+        let (_, slowest) = (self.drain_ms, "waiting for running inserts")
+            .max((2 * self.round_ms, "copying and checking the newest rows"))
+            .max((2 * self.seal_ms, "waiting for the replicas"));
+        Err(waits(format!(
+            "the switch needs a pause of {} s, mostly for {slowest}; if that lasts, raise maxPauseSeconds",
+            needed_ms.div_ceil(1_000)
+        )))
+    }
+}
+
+pub(super) async fn time_the_drain<S: Site>(run: &Run<'_, S>, background: &Background) -> Step<u64> {
+    let (site, begun_ms) = (run.site, run.site.now().boot_ms);
+    let too_long = if background.consumers.is_empty() {
+        "waiting for a long insert into the target"
+    } else {
+        "an insert or the cycle of a Kafka consumer lasts longer than a pause may; if that lasts, raise maxPauseSeconds above the flush interval"
+    };
+    within(site, run.request.max_pause_ms, drain(site, &run.record.names, background))
+        .await
+        .ok_or_else(|| waits(too_long))??;
+    Ok(site.now().boot_ms - begun_ms)
+}
+
+/// Syncs all replicas, counts the rows, and reads what the publication's admission reads.
+pub(super) async fn time_the_seal<S: Site>(
+    run: &Run<'_, S>,
+    copier: &mut Copier,
+    method: &Method,
+) -> Step<u64> {
+    let (site, names, begun_ms) = (run.site, &run.record.names, run.site.now().boot_ms);
+    let look = site.look(&LookAsk::of(names)).await;
+    let (everywhere, copiers) = (Pair::all(names, &look)?, Pair::copiers(&run.record, &look)?);
+    sync_both(site, &everywhere).await?;
+    copier.counter.count(run, method, &copiers).await?;
+    let preflight = PreflightAsk {
+        cluster: names.cluster.clone(),
+        database: names.database.clone(),
+        target: names.target.clone(),
+        candidate: names.candidate.clone(),
+        zookeeper_path: copiers[0].tables.new.keeper_path.clone().unwrap_or_default(),
+        replaced_path: copiers[0].tables.old.keeper_path.clone(),
+        backlog: false,
+    };
+    site.catalog().preflight(&preflight).await;
+    check_replicas(&everywhere, &site.catalog().members(&admission_ask(names)).await)?;
+    Ok(site.now().boot_ms - begun_ms)
+}
+
+/// Admission leaves this out while the candidate is being filled, and would wait for it in the pause.
+fn check_replicas(everywhere: &[Pair<'_>], answer: &MembersAnswer) -> Result<(), Finding> {
+    read_failures(&answer.failures).map_or(Ok(()), Err)?;
+    let member = |pair: &Pair<'_>| answer.members.iter().find(|it| it.server_uuid == pair.server.uuid);
+    let rows = |pair: &Pair<'_>| member(pair)?.count;
+    for pair in everywhere {
+        let health = member(pair).and_then(|it| it.health.as_ref());
+        let why = if pair.tables.old.mutating {
+            "it has not finished a mutation of the target".to_owned()
+        } else if let Some(field) = health.and_then(|it| unhealthy(it, it.total_replicas)) {
+            format!("its candidate has {field}")
+        } else if everywhere.iter().any(|other| other.group() == pair.group() && rows(other) < rows(pair)) {
+            "it has not finished a merge of the candidate".to_owned()
+        } else {
+            continue;
+        };
+        return Err(waits(format!("waiting for {}, which is behind: {why}", pair.server.label)));
+    }
+    Ok(())
+}

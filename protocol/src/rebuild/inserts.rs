@@ -1,0 +1,140 @@
+//! Y-9: whether an insert that fits the target's columns means the same for the candidate's.
+
+use super::expression::reads;
+use super::mapping::{Mapping, Source};
+use super::side::{Column, Side};
+use crate::admission::activity::{RunningQuery, after_destination};
+use crate::admission::preflight::columns::type_holds;
+use crate::observation::rebuild::Table;
+use crate::sql::parse::{Token, parenthesised, split_list, tokenize};
+
+/// Besides those `WithNames`. Any other format counts as one that gives its values by position.
+const FORMATS_WITH_NAMES: &str = "native json jsoneachrow jsonlines jsonl ndjson jsonstrings jsonstringseachrow jsoncolumns \
+    jsoncolumnswithmetadata jsonobjecteachrow bsoneachrow tskv form parquet arrow arrowstream orc avro avroconfluent \
+    protobuf protobufsingle protobuflist capnproto";
+
+/// How an insert gives its values.
+#[derive(Debug)]
+pub(super) struct Insert {
+    listed: Option<Vec<String>>,
+    /// In lower case. Empty for VALUES and SELECT.
+    format: String,
+}
+
+impl Insert {
+    pub(super) fn logged(query: &RunningQuery) -> Self {
+        let tokens = after_destination(query);
+        let list = parenthesised(&tokens);
+        let rest = &tokens[list.map_or(0, |list| list.len() + 2)..];
+        let source =
+            rest.iter().position(|it| ["FORMAT", "VALUES", "SELECT"].iter().any(|word| it.is_word(word)));
+        let format = match &rest[source.unwrap_or(rest.len())..] {
+            [keyword, Token::Word(format), ..] if keyword.is_word("FORMAT") => format.to_lowercase(),
+            _ => String::new(),
+        };
+        Self { listed: list.and_then(|list| split_list(list).into_iter().map(column_name).collect()), format }
+    }
+
+    /// What the server would refuse, or silently store elsewhere.
+    pub(super) fn misfit(&self, mapping: &Mapping) -> Option<String> {
+        let Mapping { old, new, .. } = mapping;
+        let sent = match &self.listed {
+            Some(names) => names.iter().filter_map(|name| old.column(name)).collect(),
+            None => by_position(old),
+        };
+        let names = |columns: &[&Column]| Vec::from_iter(columns.iter().map(|it| it.name.clone()));
+        if self.listed.is_none() && !self.has_names() && names(&sent) != names(&by_position(new)) {
+            return Some(
+                "gives values by position, and the order or number of the columns changes".to_owned(),
+            );
+        }
+        sent.into_iter().find_map(|column| self.misfit_of(column, mapping)).or_else(|| unfilled(mapping))
+    }
+
+    fn misfit_of(&self, column: &Column, mapping: &Mapping) -> Option<String> {
+        let name = &column.name;
+        let is_listed = self.listed.is_some();
+        let is_taken =
+            |it: &&Column| it.is_ordinary() || (is_listed && (it.is_ephemeral() || it.kind == column.kind));
+        let Some(new) = mapping.new.column(name).filter(is_taken) else {
+            if is_listed {
+                return Some(format!("names column {name}, which the new table does not take"));
+            }
+            return is_renamed(column, mapping)
+                .then(|| format!("has no column list, so its values for {name} would be ignored"));
+        };
+        let is_misread =
+            self.format.starts_with("rowbinary") && !has_same_bytes(&column.data_type, &new.data_type);
+        let is_refused = self.format.ends_with("andtypes") && column.data_type != new.data_type;
+        (is_misread || is_refused)
+            .then(|| format!("sends column {name} as {}, and that type changes", column.data_type))
+    }
+
+    fn has_names(&self) -> bool {
+        self.format.contains("withnames") || FORMATS_WITH_NAMES.split(' ').any(|it| it == self.format)
+    }
+}
+
+/// The same for a view, a Distributed table or a Buffer table, which passes on its own columns by name.
+pub(super) fn forwarded_misfit(forwarder: &Table, mapping: &Mapping) -> Option<String> {
+    let tokens = tokenize(&forwarder.create_query)?;
+    let elements = tokens.splitn(2, |it| *it == Token::Symbol('(')).nth(1)?;
+    let mut names = split_list(elements).into_iter().filter_map(|element| column_name(element.get(..1)?));
+    let takes = |side: &Side, name: &str| side.column(name).is_some_and(Column::is_ordinary);
+    let lost = names.find(|name| takes(&mapping.old, name) && !takes(&mapping.new, name));
+    lost.map(|lost| format!("passes on column {lost}, which the new table does not take"))
+        .or_else(|| unfilled(mapping))
+}
+
+/// No present writer gives a new column. If merges go by one that only the copied rows have, later updates miss their rows.
+pub(super) fn unfilled(mapping: &Mapping) -> Option<String> {
+    let Mapping { old, new, inserted } = mapping;
+    let deciding = Vec::from_iter(
+        new.identity().iter().chain(new.version()).chain(new.sign()).chain(new.tombstone()).cloned(),
+    );
+    let deciding = reads(&deciding.join(", "), &new.columns);
+    let is_unfilled =
+        |it: &&Column| old.column(&it.name).is_none() && it.default.is_empty() && deciding.contains(it);
+    let Column { name, .. } =
+        inserted.iter().map(|it| &it.column).find(is_unfilled).filter(|_| new.merges_rows())?;
+    Some(format!("omits the new column {name}, which decides merges and has no DEFAULT"))
+}
+
+/// None for `*`, `COLUMNS(…)` or a subquery.
+fn column_name(tokens: &[Token]) -> Option<String> {
+    match tokens {
+        [Token::Word(name) | Token::Quoted(name)] => Some(name.clone()),
+        [Token::Word(nested) | Token::Quoted(nested), Token::Symbol('.'), rest @ ..] => {
+            Some(format!("{nested}.{}", column_name(rest)?))
+        }
+        _ => None,
+    }
+}
+
+fn by_position(side: &Side) -> Vec<&Column> {
+    side.columns.iter().filter(|it| it.is_ordinary()).collect()
+}
+
+/// The copy gives its values to another column.
+fn is_renamed(column: &Column, mapping: &Mapping) -> bool {
+    mapping.inserted.iter().any(|it| match &it.source {
+        Source::Expression(expression) => reads(expression, &mapping.old.columns).contains(&column),
+        Source::Namesake { .. } => it.column.name == column.name && it.column.is_ephemeral(),
+    })
+}
+
+/// RowBinary has neither dictionaries nor time zones.
+fn has_same_bytes(old: &str, new: &str) -> bool {
+    let form = |data_type: &str| {
+        let mut tokens = tokenize(data_type).unwrap_or_default();
+        tokens.retain(|it| match it {
+            Token::Text(_) => data_type.contains("Enum"),
+            Token::Symbol('(' | ')' | ',') => false,
+            other => !other.is_word("LowCardinality"),
+        });
+        tokens
+    };
+    let gains_values =
+        old.starts_with("Enum") && form(old).first() == form(new).first() && type_holds(new, old);
+    gains_values || form(old) == form(new)
+}
