@@ -1,4 +1,4 @@
-//! docs/reference/status.md and docs/operations/stuck.md: every word that a status can say and that is no error code has one line, `explain`
+//! docs/reference/status.md and docs/operations/troubleshooting.md: every word that a status can say and that is no error code has one line, `explain`
 //! prints it, and nothing else has one.
 #![allow(clippy::panic, clippy::unwrap_used)]
 
@@ -23,7 +23,7 @@ fn every_word_that_is_emitted_has_one_line_and_every_line_a_word() {
         .filter(|word| word.stands_in.contains("does not progress"))
         .map(|word| word.name)
         .collect();
-    assert_eq!(page, stuck, "docs/operations/stuck.md");
+    assert_eq!(page, stuck, "docs/operations/troubleshooting.md");
 }
 
 #[test]

@@ -62,7 +62,7 @@ spec:
     dependents: [View, MaterializedView, Dictionary]
   # Automatic finishes an interrupted swap without a person (docs/operations/recovery.md).
   recovery: Manual
-  # Follow accepts added, replaced and removed replicas without a person (docs/guides/cluster-changes.md).
+  # Follow accepts added, replaced and removed replicas without a person (docs/operations/replicas.md).
   membership: Follow
   # A candidate that is older than the live table is not published.
   staleCandidates: Refuse

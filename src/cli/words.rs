@@ -1,11 +1,13 @@
-//! docs/reference/status.md and the causes of docs/operations/stuck.md, inside the binary: what a status says and is no error code.
+//! docs/reference/status.md and the causes of docs/operations/troubleshooting.md, inside the binary: what a status says and is no error code.
 
 use super::pages::{find as code, plain};
 use publication_protocol::code::ErrorCode;
 
-const PAGES: [&str; 2] =
-    [include_str!("../../docs/reference/status.md"), include_str!("../../docs/operations/stuck.md")];
-/// What the rows of docs/operations/stuck.md are about.
+const PAGES: [&str; 2] = [
+    include_str!("../../docs/reference/status.md"),
+    include_str!("../../docs/operations/troubleshooting.md"),
+];
+/// What the rows of docs/operations/troubleshooting.md are about.
 const STUCK: &str = "`status.cause` of a statement that does not progress";
 
 /// One line of a page.

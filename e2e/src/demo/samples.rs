@@ -102,10 +102,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_readme_shows_the_manifest_that_the_demo_applies() {
-        let readme = read("README.md").unwrap();
+    fn the_guide_shows_the_manifest_that_the_demo_applies() {
+        let guide = read("docs/guides/publishing.md").unwrap();
         let sample = Sample::load(AUTHOR).unwrap().body();
-        assert!(readme.contains(&sample), "README.md does not show {AUTHOR}:\n{sample}");
+        assert!(guide.contains(&sample), "the guide does not show {AUTHOR}:\n{sample}");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! What examples/, docs/guides/gitops.md and docs/guides/builders.md give to people, run as it stands there.
+//! What examples/, docs/guides/gitops.md and docs/guides/schedules.md give to people, run as it stands there.
 
 #![allow(clippy::unwrap_used, clippy::panic)] // the whole target is tests
 

@@ -47,7 +47,7 @@ impl<'a> Project<'a> {
 
     /// Runs the commands of the guide, waits for the publications, and returns their manifests.
     async fn publish(&self, selection: &str) -> Result<Vec<Value>> {
-        let guide = std::fs::read_to_string(paths::root().join("docs/guides/dbt-manifests.md")).unwrap();
+        let guide = std::fs::read_to_string(paths::root().join("docs/reference/dbt.md")).unwrap();
         let command = guide.lines().find(|line| line.starts_with("dbt --quiet build ")).unwrap();
         let command = command.replace("--select +orders", selection);
         self.sh(&format!("{command} || {{ cat publications.yaml >&2; false; }}")).await?;

@@ -58,7 +58,7 @@ pub(super) fn warning_part(view: &View) -> String {
 /// Why a statement does not progress.
 pub(super) fn stuck_part(view: &View) -> String {
     let Some((cause, message)) = stuck(view) else { return String::new() };
-    format!("Stuck: {cause}\n{}  More: docs/operations/stuck.md\n", wrapped("  ", message, WIDTH))
+    format!("Stuck: {cause}\n{}  More: docs/operations/troubleshooting.md\n", wrapped("  ", message, WIDTH))
 }
 
 fn heading(view: &View) -> Vec<[String; 2]> {

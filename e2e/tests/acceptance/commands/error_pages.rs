@@ -1,4 +1,4 @@
-//! docs/errors/ and docs/operations/stuck.md, executed: each command as it stands there, with the names of a case. Those of
+//! docs/errors/ and docs/operations/troubleshooting.md, executed: each command as it stands there, with the names of a case. Those of
 //! docs/operations/recovery.md are run by the cases that need them (`recovery/page.rs`).
 
 use crate::case::{Case, case};
@@ -65,7 +65,7 @@ fn commands_of(page: &str, text: &str) -> Vec<Command> {
 
 fn commands() -> Result<Vec<Command>> {
     let docs = paths::root().join("docs");
-    let mut pages = vec![docs.join("operations/stuck.md")];
+    let mut pages = vec![docs.join("operations/troubleshooting.md")];
     for entry in std::fs::read_dir(docs.join("errors")).context("docs/errors")? {
         pages.push(entry.context("docs/errors")?.path());
     }

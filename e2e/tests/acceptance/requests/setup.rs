@@ -78,7 +78,7 @@ async fn doctor(s: &Stage, code: i32, parts: &[&str]) -> Result<()> {
 }
 
 async fn follow_the_guide(s: &mut Stage) -> Result<()> {
-    let [entry, grants, role, check, request, select, withdraw] = blocks(s)?;
+    let [request, select, withdraw, entry, grants, role, check] = blocks(s)?;
     let mut entry: Value = serde_yaml::from_str(&entry).context("the entry")?;
     s.platform(|cluster| cluster["spec"]["access"] = entry["access"].clone()).await?;
     doctor(s, 1, &["CREATE TABLE ON `publication`.`shop_requests` TO <user>"]).await?;

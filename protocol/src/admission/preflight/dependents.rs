@@ -29,7 +29,7 @@ const NARROW_PATTERN: &str = "Recreate it on every replica with a pattern that m
 const POLICY_WAYS: &str = "Never drop the policy. With RowPolicy accepted it filters the new table, but not the candidate: grant its users single tables, not db.*. Or create it on db.*, or on a candidate that you name and load yourself.";
 
 const NOT_IN_THE_WAY: &str =
-    "This does not stop the publication. docs/guides/dependents.md says what happens to it.";
+    "This does not stop the publication. docs/reference/dependents.md says what happens to it.";
 const LATER_INSERTS: &str = "This does not stop the publication. A materialized view is not run for the published rows, so refill its table if it must match them.";
 
 /// How an object depends on a name. Orders and groups the findings.
