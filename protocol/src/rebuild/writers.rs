@@ -193,14 +193,15 @@ impl<'a> Inflow<'a> {
                 Some(text) => on_table(table, Some(Risk::LostInserts), text),
                 None => on_table(table, None, "reads the messages of the pause afterwards"),
             });
-            // The views of one table store nothing until each has taken the block. Further on, a refusal comes too late for that.
-            let reached = self.reached_from(&table.name);
-            let forks =
-                reached.iter().filter(|it| !self.is(it, "MergeTree") && self.inlets.views_of(it) > 1).count();
-            let reaches = |engine: &str| reached.iter().any(|it| self.is(it, engine));
-            let safe_forks = usize::from(!(is_untested || reaches("Distributed") || reaches("Buffer")));
-            if forks > safe_forks || (self.is_sharded && reaches("Distributed")) {
-                let text = "reading messages again can double them behind another view, or on another shard";
+            // One view, or one shard, can store a block before the paused table refuses it.
+            for reached in self.reached_from(&table.name) {
+                let text = if !self.is(reached, "MergeTree") && self.inlets.views_of(reached) > 1 {
+                    "a second view can get messages twice, unless it reads a stored table"
+                } else if self.is_sharded && self.is(reached, "Distributed") {
+                    "one shard can get messages twice, unless the view writes to a local table"
+                } else {
+                    continue;
+                };
                 effects.insert(on_table(table, Some(Risk::RepeatedInserts), text));
             }
         }

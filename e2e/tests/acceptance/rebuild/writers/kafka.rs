@@ -30,7 +30,7 @@ pub const TWO_VIEWS: Pipeline = Pipeline {
     killed_at: Some((StatementKind::Update, SEALED)),
 };
 pub const CHAIN: Pipeline = Pipeline {
-    views: &[("events", "seen"), ("nothing", "beside"), ("nothing", "events"), ("topic", "nothing")],
+    views: &[("events", "seen"), ("nothing", "events"), ("topic", "nothing")],
     settings: "SETTINGS kafka_flush_interval_ms = 2000, kafka_num_consumers = 2, kafka_thread_per_consumer = 1",
     killed_at: Some((StatementKind::Exchange, "")),
 };
@@ -82,7 +82,7 @@ async fn blocked(s: &mut Stage, pipeline: Pipeline, accept: &[&str], words: &str
 pub async fn risks(s: &mut Stage) -> Result<()> {
     let early = Pipeline { settings: "SETTINGS kafka_commit_every_batch = 1", ..ONE_VIEW };
     blocked(s, early, &[], "with kafka_commit_every_batch").await?;
-    let views = &[("nothing", "beside"), ("nothing", "events"), ("topic", "nothing"), ("topic", "seen")];
+    let views = &[("nothing", "beside"), ("nothing", "events"), ("topic", "nothing")];
     blocked(s, Pipeline { views, ..ONE_VIEW }, &["LostInserts"], "add RepeatedInserts").await
 }
 
@@ -113,6 +113,11 @@ pub async fn exactly_once(s: &mut Stage, pipeline: Pipeline) -> Result<()> {
         .map(|(kind, text)| s.env.rule(on(s, Fault::HoldRequest, kind, text)))
         .transpose()?;
     s.rebuild(json!({})).await?;
+    let has_second_view = pipeline.views.contains(&("topic", "beside"));
+    if has_second_view {
+        s.rebuild_says("Blocked", "a second view can get messages twice").await?;
+        s.change_rebuild(json!({"accept": ["RepeatedInserts"]})).await?;
+    }
     if let Some(held) = held {
         held.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
         s.env.operator(0)?.kill9().await?;
@@ -122,9 +127,9 @@ pub async fn exactly_once(s: &mut Stage, pipeline: Pipeline) -> Result<()> {
     }
     s.rebuild_is("outcome", "Succeeded").await?;
     s.has_every_row(writers, (NEW_KEY, "1")).await?;
-    if pipeline.views.iter().any(|(_, to)| *to == "beside") {
+    if has_second_view {
         let ids =
-            |table| format!("SELECT id FROM {{db}}.{table} WHERE intDiv(id, {FIRST_ID}) = 1 ORDER BY id");
+            |table| format!("SELECT DISTINCT id FROM {{db}}.{table} WHERE intDiv(id, {FIRST_ID}) = 1 ORDER BY id");
         s.everywhere_gives(&ids("beside"), &s.on_first(&ids("events")).await?).await?;
     }
     stop_consumers(s).await

@@ -83,14 +83,14 @@ pub async fn bounded(s: &mut Stage) -> Result<()> {
         let log = format!("FROM system.query_log WHERE type = 'QueryFinish' AND user != 'harness' AND query LIKE '%{{db}}%{}%'", trial.target);
         let first = |text: &str| format!("(SELECT min(event_time_microseconds) {log} AND query LIKE '%{text}%')");
         let work = format!(
-            "SELECT count(), sum(ProfileEvents['SelectedMarks']) {log} AND query_kind IN ('Select', 'Insert') \
+            "SELECT count(), sum(read_rows) {log} AND query_kind IN ('Select', 'Insert') \
              AND hasAny(databases, ['{{db}}']) AND event_time_microseconds BETWEEN {} AND {}",
             first(PAUSING),
             first("RESET SETTING max_parts_in_total"),
         );
         let work = trial.sql(&work).await?;
         let is_small = work.split_whitespace().all(|it| (1..12).contains(&it.parse::<u64>().unwrap()));
-        expect(&format!("statements and granules in the pause: {work}"), &is_small, &true)?;
+        expect(&format!("statements and rows read in the pause: {work}"), &is_small, &true)?;
         let sum = "SELECT count(), sum(id), max(at) FROM";
         trial.has_rows(&format!("{sum} {{table}}"), &format!("{sum} ({rows} WHERE NOT ({deleted}) UNION ALL {late})")).await
     })
