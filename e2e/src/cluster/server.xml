@@ -31,7 +31,7 @@
     <background_schedule_pool_size>4</background_schedule_pool_size>
     <background_buffer_flush_schedule_pool_size>1</background_buffer_flush_schedule_pool_size>
     <background_distributed_schedule_pool_size>2</background_distributed_schedule_pool_size>
-    <background_message_broker_schedule_pool_size>1</background_message_broker_schedule_pool_size>
+    <background_message_broker_schedule_pool_size>2</background_message_broker_schedule_pool_size>
     <!-- Each of these threads wakes a hundred times a second. -->
     <async_insert_threads>1</async_insert_threads>
     <asynchronous_metrics_update_period_s>600</asynchronous_metrics_update_period_s>

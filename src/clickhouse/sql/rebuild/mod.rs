@@ -190,14 +190,14 @@ pub(in crate::clickhouse) fn refused_inserts(since_seconds: u64) -> Inner {
 
 /// Y-4: each read gives texts that stay the same while a write lasts.
 ///
-/// A Kafka cycle takes its consumers only after it has passed the pause, so an unused consumer counts too. The cycle has ended when
-/// they have been returned, or when it has failed without them.
+/// A Kafka cycle takes its consumers only after it has passed the pause, so besides each used consumer the table counts too, until
+/// one of its cycles has returned a consumer or has failed.
 pub(in crate::clickhouse) fn background_writes(of: &Background) -> Vec<Inner> {
     let flush = "SELECT metric FROM system.metrics WHERE metric = 'BackgroundBufferFlushSchedulePoolTask' AND value > 0";
     let cycles = format!(
-        "SELECT concat(toString((database, table, last_used)), \
-         arrayJoin([toString(exceptions.time), if(is_currently_used, 'used', toString(exceptions.time))])) AS cycle \
-         FROM system.kafka_consumers WHERE (database, table) IN ({})",
+        "SELECT concat(database, '.', table, arrayJoin(arrayPushBack(used, ended))) AS cycle FROM (SELECT database, table, \
+         groupArrayIf(toString(last_used), is_currently_used) AS used, toString((max(last_used), min(exceptions.time))) AS ended \
+         FROM system.kafka_consumers WHERE (database, table) IN ({}) GROUP BY database, table)",
         pairs(&of.consumers)
     );
     let reads = [of.has_buffer.then(|| flush.to_owned()), (!of.consumers.is_empty()).then_some(cycles)];

@@ -99,14 +99,14 @@ pub async fn exactly_once(s: &mut Stage, pipeline: Pipeline) -> Result<()> {
     for verb in ["DETACH TABLE {} SYNC", "ATTACH TABLE {}"] {
         s.env.cluster.sql_everywhere(&verb.replace("{}", &format!("{}.topic", s.database))).await?;
     }
-    on_every_consumer(s, "notEmpty(assignments.partition_id)").await?;
+    on_both_replicas(s, "notEmpty(assignments.partition_id)").await?;
     let producer = Writer {
         client: s.env.cluster.member(0)?.client(),
         table: format!("{}.topic", s.database),
         settings: &[],
     };
     let writers = Writers::start(vec![producer], Duration::from_millis(300));
-    on_every_consumer(s, "num_commits > 0").await?;
+    on_both_replicas(s, "num_commits > 0").await?;
 
     let held = pipeline
         .killed_at
@@ -121,7 +121,7 @@ pub async fn exactly_once(s: &mut Stage, pipeline: Pipeline) -> Result<()> {
     if let Some(held) = held {
         held.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
         s.env.operator(0)?.kill9().await?;
-        on_every_consumer(s, "toString(exceptions.text) LIKE '%TOO_MANY_PARTS%'").await?;
+        on_both_replicas(s, "toString(exceptions.text) LIKE '%TOO_MANY_PARTS%'").await?;
         held.release();
         s.env.operator(0)?.restart().await?;
     }
@@ -135,10 +135,10 @@ pub async fn exactly_once(s: &mut Stage, pipeline: Pipeline) -> Result<()> {
     stop_consumers(s).await
 }
 
-async fn on_every_consumer(s: &Stage, condition: &str) -> Result<()> {
+async fn on_both_replicas(s: &Stage, condition: &str) -> Result<()> {
     let query = format!(
-        "SELECT min({condition}) FROM clusterAllReplicas(main, system.kafka_consumers) WHERE database = '{{db}}'"
+        "SELECT uniqExactIf(serverUUID(), {condition}) FROM clusterAllReplicas(main, system.kafka_consumers) WHERE database = '{{db}}'"
     );
-    eventually(LONG, condition, || async { Ok(Seen::when(s.on_first(&query).await? == "1", "not on all")) })
+    eventually(LONG, condition, || async { Ok(Seen::when(s.on_first(&query).await? == "2", "not on all")) })
         .await
 }
