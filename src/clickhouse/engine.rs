@@ -4,6 +4,9 @@ use publication_protocol::quoting::literal;
 use publication_protocol::sqltext::{Token, tokenize};
 use publication_protocol::unstable::rebuild::Mark;
 
+/// From 26.7 an AggregatingMergeTree with a plain column outside its key needs this table setting, which an older table lacks.
+pub(super) const LOOSE_DIMENSIONS: &str = "allow_dimensions_outside_sorting_key";
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Engine {
     pub name: String,
@@ -60,6 +63,15 @@ impl Engine {
         let has_ttl =
             tokenize(&self.clauses).is_none_or(|tokens| tokens.contains(&Token::Word("TTL".into())));
         matches!(self.name.as_str(), "MergeTree" | "ReplicatedMergeTree") && !has_ttl
+    }
+
+    /// The engine of a copy on servers that know [`LOOSE_DIMENSIONS`]. None if it needs no change, or has a hidden secret.
+    pub(super) fn with_loose_dimensions(&self) -> Option<String> {
+        let is_needed =
+            self.name.ends_with("AggregatingMergeTree") && !self.clauses.contains(LOOSE_DIMENSIONS);
+        // The settings are the last clause, and always have `index_granularity`.
+        (is_needed && !self.clauses.contains("'[HIDDEN]'"))
+            .then(|| format!("{}, {LOOSE_DIMENSIONS} = 1", self.with_fresh_path()))
     }
 
     /// Whether another table with this engine would get the same Keeper path.
@@ -122,6 +134,16 @@ mod tests {
             r"ReplicatedReplacingMergeTree('/t/{shard}/it\'s, (odd_{uuid}', '{replica}', v) ORDER BY (a, b)"
         );
         assert_eq!(fresh("ReplacingMergeTree(v) ORDER BY a"), "ReplacingMergeTree(v) ORDER BY a");
+    }
+
+    #[test]
+    fn only_an_older_aggregating_table_gets_loose_dimensions() {
+        let loose = |text: &str| Engine::parse(text).with_loose_dimensions();
+        let older = "AggregatingMergeTree ORDER BY a SETTINGS index_granularity = 8";
+        let newer = format!("{older}, allow_dimensions_outside_sorting_key = 1");
+        assert_eq!(loose(older).as_ref(), Some(&newer));
+        assert_eq!(loose(&newer), None);
+        assert_eq!(loose(&older.replace("Aggregating", "Summing")), None);
     }
 
     #[test]

@@ -6,6 +6,7 @@
   {%- set whole = candidate.incorporate(path={'identifier': candidate.identifier ~ '_all'}) if routed else candidate -%}
   {%- set query = publication.publication_first_snapshot() if kind == 'snapshot' else sql -%}
   {%- if distributed %}{% do publication.publication_refuse_double_writes() %}{% endif -%}
+  {% do publication.publication_keep_dimensions(target) %}
 
   {%- if way != 'new' %}{% do publication.publication_increment(candidate, target, way, distributed) %}{% endif -%}
   {%- if way != 'merged' and distributed -%}
@@ -46,6 +47,8 @@
 
   {%- set engine = live.engine_full | replace(live.id, '{uuid}') -%}
   {%- set engine = engine if '{uuid}' in engine else re.sub("^(Replicated\\w*\\('[^']*?)/?'", "\\1_{uuid}'", engine) -%}
+  {%- set loose = 'allow_dimensions_outside_sorting_key' -%}
+  {%- set engine = engine ~ (', ' ~ loose ~ ' = 1' if loose ~ ' = 1' in own.engine_full and loose not in engine) -%}
   {% do run_query('create table ' ~ candidate ~ ' ' ~ on_cluster_clause(candidate) ~ ' as ' ~ target ~ ' engine = ' ~ engine) %}
   {{ return(columns) }}
 {% endmacro %}

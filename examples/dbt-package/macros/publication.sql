@@ -31,6 +31,7 @@
   {%- set built = own.publication_begin(candidate, whole) if packaged else {'created': []} -%}
 
   {% do own.publication_run_hooks(pre_hooks, 'pre_hook') %}
+  {% do own.publication_keep_dimensions(this) %}
   {% do own.publication_create(candidate, sql, built.created) %}
   {% do own.publication_refuse_hidden_columns(candidate, options) %}
   {% if sharded %}
@@ -272,6 +273,18 @@
 {#- The adapter adds its default table settings only for materializations that it knows. This call adds them to the model. -#}
 {% macro publication_add_table_settings() %}
   {% do adapter.get_model_settings({'config': {'materialized': 'table', 'settings': model['config'].setdefault('settings', {})}}) %}
+{% endmacro %}
+
+{#- From 26.7 an AggregatingMergeTree with a plain column outside its keys needs a setting. The model gets it if its live table has
+    such a column. dbt's user may not read system.merge_tree_settings, so the version decides. -#}
+{% macro publication_keep_dimensions(table) %}
+  {%- set literal = context.get('publication', context).publication_literal -%}
+  {%- if 'AggregatingMergeTree' in config.get('engine', '') and run_query(
+    'select name from system.columns where database = ' ~ literal(table.schema) ~ ' and table = ' ~ literal(table.identifier)
+    ~ " and not is_in_sorting_key and not is_in_partition_key and position(type, 'AggregateFunction(') = 0"
+    ~ " and arrayMap(it -> toUInt8OrZero(it), splitByChar('.', version())) >= [26, 7]").rows -%}
+    {% do model['config'].setdefault('settings', {}).setdefault('allow_dimensions_outside_sorting_key', 1) %}
+  {%- endif -%}
 {% endmacro %}
 
 {#- The table that materialized='table' would create. Fails if it exists: a publication may already be looking at it. -#}

@@ -4,6 +4,7 @@ use super::definition::{setting_to_allow, settings_of_a_copy, with_table_setting
 use super::session::{ELSEWHERE, only_on, text};
 use super::target::{Replica, columns, groups, replicas};
 use super::{Error, Query, Result, Route, Session, Target, Upload};
+use crate::clickhouse::engine::LOOSE_DIMENSIONS;
 use publication_protocol::quoting::{identifier, literal};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,8 +26,6 @@ const IN_ORDER: &[(&str, &str)] = &[
     ("parallelize_output_from_storages", "0"),
     ("input_format_parquet_preserve_order", "1"),
 ];
-/// From 26.7 an AggregatingMergeTree with a plain column outside its key needs this table setting, which an older table lacks.
-const LOOSE_DIMENSIONS: &str = "allow_dimensions_outside_sorting_key";
 /// Where the server has these settings, they override `insert_deduplicate`.
 const DEDUPLICATION: &str =
     "SELECT name FROM system.settings WHERE name IN ('deduplicate_insert', 'deduplicate_insert_select')";

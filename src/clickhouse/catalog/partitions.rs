@@ -1,7 +1,7 @@
 //! T: reads the partitions of each member. Numbers only: the protocol judges.
 
 use crate::clickhouse::ddl::partitions::names;
-use crate::clickhouse::engine::Engine;
+use crate::clickhouse::engine::{Engine, LOOSE_DIMENSIONS};
 use crate::clickhouse::rows::{Attributed, Read};
 use crate::clickhouse::sql::partitions as sql;
 use crate::clickhouse::transport::Endpoint;
@@ -102,7 +102,24 @@ pub(super) async fn read(connection: &Connection, ask: &PartitionAsk) -> Partiti
     let mut answer = PartitionAnswer::default();
     (answer.members, answer.failures) =
         connection.at_each(|endpoint| member(connection, endpoint, ask)).await;
+    let loose = |its: &MemberPartitions| Engine::parse(&its.target.engine_full).with_loose_dimensions();
+    if answer.members.iter().any(|(_, its)| loose(its).is_some())
+        && all_know(connection, LOOSE_DIMENSIONS).await
+    {
+        for (_, its) in &mut answer.members {
+            if let Some(engine) = loose(its) {
+                its.twin_engine = engine;
+            }
+        }
+    }
     answer
+}
+
+/// A `Replicated` database runs one CREATE on every server, and stalls on one that lacks a table setting.
+async fn all_know(connection: &Connection, setting: &str) -> bool {
+    let query = sql::table_setting(setting);
+    let (known, failures) = connection.at_each(|endpoint| names(connection, endpoint, &query)).await;
+    failures.is_empty() && known.iter().all(|names| !names.is_empty())
 }
 
 async fn member(

@@ -66,6 +66,14 @@ pub(in crate::clickhouse) fn parts(ask: &PartitionAsk) -> Sql {
     ))
 }
 
+/// The name of this table setting, if the server has it.
+pub(in crate::clickhouse) fn table_setting(name: &str) -> Sql {
+    Sql(format!(
+        "SELECT {SERVER}, (SELECT groupArray(name) FROM system.merge_tree_settings WHERE name = {}) AS names",
+        literal(name)
+    ))
+}
+
 /// The time zone that each of these columns has in the server's memory. No catalog shows it, and no row is read.
 pub(in crate::clickhouse) fn zones(name: &TableName, columns: &[String]) -> Sql {
     let each: Vec<String> =
