@@ -190,7 +190,18 @@ fn changes(old: &str, from: &Type, to: &Type) -> Vec<String> {
         _ => None,
     };
     let blanked = (may_be_null && from.kind() == Text).then(|| format!("isNull({new}) AND isNotNull({old})"));
-    changed.into_iter().chain(blanked).collect()
+    changed.into_iter().chain(blanked).chain(loses_digits(old, from, to)).collect()
+}
+
+/// The condition for a number with more decimal places than its column. A float counts with its printed digits.
+fn loses_digits(old: &str, from: &Type, to: &Type) -> Option<String> {
+    let places = to.scale().filter(|_| rounds(from, to))?;
+    let number = match (from.kind(), to.kind()) {
+        (Kind::Decimal, Kind::Decimal | Kind::Integer) | (Kind::Float, Kind::Integer) => old.to_owned(),
+        (Kind::Float | Kind::Text, Kind::Decimal) => format!("toDecimal256OrNull(toString({old}), 38)"),
+        _ => return None,
+    };
+    Some(format!("{number} != trunc({number}, {places})"))
 }
 
 fn rounds(from: &Type, to: &Type) -> bool {

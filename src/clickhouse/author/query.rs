@@ -131,13 +131,14 @@ impl Query {
         };
         let Conversion { changes, rounds } = Conversion::of(&quoted, &from, to);
         let types = format!("the query returns {quoted} as {from}, and {shown} stores it as {to}");
-        if rounds {
+        // A number that would lose a digit fails the load instead.
+        if rounds && !matches!(Type::parse(to).kind(), Kind::Integer | Kind::Decimal) {
             self.warnings.push(format!(
                 "{types}, which may change its decimal places. Convert it in the query if that is meant"
             ));
         }
         let message = literal(&format!(
-            "{OWN_MESSAGE}{types}, which cannot hold one of its values. Correct the value, convert it in the query, or pass --evolve with a type that holds the column's values and this one{OWN_MESSAGE}"
+            "{OWN_MESSAGE}{types}, which cannot hold one of its values. Correct the value, round or convert it in the query, or pass --evolve with a type that holds the column's values and this one{OWN_MESSAGE}"
         ));
         let value = by_printed_digits(&quoted, &from, to).unwrap_or(quoted);
         // Not a WHERE clause, which the server could apply to rows that the query itself filters out later.

@@ -16,12 +16,16 @@ pub const TYPES: &[(&str, &[&str], &[&str])] = &[
     (
         "Int32",
         &["-n", "toDecimal64(n, 2)", "toLowCardinality(toString(-n))"],
-        &["3000000000", "n * 1e10", "nullIf(n, 1)"],
+        &["3000000000", "n * 1e10", "2.7", "nullIf(n, 1)"],
     ),
     ("UInt64", &["toInt8(n % 100)", "'18446744073709551615'"], &["toInt64(n) - 1", "'18446744073709551617'"]),
     ("Bool", &["n % 2", "'true'"], &["n"]),
     ("Float32", &["n / 4", "n", "nan", "-inf"], &["16777217", "1e300", "'1e40'"]),
-    ("Decimal(9, 2)", &["n", "n / 4", "toString(n / 2)", "toDecimal64(n, 4)"], &[]),
+    (
+        "Decimal(9, 2)",
+        &["n", "n / 4", "toString(n / 2)", "toDecimal64(n, 4)", "round(n % 9 / 4 + 0.001, 2)"],
+        &["19.999", "'0.001'", "toDecimal64('1.001', 3)"],
+    ),
     ("Nullable(Int16)", &["nullIf(n, 1)", "NULL", "toString(nullIf(n, 1))"], &["n * 40000", "'none'"]),
     ("LowCardinality(UInt16)", &["n"], &["n + 65535"]),
     ("LowCardinality(Nullable(String))", &["toString(nullIf(n, 2))", "n"], &[]),

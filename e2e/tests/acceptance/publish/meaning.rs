@@ -171,7 +171,7 @@ pub async fn conversions(s: &mut Stage) -> Result<()> {
     let all = select(&values.join(", "));
     sql(s, &[&format!("INSERT INTO plain {all}"), "SYSTEM SYNC REPLICA ON CLUSTER main DB.plain"]).await?;
     let desk = Desk::new(s).await?;
-    desk.run(s, &["--query", &all], 0, "as Decimal(9, 2), which may change its decimal places").await?;
+    desk.run(s, &["--query", &all], 0, "as Float32, which may change its decimal places").await?;
     let mut failures = Vec::new();
     for (data_type, _, unfit) in TYPES {
         let at = fitting().position(|(its, _)| its == data_type).context("a column")?;
