@@ -24,6 +24,7 @@
     {% do publication.publication_wait_for_parents(model, run_query('select toUInt32(now())').rows[0][0]) %}
     {#- The adapter builds the whole new table, and swaps it in through this macro. -#}
     {% do context.update(exchange_tables_atomic=publication.publication_exchange) %}
+    {% do context.update(create_columns=publication.publication_widen_snapshot, snapshot_merge_sql=publication.publication_merge_snapshot) %}
     {{ return(plain()) }}
   {%- endif -%}
 
@@ -52,7 +53,8 @@
 {#- build() replaces these macros. An adapter that no longer calls one would change the live table behind the operator's back. -#}
 {% macro publication_check_adapter(way) %}
   {%- set callers = {
-    'snapshot': {'exchange_tables_atomic': 'clickhouse__snapshot_merge_sql', 'create_columns': 'materialization_snapshot_default'},
+    'snapshot': {'exchange_tables_atomic': 'clickhouse__snapshot_merge_sql', 'create_columns': 'materialization_snapshot_default',
+      'snapshot_merge_sql': 'materialization_snapshot_default'},
     'partitions': {'clickhouse__run_alter_table_command': 'clickhouse__add_columns'},
   } -%}
   {%- for replaced, name in callers.get(way, {}).items() if name not in context or replaced not in context[name].macro.macro_sql -%}
@@ -88,7 +90,8 @@
 
 {% macro publication_add_columns(relation, columns) %}
   {%- for column in columns -%}
-    {% do publication.publication_alter('add column if not exists ' ~ adapter.quote(column.name) ~ ' ' ~ column.data_type, relation) %}
+    {% do publication.publication_alter(
+      'add column if not exists ' ~ adapter.quote(column.name) ~ ' ' ~ column.data_type ~ ' settings alter_sync = 2', relation) %}
   {%- endfor -%}
 {% endmacro %}
 

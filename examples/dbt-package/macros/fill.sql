@@ -100,7 +100,13 @@
     and adapter.check_incremental_schema_changes(on_change, target, sql, query_settings=config.get('query_settings', {})) -%}
   {%- if way == 'merged' -%}
     {% do clickhouse__incremental_legacy(existing, candidate, changes, key, distributed) %}
+  {%- elif changes and on_change == 'sync_all_columns' and (changes.columns_to_drop or changes.columns_to_modify) -%}
+    {% do exceptions.raise_compiler_error(
+      target ~ ' is unchanged, because sync_all_columns would drop or convert the live values of '
+      ~ (changes.columns_to_drop + changes.columns_to_modify) | join(', ', attribute='name')
+      ~ ' before any test, check or approval. Run the model with --full-refresh, or change the table with ALTER TABLE first.') %}
   {%- elif changes -%}
+    {#- REPLACE PARTITION needs the same columns in both tables, so the operator admits no candidate before this. -#}
     {% do clickhouse__apply_column_changes(changes, existing, distributed) %}
   {%- endif -%}
 {% endmacro %}

@@ -54,11 +54,27 @@
   {% do exceptions.raise_compiler_error(target ~ ' was not published, because other tables kept getting in its way. Repeat the run.') %}
 {% endmacro %}
 
+{#- dbt would add a snapshot's new columns to the live table. A copy gets them instead, so they go live with their rows. -#}
+{% macro publication_widen_snapshot(live, columns) %}
+  {%- if not columns %}{{ return('') }}{% endif -%}
+  {%- set wide = live.incorporate(path={'identifier': live.identifier ~ '__snapshot_wide'}) -%}
+  {%- set kept = adapter.get_columns_in_relation(live) | map(attribute='quoted') | join(', ') -%}
+  {% do run_query('create table ' ~ wide ~ ' ' ~ on_cluster_clause(wide) ~ ' as ' ~ live) %}
+  {% do publication.publication_add_columns(wide, columns) %}
+  {% do publication.publication_load(wide, 'select ' ~ kept ~ ' from ' ~ live, kept) %}
+  {% do context.update(publication_wide_snapshot=wide) %}
+{% endmacro %}
+
+{% macro publication_merge_snapshot(target, source, insert_cols) %}
+  {{ return(dbt.snapshot_merge_sql(context.get('publication_wide_snapshot', target), source, insert_cols)) }}
+{% endmacro %}
+
 {#- Takes the place of the adapter's exchange_tables_atomic(). -#}
 {% macro publication_exchange(built, live) %}
   {%- set target = publication.publication_target() -%}
   {%- set candidate = publication.publication_candidate_of(target, 'snapshot') -%}
   {% do run_query('rename table ' ~ built ~ ' to ' ~ candidate ~ ' ' ~ on_cluster_clause(candidate)) %}
+  {%- if 'publication_wide_snapshot' in context %}{% do publication.publication_drop([context.publication_wide_snapshot]) %}{% endif -%}
   {% do publication.publication_publish(candidate, candidate, target, 'snapshot') %}
 {% endmacro %}
 

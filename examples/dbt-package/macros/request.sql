@@ -95,7 +95,7 @@
   {%- set rest = 'substring(name, length(' ~ name ~ ') + 1)' -%}
   {%- set left = run_query(
     'select name from system.tables where database = ' ~ publication.publication_literal(target.schema)
-    ~ ' and startsWith(name, ' ~ name ~ ') and (match(' ~ rest ~ ", '^(__pub_dbt[0-9a-f]{12}(_all|_view|)|__snapshot_upsert)$')"
+    ~ ' and startsWith(name, ' ~ name ~ ') and (match(' ~ rest ~ ", '^(__pub_dbt[0-9a-f]{12}(_all|_view|)|(__snapshot_wide|__snapshot_upsert)+)$')"
     ~ ' or match(' ~ rest ~ ", '^__part_dbt[0-9a-f]{12}(_all|)$') and metadata_modification_time < now() - interval 1 day) order by name").rows -%}
   {#- Without leftovers, this still shows a wrong name or a missing grant before the load. -#}
   {%- set theirs = ["id = ''"] -%}

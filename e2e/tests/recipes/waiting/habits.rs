@@ -52,6 +52,8 @@ pub async fn common_habits_build_or_fail_with_a_way_out() -> Result<()> {
         ("logs_app", "all_logs reads every table"),
         ("hits_eu", "all_hits reads every table"),
         ("retyped", "differ in: column id"),
+        ("narrowed", "live values of middle"),
+        ("history", "CHECK_FAILED"),
         ("stored", "unique_stored_id"),
         ("stg_hr__retired_staff", "another alias"),
         ("alone", "has disable_on_cluster"),
@@ -60,22 +62,29 @@ pub async fn common_habits_build_or_fail_with_a_way_out() -> Result<()> {
     ] {
         assert_failed(&run, model, advice);
     }
-    let left = "SELECT extract(name, '(.*)__') FROM system.tables WHERE database = currentDatabase() AND position(name, '__')";
+    let left = "SELECT extract(name, '(.*)__') FROM system.tables WHERE database = currentDatabase() AND position(name, '__') AND name != 'history__dbt_tmp' ORDER BY name";
     let expected = [
         (READERS, "1 1 1"),
         ("SELECT run, middle FROM widened ORDER BY run", "1 0 2 7"),
         ("SELECT run, twice FROM indexed ORDER BY run", "1 2 2 4"),
-        (left, "stored"),
+        ("SELECT * FROM narrowed", "1 7 1"),
+        ("SELECT * EXCEPT '^dbt_' FROM history", "1 1"),
+        ("SELECT * FROM aggregated", "1 a 2"),
+        (left, "history stored"),
     ];
     assert_rows(&env, &run, &expected).await?;
     let failures = format!("SELECT * FROM {DATABASE}_dbt_test__audit.unique_stored_id");
     assert_eq!(env.cluster.rows(0, &failures).await?, [["1", "2"]]);
 
     create_readers(&env, ["^(events_web|another_table)$", "^logs_app$", "^hits_..$"]).await?;
+    env.cluster
+        .sql(0, &format!("ALTER TABLE {DATABASE}.narrowed DROP COLUMN middle SETTINGS alter_sync = 2"))
+        .await?;
     let run = build(&project, 3, "--exclude optimized latest widened indexed").await?;
     assert!(run.succeeded, "{}", run.output);
     assert_rows(&env, &run, &[(READERS, "3 3 3"), ("SELECT run FROM fixed_path ORDER BY run", "1 3")])
         .await?;
+    assert_rows(&env, &run, &[("SELECT run, added FROM history ORDER BY run", "1 0 3 7")]).await?;
 
     project.write("macros/own.sql", "{% macro clickhouse__add_columns() %}{% endmacro %}")?;
     let run = build(&project, 4, "--select names widened").await?;
