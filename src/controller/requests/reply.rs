@@ -60,9 +60,12 @@ pub(super) fn of_object(object: &Requested) -> Reply {
             let warned = admitted.filter(|it| it.reason == Word::AdmittedWithWarnings.as_str());
             let checks = tables.flat_map(|table| table.checks.iter().chain(&table.references));
             let checks = checks.filter(|check| check.result == "Warned").map(|check| {
-                format!("check {}: {}", check.name, check.message.as_deref().unwrap_or(&check.result))
+                format!("{}: {}", check.name, check.message.as_deref().unwrap_or(&check.result))
             });
-            let warnings: Vec<String> = checks.chain(warned.map(|it| it.message.clone())).collect();
+            // The condition usually has these too, but it may be cut, or show only one table of a set.
+            let unlisted = checks.filter(|check| !warned.is_some_and(|it| it.message.contains(check)));
+            let mut warnings: Vec<String> = unlisted.map(|check| format!("check {check}")).collect();
+            warnings.extend(warned.map(|it| it.message.clone()));
             if !warnings.is_empty() {
                 message =
                     format!("{message}; warning: {}", printable(&warnings.join("; "), MESSAGE_BYTES_MAX));

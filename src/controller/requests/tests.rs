@@ -50,6 +50,18 @@ fn a_failed_object_whose_table_may_be_new_is_not_a_failed_request() {
     assert_eq!((reply.outcome, reply.code.as_str()), ("Blocked", "OUTCOME_UNKNOWN"));
 }
 
+#[test]
+fn a_reply_has_each_warning_once() {
+    let checks = ["key", "grows"].map(|name| json!({"name": name, "result": "Warned", "message": "1 row"}));
+    let admitted = json!({
+        "type": "Admitted", "status": "True", "reason": "AdmittedWithWarnings", "message": "check key: 1 row",
+        "lastTransitionTime": "2026-01-01T00:00:00Z",
+    });
+    let status = json!({"outcome": "Succeeded", "checks": checks, "conditions": [admitted]});
+    let message = reply::of_object(&publication("p", "orders", &status)).message;
+    assert!(message.ends_with("; warning: check grows: 1 row; check key: 1 row"), "{message}");
+}
+
 // proves: W-2
 #[test]
 fn another_entry_gives_a_request_no_defaults_and_still_demands_its_approval() {
