@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 /// Doubles with each attempt that the DDL queue does not show as failed.
 const FIRST_PAUSE_MS: u64 = 2_000;
 
-/// Clock drift over an hour and a server's rounding stay below this, so they do not look like a restart.
-const SLACK_MS: i64 = 5_000;
+/// Two clocks drift apart by less than 1 ms in this time. A fixed allowance would hide the restart of a young server.
+const DRIFT_PERIOD_MS: u64 = 500;
 
 /// When a server started, as two bounds on the operator's monotonic clock. No two clocks are compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -31,8 +31,8 @@ impl StartTime {
         }
     }
 
-    fn is_surely_after(self, other: Self) -> bool {
-        self.earliest_ms > other.latest_ms.saturating_add(SLACK_MS)
+    fn is_surely_after(self, other: Self, elapsed_ms: u64) -> bool {
+        self.earliest_ms > other.latest_ms.saturating_add_unsigned(elapsed_ms / DRIFT_PERIOD_MS)
     }
 }
 
@@ -80,12 +80,11 @@ impl Attempt {
         let retry_sooner = self.finding.code == ErrorCode::AccessDenied || self.inherited;
         let longest = if retry_sooner { STALLED_REOBSERVE_MS } else { BOOTSTRAP_AGAIN_MS };
         let pause = if failed { longest } else { (FIRST_PAUSE_MS << self.count.min(16)).min(longest) };
+        let elapsed_ms = now.at_ms.saturating_sub(then.at_ms);
         let restarted = |(server, started): (&ServerUuid, &StartTime)| {
-            then.started.get(server).is_none_or(|before| started.is_surely_after(*before))
+            then.started.get(server).is_none_or(|before| started.is_surely_after(*before, elapsed_ms))
         };
-        then.generation != now.generation
-            || now.started.iter().any(restarted)
-            || now.at_ms.saturating_sub(then.at_ms) >= pause
+        then.generation != now.generation || now.started.iter().any(restarted) || elapsed_ms >= pause
     }
 }
 
@@ -152,9 +151,12 @@ mod tests {
         // The same start, measured less exactly by a slow answer; and a replica that was not asked.
         assert!(!failed.may_be_repeated(&with(&[(1, (-9_000, 5_000)), (2, (-4_500, 100))]), true));
         assert!(!failed.may_be_repeated(&with(&[(1, (0, 900))]), true));
+        // The clocks have drifted for most of an hour.
+        let drifted = Circumstances { at_ms: HOUR - 1, ..with(&[(1, (5_900, 7_000))]) };
+        assert!(!failed.may_be_repeated(&drifted, true));
         // A certain restart, and a new replica.
-        assert!(!failed.may_be_repeated(&with(&[(1, (5_900, 7_000)), (2, (-5_000, -4_000))]), true));
-        assert!(failed.may_be_repeated(&with(&[(1, (5_901, 7_000)), (2, (-5_000, -4_000))]), true));
+        assert!(!failed.may_be_repeated(&with(&[(1, (900, 2_000)), (2, (-5_000, -4_000))]), true));
+        assert!(failed.may_be_repeated(&with(&[(1, (901, 2_000)), (2, (-5_000, -4_000))]), true));
         assert!(failed.may_be_repeated(&with(&[(3, (-9_000, -8_000))]), true));
     }
 
