@@ -12,7 +12,9 @@ pub(super) const CHECK_KUBECONFIG: &str =
     "Check your kubeconfig, your permissions and that the API server is reachable.";
 
 /// Weight of a finding, heaviest first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, strum::IntoStaticStr)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, serde::Deserialize, strum::IntoStaticStr,
+)]
 #[serde(rename_all = "camelCase")]
 #[strum(serialize_all = "UPPERCASE")]
 pub enum Level {

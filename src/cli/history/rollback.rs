@@ -134,8 +134,7 @@ async fn with_distributed_tables(
     let place = Place { client, namespace, cluster: &table.cluster_ref(), database: &table.database };
     let live = place.read(&args.connection, &session, &table.target).await?;
     let Reversal { before, if_restored, if_refused } = Reversal::of(&session, &live, old).await?;
-    let to_alter: Vec<&str> = before.iter().map(|it| it.table.as_str()).collect();
-    submission.ask_before_alter(fields.clone(), &to_alter).await?;
+    submission.ask_before_alter(fields.clone(), &before).await?;
     adjust(&session, &live, &before).await?;
     let ended = async { submission.follow(&submission.create(fields).await?).await }.await;
     match ended {

@@ -16,6 +16,7 @@ mod shards;
 use super::Failure;
 use super::access::{Access, stated};
 use super::audit::{AuditView, Audited};
+use super::note::Level;
 use super::output::{Format, could_not_tell, tell};
 use crate::api::{ExtendedPublication, PlanMode};
 use assemble::{Wanted, assemble_sharded, unreadable};
@@ -24,9 +25,8 @@ use gather::Look;
 use kube::Client;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
-use publication_protocol::remedies::EXTRA_REPLICA;
 use report::Verdict;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use shards::ShardedReport;
 use std::path::{Path, PathBuf};
@@ -67,29 +67,26 @@ pub(super) struct Answer {
     pub(super) text: String,
 }
 
+/// A finding of a report, which may come from an operator of another version.
+#[derive(Deserialize)]
+pub(super) struct ReportedFinding {
+    pub(super) level: Level,
+    pub(super) code: Option<String>,
+    pub(super) rule: String,
+    pub(super) message: String,
+    pub(super) remedy: Option<String>,
+}
+
+impl ReportedFinding {
+    pub(super) fn is(&self, code: ErrorCode) -> bool {
+        self.code.as_deref() == Some(code.as_str())
+    }
+}
+
 impl Answer {
-    /// The rule and the message of each finding that blocks.
-    pub(super) fn blocks(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub(super) fn findings(&self) -> impl Iterator<Item = ReportedFinding> {
         let findings = self.report["findings"].as_sequence().into_iter().flatten();
-        findings
-            .filter(|it| it["level"] == "block")
-            .filter_map(|it| it["rule"].as_str().zip(it["message"].as_str()))
-    }
-
-    /// Whether replicas still fetch the candidate, so that its checks have not run.
-    pub(super) fn awaits_replicas(&self) -> bool {
-        let codes = [ErrorCode::CandidateNotConverged, ErrorCode::RowCountMismatch];
-        let mut findings = self.report["findings"].as_sequence().into_iter().flatten();
-        findings.any(|it| codes.iter().any(|code| it["code"] == code.as_str()))
-    }
-
-    /// whether a finding is one that servers cause while they join or leave.
-    pub(in crate::cli) fn sees_change_of_cluster(&self) -> bool {
-        self.report["findings"]
-            .as_sequence()
-            .into_iter()
-            .flatten()
-            .any(|it| it["code"] == ErrorCode::IncompleteInventory.as_str() || it["remedy"] == EXTRA_REPLICA)
+        findings.filter_map(|finding| ReportedFinding::deserialize(finding).ok())
     }
 
     pub(super) fn new(verdict: Verdict, report: &impl Serialize, text: String) -> Self {

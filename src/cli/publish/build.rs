@@ -72,8 +72,7 @@ async fn attempt(
     let built = async {
         // Not interrupted: the CREATE could otherwise reach the servers after the DROP.
         candidate.create().await?;
-        let to_widen: Vec<&str> = widenings.iter().map(|it| it.table.as_str()).collect();
-        submission.ask_before_load(fields.clone(), &to_widen).await?;
+        submission.ask_before_load(fields.clone(), &widenings).await?;
         let loaded = load((args, submission), (session, &target), &candidate, &query, &mut sources);
         let Filled { rows, partitions, table_rows } = submission.unless_interrupted(loaded).await?;
         fields["rows"] = rows;
@@ -84,7 +83,7 @@ async fn attempt(
             submission.discard_writes(&mut fields).await;
         }
         // As late as possible, so that a failed load or check changes nothing.
-        submission.ask_before_alter(fields.clone(), &to_widen).await?;
+        submission.ask_before_alter(fields.clone(), &widenings).await?;
         table::adjust(session, &target, &widenings).await?;
         Ok(table_rows)
     };

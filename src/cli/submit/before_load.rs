@@ -1,9 +1,21 @@
 //! Asks the operator before a load or an ALTER, so that neither is wasted on a publication that it would block.
 
 use super::{Stop, Submission, note};
-use crate::api::PlanMode;
+use crate::api::{
+    ClusterPublication, ClusterPublicationStatus, ConditionType, ErrorStatus, Outcome, PlanMode,
+};
+use crate::cli::note::Level;
+use crate::cli::output::{Format, tell};
 use crate::cli::plan::remote::ask;
 use crate::cli::plan::report::Verdict;
+use crate::cli::plan::{Answer, ReportedFinding};
+use crate::cli::status::view::View;
+use crate::cli::{Failure, pages};
+use crate::clickhouse::author::Adjustment;
+use crate::environment::kube_now;
+use crate::kubernetes::conditions::Conditions;
+use publication_protocol::code::ErrorCode;
+use publication_protocol::remedies::EXTRA_REPLICA;
 use publication_protocol::rule::Rule;
 use serde_json::Value;
 use std::time::{Duration, Instant};
@@ -13,15 +25,19 @@ const REPLICATION_WAIT: Duration = Duration::from_secs(600);
 impl Submission<'_> {
     /// Refuses what the operator would block, and shows its warnings. Without an answer, admission still has the last word.
     /// `to_widen` are the Distributed tables that will fit the candidate by then.
-    pub(in crate::cli) async fn ask_before_load(&self, fields: Value, to_widen: &[&str]) -> Result<(), Stop> {
+    pub(in crate::cli) async fn ask_before_load(
+        &self,
+        fields: Value,
+        to_widen: &[Adjustment],
+    ) -> Result<(), Stop> {
         let manifest = self.manifest(fields);
         let asked = async { Ok(ask(&self.client, &self.namespace, &manifest, PlanMode::BeforeLoad).await) };
         match self.unless_interrupted(asked).await? {
             Ok(answer) if answer.verdict == Verdict::Blocked => {
-                if !to_widen.is_empty() && answer.blocks().all(|block| will_fit(block, to_widen)) {
+                if !to_widen.is_empty() && blocks_after(&answer, to_widen).is_empty() {
                     return Ok(());
                 }
-                if answer.sees_change_of_cluster() {
+                if answer.findings().any(|it| is_change_of_cluster(&it)) {
                     let why = format!(
                         "the cluster's replicas are changing, so nothing was loaded:\n{}",
                         answer.text
@@ -45,34 +61,82 @@ impl Submission<'_> {
     pub(in crate::cli) async fn ask_before_alter(
         &self,
         fields: Value,
-        to_alter: &[&str],
+        to_alter: &[Adjustment],
     ) -> Result<(), Stop> {
         if to_alter.is_empty() {
             return Ok(());
         }
         let manifest = self.manifest(fields);
         let until = Instant::now() + self.options.timeout.unwrap_or(REPLICATION_WAIT);
+        let tables = Vec::from_iter(to_alter.iter().map(|it| it.table.as_str())).join(", ");
         loop {
             let asked = async { Ok(ask(&self.client, &self.namespace, &manifest, PlanMode::Full).await) };
             let Ok(answer) = self.unless_interrupted(asked).await? else { return Ok(()) };
-            let blocks = answer.blocks().filter(|block| !will_fit(*block, to_alter));
-            let blocks: Vec<&str> = blocks.map(|(_, message)| message).collect();
-            if !blocks.is_empty() {
+            let blocks = blocks_after(&answer, to_alter);
+            if let Some(first) = blocks.first() {
                 self.blocked.get_or_init(|| ());
+                self.print_blocked(manifest, first)?;
                 return Err(Stop::Refused(format!(
-                    "the operator would block this publication, so the live table and {} are unchanged:\n  {}",
-                    to_alter.join(", "),
-                    blocks.join("\n  ")
+                    "the operator would block this publication, so the live table and {tables} are unchanged:\n  {}",
+                    Vec::from_iter(blocks.into_iter().map(|it| it.message)).join("\n  ")
                 )));
             }
-            if !answer.awaits_replicas() || Instant::now() >= until {
+            // The operator asks for an approval only when the Distributed tables fit, so the ALTER cannot wait for it.
+            if answer.findings().any(|it| it.rule == Rule::R4.id()) {
+                return Err(Stop::Refused(format!(
+                    "this publication needs an approval, and {tables} would have to change before it. Nothing was changed. \
+                     If readers may see that change now, run this and repeat the command:\n  {}",
+                    Vec::from_iter(to_alter.iter().map(|it| it.sql.as_str())).join(";\n  ")
+                )));
+            }
+            // The checks run only when every replica has fetched the candidate.
+            let is_fetching = answer
+                .findings()
+                .any(|it| it.is(ErrorCode::CandidateNotConverged) || it.is(ErrorCode::RowCountMismatch));
+            if !is_fetching || Instant::now() >= until {
                 return Ok(());
             }
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
     }
+
+    /// A program that asked for JSON or YAML gets the status that the publication would have had.
+    fn print_blocked(&self, manifest: Value, block: &ReportedFinding) -> Result<(), Failure> {
+        if self.options.output == Format::Table {
+            return Ok(());
+        }
+        let error = ErrorStatus {
+            code: block.code.clone().unwrap_or_default(),
+            rule: Some(block.rule.clone()),
+            message: format!("{} ({})", block.message, block.rule),
+            remedy: block.remedy.clone(),
+        };
+        let mut conditions = Conditions::new(&[], None, kube_now());
+        if let Some(code) = pages::find(&error.code) {
+            conditions.set(ConditionType::Ready, false, code, &error.message);
+            conditions.set(ConditionType::Stalled, true, code, &error.message);
+        }
+        let mut object: ClusterPublication = serde_json::from_value(manifest)?;
+        object.metadata.namespace = Some(self.namespace.clone());
+        object.status = Some(ClusterPublicationStatus {
+            outcome: Some(Outcome::Blocked),
+            error: Some(error),
+            conditions: conditions.finish(),
+            ..ClusterPublicationStatus::default()
+        });
+        tell(&View::of(&object), self.options.output, |_| String::new())
+    }
 }
 
-fn will_fit((rule, message): (&str, &str), altered: &[&str]) -> bool {
-    rule == Rule::P4.id() && altered.iter().any(|table| message.contains(table))
+/// What would still block after these statements.
+fn blocks_after(answer: &Answer, adjustments: &[Adjustment]) -> Vec<ReportedFinding> {
+    let will_fit = |it: &ReportedFinding| {
+        it.rule == Rule::P4.id() && adjustments.iter().any(|one| it.message.contains(&one.table))
+    };
+    answer.findings().filter(|it| it.level == Level::Block && !will_fit(it)).collect()
+}
+
+/// X-2: servers cause these findings while they join or leave.
+fn is_change_of_cluster(finding: &ReportedFinding) -> bool {
+    finding.is(ErrorCode::IncompleteInventory) || finding.remedy.as_deref() == Some(EXTRA_REPLICA)
 }

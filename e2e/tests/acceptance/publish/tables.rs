@@ -282,7 +282,12 @@ pub async fn evolves_and_rolls_back(s: &mut Stage) -> Result<()> {
     let narrow = "SELECT number AS id, 1 AS n, 1.5::Decimal(9, 1) AS price, toDate('2026-01-02') AS day, [1] AS list FROM numbers(4)";
     let wide = "SELECT number AS id, 1000 AS n, 1.25::Decimal(18, 2) AS price, toDate32('1950-01-02') AS day, [1000] AS list, 'x' AS note FROM numbers(4)";
     desk.run(s, &["--query", narrow, "--order-by", "id", "--sharding-key", "id"], 0, "Succeeded").await?;
-    desk.run(s, &["--query", wide, "--evolve", "--unique", "n"], 4, "3 rows repeat the key").await?;
+    let failing = desk.start(s, &["--query", wide, "--evolve", "--unique", "n", "-o", "json"])?;
+    let output = failing.wait_with_output().await.context("publish")?;
+    let status: Value = serde_json::from_slice(&output.stdout).context("the status")?;
+    let ending = json!([output.status.code(), status["outcome"], status["error"]["code"]]);
+    expect("a failed check", &ending, &json!([4, "Blocked", "CHECK_FAILED"]))?;
+    desk.run(s, &["--query", wide, "--evolve", "--approval", "Required"], 1, "needs an approval").await?;
     on_every_replica(s, CONTENT, OLD).await?;
 
     let shown =
@@ -295,5 +300,12 @@ pub async fn evolves_and_rolls_back(s: &mut Stage) -> Result<()> {
     let redo = format!("publication-operator rollback orders -n {} --evolve", desk.space);
     ends(desk.start_printed(s, &redo)?, 0, "Succeeded").await?;
     on_every_replica(s, CONTENT, "1000 1.25 1950-01-02 [1000] x UInt16 Date32").await?;
-    no_candidate(s).await
+    no_candidate(s).await?;
+
+    // After the statement that the refusal prints, the publication waits for its approval.
+    let wider = wide.replace("1000 AS n", "100000 AS n");
+    let gated = ["--query", &wider, "--evolve", "--approval", "Required", "--deadline", "15s"];
+    let refusal = desk.run(s, &gated, 1, "needs an approval").await?;
+    sql(s, &[refusal.lines().find(|line| line.contains("ALTER TABLE")).context("a statement")?]).await?;
+    desk.run(s, &gated, 1, "APPROVAL_REQUIRED").await.map(drop)
 }
