@@ -3,6 +3,7 @@
 use publication_protocol::quoting::literal;
 use publication_protocol::sqltext::{Token, tokenize};
 use publication_protocol::unstable::rebuild::Mark;
+use publication_protocol::unstable::split_arguments;
 
 /// From 26.7 an AggregatingMergeTree with a plain column outside its key needs this table setting, which an older table lacks.
 pub(super) const LOOSE_DIMENSIONS: &str = "allow_dimensions_outside_sorting_key";
@@ -90,31 +91,6 @@ impl Engine {
             if arguments.is_empty() { String::new() } else { format!("({})", arguments.join(", ")) };
         format!("{}{arguments}{}", self.name, self.clauses)
     }
-}
-
-/// The arguments in the parentheses that begin the text, and what follows them.
-fn split_arguments(text: &str) -> Option<(Vec<String>, &str)> {
-    let text = text.strip_prefix('(')?;
-    let (mut arguments, mut start, mut depth, mut quote) = (Vec::new(), 0, 0_usize, None);
-    let mut chars = text.char_indices();
-    while let Some((at, c)) = chars.next() {
-        match (quote, c) {
-            (Some(_), '\\') => drop(chars.next()),
-            (Some(open), _) => quote = (c != open).then_some(open),
-            (None, '\'' | '`' | '"') => quote = Some(c),
-            (None, '(' | '[') => depth += 1,
-            (None, ')' | ']') if depth > 0 => depth -= 1,
-            (None, ',' | ')') if depth == 0 => {
-                arguments.extend(Some(text[start..at].trim().to_owned()).filter(|a| !a.is_empty()));
-                start = at + 1;
-                if c == ')' {
-                    return Some((arguments, &text[start..]));
-                }
-            }
-            (None, _) => {}
-        }
-    }
-    None
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! V-2: the definition of a new replica, from that of an existing one.
 
-use crate::sql::parse::{Token, parenthesised, quoted, tokenize};
+use crate::sql::lexer::from_first_bracket;
+use crate::sql::parse::{Token, parenthesised, tokenize};
 use crate::sql::quoting::literal;
 use std::collections::BTreeMap;
 
@@ -54,23 +55,11 @@ pub(super) fn for_shard(create: &str, from: &Macros, to: &Macros) -> Result<Stri
 }
 
 fn copyable(create: &str) -> Result<&str, &'static str> {
-    match body(create).ok_or(UNREADABLE)? {
+    match from_first_bracket(create).ok_or(UNREADABLE)? {
         body if body.contains("'[HIDDEN]'") => {
             Err("its definition contains a secret that ClickHouse hides; create the replica yourself")
         }
         body => Ok(body),
-    }
-}
-
-/// From the bracket of the column list on.
-fn body(create: &str) -> Option<&str> {
-    let mut rest = create.chars().peekable();
-    loop {
-        match rest.next()? {
-            '(' => return create.get(create.len() - rest.map(char::len_utf8).sum::<usize>() - 1..),
-            quote @ ('`' | '"' | '\'') => drop(quoted(&mut rest, quote)?),
-            _ => {}
-        }
     }
 }
 

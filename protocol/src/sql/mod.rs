@@ -1,6 +1,7 @@
 //! Parsing and quoting of ClickHouse SQL.
 
 pub(crate) mod distributed;
+pub(crate) mod lexer;
 pub(crate) mod local;
 pub(crate) mod marks;
 pub(crate) mod parentheses;

@@ -1,11 +1,11 @@
 //! The target's definition, and how to create a true copy of it.
 
 use super::shape::Shape;
-use super::statement::{from_first_bracket, outer_parts};
 use super::{Error, Result, Session, Target};
 use crate::clickhouse::engine::Engine;
 use publication_protocol::generation::{Replication, TableRow, identify};
 use publication_protocol::quoting::{identifier, literal};
+use publication_protocol::unstable::{from_first_bracket, outer_parts};
 use serde::Deserialize;
 
 /// What the server prints for a secret, such as the key of an inline disk.

@@ -10,7 +10,7 @@ use super::target::{Column, groups};
 use super::{Error, Field, Query, Result, Session, Target};
 use crate::clickhouse::engine::Engine;
 use publication_protocol::quoting::{identifier, literal};
-use publication_protocol::sqltext::{Token, tokenize};
+use publication_protocol::unstable::has_name;
 
 const REPLICATED: &str = "Replicated";
 /// With `{uuid}`, the table can be renamed and each copy has a path of its own.
@@ -59,18 +59,16 @@ impl Design<'_> {
                 engine.arguments.splice(0..0, REPLICATION.map(str::to_owned));
             }
         }
-        let (mut clauses, mut words) = (String::new(), Vec::new());
+        let mut clauses = String::new();
         for (option, clause, key) in
             [("--partition-by", "PARTITION BY", self.partition_by), ("--order-by", "ORDER BY", self.order_by)]
         {
             let Some(key) = key else { continue };
             resolved(session, target, option, key).await?;
             clauses += &format!(" {clause} {}", expression(option, key)?);
-            words.extend(tokenize(key).unwrap_or_default());
         }
-        let is_in_key = |name: &String| {
-            words.iter().any(|word| matches!(word, Token::Word(it) | Token::Quoted(it) if it == name))
-        };
+        let is_in_key =
+            |name: &str| self.partition_by.iter().chain(&self.order_by).any(|key| has_name(key, name));
         if fields.iter().any(|field| field.r#type.contains("Nullable(") && is_in_key(&field.name)) {
             clauses += " SETTINGS allow_nullable_key = 1";
         }
@@ -153,7 +151,7 @@ impl Design<'_> {
 /// The value of `--engine`, without replication.
 pub(super) fn plain_engine(text: &str) -> Result<Engine> {
     let text = text.trim();
-    let mut engine = Engine::parse(&text.replacen(" (", "(", 1));
+    let mut engine = Engine::parse(text);
     let arguments = text[engine.name.len()..].trim_start();
     let is_one_bracket = arguments.strip_prefix('(').and_then(|it| bracketed(it.strip_suffix(')')?));
     let has_path = engine.is_replicated() && engine.arguments.first().is_some_and(|it| it.starts_with('\''));

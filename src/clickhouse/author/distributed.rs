@@ -8,7 +8,7 @@ use super::target::{Column, columns, groups, replicas};
 use super::{Error, Result, Session, Target};
 use crate::clickhouse::engine::Engine;
 use publication_protocol::quoting::{identifier, literal};
-use publication_protocol::sqltext::{Token, tokenize};
+use publication_protocol::unstable::has_name;
 use serde::Deserialize;
 
 pub(super) struct Distributed {
@@ -84,8 +84,7 @@ impl Distributed {
     }
 
     pub(super) fn routes_by(&self, column: &str) -> bool {
-        let words = self.key.as_deref().and_then(tokenize).unwrap_or_default();
-        words.iter().any(|word| matches!(word, Token::Word(it) | Token::Quoted(it) if it == column))
+        self.key.as_ref().is_some_and(|key| has_name(key, column))
     }
 }
 

@@ -6,7 +6,7 @@ use super::target::Column;
 use super::{Error, Field, Result, Session, Target, Upload};
 use crate::clickhouse::conversion::{Conversion, Kind, Type};
 use publication_protocol::quoting::{identifier, literal};
-use publication_protocol::sqltext::{Token, tokenize};
+use publication_protocol::unstable::has_name;
 
 pub(crate) struct Query {
     pub(super) statement: Statement,
@@ -74,17 +74,13 @@ impl Query {
             |kind: &'static str| self.left_out(target).filter(move |column| column.default_kind == kind);
         let mut warnings = Vec::new();
         for Column { name, default_expression, .. } in of_kind("MATERIALIZED") {
-            let (name, tokens) = (identifier(name), tokenize(default_expression).unwrap_or_default());
-            let uses = |input: &&Column| {
-                tokens
-                    .iter()
-                    .any(|token| matches!(token, Token::Word(it) | Token::Quoted(it) if *it == input.name))
-            };
+            let name = identifier(name);
             let left_out = format!(
                 "the query reads {}, but does not return its MATERIALIZED column {name}",
                 target.shown()
             );
-            if let Some(input) = of_kind("EPHEMERAL").find(uses) {
+            if let Some(input) = of_kind("EPHEMERAL").find(|input| has_name(default_expression, &input.name))
+            {
                 let input = identifier(&input.name);
                 return Err(Error::Refused(format!(
                     "{left_out}. Its values would be lost, because {input} is not stored. Return {name} or {input}"

@@ -3,11 +3,10 @@
 use super::definition::Definition;
 use super::design::{expression, plain_engine};
 use super::shape::{Shape, inside};
-use super::statement::from_first_bracket;
 use super::{Error, Result, Session, Target};
 use crate::clickhouse::engine::Engine;
 use publication_protocol::quoting::{identifier, literal};
-use publication_protocol::sqltext::{Token, tokenize};
+use publication_protocol::unstable::{from_first_bracket, has_name};
 
 /// The author's SQL for each change.
 pub(crate) struct Redesign<'a> {
@@ -63,11 +62,7 @@ impl Redesign<'_> {
             let Some(key) = key else { continue };
             shape.set(clause, expression(option, inside(key).unwrap_or(key))?);
             shape = formatted(session, &shape.sql()).await.map_err(|error| error.within(option))?;
-            let words = tokenize(key).unwrap_or_default();
-            let is_used = |name: &String| {
-                words.iter().any(|word| matches!(word, Token::Word(it) | Token::Quoted(it) if it == name))
-            };
-            if target.columns.iter().any(|it| it.r#type.contains("Nullable(") && is_used(&it.name)) {
+            if target.columns.iter().any(|it| it.r#type.contains("Nullable(") && has_name(key, &it.name)) {
                 shape.add_setting("allow_nullable_key", "1");
             }
         }

@@ -1,7 +1,8 @@
 //! A MergeTree table's definition in parts, each as the server prints it.
 
-use super::statement::{bracketed, from_first_bracket, outer_parts};
+use super::statement::bracketed;
 use crate::clickhouse::engine::Engine;
+use publication_protocol::unstable::{from_first_bracket, outer_parts};
 
 const CLAUSES: [&str; 8] =
     ["ENGINE =", "PARTITION BY", "PRIMARY KEY", "ORDER BY", "SAMPLE BY", "TTL", "SETTINGS", "COMMENT"];
@@ -57,10 +58,8 @@ impl Shape {
     /// The expressions of a key.
     pub(super) fn key(&self, clause: &str) -> Vec<String> {
         let text = self.get(clause);
-        match inside(text.strip_prefix("tuple").unwrap_or(text)) {
-            Some(list) => Engine::parse(&format!("({list})")).arguments,
-            None => Engine::parse(&format!("({text})")).arguments,
-        }
+        let list = inside(text.strip_prefix("tuple").unwrap_or(text)).unwrap_or(text);
+        Engine::parse(&format!("({list})")).arguments
     }
 
     pub(super) fn lines(&self) -> Vec<String> {

@@ -1,5 +1,6 @@
 //! The text of a query, split into the SELECT and the clauses that apply to a whole statement.
 
+use publication_protocol::unstable::outer_parts;
 use std::ops::Range;
 
 /// Statements that get a plainer answer than the server's syntax error.
@@ -74,73 +75,8 @@ pub(super) fn bracketed(text: &str) -> Option<String> {
     })
 }
 
-/// The text from its first parenthesis on, not counting those in quotes.
-pub(super) fn from_first_bracket(text: &str) -> Option<&str> {
-    outer_parts(text).into_iter().map(|part| &text[part.start..]).find(|rest| rest.starts_with('('))
-}
-
 fn is_set_operator(word: &str) -> bool {
     ["UNION", "INTERSECT", "EXCEPT"].contains(&word)
-}
-
-/// Where the words, literals and symbols outside of comments are. A bracket and its content are one part.
-pub(super) fn outer_parts(text: &str) -> Vec<Range<usize>> {
-    let (mut parts, mut at, mut depth) = (Vec::<Range<usize>>::new(), 0, 0_usize);
-    while let Some(c) = text[at..].chars().next() {
-        let rest = &text[at..];
-        let skipped = if c.is_whitespace() { Some(c.len_utf8()) } else { comment(rest) };
-        let end = at + skipped.unwrap_or_else(|| token(rest, c));
-        if skipped.is_none() {
-            match parts.last_mut().filter(|_| depth > 0) {
-                Some(bracket) => bracket.end = end,
-                None => parts.push(at..end),
-            }
-            depth = (depth + usize::from("([{".contains(c))).saturating_sub(usize::from(")]}".contains(c)));
-        }
-        at = end;
-    }
-    parts
-}
-
-/// The length of the comment that begins the text. One that never ends is left to the server.
-fn comment(text: &str) -> Option<usize> {
-    if ["--", "//", "# ", "#!"].iter().any(|start| text.starts_with(start)) {
-        return Some(text.find('\n').unwrap_or(text.len()));
-    }
-    let (mut at, mut depth) = (0, 0_usize);
-    loop {
-        match text.as_bytes().get(at..at + 2)? {
-            b"/*" => (at, depth) = (at + 2, depth + 1),
-            _ if depth == 0 => return None,
-            b"*/" if depth == 1 => return Some(at + 2),
-            b"*/" => (at, depth) = (at + 2, depth - 1),
-            _ => at += 1,
-        }
-    }
-}
-
-/// The length of the word, quoted text or symbol that begins with `first`.
-fn token(text: &str, first: char) -> usize {
-    let is_word = |c: char| c.is_alphanumeric() || c == '_';
-    let word = |text: &str| text.find(|c| !is_word(c)).unwrap_or(text.len());
-    match first {
-        '\'' | '"' | '`' => {
-            let mut escaped = false;
-            let closes = |c: char| {
-                !std::mem::replace(&mut escaped, false) && {
-                    escaped = c == '\\';
-                    c == first
-                }
-            };
-            text[1..].find(closes).map_or(text.len(), |at| at + 2)
-        }
-        '$' => {
-            let tag = text.get(..word(&text[1..]) + 2).filter(|tag| tag.ends_with('$'));
-            tag.and_then(|tag| Some(text[tag.len()..].find(tag)? + 2 * tag.len())).unwrap_or(1)
-        }
-        _ if is_word(first) => word(text),
-        _ => first.len_utf8(),
-    }
 }
 
 #[cfg(test)]

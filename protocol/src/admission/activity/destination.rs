@@ -1,7 +1,8 @@
 //! Which table a statement or a forwarding table writes to. No system table has that as a column.
 
 use super::{Forwarder, RunningQuery};
-use crate::sql::parse::{TableName, Token, quoted, split_list};
+use crate::sql::lexer::lex;
+use crate::sql::parse::{TableName, Token, split_list};
 
 /// The tables that a running statement adds rows to, or changes rows of.
 pub(super) fn of_query(query: &RunningQuery) -> Vec<TableName> {
@@ -98,30 +99,4 @@ fn strip<'a>(tokens: &'a [Token], words: &[&str]) -> Option<&'a [Token]> {
 /// What follows the first occurrence of these keywords.
 fn after<'a>(tokens: &'a [Token], words: &[&str]) -> Option<&'a [Token]> {
     (0..tokens.len()).find_map(|at| strip(&tokens[at..], words))
-}
-
-/// Unlike `tokenize`, which reads what a server formatted, this reads what a user typed: a bare name may start with a digit or
-/// contain `$`, and the text may have comments or be cut off inside a quote.
-fn lex(text: &str) -> Vec<Token> {
-    let in_word = |c: &char| c.is_alphanumeric() || matches!(c, '_' | '$');
-    let mut tokens = Vec::new();
-    let mut rest = text.chars().peekable();
-    while let Some(c) = rest.next() {
-        tokens.extend(match c {
-            '`' | '"' => quoted(&mut rest, c).map(Token::Quoted),
-            '\'' => quoted(&mut rest, c).map(Token::Text),
-            '-' if rest.next_if_eq(&'-').is_some() => rest.find(|c| *c == '\n').and(None),
-            '#' => rest.find(|c| *c == '\n').and(None),
-            '/' if rest.next_if_eq(&'*').is_some() => {
-                while rest.any(|c| c == '*') && rest.next_if_eq(&'/').is_none() {}
-                None
-            }
-            _ if in_word(&c) => {
-                Some(Token::Word(std::iter::successors(Some(c), |_| rest.next_if(in_word)).collect()))
-            }
-            _ if c.is_whitespace() => None,
-            _ => Some(Token::Symbol(c)),
-        });
-    }
-    tokens
 }

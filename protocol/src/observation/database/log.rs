@@ -10,7 +10,7 @@ use crate::observation::backlog::{Backlog, EntryState};
 use crate::observation::failure::ReadFailure;
 use crate::observation::inventory::{Inventory, Member};
 use crate::observation::queue::{Binding, ExceptionText, HostResult, QueueRow, QueueView, Receipt};
-use crate::sql::parse::quoted;
+use crate::sql::lexer::quoted;
 
 /// Every replica's result of an entry that was not committed: `UNFINISHED`. The log does not keep the actual error.
 pub const NOT_COMMITTED: u32 = 341;
@@ -57,7 +57,7 @@ impl DatabaseAnswer {
                 entry: entry.name.clone(),
                 token: entry.token.clone(),
                 cluster: String::new(),
-                query: quoted(&mut format!("{}\n", entry.query).chars().peekable(), '\n').unwrap_or_default(),
+                query: quoted(&mut format!("{}\n", entry.query).chars(), '\n').unwrap_or_default(),
                 host: Some(member.host.clone()),
                 port: Some(member.port),
                 status: Some(status.to_owned()),
