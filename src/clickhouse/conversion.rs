@@ -1,8 +1,8 @@
 //! What an INSERT does to a value whose type is not that of its column. ClickHouse wraps, clamps or blanks such a value
 //! without an error, so the load tests each one itself.
 
-use crate::clickhouse::engine::Engine;
 use publication_protocol::quoting::literal;
+use publication_protocol::unstable::data_type::{Kind, Type};
 
 /// How the values of one column are converted.
 #[derive(Debug, Default)]
@@ -11,88 +11,6 @@ pub(super) struct Conversion {
     pub changes: Vec<String>,
     /// The new type has fewer decimal places.
     pub rounds: bool,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
-    Integer,
-    Float,
-    Decimal,
-    Date,
-    DateTime,
-    Text,
-    Enum,
-    IPv4,
-    List,
-    Tuple,
-    Other,
-}
-
-/// A type without the wrappers that do not change its values.
-pub(super) struct Type {
-    pub text: String,
-    pub name: String,
-    pub arguments: Vec<String>,
-    pub nullable: bool,
-}
-
-impl Type {
-    pub(super) fn parse(text: &str) -> Self {
-        let Engine { name, arguments, .. } = Engine::parse(text);
-        match (name.as_str(), arguments.last()) {
-            ("Nullable", Some(inner)) => Self { nullable: true, ..Self::parse(inner) },
-            ("LowCardinality" | "SimpleAggregateFunction", Some(inner)) => Self::parse(inner),
-            _ => Self { text: text.to_owned(), name, arguments, nullable: false },
-        }
-    }
-
-    pub(super) fn kind(&self) -> Kind {
-        match self.name.trim_end_matches(|c: char| c.is_ascii_digit()) {
-            "Int" | "UInt" | "Bool" => Kind::Integer,
-            "Float" | "BFloat" => Kind::Float,
-            "Decimal" => Kind::Decimal,
-            "Date" => Kind::Date,
-            "DateTime" => Kind::DateTime,
-            "String" | "FixedString" | "Dynamic" | "Variant" => Kind::Text,
-            "Enum" => Kind::Enum,
-            "IPv" if self.name == "IPv4" => Kind::IPv4,
-            "Array" | "Map" | "Nested" => Kind::List,
-            "Tuple" => Kind::Tuple,
-            _ => Kind::Other,
-        }
-    }
-
-    /// The decimal places that it stores, if their number is fixed.
-    pub(super) fn scale(&self) -> Option<u32> {
-        match self.kind() {
-            Kind::Float | Kind::Text => None,
-            Kind::Decimal => self.arguments.last()?.parse().ok(),
-            _ if self.name == "DateTime64" => self.arguments.first()?.parse().ok(),
-            _ => Some(0),
-        }
-    }
-
-    /// The type of a list's items.
-    pub(super) fn item(&self) -> String {
-        let arguments = self.arguments.join(", ");
-        if self.name == "Array" { arguments } else { format!("Tuple({arguments})") }
-    }
-
-    /// Of a tuple: the name, if it has one, and the type of each element.
-    pub(super) fn elements(&self) -> Vec<(Option<&str>, &str)> {
-        self.arguments.iter().map(|element| named(element)).collect()
-    }
-}
-
-/// The name, if there is one, and the rest of a column or of an element of a tuple.
-pub(super) fn named(element: &str) -> (Option<&str>, &str) {
-    let end = match element.starts_with('`') {
-        true => {
-            element.match_indices("` ").map(|(at, _)| at + 1).find(|at| !element[..at - 1].ends_with('\\'))
-        }
-        false => element.find([' ', '(']).filter(|at| element[*at..].starts_with(' ')),
-    };
-    end.map_or((None, element), |end| (Some(&element[..end]), &element[end + 1..]))
 }
 
 impl Conversion {

@@ -5,8 +5,8 @@
 use super::expression::reads;
 use super::mapping::Mapping;
 use super::side::{Column, Family, Side};
-use crate::admission::preflight::columns::type_holds;
 use crate::observation::rebuild::Both;
+use crate::sql::data_type::type_holds;
 use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;

@@ -2,7 +2,7 @@
 
 use super::expression::{bare, bind, objection, reads};
 use super::side::{Column, Side};
-use crate::admission::preflight::columns::type_holds;
+use crate::sql::data_type::type_holds;
 use crate::sql::quoting::{identifier, literal};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;

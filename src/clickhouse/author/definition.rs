@@ -5,6 +5,7 @@ use super::{Error, Result, Session, Target};
 use crate::clickhouse::engine::Engine;
 use publication_protocol::generation::{Replication, TableRow, identify};
 use publication_protocol::quoting::{identifier, literal};
+use publication_protocol::unstable::data_type::{Kind, Type};
 use publication_protocol::unstable::{from_first_bracket, outer_parts};
 use serde::Deserialize;
 
@@ -97,11 +98,11 @@ impl Definition {
 /// Settings under which the target's columns mean the same in a new table, whatever the user's profile says.
 pub(super) async fn settings_of_a_copy(session: &Session, target: &Target) -> Result<Vec<(String, String)>> {
     // A DateTime without a time zone takes that of the session which creates it, and partition keys follow it.
-    let has_no_zone = |name: &str| {
-        let name = name.trim_start_matches("LowCardinality(").trim_start_matches("Nullable(");
-        name.starts_with("DateTime") && !name.contains('\'')
-    };
-    let stored = target.columns.iter().filter(|it| it.is_stored() && !it.is_new && has_no_zone(&it.r#type));
+    let has_no_zone = |it: Type| it.kind() == Kind::DateTime && it.aggregate.is_none() && it.zone().is_none();
+    let stored = target
+        .columns
+        .iter()
+        .filter(|it| it.is_stored() && !it.is_new && has_no_zone(Type::parse(&it.r#type)));
     let zone = match stored.min_by_key(|column| column.is_in_partition_key == 0) {
         None => None,
         Some(column) => {

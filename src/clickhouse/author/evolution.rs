@@ -5,9 +5,8 @@
 use super::distributed;
 use super::target::Column;
 use super::{Error, Field, Result, Session, Target};
-use crate::clickhouse::conversion::{Kind, Type, named};
-use crate::clickhouse::engine::Engine;
 use publication_protocol::quoting::identifier;
+use publication_protocol::unstable::data_type::{Kind, Type, named};
 
 /// Makes the target's columns hold these, and gives the difference in words. Creates nothing yet.
 pub(crate) async fn evolve(session: &Session, target: &mut Target, fields: &[Field]) -> Result<Vec<String>> {
@@ -57,50 +56,23 @@ pub(super) fn wider(old: &str, new: &str, may_add_null: bool) -> Option<String> 
     let (from, mut to) = (Type::parse(old), Type::parse(new));
     if from.kind() == Kind::DateTime && to.name == "DateTime64" {
         // The column keeps its time zone.
-        let zone = from.arguments.iter().filter(|it| it.starts_with('\''));
-        to.text = format!(
-            "DateTime64({})",
-            Vec::from_iter(to.arguments.iter().take(1).chain(zone).cloned()).join(", ")
-        );
+        let zone = from.zone().map(|zone| format!(", {zone}")).unwrap_or_default();
+        to.text = format!("DateTime64({}{zone})", to.scale()?);
+        to.arguments = Type::parse(&to.text).arguments;
     }
-    let outer = Engine::parse(old).name;
     let values = match (from.name.as_str(), to.name.as_str()) {
-        _ if outer == "SimpleAggregateFunction" => return None,
+        _ if from.aggregate.is_some() => return None,
         ("Array", "Array") => {
             return Some(format!("Array({})", wider(&from.item(), &to.item(), may_add_null)?));
         }
-        _ if holds_more(&to, &from) => &to.text,
+        _ if to.extends(&from) && !from.extends(&to) => &to.text,
         _ => &from.text,
     };
     let takes_null = !matches!(from.kind(), Kind::List | Kind::Tuple)
         && !["Dynamic", "Variant", "AggregateFunction"].contains(&from.name.as_str());
     let adds_null = to.nullable && may_add_null && takes_null;
     let text = if from.nullable || adds_null { format!("Nullable({values})") } else { values.clone() };
-    Some(if outer == "LowCardinality" { format!("LowCardinality({text})") } else { text })
-        .filter(|it| it != old)
-}
-
-fn holds_more(wide: &Type, narrow: &Type) -> bool {
-    let bits = |it: &Type| it.name.trim_start_matches(char::is_alphabetic).parse::<u32>().ok();
-    let number = |it: &Type, at: usize| it.arguments.get(at).and_then(|it| it.parse::<u32>().ok());
-    let has_more_bits = bits(narrow).is_some() && bits(wide) > bits(narrow);
-    match (wide.kind(), narrow.kind()) {
-        (Kind::Integer, Kind::Integer) => {
-            has_more_bits && (wide.name.starts_with("Int") || narrow.name.starts_with("UInt"))
-        }
-        (Kind::Float, Kind::Float) => has_more_bits,
-        (Kind::Decimal, Kind::Decimal) => {
-            let whole = |it: &Type| number(it, 0)?.checked_sub(number(it, 1)?);
-            whole(wide) >= whole(narrow) && wide.scale() >= narrow.scale()
-        }
-        (Kind::Date, Kind::Date) => wide.name == "Date32",
-        (Kind::DateTime, Kind::DateTime) => wide.name == "DateTime64" && wide.scale() >= narrow.scale(),
-        (Kind::Enum, Kind::Enum) => {
-            wide.arguments.len() > narrow.arguments.len()
-                && narrow.arguments.iter().all(|member| wide.arguments.contains(member))
-        }
-        _ => false,
-    }
+    Some(if from.low_cardinality { format!("LowCardinality({text})") } else { text }).filter(|it| it != old)
 }
 
 #[cfg(test)]

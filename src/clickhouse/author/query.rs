@@ -4,8 +4,9 @@ use super::session::OWN_MESSAGE;
 use super::statement::Statement;
 use super::target::Column;
 use super::{Error, Field, Result, Session, Target, Upload};
-use crate::clickhouse::conversion::{Conversion, Kind, Type};
+use crate::clickhouse::conversion::Conversion;
 use publication_protocol::quoting::{identifier, literal};
+use publication_protocol::unstable::data_type::{Kind, Type};
 use publication_protocol::unstable::has_name;
 
 pub(crate) struct Query {

@@ -5,8 +5,8 @@ use super::lines::{Lines, ROW_BYTES_MAX};
 use super::upload::{Rows, Step};
 use super::values::{Field, Kind};
 use super::{Error, File, Header, Layout, Result, refused, unreadable};
-use crate::clickhouse::conversion::Type;
 use publication_protocol::quoting::identifier;
+use publication_protocol::unstable::data_type::Type;
 use std::io::Write;
 
 const DELIMITERS: [u8; 4] = *b",;\t|";

@@ -1,8 +1,8 @@
 //! What quotes mean for a field of CSV or TSV: without them, a word may stand for NULL, and ClickHouse drops spaces.
 
 use super::{Field, File};
-use crate::clickhouse::conversion::{Kind, Type};
 use publication_protocol::quoting::identifier;
+use publication_protocol::unstable::data_type::{Kind, Type};
 
 /// As MySQL and R write a missing value.
 const NULL_WORDS: [&[u8]; 2] = [b"NULL", b"NA"];

@@ -2,8 +2,8 @@
 //! stored only if the parsed value says the same.
 
 use super::values::{CORRECT, Reading, Test};
-use crate::clickhouse::conversion::{self, Type};
 use publication_protocol::quoting::literal;
+use publication_protocol::unstable::data_type::{self, Type};
 
 const TRUE: &str = "'true', 't', 'yes', 'y', '1'";
 const FALSE: &str = "'false', 'f', 'no', 'n', '0'";
@@ -23,7 +23,7 @@ pub(super) struct Spelling {
 impl Spelling {
     /// For a type that has no empty value. The value is NULL for an empty text.
     pub(super) fn parse(&self, text: &str, to: &Type) -> Option<Reading> {
-        use conversion::Kind::{Date, DateTime, Decimal, Float, IPv4, Integer};
+        use data_type::Kind::{Date, DateTime, Decimal, Float, IPv4, Integer};
         let cast = |text: &str| cast(text, &to.text);
         let prints_as = |text: &str| format!("ifNull(toString({}) = {text}, 0)", cast(text));
         // Most values print back as they are written. Only the others need regular expressions.
@@ -115,7 +115,7 @@ impl Spelling {
 
     /// What helps with a value that was refused, by how it looks.
     fn advice(&self, text: &str, to: &Type) -> Vec<(String, &'static str)> {
-        use conversion::Kind::{Date, DateTime, Decimal, Float, Integer};
+        use data_type::Kind::{Date, DateTime, Decimal, Float, Integer};
         let missing = match (to.nullable, self.is_delimited) {
             (true, true) => "It is a word for a missing value: pass that word as --null",
             (true, false) => "It is a word for a missing value: write a null instead",
@@ -171,7 +171,7 @@ fn is_small_fraction(text: &str, value: &str, places: u32) -> String {
 /// The value of a time in ISO 8601, and the condition that it is the time that was written.
 fn moment(text: &str, to: &Type) -> (String, String) {
     let places = to.scale().unwrap_or(0);
-    let zone = to.arguments.last().filter(|zone| zone.starts_with('\'')).map(|zone| format!(", {zone}"));
+    let zone = to.zone().map(|zone| format!(", {zone}"));
     let parsed = format!("parseDateTime64BestEffortOrNull({text}, {places}{})", zone.unwrap_or_default());
     let value = cast(&parsed, &to.text);
     let shape = format!(

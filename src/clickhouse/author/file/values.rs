@@ -5,8 +5,9 @@ use super::text::{Spelling, cast, replace};
 use super::{Column, File, Layout};
 use crate::clickhouse::author::session::OWN_MESSAGE;
 use crate::clickhouse::author::statement::Statement;
-use crate::clickhouse::conversion::{self, Conversion, Type};
+use crate::clickhouse::conversion::Conversion;
 use publication_protocol::quoting::{identifier, literal};
+use publication_protocol::unstable::data_type::{self, Type};
 
 /// The column that the client puts before each row.
 pub(super) const LINE: &str = "publish line";
@@ -110,7 +111,7 @@ pub(super) fn select(layout: &Layout, file: &File, warnings: &mut Vec<String>) -
             reading.tests.insert(0, Test::not_null(format!("{name} != {}", literal("\\N"))));
         }
         // The server would resolve an escape twice: once in the field, and once in the quotes inside it.
-        let is_nested = matches!(Type::parse(to).kind(), conversion::Kind::List | conversion::Kind::Tuple);
+        let is_nested = matches!(Type::parse(to).kind(), data_type::Kind::List | data_type::Kind::Tuple);
         if matches!(field.kind, Kind::Tsv) && is_nested {
             let wrong = "has a backslash, which TSV leaves ambiguous here";
             reading.tests.push(Test::new(
@@ -171,7 +172,7 @@ fn with_text_inside(of: &Type) -> String {
 
 /// The SQL expression `field` of the type `from`, as a value of the type `to`.
 fn reading(spelling: Spelling, field: &str, from: &str, to: &str) -> Reading {
-    use conversion::Kind::{List, Tuple};
+    use data_type::Kind::{List, Tuple};
     let (source, stored) = (Type::parse(from), Type::parse(to));
     let read = match (source.kind(), stored.kind()) {
         (List, List) => Some(items(field, &source, &stored)),
@@ -243,7 +244,7 @@ fn parsed(spelling: Spelling, field: &str, to: &Type) -> Option<Reading> {
 
 /// A value of Parquet. None if its text would add nothing.
 fn typed(field: &str, from: &Type, to: &str) -> Option<Reading> {
-    use conversion::Kind::{Date, DateTime, Decimal, Float, Integer};
+    use data_type::Kind::{Date, DateTime, Decimal, Float, Integer};
     let stored = Type::parse(to);
     match (from.name.as_str(), stored.name.as_str()) {
         (UUID_BYTES, "FixedString") => {
@@ -274,7 +275,7 @@ fn typed(field: &str, from: &Type, to: &str) -> Option<Reading> {
 /// Parquet stores a time without a zone as if its clock were in UTC.
 fn time(field: &str, from: &Type, to: &str) -> Reading {
     let (stored, clock) = (Type::parse(to), format!("toString({field}, 'UTC')"));
-    let mut reading = if stored.kind() != conversion::Kind::DateTime {
+    let mut reading = if stored.kind() != data_type::Kind::DateTime {
         inner(&clock, "Nullable(String)", to)
     } else if from.text.contains('\'') {
         let mut instant = converted(field, &format!("Nullable({})", from.text), to);

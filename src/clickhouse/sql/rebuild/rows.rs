@@ -2,9 +2,10 @@
 
 use super::blocks::{FIRST_BLOCK, rows_of, within};
 use super::keys;
-use crate::clickhouse::conversion::{Conversion, Type};
+use crate::clickhouse::conversion::Conversion;
 use crate::clickhouse::sql::{Sql, hashable, identifier, literal, literals, table};
 use publication_protocol::identity::ServerUuid;
+use publication_protocol::unstable::data_type::Type;
 use publication_protocol::unstable::rebuild::{
     Chunk, Deletion, Expiry, Inserted, MISFIT, Method, QUERY_PREFIX, Question, Ranges, Source,
 };
