@@ -9,6 +9,7 @@ use super::inspect::report::{self, Report};
 use super::inspect::{At, Cluster, Failure, Found, find, runtime, screen};
 use super::output::{Format, could_not_tell, for_people, put, screen as lines, tell};
 use crate::api::{Decision, ExtendedVerdict, LocalClusterRef, PublicationVerdictSpec};
+use crate::cli::confirm;
 use clap::{Args as ClapArgs, ValueEnum};
 use kube::api::PostParams;
 use kube::{Api, Client, ResourceExt};
@@ -18,7 +19,7 @@ use publication_protocol::phase::Phase;
 use publication_protocol::record::VersionedRow;
 use serde::Serialize;
 use std::collections::BTreeMap;
-use std::io::{BufRead, IsTerminal};
+use std::io::stdout;
 use std::process::ExitCode;
 
 /// Arguments.
@@ -172,7 +173,7 @@ async fn adjudicate(args: &Args) -> Result<Option<String>, Failure> {
     let withheld = match consent(args.output, args.yes, args.evidence_digest.as_deref(), &basis.evidence) {
         Consent::Given => None,
         Consent::Withheld(why) => Some(format!(": {why}")),
-        Consent::Ask => (!confirmed(&answer.spec, answer.consequence)?).then(String::new),
+        Consent::Ask => (!confirmed(&answer.spec, answer.consequence).await?).then(String::new),
     };
     if withheld.is_none() {
         let verdict = ExtendedVerdict::deciding(answer.spec.clone(), None);
@@ -304,20 +305,15 @@ pub fn question(spec: &PublicationVerdictSpec, consequence: &str) -> String {
 }
 
 /// Only the decision's own word, typed at a terminal, is a yes.
-fn confirmed(spec: &PublicationVerdictSpec, consequence: &str) -> Result<bool, Failure> {
-    Ok(typed(&question(spec, consequence))? == <&str>::from(spec.decision))
-}
-
-/// The answer of a person at a terminal.
-pub(super) fn typed(question: &str) -> Result<String, Failure> {
-    let input = std::io::stdin();
-    if !input.is_terminal() {
-        return Err("cannot ask for confirmation, because standard input is not a terminal. Use --evidence-digest or --yes".into());
-    }
-    put(question)?;
-    let mut typed = String::new();
-    input.lock().read_line(&mut typed)?;
-    Ok(typed.trim().to_owned())
+async fn confirmed(spec: &PublicationVerdictSpec, consequence: &str) -> Result<bool, Failure> {
+    let typed = confirm::answer(
+        stdout(),
+        Format::Table,
+        &question(spec, consequence),
+        "Use --evidence-digest or --yes",
+    )
+    .await?;
+    Ok(typed == <&str>::from(spec.decision))
 }
 
 /// Creates the verdict, and returns its name.

@@ -10,12 +10,13 @@ use super::output::{Format, could_not_tell, for_people, put, screen, tell};
 use super::status::set::SetView;
 use super::status::watch::{Followed, Shown};
 use crate::api::{ClusterPublication, PublicationApproval, PublicationApprovalSpec, PublicationRef};
+use crate::cli::confirm;
 use clap::Args as ClapArgs;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::api::PostParams;
 use kube::{Api, Client, Resource, ResourceExt};
 use serde::Serialize;
-use std::io::{BufRead, IsTerminal};
+use std::io::stdout;
 use std::process::ExitCode;
 
 /// Of a publication's name in the name of its approval, which has at most 253 characters.
@@ -95,7 +96,7 @@ async fn approve(args: &Args) -> Result<Result<(), String>, Failure> {
         let review = set.as_ref().map_or_else(|| title + &audit.screen(), |set| set.title() + &set.review());
         put(&for_people(&screen(&review)))?;
     }
-    let outcome = match consented(args, &object, &audit)? {
+    let outcome = match consented(args, &object, &audit).await {
         Ok(digest) => create(&client, &object, digest, args.reason.clone()).await?,
         Err(why) => Err(why),
     };
@@ -114,30 +115,24 @@ async fn approve(args: &Args) -> Result<Result<(), String>, Failure> {
 }
 
 /// The digest that the person approves.
-fn consented(
-    args: &Args,
-    object: &ClusterPublication,
-    audit: &AuditView,
-) -> Result<Result<String, String>, Failure> {
-    let Some(digest) = audit.approval_digest.clone() else { return Ok(Err(nothing_to_approve(object))) };
+async fn consented(args: &Args, object: &ClusterPublication, audit: &AuditView) -> Result<String, String> {
+    let Some(digest) = audit.approval_digest.clone() else { return Err(nothing_to_approve(object)) };
     if object.is_finished() && audit.approved_by.is_none() {
-        return Ok(Err("the publication has already ended".to_owned()));
+        return Err("the publication has already ended".to_owned());
     }
-    Ok(match &args.digest {
+    match &args.digest {
         Some(seen) if *seen == digest => Ok(digest),
-        Some(_) => Err(format!("--digest is not the present digest, {digest}. If you copied it whole, the tables or the check results have changed. Review them again")),
+        Some(_) => Err(format!(
+            "--digest is not the present digest, {digest}. If you copied it whole, the tables or the check results have changed. Review them again"
+        )),
         None if args.yes => Ok(digest),
-        None if args.output != Format::Table || !std::io::stdin().is_terminal() => {
-            Err("there is no terminal to confirm on. Pass the digest that you reviewed with --digest, or use --yes".to_owned())
-        }
         None => {
             let what = if object.is_of_set() { "these tables" } else { "this table" };
-            put(&format!("\nPublish {what}? Type yes to approve: "))?;
-            let mut typed = String::new();
-            std::io::stdin().lock().read_line(&mut typed)?;
-            if typed.trim() == "yes" { Ok(digest) } else { Err("you did not type yes".to_owned()) }
+            let question = format!("\nPublish {what}? Type yes to approve: ");
+            let instead = "Pass the digest that you reviewed with --digest, or use --yes";
+            confirm::yes(stdout(), args.output, &question, instead).await.map(|()| digest)
         }
-    })
+    }
 }
 
 fn nothing_to_approve(object: &ClusterPublication) -> String {

@@ -7,6 +7,7 @@ mod audit;
 pub mod called;
 pub mod colour;
 pub mod completion;
+mod confirm;
 pub mod doctor;
 pub mod explain;
 pub mod grants;

@@ -10,10 +10,11 @@ use crate::api::{
     ClusterRef, PinnedTable, PruneState, PrunedTable, PublicationPrune, PublicationPruneSpec,
     PublicationPruneStatus,
 };
+use crate::cli::confirm;
 use kube::api::{DeleteParams, PostParams};
 use kube::{Api, Client};
 use serde::Serialize;
-use std::io::{BufRead, IsTerminal};
+use std::io::stdout;
 use std::process::ExitCode;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -85,9 +86,15 @@ async fn prune(args: &Args) -> Result<ExitCode, Failure> {
         tell(&report, args.output, Report::screen)?;
         return Ok(ExitCode::SUCCESS);
     }
-    if let Err(why) = consented(args, &report)? {
-        eprintln!("not pruned: {why}");
-        return Ok(ExitCode::FAILURE);
+    if !args.yes {
+        tell(&report, args.output, Report::screen)?;
+        let question = "\nThe unused tables will be dropped on every replica. Type yes to drop them: ";
+        if let Err(why) =
+            confirm::yes(stdout(), args.output, question, "Pass --yes to drop the unused tables").await
+        {
+            eprintln!("not pruned: {why}");
+            return Ok(ExitCode::FAILURE);
+        }
     }
     let (mut kept, mut unfinished) = (false, false);
     for ended in ask(&api, args, unused).await?.tables {
@@ -99,20 +106,6 @@ async fn prune(args: &Args) -> Result<ExitCode, Failure> {
     }
     tell(&report, args.output, Report::screen)?;
     Ok(ExitCode::from(if unfinished { 2 } else { u8::from(kept) }))
-}
-
-fn consented(args: &Args, report: &Report<'_>) -> Result<Result<(), &'static str>, Failure> {
-    if args.yes {
-        return Ok(Ok(()));
-    }
-    tell(report, args.output, Report::screen)?;
-    if args.output != Format::Table || !std::io::stdin().is_terminal() {
-        return Ok(Err("there is no terminal to confirm on. Pass --yes to drop the unused tables"));
-    }
-    put(&for_people("\nThe unused tables will be dropped on every replica. Type yes to drop them: "))?;
-    let mut typed = String::new();
-    std::io::stdin().lock().read_line(&mut typed)?;
-    Ok(if typed.trim() == "yes" { Ok(()) } else { Err("you did not type yes") })
 }
 
 /// Creates one request and waits for its answer. Deleting the request afterwards also calls off what is left of it.

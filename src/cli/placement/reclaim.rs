@@ -5,13 +5,14 @@ use super::{named, until};
 use crate::api::{ConditionType, RECLAIM_ANNOTATION, TablePlacement};
 use crate::cli::Failure;
 use crate::cli::access::{Access, stated};
+use crate::cli::confirm;
 use crate::cli::inspect::runtime;
 use crate::cli::output::{Format, could_not_tell, for_people, put, screen, tell};
 use crate::cli::submit::duration;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
 use serde_json::json;
-use std::io::{BufRead, IsTerminal};
+use std::io::stdout;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -81,7 +82,9 @@ async fn reclaim(args: &Args) -> Result<Result<(), Left>, Failure> {
         );
     }
     let request = object.reclaim_request();
-    if let Err(why) = consented(args, &view)? {
+    if !args.yes
+        && let Err(why) = consented(args, &view).await
+    {
         return Ok(Err(Left::Refused(why)));
     }
     if let Err(why) = send(&api, &object).await? {
@@ -120,21 +123,11 @@ fn report(args: &Args, view: &View, ending: Result<(), Left>) -> Result<Result<(
     Ok(ending)
 }
 
-fn consented(args: &Args, view: &View) -> Result<Result<(), String>, Failure> {
+async fn consented(args: &Args, view: &View) -> Result<(), String> {
     let surplus = view.status.surplus.join(", ");
-    if args.yes {
-        return Ok(Ok(()));
-    }
-    if args.output != Format::Table || !std::io::stdin().is_terminal() {
-        return Ok(Err(format!(
-            "there is no terminal to confirm on. Pass --yes to drop the copies on {surplus}"
-        )));
-    }
-    put(&for_people(&screen(&format!("{}\nThe copies on {surplus} will be dropped.", view.screen()))))?;
-    put("Type yes to reclaim them: ")?;
-    let mut typed = String::new();
-    std::io::stdin().lock().read_line(&mut typed)?;
-    Ok(if typed.trim() == "yes" { Ok(()) } else { Err("you did not type yes".to_owned()) })
+    let review = for_people(&screen(&format!("{}\nThe copies on {surplus} will be dropped.", view.screen())));
+    let instead = format!("Pass --yes to drop the copies on {surplus}");
+    confirm::yes(stdout(), args.output, &format!("{review}Type yes to reclaim them: "), &instead).await
 }
 
 async fn send(api: &Api<TablePlacement>, object: &TablePlacement) -> Result<Result<(), String>, Failure> {

@@ -4,6 +4,7 @@ use super::cancel::{UUIDS_ANNOTATION, cancel};
 use super::find::Scene;
 use super::follow::{POLL, current, is_suspended, problem};
 use crate::api::{self, TableRebuild, TableRebuildStatus};
+use crate::cli::confirm;
 use crate::cli::output::Format;
 use crate::cli::prune::size;
 use crate::cli::publish::{self, discard};
@@ -15,7 +16,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::Resource;
 use publication_protocol::identity::{CANDIDATE_INFIX, Names};
 use serde_json::{Value, json};
-use std::io::{IsTerminal, Write};
+use std::io::stderr;
 use std::time::{Duration, Instant};
 
 /// How long the operator may take to begin, and to finish its checks.
@@ -244,17 +245,7 @@ async fn consent(scene: &Scene<'_>) -> Result<(), Stop> {
     if scene.args.yes {
         return Ok(());
     }
-    if scene.args.output != Format::Table || !std::io::stdin().is_terminal() {
-        return Err(Stop::Refused(
-            "there is no terminal to confirm on. Pass --yes to start the rebuild".to_owned(),
-        ));
-    }
-    let _ = write!(std::io::stderr(), "Type yes to start the rebuild: ");
-    // A thread of its own, which neither a signal nor the end of the program waits for.
-    let (sender, typed) = tokio::sync::oneshot::channel();
-    std::thread::spawn(move || sender.send(std::io::stdin().lines().next()));
-    match typed.await {
-        Ok(Some(Ok(line))) if line.trim() == "yes" => Ok(()),
-        _ => Err(Stop::Refused("you did not type yes, so nothing was rebuilt".to_owned())),
-    }
+    let (question, instead) = ("Type yes to start the rebuild: ", "Pass --yes to start the rebuild");
+    let consent = confirm::yes(stderr(), scene.args.output, question, instead).await;
+    consent.map_err(|why| Stop::Refused(format!("{why}. Nothing was rebuilt")))
 }

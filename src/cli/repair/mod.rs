@@ -6,20 +6,21 @@ mod report;
 mod subject;
 
 use super::access::Access;
-use super::adjudicate::{Consent, consent, create, typed};
+use super::adjudicate::{Consent, consent, create};
 use super::inspect::{self, Found, runtime};
 use super::output::{Format, could_not_tell, for_people, put, screen, tell};
 use super::{Failure, submit};
 use crate::api::{
     AddedDecision, ClusterRef, Decision, ExtendedVerdict, LocalClusterRef, PublicationVerdictSpec,
 };
+use crate::cli::confirm;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{ArgGroup, Args as ClapArgs};
 use kube::ResourceExt;
 use publication_protocol::repair::{self, Direction};
 use publication_protocol::verdict::Afresh;
 use report::{Answer, End};
-use std::io::IsTerminal;
+use std::io::stdout;
 use std::process::ExitCode;
 use std::time::Duration;
 use subject::Subject;
@@ -138,7 +139,7 @@ async fn preview(
 
 async fn order(args: &Args, subject: &Subject, seen: &Afresh, answer: &mut Answer) -> Result<End, Failure> {
     let evidence = seen.digest().to_string();
-    if let Some(why) = withheld(args, &evidence, answer)? {
+    if let Some(why) = withheld(args, &evidence, answer).await {
         return Ok(End::NotConfirmed(why));
     }
     let spec = PublicationVerdictSpec {
@@ -166,20 +167,23 @@ async fn order(args: &Args, subject: &Subject, seen: &Afresh, answer: &mut Answe
 }
 
 /// Why the person has not agreed. A verdict overrides the checks of Q-2, so --yes is no consent to what nobody has read.
-fn withheld(args: &Args, evidence: &str, answer: &Answer) -> Result<Option<String>, Failure> {
-    Ok(match consent(args.output, args.yes, args.evidence_digest.as_deref(), evidence) {
+async fn withheld(args: &Args, evidence: &str, answer: &Answer) -> Option<String> {
+    match consent(args.output, args.yes, args.evidence_digest.as_deref(), evidence) {
         Consent::Withheld(why) => Some(why),
         Consent::Given if args.evidence_digest.is_none() && !answer.warnings.is_empty() => Some(format!(
             "there are warnings about the new table. To finish all the same, leave out --yes or pass --evidence-digest {evidence}"
         )),
         Consent::Given => None,
-        Consent::Ask if !std::io::stdin().is_terminal() => {
-            Some(format!("there is no terminal to confirm on. Pass --yes or --evidence-digest {evidence}"))
-        }
         Consent::Ask => {
             let word = args.direction().as_str().to_lowercase();
-            let agreed = typed(&format!("\nType \"{word}\" to confirm: "))?.eq_ignore_ascii_case(&word);
-            (!agreed).then(|| format!("you did not type \"{word}\""))
+            let question = format!("\nType \"{word}\" to confirm: ");
+            let instead = format!("Pass --yes or --evidence-digest {evidence}");
+            match confirm::answer(stdout(), args.output, &question, &instead).await {
+                Ok(typed) => {
+                    (!typed.eq_ignore_ascii_case(&word)).then(|| format!("you did not type \"{word}\""))
+                }
+                Err(why) => Some(why),
+            }
         }
-    })
+    }
 }
