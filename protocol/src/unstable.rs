@@ -18,6 +18,7 @@ pub use crate::placement::new_server::{Remedy, candidate_copies, lacking};
 pub use crate::sql::data_type;
 pub use crate::sql::lexer::{from_first_bracket, has_name, outer_parts, split_arguments};
 pub use crate::strategy::planned::{Planned, Situation, statements};
+pub use crate::types::cause::FindingCause;
 pub use crate::verdict::follow::{Followed, MEMBERSHIP_KEY, is_behind};
 
 /// Y: rebuilding a live table.

@@ -86,6 +86,14 @@ pub fn crds() -> Result<Vec<CustomResourceDefinition>, serde_json::Error> {
     .collect()
 }
 
+/// Begins the part of a cluster's `Ready` message that is about request tables. Its released status has no field for that.
+pub(crate) const REQUESTS_KEY: &str = "sqlRequests: ";
+
+/// Begins a target's entry in a condition of the cluster, for the same reason.
+pub(crate) fn target_key(database: &str, table: &str) -> String {
+    format!("{database}.{table}: ")
+}
+
 /// Whether a condition is true.
 pub fn is_true(conditions: &[Condition], kind: ConditionType) -> bool {
     conditions.iter().any(|c| c.type_ == kind.as_str() && c.status == "True")

@@ -3,6 +3,7 @@
 use publication_protocol::classify::{Cause, Classification, CleanupBlock};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::diagnose::StuckCause;
+use publication_protocol::unstable::FindingCause;
 use std::collections::BTreeSet;
 use std::fmt;
 use strum::{IntoStaticStr, VariantArray};
@@ -80,7 +81,8 @@ impl Reason {
     pub fn words() -> BTreeSet<&'static str> {
         let words = Word::ALL.iter().map(|word| word.as_str());
         let classes = Classification::EACH.iter().map(|class| class.as_str());
-        let causes = Cause::ALL.iter().map(|cause| cause.as_str());
+        let causes =
+            Cause::ALL.iter().map(|cause| cause.as_str()).chain(FindingCause::IN_STATUS.map(Into::into));
         let blocks = CleanupBlock::OWN.iter().map(|block| block.as_str());
         let stuck = StuckCause::each().map(|cause| cause.as_str());
         let all: BTreeSet<&str> = words.chain(classes).chain(causes).chain(blocks).chain(stuck).collect();

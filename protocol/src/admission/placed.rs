@@ -7,10 +7,10 @@ use crate::observation::members::MembersAnswer;
 use crate::observation::others::Others;
 use crate::record::{Extension, Placement, Slot};
 use crate::types::canonical::Digest;
+use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::Names;
-use crate::types::remedies::EXTRA_REPLICA;
 use crate::types::rule::Rule;
 
 const APPLY: &str = "Apply a TablePlacement for the table, and wait until it is Ready.";
@@ -167,7 +167,7 @@ impl Located {
     pub(crate) fn resolves(&self, finding: &Finding) -> bool {
         !self.surplus.is_empty()
             && finding.code == ErrorCode::CandidateInvalid
-            && finding.remedy == Some(EXTRA_REPLICA)
+            && finding.cause() == Some(FindingCause::ExtraReplica)
     }
 
     /// What `plan` says about the transition that comes before the publication, if one does.

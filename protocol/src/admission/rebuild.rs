@@ -7,6 +7,7 @@ use crate::observation::rebuild::{Both, Look, Table};
 use crate::record::rebuild::{Rebuild, Rebuilt, Stage};
 use crate::record::{Extension, Owner};
 use crate::sql::marks::Mark;
+use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::Names;
@@ -75,7 +76,11 @@ impl Gate {
     /// Checks would judge a table that is only partly filled.
     pub(crate) fn unproved(&self) -> Option<Finding> {
         let copies = matches!(self.stage(), Some(Stage::Pending | Stage::Copying));
-        copies.then(|| Rule::Y2.waits(ErrorCode::CandidateNotConverged, "rebuild: waiting for the copy"))
+        copies.then(|| {
+            Rule::Y2
+                .waits(ErrorCode::CandidateNotConverged, "rebuild: waiting for the copy")
+                .because(FindingCause::AwaitsCopy)
+        })
     }
 
     pub(crate) fn sealed(&self) -> Result<Rebuilt, Finding> {
@@ -87,6 +92,7 @@ impl Gate {
 fn unpaused() -> Finding {
     Rule::Y4
         .waits(ErrorCode::CandidateNotConverged, "rebuild: ready, and waiting for the pause of the writers")
+        .because(FindingCause::AwaitsPause)
 }
 
 /// A rebuild switches one table, and a reference would make it a set.

@@ -4,9 +4,9 @@ use crate::admission::layout::whole;
 use crate::admission::{Admitted, Terms, admit_with, read_failures};
 use crate::observation::members::MembersAnswer;
 use crate::record::{Extension, MemberTables, Record};
+use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
-use crate::types::remedies;
 use crate::types::rule::Rule;
 
 /// D-1: whether everything still holds as PREPARED bound it.
@@ -95,7 +95,7 @@ fn extra_replica(admitted: &Admitted, answer: &MembersAnswer) -> Option<Finding>
                 whole(&groups, group),
                 group.len()
             );
-            Rule::D1.waits(ErrorCode::CandidateInvalid, message).remedied(remedies::EXTRA_REPLICA)
+            Rule::D1.waits(ErrorCode::CandidateInvalid, message).because(FindingCause::ExtraReplica)
         })
     })
 }

@@ -1,6 +1,7 @@
 //! Names, digests, codes, rules, findings and limits. Every other folder builds on these.
 
 pub mod canonical;
+pub(crate) mod cause;
 pub mod code;
 pub mod finding;
 pub mod identity;

@@ -11,6 +11,8 @@ use super::finding::Finding;
     Clone,
     Copy,
     PartialEq,
+    PartialOrd,
+    Ord,
     Eq,
     Hash,
     strum::Display,

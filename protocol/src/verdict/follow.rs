@@ -8,11 +8,11 @@ use crate::authority::{Mutation, Now};
 use crate::observation::inventory::{Inventory, Member};
 use crate::record::{Extension, RawRow, Record, VersionedRow};
 use crate::types::canonical::Digest;
+use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
 use crate::types::phase::Phase;
-use crate::types::remedies;
 use crate::types::rule::Rule;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -115,7 +115,7 @@ fn keeps_shards(before: &Inventory, now: &Inventory) -> Result<(), Finding> {
 
 fn needs_verdict(why: &str) -> Finding {
     let message = format!("membership: {why}. If that is meant, apply a Rebound verdict");
-    Rule::X2.blocks(ErrorCode::IncompleteInventory, message).remedied(remedies::REBOUND)
+    Rule::X2.blocks(ErrorCode::IncompleteInventory, message).because(FindingCause::ReplicasChanged)
 }
 
 /// Whether the record cannot end, or lose its fences, until it has this inventory. A transition follows the cluster by itself.

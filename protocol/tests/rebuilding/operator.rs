@@ -68,7 +68,7 @@ impl Objects {
             generation: self.generation,
             wish: self.wish,
             publication: name,
-            readiness: self.readiness.clone().unwrap_or_else(|| Readiness::of(None)),
+            readiness: self.readiness.clone().unwrap_or_else(|| Readiness::of(None, None)),
             expressions: [].into(),
             max_chunk_rows: self.max_chunk_rows,
             databases: vec![DatabaseScope::Name("db".into())],
@@ -85,7 +85,9 @@ impl Objects {
         self.has_published = matches!(report.end, End::Succeeded | End::Failed);
         self.readiness = Some(match error {
             Some(why) if report.end == End::Failed => Readiness::Failed(why),
-            error => Readiness::of(error),
+            error => {
+                Readiness::of(error.as_ref().and_then(publication_protocol::finding::Finding::cause), error)
+            }
         });
     }
 }
@@ -152,7 +154,7 @@ impl Operator {
                 _ => panic!("{report:?}"),
             }
             if self.rebuild.memory.view.record.is_some() {
-                objects.readiness.get_or_insert_with(|| Readiness::of(None));
+                objects.readiness.get_or_insert_with(|| Readiness::of(None, None));
             }
             objects.said = Some(report);
         }

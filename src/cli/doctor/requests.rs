@@ -154,7 +154,7 @@ async fn namespace(
 fn reported(object: &ExtendedCluster) -> Option<Note> {
     let conditions = &object.status.as_ref()?.conditions;
     let ready = conditions.iter().find(|condition| condition.type_ == ConditionType::Ready.as_str())?;
-    let (_, trouble) = ready.message.split_once("sqlRequests: ")?;
+    let (_, trouble) = ready.message.split_once(crate::api::REQUESTS_KEY)?;
     let remedy = "Do what the message says. If you have just done so, run doctor again in a moment.";
     Some(plain(Level::Wait, CHECK, Rule::W1.id(), format!("the operator reports: {trouble}"), Some(remedy)))
 }

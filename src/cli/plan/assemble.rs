@@ -19,6 +19,7 @@ use publication_protocol::preflight::{PreflightAnswer, Subject, backlog};
 use publication_protocol::record::{Ending, Slot};
 use publication_protocol::remedies;
 use publication_protocol::rule::Rule;
+use publication_protocol::unstable::FindingCause;
 use publication_protocol::unstable::{self, Planned, Situation};
 
 /// What was read.
@@ -95,7 +96,7 @@ fn report(seen: Seen, wanted: &Wanted, shards: &Shards) -> Report {
     let mut add = |finding: &Finding| {
         // H-2: who could not be read is said below, with the member that it is.
         let unseen = finding.is_about(Rule::H2) && finding.code != ErrorCode::IdentityDrift;
-        let goes_on = finding.remedy == Some(remedies::UNDER_WAY);
+        let goes_on = finding.cause() == Some(FindingCause::AlreadyRunning);
         if unseen || (goes_on && stopped.is_some()) || resolved.contains(finding) {
             return;
         }

@@ -41,8 +41,7 @@ impl Looks {
 
 fn lasts(note: &Note) -> bool {
     // Every partition is allowed to be empty here, also one that the load will create.
-    let new_partition =
-        note.is(ErrorCode::SpecInvalid) && note.message.starts_with("emptyPartitions: neither");
+    let new_partition = note.is(ErrorCode::SpecInvalid) && note.rule == Rule::T2.id();
     // `publish` creates a missing target only if it is told to.
     let new_target = note.level == Level::Warn && note.rule == Rule::B7.id() && note.code.is_none();
     // The object that is created after the load will be the newer one.

@@ -6,11 +6,12 @@ use crate::cli::note::{Level, Note};
 use crate::cluster_access::checks::Runner;
 use crate::kubernetes::audit::{change, checks, references};
 use crate::kubernetes::room::Room;
-use publication_protocol::admission::checks::{Audit, CheckTerms, Measured, Unmeasured};
+use publication_protocol::admission::checks::{Audit, CheckTerms, Measured};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
 use publication_protocol::rule::Rule;
 use publication_protocol::unstable::Examined;
+use publication_protocol::unstable::FindingCause;
 
 /// Runs the queries that the audit asks for.
 pub(super) async fn measure(runner: &Runner, audit: &Audit) -> Measured {
@@ -35,7 +36,7 @@ pub(super) fn notes(examined: &Examined, terms: &CheckTerms, mode: PlanMode) -> 
         notes.extend(audit.not_run.iter().map(impossible));
     } else {
         let own = audit.findings.iter().filter(|finding| !of_references.contains(finding));
-        notes.extend(own.map(|finding| check_note(finding, terms)));
+        notes.extend(own.map(check_note));
     }
     notes
 }
@@ -55,7 +56,7 @@ fn reference_note(finding: &Finding, terms: &CheckTerms, mode: PlanMode) -> Note
     }
 }
 
-fn check_note(finding: &Finding, terms: &CheckTerms) -> Note {
+fn check_note(finding: &Finding) -> Note {
     match finding.code {
         ErrorCode::ApprovalRequired => Note::plain(
             Level::Warn,
@@ -66,14 +67,7 @@ fn check_note(finding: &Finding, terms: &CheckTerms) -> Note {
             Note::plain(Level::Wait, Rule::R2.id(), "the tables changed while the checks ran".to_owned())
         }
         // What the caller may not read, the operator may.
-        _ => {
-            let mut results = terms.measured.iter().flat_map(|measured| &measured.by_check);
-            let is_denied = results.any(|(check, result)| {
-                finding.message.starts_with(&format!("check {check}:"))
-                    && matches!(result, Err(Unmeasured::User(why)) if why.code == ErrorCode::ReferenceDenied)
-            });
-            Note::of(finding, is_denied)
-        }
+        _ => Note::of(finding, finding.cause() == Some(FindingCause::CheckUserUnreadable)),
     }
 }
 

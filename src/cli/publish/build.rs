@@ -7,7 +7,7 @@ use super::{Args, file, platform, progress, table};
 use crate::api::{COPIED_FROM_ANNOTATION, ChangeStatus, ClusterPublication, TABLE_ROWS_ANNOTATION};
 use crate::cli::submit::{Stop, Submission, note};
 use crate::clickhouse::author::{
-    Adjustment, Candidate, Content, Error, Query, Route, Session, Sources, Target, check_values,
+    Adjustment, Candidate, Content, ELSEWHERE, Error, Query, Route, Session, Sources, Target, check_values,
 };
 use k8s_openapi::jiff::Timestamp;
 use publication_protocol::identity::{CANDIDATE_INFIX, Names, PARTITION_INFIX};
@@ -23,6 +23,7 @@ impl From<Error> for Stop {
         match error {
             Error::Refused(why) => Self::Refused(why),
             Error::Unavailable(why) => Self::Unknown(why),
+            Error::Elsewhere => Self::Unknown(ELSEWHERE.to_owned()),
         }
     }
 }
@@ -249,10 +250,10 @@ async fn load(
 
 /// False if the table may remain.
 pub(in crate::cli) async fn discard(candidate: &Candidate<'_>) -> bool {
-    let dropped = candidate.discard().await;
+    let dropped = candidate.discard().await.map_err(Stop::from);
     match &dropped {
         Ok(()) => note(&format!("Dropped {}.", candidate.shown())),
-        Err(Error::Refused(why) | Error::Unavailable(why)) => {
+        Err(Stop::Refused(why) | Stop::Unknown(why)) => {
             note(&format!("warning: {why}. It will never be published, so drop it yourself if it remains."));
         }
     }

@@ -154,7 +154,7 @@ impl Following<'_> {
         let now = api.get(&cluster.object.name_any()).await?;
         let [before, now] = [&cluster.object, &now].map(|object| {
             let condition = find(&object.status.as_ref()?.conditions, ConditionType::RepairBlocked)?;
-            let ours = condition.message.contains(&format!("{}.{}: ", slot.database, slot.target));
+            let ours = condition.message.contains(&crate::api::target_key(&slot.database, &slot.target));
             ours.then_some(condition)
         });
         Ok(now.filter(|now| before != Some(*now)).map(|now| format!("{}: {}", now.reason, now.message)))

@@ -15,8 +15,8 @@ use crate::clickhouse::author::Adjustment;
 use crate::environment::kube_now;
 use crate::kubernetes::conditions::Conditions;
 use publication_protocol::code::ErrorCode;
-use publication_protocol::remedies::EXTRA_REPLICA;
 use publication_protocol::rule::Rule;
+use publication_protocol::unstable::FindingCause;
 use serde_json::Value;
 use std::time::{Duration, Instant};
 
@@ -130,13 +130,14 @@ impl Submission<'_> {
 
 /// What would still block after these statements.
 fn blocks_after(answer: &Answer, adjustments: &[Adjustment]) -> Vec<ReportedFinding> {
-    let will_fit = |it: &ReportedFinding| {
-        it.rule == Rule::P4.id() && adjustments.iter().any(|one| it.message.contains(&one.table))
-    };
-    answer.findings().filter(|it| it.level == Level::Block && !will_fit(it)).collect()
+    let is_misfit = |it: &ReportedFinding| it.rule == Rule::P4.id() && it.is(ErrorCode::DependentsPresent);
+    // Each Distributed table that does not fit is one finding. With more findings than statements, one would remain.
+    let all_will_fit = answer.findings().filter(is_misfit).count() <= adjustments.len();
+    answer.findings().filter(|it| it.level == Level::Block && !(all_will_fit && is_misfit(it))).collect()
 }
 
 /// servers cause these findings while they join or leave.
 fn is_change_of_cluster(finding: &ReportedFinding) -> bool {
-    finding.is(ErrorCode::IncompleteInventory) || finding.remedy.as_deref() == Some(EXTRA_REPLICA)
+    finding.is(ErrorCode::IncompleteInventory)
+        || finding.remedy.as_deref().and_then(FindingCause::of_remedy) == Some(FindingCause::ExtraReplica)
 }

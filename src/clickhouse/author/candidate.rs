@@ -1,7 +1,7 @@
 //! Creates, loads, counts and drops one candidate.
 
 use super::definition::{setting_to_allow, settings_of_a_copy, with_table_setting};
-use super::session::{ELSEWHERE, only_on, text};
+use super::session::{only_on, text};
 use super::target::{Replica, columns, groups, replicas};
 use super::{Error, Query, Result, Route, Session, Target, Upload};
 use crate::clickhouse::engine::LOOSE_DIMENSIONS;
@@ -307,7 +307,7 @@ impl<'a> Candidate<'a> {
             Some(upload) => upload.send(self.session, sql, &settings, columns, with_values).await,
             None => loop {
                 match self.session.load(text(sql), &settings, columns, with_values).await {
-                    Err(Error::Unavailable(why)) if why == ELSEWHERE && tries > 1 => tries -= 1,
+                    Err(Error::Elsewhere) if tries > 1 => tries -= 1,
                     ended => break ended,
                 }
             },

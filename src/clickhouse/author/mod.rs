@@ -27,7 +27,7 @@ pub(crate) use parameters::{check_values, parameters, placeholders};
 pub(crate) use query::Query;
 pub(crate) use redesign::{Redesign, locate};
 pub(crate) use route::Route;
-pub(crate) use session::{Login, Session};
+pub(crate) use session::{ELSEWHERE, Login, Session};
 pub(crate) use sources::Sources;
 pub(crate) use target::{Field, Target};
 
@@ -38,6 +38,8 @@ pub(crate) enum Error {
     Refused(String),
     /// A server is away or busy.
     Unavailable(String),
+    /// A load balancer sent the load to another server than the checks before it. No row was written.
+    Elsewhere,
 }
 
 impl Error {
@@ -46,6 +48,7 @@ impl Error {
         match self {
             Self::Refused(why) => Self::Refused(format!("{step}: {why}")),
             Self::Unavailable(why) => Self::Unavailable(format!("{step}: {why}")),
+            Self::Elsewhere => Self::Unavailable(format!("{step}: {ELSEWHERE}")),
         }
     }
 }

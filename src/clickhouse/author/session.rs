@@ -81,7 +81,7 @@ const UNKNOWN_TABLE: u32 = 60;
 /// Stands before and after a message that a load gives to `throwIf`.
 pub(super) const OWN_MESSAGE: &str = "<publish>";
 /// The error of a load that [`only_on`] stopped.
-pub(super) const ELSEWHERE: &str =
+pub(crate) const ELSEWHERE: &str =
     "it reached another server than the checks before it. Try again, or use the URL of one server";
 
 type Body = UnsyncBoxBody<Bytes, std::io::Error>;
@@ -223,7 +223,7 @@ impl Session {
             Err(exception) => exception,
         };
         if exception.code == THROWN && exception.message.contains(&ELSEWHERE.to_uppercase()) {
-            return Err(Error::Unavailable(ELSEWHERE.to_owned()));
+            return Err(Error::Elsewhere);
         }
         let is_own = |own: &&str| exception.code == THROWN || misfit(own).is_some();
         if let Some(own) = exception.message.split(OWN_MESSAGE).nth(1).filter(is_own) {

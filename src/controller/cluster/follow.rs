@@ -21,9 +21,9 @@ use publication_protocol::identity::{Names, RootId};
 use publication_protocol::inventory::Member;
 use publication_protocol::placement::{CopiesAsk, keeps_pins};
 use publication_protocol::ports::Catalog;
-use publication_protocol::remedies::REBOUND;
 use publication_protocol::rule::Rule;
 use publication_protocol::sqltext::TableName;
+use publication_protocol::unstable::FindingCause;
 use publication_protocol::unstable::{
     Followed, candidate_copies, follow_cluster, follow_record, follow_target, is_behind,
 };
@@ -45,7 +45,8 @@ pub(super) async fn after_bootstrap(
     (progress, finding): (&Progress, Option<Finding>),
     ctx: &Context,
 ) -> Following {
-    let has_changed = finding.as_ref().is_some_and(|finding| finding.remedy == Some(REBOUND));
+    let has_changed =
+        finding.as_ref().is_some_and(|finding| finding.cause() == Some(FindingCause::ReplicasChanged));
     let follows = cluster.object.follows_membership() && !ctx.shared.stop.is_set();
     let Some(root) = progress.root.filter(|_| follows && (has_changed || finding.is_none())) else {
         return Following { finding, warning: None };
@@ -159,7 +160,7 @@ impl Follower<'_> {
         done: Result<bool, Finding>,
     ) -> Result<(), Finding> {
         let named = |why: Finding| {
-            let is_denied = why.message.ends_with("(ACCESS_DENIED)");
+            let is_denied = why.cause() == Some(FindingCause::MissingGrant);
             let remedy = if is_denied { "; run what `publication-operator grants` prints there" } else { "" };
             Finding { message: format!("{database}.{target}: {}{remedy}", why.message), ..why }
         };

@@ -187,7 +187,9 @@ async fn run(
 }
 
 fn readiness(publication: Option<&ExtendedPublication>) -> Readiness {
-    let Some(status) = publication.and_then(|it| it.status.as_ref()) else { return Readiness::of(None) };
+    let Some(status) = publication.and_then(|it| it.status.as_ref()) else {
+        return Readiness::of(None, None);
+    };
     let ready = status.conditions.iter().find(|it| it.type_ == ConditionType::Ready.as_str());
     let error = status.error.as_ref().and_then(|error| {
         let code = ErrorCode::ALL.iter().copied().find(|code| code.as_str() == error.code)?;
@@ -201,7 +203,7 @@ fn readiness(publication: Option<&ExtendedPublication>) -> Readiness {
         {
             Readiness::Failed(why)
         }
-        error => Readiness::of(error),
+        error => Readiness::of(status.cause.as_ref().and_then(|cause| cause.parse().ok()), error),
     }
 }
 

@@ -105,7 +105,7 @@ impl Schedule {
             return if self.listed { Says::Nothing } else { Says::AsBefore };
         };
         let each: Vec<String> = blocked()
-            .map(|((database, table), why)| format!("{database}.{table}: {}", why.message))
+            .map(|((database, table), why)| crate::api::target_key(database, table) + &why.message)
             .collect();
         let each: Vec<&str> = each.iter().map(String::as_str).collect();
         Says::This(Some(true), first.code.into(), joined(&each, "; ", Room::FULL.condition))

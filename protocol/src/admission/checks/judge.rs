@@ -7,6 +7,7 @@ use super::{Change, CheckTerms};
 use crate::admission::revalidation::Revalidation;
 use crate::record::{Approval, CheckKind, CheckOutcome, CheckResult, Checked, Record};
 use crate::types::canonical::Digest;
+use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
@@ -116,7 +117,9 @@ impl Audit {
         // Whatever its severity: nobody knows what it would have found.
         if let Some(Err((severity, why))) = found {
             let message = format!("check {}: {why}", check.name);
-            self.findings.push(Finding::new(severity, ErrorCode::CheckNotRun, Rule::R1.id(), message));
+            let is_denied = matches!(measurement, Some(Err(super::Unmeasured::User(why))) if why.code == ErrorCode::ReferenceDenied);
+            let finding = Finding::new(severity, ErrorCode::CheckNotRun, Rule::R1.id(), message);
+            self.findings.push(finding.because(is_denied.then_some(FindingCause::CheckUserUnreadable)));
             self.not_run.insert(check.name.clone(), why);
         }
         if result.result != CheckOutcome::Passed && !queries.is_empty() {

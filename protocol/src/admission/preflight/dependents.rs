@@ -53,7 +53,7 @@ enum Bar {
     /// A server would refuse to rename the name.
     Refused,
     /// It would fail or give wrong rows afterwards. With the remedy.
-    Broken(&'static str),
+    Broken(Rule, &'static str),
 }
 
 impl Bar {
@@ -80,12 +80,7 @@ pub(super) fn findings(
 fn finding(names: &Names, accepted: &BTreeSet<DependentKind>, one: &Use, members: &str) -> Finding {
     let said = format!("dependents: {} {} {} on {members}", one.what, one.object, one.how);
     let code = ErrorCode::DependentsPresent;
-    if let Bar::Broken(remedy) = one.bar {
-        let rule = match (one.what, remedy) {
-            ("Distributed table", _) => Rule::P4,
-            (_, CHANGE_FIRST) => Rule::N5,
-            _ => Rule::B9,
-        };
+    if let Bar::Broken(rule, remedy) = one.bar {
         return rule.blocks(code, said).remedied(remedy);
     }
     if one.bar == Bar::Refused {
@@ -144,7 +139,7 @@ fn uses(names: &Names, facts: &MemberFacts) -> BTreeSet<Use> {
         let object = if is_policy { name.table.clone() } else { shown(name) };
         let found = if is_policy {
             let broken = swap.as_ref().and_then(|swap| swap.against_filter(&definition.create_query));
-            broken.map(|why| breaking("filters", &names.target, &why)).into_iter().collect()
+            broken.map(|why| breaking(Rule::N5, "filters", &names.target, &why)).into_iter().collect()
         } else {
             of_definition(names, facts, swap.as_ref(), definition)
         };
@@ -162,8 +157,8 @@ fn uses(names: &Names, facts: &MemberFacts) -> BTreeSet<Use> {
     uses
 }
 
-fn breaking(relation: &str, target: &str, why: &str) -> (String, Bar) {
-    (format!("{relation} {target} and would break (the candidate {why})"), Bar::Broken(CHANGE_FIRST))
+fn breaking(rule: Rule, relation: &str, target: &str, why: &str) -> (String, Bar) {
+    (format!("{relation} {target} and would break (the candidate {why})"), Bar::Broken(rule, CHANGE_FIRST))
 }
 
 /// How a view, a dictionary or a forwarding table uses the names. A text that cannot be read is taken to refer to them.
@@ -174,11 +169,12 @@ fn of_definition(
     definition: &Definition,
 ) -> Vec<(String, Bar)> {
     let usage = Usage::of(definition);
+    let rule = if definition.engine == "Distributed" { Rule::P4 } else { Rule::N5 };
     let mut found = Vec::new();
     for pattern in usage.iter().flat_map(Usage::patterns) {
         if let Some((name, safe)) = pattern.overreach(names) {
             let how = format!("also reads {name} (the pattern {} would not)", literal(&safe));
-            return vec![(how, Bar::Broken(NARROW_PATTERN))];
+            return vec![(how, Bar::Broken(Rule::B9, NARROW_PATTERN))];
         }
         if pattern.is_unreadable(&names.database) {
             found.push((
@@ -205,7 +201,7 @@ fn of_definition(
         let reads = usage.reads(&table) || (loads && definition.engine == "Dictionary");
         if reads {
             found.push(match swap.map(|swap| swap.against_reader(usage)) {
-                Some(Some(why)) => breaking("reads", name, &why),
+                Some(Some(why)) => breaking(rule, "reads", name, &why),
                 Some(None) if definition.engine == "View" => {
                     (format!("reads {name} (the candidate keeps every column that it uses)"), Bar::Told)
                 }
@@ -215,13 +211,13 @@ fn of_definition(
         if usage.writes(&table) || (reads && definition.engine == "Buffer") {
             found.push(match swap.and_then(|swap| swap.against_writer(usage)) {
                 _ if usage.overwrites() => {
-                    (format!("overwrites {name} at each refresh"), Bar::Broken(STOP_REFRESH))
+                    (format!("overwrites {name} at each refresh"), Bar::Broken(Rule::B9, STOP_REFRESH))
                 }
-                Some(why) => breaking("writes to", name, &why),
+                Some(why) => breaking(rule, "writes to", name, &why),
                 // Once the name is gone, every insert into the view's source fails.
                 None if !of_target && definition.engine == "MaterializedView" => (
                     format!("writes to {name} and would break (that name goes away)"),
-                    Bar::Broken(CHANGE_FIRST),
+                    Bar::Broken(Rule::N5, CHANGE_FIRST),
                 ),
                 None => (format!("writes to {name}"), bar),
             });

@@ -2,9 +2,9 @@
 
 use super::Stage;
 use super::retry::Attempt;
+use crate::types::cause::FindingCause;
 use crate::types::finding::Finding;
 use crate::types::identity::RootId;
-use crate::types::remedies::KEEPER_OUTAGE;
 use crate::types::rule::Rule;
 use std::collections::BTreeMap;
 
@@ -91,5 +91,5 @@ impl Progress {
 
 /// The finding says that a server answers but cannot reach Keeper.
 pub fn is_keeper_outage(finding: &Finding) -> bool {
-    finding.remedy == Some(KEEPER_OUTAGE)
+    finding.cause() == Some(FindingCause::KeeperOutage)
 }

@@ -15,11 +15,11 @@ use crate::driver::{abandoned, read_record};
 use crate::observation::inventory::Inventory;
 use crate::observation::members::{MemberAnswer, MembersAnswer, MembersAsk, Scope};
 use crate::record::{Ending, Extension, Owner, SCHEMA_VERSION, Slot};
+use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, Random};
 use crate::types::phase::Phase;
-use crate::types::remedies;
 use crate::types::rule::Rule;
 
 /// Whether the slot is there to be taken.
@@ -322,7 +322,7 @@ pub(crate) fn drifted(slot: &Slot, extension: &Extension, answer: &MembersAnswer
 fn under_way(slot: &Slot) -> Finding {
     let message =
         format!("this publication already holds the Keeper record ({}); see its status", slot.record.phase);
-    Rule::C8.waits(ErrorCode::AuthorityConflict, message).remedied(remedies::UNDER_WAY)
+    Rule::C8.waits(ErrorCode::AuthorityConflict, message).because(FindingCause::AlreadyRunning)
 }
 
 /// api: nothing was dispatched in time.

@@ -26,6 +26,7 @@ use crate::rebuild::Risk;
 use crate::rebuild::chunk::scaled;
 use crate::record::rebuild::{Attempts, Ending, Group, Proved, Rebuild, Stage, rebuild_key};
 use crate::record::{Owner, Record};
+use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{Names, RootId, target_key};
@@ -92,12 +93,12 @@ pub enum Readiness {
 }
 
 impl Readiness {
-    /// From the error in the status of a publication that has not failed.
-    pub fn of(error: Option<Finding>) -> Self {
-        match error {
-            Some(hold) if hold.is_about(Rule::Y2) => Self::Admissible,
-            Some(hold) if hold.is_about(Rule::Y4) => Self::Ready,
-            other => Self::Objects(other.unwrap_or_else(|| waits("waiting for the publication's admission"))),
+    /// From the cause and the error in the status of a publication that has not failed.
+    pub fn of(cause: Option<FindingCause>, error: Option<Finding>) -> Self {
+        match cause {
+            Some(FindingCause::AwaitsCopy) => Self::Admissible,
+            Some(FindingCause::AwaitsPause) => Self::Ready,
+            _ => Self::Objects(error.unwrap_or_else(|| waits("waiting for the publication's admission"))),
         }
     }
 }

@@ -12,6 +12,7 @@ use crate::observation::rebuild::LookAsk;
 use crate::rebuild::changes::void;
 use crate::rebuild::method::Method;
 use crate::record::rebuild::{Attempts, Stage};
+use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -61,9 +62,10 @@ impl Steps {
 
     /// What the status says between two pauses.
     pub(super) fn retrying(&self) -> Option<Finding> {
-        let why = self.backoff.as_ref()?.why.message.trim_end_matches("; retrying");
+        let last = &self.backoff.as_ref()?.why;
+        let why = last.message.trim_end_matches("; retrying");
         let message = format!("the last pause ended without a switch, because {why}; retrying");
-        Some(Rule::Y7.waits(ErrorCode::CandidateNotConverged, message))
+        Some(Rule::Y7.waits(ErrorCode::CandidateNotConverged, message).because(last.cause()))
     }
 
     fn follow_the_spec<S>(&mut self, run: &mut Run<'_, S>) {
@@ -112,14 +114,19 @@ impl Steps {
                 "copying and checking the newest rows needs a pause of {} s; if that lasts, raise maxPauseSeconds or maxBytesPerSecond",
                 needed_ms.div_ceil(1_000)
             );
-            return Err(Stop::Later(0, Some(waits(message))));
+            return Err(Stop::Later(0, Some(waits(message).because(FindingCause::PauseTooShort))));
         }
         run.record.stage = Stage::Proved;
         Ok(())
     }
 
     fn wait_until_a_pause_can_succeed<S: Site>(&self, run: &Run<'_, S>) -> Step<()> {
-        let blocks = |message: String| Err(Rule::Y7.blocks(ErrorCode::CandidateNotConverged, message).into());
+        let blocks = |message: String| {
+            Err(Rule::Y7
+                .blocks(ErrorCode::CandidateNotConverged, message)
+                .because(FindingCause::PauseTooShort)
+                .into())
+        };
         if run.record.attempts.pauses >= ATTEMPTS_MAX {
             let last = self.backoff.as_ref().map_or("the operator restarted", |it| &it.why.message);
             return blocks(format!(
@@ -163,7 +170,9 @@ impl Steps {
             Some(Ok(())) => waits("the statement was not sent"),
             Some(Err(Stop::Wait(why))) => why,
             Some(Err(stop)) => return Err(stop),
-            None => waits(format!("maxPauseSeconds ran out while {doing}")),
+            None => {
+                waits(format!("maxPauseSeconds ran out while {doing}")).because(FindingCause::PauseTooShort)
+            }
         };
         self.backoff =
             Some(Backoff { why, until_ms: site.now().boot_ms + (1_000 << run.record.attempts.pauses) });

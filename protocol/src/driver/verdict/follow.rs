@@ -13,6 +13,7 @@ use crate::observation::inventory::Inventory;
 use crate::placement::{CopiesAsk, outdated};
 use crate::record::{Extension, VersionedRow};
 use crate::sql::parse::TableName;
+use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Action, CorrelationToken, RootId};
@@ -23,6 +24,7 @@ use crate::verdict::follow::{Followed, MEMBERSHIP_KEY, next_write, rebound};
 
 /// Two writes, and the read that confirms them.
 const ROUNDS: usize = 3;
+const ACCESS_DENIED: u32 = 497;
 
 /// Binds the control table to the inventory. No write is trusted until every server reads it.
 ///
@@ -146,7 +148,10 @@ where
         for outcome in ports.ddl.send_local(permits).await {
             match outcome {
                 LocalOutcome::OneShotViolation => return Err(None),
-                LocalOutcome::Failed(code) => return Err(Some(waits(&server_error(code)))),
+                LocalOutcome::Failed(code) => {
+                    let cause = (code == ACCESS_DENIED).then_some(FindingCause::MissingGrant);
+                    return Err(Some(waits(&server_error(code)).because(cause)));
+                }
                 _ => {}
             }
         }

@@ -7,10 +7,14 @@ use publication_protocol::classify::Classification;
 use publication_protocol::diagnose::{Stuck, StuckCause};
 use publication_protocol::driver::Report;
 use publication_protocol::identity::ServerUuid;
+use publication_protocol::unstable::FindingCause;
 
-/// What an unknown or blocked class rests on, else why the statement does not progress.
+/// What an unknown or blocked class rests on, else why the statement does not progress, or what a rebuild must do first.
 pub(crate) fn cause(report: &Report) -> Option<&'static str> {
-    report.class.and_then(Classification::cause).or_else(|| stuck_cause(report).map(StuckCause::as_str))
+    let of_rebuild =
+        || report.findings.first()?.cause().filter(|it| FindingCause::IN_STATUS.contains(it)).map(Into::into);
+    let stuck = stuck_cause(report).map(StuckCause::as_str);
+    report.class.and_then(Classification::cause).or(stuck).or_else(of_rebuild)
 }
 
 fn stuck_cause(report: &Report) -> Option<&StuckCause> {

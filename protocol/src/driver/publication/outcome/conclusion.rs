@@ -6,9 +6,9 @@ use crate::driver::publication::{
 };
 use crate::record::Extension;
 use crate::strategy::exchange::classify::{Cause, Classification};
+use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
-use crate::types::remedies;
 use crate::types::rule::Rule;
 
 const CHANGE_AGAIN_MS: u64 = 5_000;
@@ -95,7 +95,7 @@ impl Conclusion {
             _ if finding.is_about(Rule::X2) || finding.is_about(Rule::V3) => false,
             ErrorCode::IncompleteInventory => true,
             ErrorCode::AuthorityUnavailable => finding.is_about(Rule::B5),
-            _ => is_drift || finding.remedy == Some(remedies::EXTRA_REPLICA),
+            _ => is_drift || finding.cause() == Some(FindingCause::ExtraReplica),
         };
         let mut blocking = self.report.findings.iter().filter(|it| it.severity == Severity::Block).peekable();
         blocking.peek().is_some() && blocking.all(is_change)
