@@ -16,6 +16,12 @@ pub struct Retain {
     pub seconds: i64,
 }
 
+impl Retain {
+    pub(crate) fn of(time: std::time::Duration) -> Self {
+        Self { seconds: time.as_secs().cast_signed() }
+    }
+}
+
 /// Which retained table a rollback publishes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]

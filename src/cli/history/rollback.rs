@@ -2,14 +2,14 @@
 
 use super::unreachable::Verdicts;
 use super::{Which, gather};
+use crate::api::{Restore, Retain};
 use crate::cli::publish::{Connection, Place, adjust};
-use crate::cli::submit::{self, Options, Stop, Submission, duration, note};
+use crate::cli::submit::{self, Options, Rows, Spec, Stop, Submission, duration, note};
 use crate::cli::target::Table;
 use crate::clickhouse::author::Reversal;
 use clap::Args as ClapArgs;
 use clap::builder::NonEmptyStringValueParser;
 use publication_protocol::identity::{CANDIDATE_INFIX, PARTITION_INFIX};
-use serde_json::{Value, json};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -71,13 +71,9 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
         let history = gather::history(which).await?;
         let table = &history.table;
         let options = args.options(table.cluster_ref(), table.database.clone());
-        // The table is restored as it is, however many rows it has.
-        let mut fields = json!({"rows": {"min": 0, "allowEmptyShards": true}});
-        if let Some(retain) = args.retain {
-            fields["retain"] = json!({"seconds": retain.as_secs()});
-        }
+        let spec = Spec { retain: args.retain.map(Retain::of), ..rollback_of(table) };
         let asked = ["rollback", args.to.as_deref().unwrap_or_default()];
-        let submission = Submission::new(&options, &table.target, fields, &asked).await?;
+        let submission = Submission::new(&options, spec, &asked).await?;
         let verdicts = match args.allow_unreachable {
             true => Some(Verdicts::new(&submission, table).await?),
             false => None,
@@ -101,18 +97,18 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
                 note(&format!("warning: {hidden}."));
             }
             note(&format!("Rolling {} back to {restored}.", table.name()));
-            let mut fields = restore(&table.target, &operation, partitions);
+            let mut spec = restore(submission.spec.clone(), &operation, partitions);
             if args.hide_new_rows {
-                submission.discard_writes(&mut fields).await;
+                submission.discard_writes(&mut spec).await;
             }
             if args.evolve {
                 let unknown = || {
                     Stop::Refused("--evolve: the history does not list that table. Pass --live".to_owned())
                 };
                 let old = history.replaced_by(&operation).ok_or_else(unknown)?;
-                return with_distributed_tables(args, &submission, table, old, fields).await;
+                return with_distributed_tables(args, &submission, table, old, &spec).await;
             }
-            submission.create(fields).await?
+            submission.create(&spec, &[]).await?
         };
         match verdicts {
             Some(verdicts) => verdicts.follow(&object).await,
@@ -127,16 +123,16 @@ async fn with_distributed_tables(
     submission: &Submission<'_>,
     table: &Table,
     old: &str,
-    fields: Value,
+    spec: &Spec,
 ) -> Result<u8, Stop> {
     let session = args.connection.session_for("--evolve alters tables")?;
     let (client, namespace) = (submission.client(), submission.namespace());
     let place = Place { client, namespace, cluster: &table.cluster_ref(), database: &table.database };
     let live = place.read(&args.connection, &session, &table.target).await?;
     let Reversal { before, if_restored, if_refused } = Reversal::of(&session, &live, old).await?;
-    submission.ask_before_alter(fields.clone(), &before).await?;
+    submission.ask_before_alter(spec, &before).await?;
     adjust(&session, &live, &before).await?;
-    let ended = async { submission.follow(&submission.create(fields).await?).await }.await;
+    let ended = async { submission.follow(&submission.create(spec, &[]).await?).await }.await;
     match ended {
         Ok(0) => adjust(&session, &live, &if_restored).await?,
         Ok(submit::REFUSED) | Err(Stop::Refused(_)) => adjust(&session, &live, &if_refused).await?,
@@ -189,15 +185,22 @@ impl Args {
     }
 }
 
-/// The fields that restore a generation. The candidate's name is shorter than a retired name, so it fits wherever that does.
-pub(super) fn restore(target: &str, operation: &str, partitions: &[String]) -> Value {
+/// A table is restored as it is, however many rows it has.
+pub(super) fn rollback_of(table: &Table) -> Spec {
+    let Table { database, target, .. } = table.clone();
+    Spec { database: Some(database), target: Some(target), rows: Some(Rows::ANY), ..Spec::default() }
+}
+
+/// Names what is restored. The candidate's name is shorter than a retired name, so it fits wherever that does.
+pub(super) fn restore(mut spec: Spec, operation: &str, partitions: &[String]) -> Spec {
     let infix = if partitions.is_empty() { CANDIDATE_INFIX } else { PARTITION_INFIX };
-    let candidate = format!("{target}{infix}back_{:012x}", rand::random::<u64>() >> 16);
-    let mut fields = json!({"candidate": candidate, "restore": {"operationId": operation}});
-    if !partitions.is_empty() {
-        fields["partitions"] = json!(partitions);
-    }
-    fields
+    spec.candidate = spec
+        .target
+        .as_ref()
+        .map(|target| format!("{target}{infix}back_{:012x}", rand::random::<u64>() >> 16));
+    spec.restore = Some(Restore { operation_id: operation.to_owned() });
+    spec.partitions = partitions.to_vec();
+    spec
 }
 
 fn retention(text: &str) -> Result<Duration, String> {

@@ -1,16 +1,15 @@
 //! `rollback set/NAME`: creates the PublicationSet that restores every table which a set replaced, and follows it.
 
 use super::report::History;
-use super::rollback::{Args, restore};
-use crate::api::{ExtendedPublication, ExtendedSet, Outcome, Phase};
+use super::rollback::{Args, restore, rollback_of};
+use crate::api::{ExtendedPublication, ExtendedSet, Outcome, Phase, Retain};
 use crate::cli::access::stated;
-use crate::cli::submit::{Stop, Submission, note};
+use crate::cli::submit::{Spec, Stop, Submission, note};
 use crate::cli::target::Table;
 use crate::cli::{Failure, named};
 use crate::environment::kube_now;
 use kube::{Api, Client, ResourceExt};
 use publication_protocol::canonical::Canonical;
-use serde_json::{Value, json};
 
 const NAME_PREFIX_MAX: usize = 40;
 
@@ -35,18 +34,18 @@ pub(super) async fn rollback(args: &Args, name: &str) -> Result<u8, Stop> {
     let prefix: String = name.chars().take(NAME_PREFIX_MAX).collect();
     let mut options = args.options(set.spec.cluster_ref.clone(), String::new());
     options.name = Some(format!("{}-back-{}", prefix.trim_end_matches(['-', '.']), run.digest().short()));
-    let spec = args.retain.map_or_else(|| json!({}), |kept| json!({"retain": {"seconds": kept.as_secs()}}));
-    let submission = Submission::<ExtendedSet>::of_spec(&options, spec, &["rollback", name]).await?;
+    let spec = Spec { retain: args.retain.map(Retain::of), ..Spec::default() };
+    let submission = Submission::<ExtendedSet>::new(&options, spec, &["rollback", name]).await?;
     if let Some(earlier) = submission.earlier().await? {
         return submission.follow(&earlier).await;
     }
     let tables = restoring(&set, &named::all(&client, Some(&namespace)).await?).map_err(Stop::Refused)?;
     note(&format!("Rolling back the {} tables of set/{name}.", tables.len()));
-    submission.follow(&submission.create(json!({ "tables": tables })).await?).await
+    submission.follow(&submission.create(&Spec { tables, ..submission.spec.clone() }, &[]).await?).await
 }
 
 /// The `tables` of the rollback. `objects` are the publications of the namespace.
-fn restoring(set: &ExtendedSet, objects: &[ExtendedPublication]) -> Result<Vec<Value>, String> {
+fn restoring(set: &ExtendedSet, objects: &[ExtendedPublication]) -> Result<Vec<Spec>, String> {
     if set.status.as_ref().and_then(|status| status.outcome) != Some(Outcome::Succeeded) {
         return Err(format!("set/{} has not succeeded, so there is nothing to roll back", set.name_any()));
     }
@@ -73,11 +72,7 @@ fn restoring(set: &ExtendedSet, objects: &[ExtendedPublication]) -> Result<Vec<V
         }
         let history = History::of_status(table, &own, &kube_now())?;
         history.restorable(Some(&operation))?;
-        let mut fields = restore(&object.spec.target, &operation, history.partitions_of(&operation)?);
-        fields["database"] = json!(object.spec.database);
-        fields["target"] = json!(object.spec.target);
-        fields["rows"] = json!({"min": 0, "allowEmptyShards": true});
-        Ok(fields)
+        Ok(restore(rollback_of(&history.table), &operation, history.partitions_of(&operation)?))
     };
     set.tables().iter().map(one).collect()
 }
@@ -86,6 +81,7 @@ fn restoring(set: &ExtendedSet, objects: &[ExtendedPublication]) -> Result<Vec<V
 mod tests {
     use super::*;
     use crate::api::set_tables::tests::set;
+    use serde_json::{Value, json};
 
     fn row(target: &str, operation: &str, version: u32, retains: bool) -> Value {
         let kept =
@@ -108,7 +104,7 @@ mod tests {
     #[test]
     fn a_set_is_rolled_back_whole_or_not_at_all() {
         let whole = ended(&[row("orders", "a", 1, true), row("items", "b", 1, true)]);
-        let tables = restoring(&whole, &views(&[&whole])).unwrap();
+        let tables = json!(restoring(&whole, &views(&[&whole])).unwrap());
         assert_eq!([&tables[0]["restore"]["operationId"], &tables[1]["restore"]["operationId"]], ["a", "b"]);
 
         let half = ended(&[row("orders", "a", 1, true), row("items", "b", 1, false)]);

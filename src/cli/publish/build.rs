@@ -5,13 +5,12 @@
 
 use super::{Args, file, platform, progress, table};
 use crate::api::{COPIED_FROM_ANNOTATION, ChangeStatus, ClusterPublication, TABLE_ROWS_ANNOTATION};
-use crate::cli::submit::{Stop, Submission, note};
+use crate::cli::submit::{Rows, Spec, Stop, Submission, note};
 use crate::clickhouse::author::{
     Adjustment, Candidate, Content, ELSEWHERE, Error, Query, Route, Session, Sources, Target, check_values,
 };
 use k8s_openapi::jiff::Timestamp;
 use publication_protocol::identity::{CANDIDATE_INFIX, Names, PARTITION_INFIX};
-use serde_json::{Value, json};
 use std::io::IsTerminal;
 use std::time::Duration;
 
@@ -56,10 +55,11 @@ async fn attempt(
     let (target, route, query, mut sources) =
         submission.unless_interrupted(check(args, submission, session, query)).await?;
     let name = fresh_name(args, args.terms.is_partial() && !target.is_missing())?;
-    let mut fields = json!({"candidate": name});
+    let mut spec = Spec { candidate: Some(name.clone()), ..submission.spec.clone() };
     if target.is_missing() {
         // The first partitions are the whole table.
-        (fields["partitions"], fields["emptyPartitions"]) = (Value::Null, Value::Null);
+        spec.partitions.clear();
+        spec.empty_partitions.clear();
     }
     let widenings = match target.evolves() || target.is_missing() {
         true => {
@@ -73,18 +73,18 @@ async fn attempt(
     let built = async {
         // Not interrupted: the CREATE could otherwise reach the servers after the DROP.
         candidate.create().await?;
-        submission.ask_before_load(fields.clone(), &widenings).await?;
+        submission.ask_before_load(&spec, &widenings).await?;
         let loaded = load((args, submission), (session, &target), &candidate, &query, &mut sources);
         let Filled { rows, partitions, table_rows } = submission.unless_interrupted(loaded).await?;
-        fields["rows"] = rows;
+        spec.rows = Some(rows);
         if !partitions.is_empty() && !target.is_missing() {
-            fields["partitions"] = json!(partitions);
+            spec.partitions = partitions;
         }
         if args.discard_writes {
-            submission.discard_writes(&mut fields).await;
+            submission.discard_writes(&mut spec).await;
         }
         // As late as possible, so that a failed load or check changes nothing.
-        submission.ask_before_alter(fields.clone(), &widenings).await?;
+        submission.ask_before_alter(&spec, &widenings).await?;
         table::adjust(session, &target, &widenings).await?;
         Ok(table_rows)
     };
@@ -98,7 +98,7 @@ async fn attempt(
     submission.evolved.get_or_init(|| target.evolves());
     let mut annotations = vec![(TABLE_ROWS_ANNOTATION, table_rows.to_string())];
     annotations.extend(target.structure().map(|digest| (COPIED_FROM_ANNOTATION, digest)));
-    let created = submission.create_annotated(fields, &annotations).await;
+    let created = submission.create(&spec, &annotations).await;
     match &created {
         Ok(object) if object.spec.candidate == name => {}
         Ok(_) => {
@@ -132,7 +132,8 @@ async fn check(
     query: &str,
 ) -> Result<(Target, Route, Query, Sources), Stop> {
     let candidate = fresh_name(args, args.terms.is_partial())?;
-    submission.rehearse(json!({"candidate": candidate, "rows": args.terms.rows(json!({"min": 0}))})).await?;
+    let rows = Some(args.terms.rows(Rows::ANY));
+    submission.rehearse(&Spec { candidate: Some(candidate), rows, ..submission.spec.clone() }).await?;
     check_values(session, query, &args.params).await?;
     let mut target = platform::target(args, submission, session).await?;
     platform::check_placement(&args.options, submission, &args.target, &target.lacking()).await?;
@@ -176,8 +177,7 @@ async fn check(
 
 /// What a load has shown.
 struct Filled {
-    /// `spec.rows`.
-    rows: Value,
+    rows: Rows,
     partitions: Vec<String>,
     /// With the partitions that stay.
     table_rows: u64,

@@ -1,7 +1,7 @@
 //! The options of `publish` that say how a file is written.
 
 use super::terms::Terms;
-use crate::cli::submit::Stop;
+use crate::cli::submit::{Rows, Stop};
 use crate::clickhouse::author::File;
 use clap::{ArgGroup, Args};
 use serde_json::json;
@@ -51,7 +51,7 @@ pub(super) fn has_no_types() -> Stop {
 impl Spelling {
     pub(super) fn of(&self, path: &Path, terms: &Terms) -> File {
         let is = |option: &Option<String>, value: &str| option.as_ref().map(|option| option == value);
-        let rows = terms.rows(json!({}));
+        let rows = terms.rows(Rows::default());
         File {
             path: path.to_owned(),
             escapes: is(&self.dialect, "tsv"),
@@ -61,7 +61,7 @@ impl Spelling {
             ignored: self.ignore_column.clone(),
             nulls: self.null.clone(),
             keeps_spaces: self.keep_spaces,
-            has_least_rows: rows.get("exact").or(rows.get("min")).is_some(),
+            has_least_rows: rows.exact.or(rows.min).is_some(),
         }
     }
 

@@ -19,12 +19,11 @@ pub(super) use progress::{Line, draw};
 pub(super) use table::adjust;
 
 use super::offenders;
-use super::submit::{self, BLOCKED, Options, Stop, Submission, note};
+use super::submit::{self, BLOCKED, Options, Spec, Stop, Submission, note};
 use crate::api::{ClusterPublication, Outcome};
 use crate::clickhouse::author::{parameters, placeholders};
 use clap::{ArgGroup, ValueHint};
 use kube::ResourceExt;
-use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -85,13 +84,13 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
     // A file has no query yet. Its name and options stand in for one.
     let may_resume = args.options.invocation_id.is_some() || args.options.name.is_some();
     let query = query.or_else(|| args.file.as_deref().map(|path| args.spelling.request(path, may_resume)));
-    let mut fields = args.terms.fields()?;
-    if let Some(candidate) = &args.candidate {
-        fields["candidate"] = json!(candidate);
-        if args.discard_writes {
-            fields["discardWrites"] = true.into();
-        }
-    }
+    let spec = Spec {
+        database: Some(args.options.database.clone()),
+        target: Some(args.target.clone()),
+        candidate: args.candidate.clone(),
+        discard_writes: args.discard_writes && args.candidate.is_some(),
+        ..args.terms.spec()?
+    };
     let text = query.as_deref().unwrap_or_default();
     let scheduled = args.schedule.parameters(text, args.options.invocation_id.as_deref())?;
     let parameters = parameters(text, &[args.params.clone(), scheduled].concat())?;
@@ -111,7 +110,7 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
     let values = parameters.iter().flat_map(|(name, value)| [name, value]);
     let request: Vec<&str> =
         query.iter().chain(values).map(String::as_str).chain(args.table.request()).collect();
-    let submission = Submission::new(&args.options, &args.target, fields, &request).await?;
+    let submission: Submission<'_> = Submission::new(&args.options, spec, &request).await?;
     let session = || Ok::<_, Stop>(args.connection.session()?.with_parameters(&parameters));
     let (object, shards) = match (submission.earlier().await?, &query) {
         // The same query may have new rows. Only an invocation id says that this is the same run.
@@ -135,7 +134,7 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
             }
             created => created?,
         },
-        (None, None) => (submission.create(json!({})).await?, None),
+        (None, None) => (submission.create(&submission.spec, &[]).await?, None),
     };
     let code = submission.follow(&object).await?;
     if code == BLOCKED {

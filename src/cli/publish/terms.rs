@@ -1,11 +1,11 @@
 //! The options of `publish` that become spec fields: rows, checks, approval and retention.
 
 use super::{CHECKS, Checks};
-use crate::cli::submit::{Stop, duration, note};
+use crate::api::{DistributeBy, Retain};
+use crate::cli::submit::{Rows, Spec, Stop, duration, note};
 use crate::clickhouse::author::{Candidate, Held, Loaded, Target};
 use clap::{ArgGroup, Args};
 use publication_protocol::admission::partitions::shown;
-use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -58,19 +58,19 @@ pub(super) struct Terms {
 }
 
 impl Terms {
-    /// Only what was asked for, so that a request without new features fits an older CRD.
-    pub(super) fn fields(&self) -> Result<Value, Stop> {
-        let (checks, mut partitions) = (self.checks.list()?, self.partitions());
+    pub(super) fn spec(&self) -> Result<Spec, Stop> {
+        let mut partitions = self.partitions();
         partitions.extend(self.partitions_from_data.then_some(FROM_DATA));
-        Ok(present([
-            ("rows", Some(self.rows(json!({})))),
-            ("distributeBy", self.distribute_by.as_ref().map(|table| json!({"table": table}))),
-            ("partitions", (!partitions.is_empty()).then(|| json!(partitions))),
-            ("emptyPartitions", (!self.empty_partition.is_empty()).then(|| json!(self.empty_partition))),
-            ("checks", (!checks.is_empty()).then(|| checks.into())),
-            ("approval", self.approval.as_deref().map(Value::from)),
-            ("retain", self.retain.map(|retain| json!({"seconds": retain.as_secs()}))),
-        ]))
+        Ok(Spec {
+            rows: Some(self.rows(Rows::default())),
+            distribute_by: self.distribute_by.clone().map(|table| DistributeBy { table }),
+            partitions: partitions.into_iter().map(str::to_owned).collect(),
+            empty_partitions: self.empty_partition.clone(),
+            checks: self.checks.list()?,
+            approval: self.approval.clone(),
+            retain: self.retain.map(Retain::of),
+            ..Spec::default()
+        })
     }
 
     /// The partitions that the options list.
@@ -152,26 +152,18 @@ impl Terms {
     }
 
     /// `spec.rows` as the options give it, or else `counted`.
-    pub(super) fn rows(&self, counted: Value) -> Value {
-        let bounds = [("exact", self.rows), ("min", self.min_rows), ("max", self.max_rows)];
-        let given = bounds.iter().any(|(_, bound)| bound.is_some());
-        self.for_shards(if given {
-            present(bounds.map(|(field, n)| (field, n.map(Value::from))))
-        } else {
-            counted
-        })
-    }
-
-    fn for_shards(&self, mut rows: Value) -> Value {
-        if self.allow_empty_shards {
-            rows["allowEmptyShards"] = true.into();
+    pub(super) fn rows(&self, counted: Rows) -> Rows {
+        let allow_empty_shards = self.allow_empty_shards;
+        match (self.rows, self.min_rows, self.max_rows) {
+            (None, None, None) => Rows { allow_empty_shards, ..counted },
+            (exact, min, max) => Rows { exact, min, max, allow_empty_shards },
         }
-        rows
     }
 
     /// `spec.rows` for a loaded candidate. Refuses one that the operator would wait for without end.
-    pub(super) fn rows_of(&self, loaded: &Loaded) -> Result<Value, Stop> {
+    pub(super) fn rows_of(&self, loaded: &Loaded) -> Result<Rows, Stop> {
         let count = loaded.rows;
+        let unbounded = Rows { allow_empty_shards: self.allow_empty_shards, ..Rows::default() };
         let (least, most) = (self.rows.or(self.min_rows), self.rows.or(self.max_rows));
         let refusal = match (least, most, &loaded.emptied) {
             (None, ..) if count == 0 && self.empty_partition.is_empty() => {
@@ -187,13 +179,9 @@ impl Terms {
             (.., Some(server)) if count > 0 && !self.allow_empty_shards => format!(
                 "the load returned no rows for the shard of {server}, which has some now. If that is meant, pass --allow-empty-shards"
             ),
-            _ if loaded.exact || count == 0 => return Ok(self.for_shards(json!({"exact": count}))),
-            _ => return Ok(self.rows(json!({"min": 1, "max": count}))),
+            _ if loaded.exact || count == 0 => return Ok(Rows { exact: Some(count), ..unbounded }),
+            _ => return Ok(self.rows(Rows { min: Some(1), max: Some(count), ..unbounded })),
         };
         Err(Stop::Refused(refusal))
     }
-}
-
-fn present<const N: usize>(fields: [(&str, Option<Value>); N]) -> Value {
-    fields.into_iter().filter_map(|(field, value)| Some((field, value?))).collect()
 }

@@ -1,6 +1,6 @@
 //! Asks the operator before a load or an ALTER, so that neither is wasted on a publication that it would block.
 
-use super::{Stop, Submission, note};
+use super::{Spec, Stop, Submission, note};
 use crate::api::{
     ClusterPublication, ClusterPublicationStatus, ConditionType, ErrorStatus, Outcome, PlanMode,
 };
@@ -27,10 +27,10 @@ impl Submission<'_> {
     /// `to_widen` are the Distributed tables that will fit the candidate by then.
     pub(in crate::cli) async fn ask_before_load(
         &self,
-        fields: Value,
+        spec: &Spec,
         to_widen: &[Adjustment],
     ) -> Result<(), Stop> {
-        let manifest = self.manifest(fields);
+        let manifest = self.manifest(spec);
         let asked = async { Ok(ask(&self.client, &self.namespace, &manifest, PlanMode::BeforeLoad).await) };
         match self.unless_interrupted(asked).await? {
             Ok(answer) if answer.verdict == Verdict::Blocked => {
@@ -60,13 +60,13 @@ impl Submission<'_> {
     /// Runs the checks too, and refuses if anything but these Distributed tables is in the way. Readers see an ALTER of them.
     pub(in crate::cli) async fn ask_before_alter(
         &self,
-        fields: Value,
+        spec: &Spec,
         to_alter: &[Adjustment],
     ) -> Result<(), Stop> {
         if to_alter.is_empty() {
             return Ok(());
         }
-        let manifest = self.manifest(fields);
+        let manifest = self.manifest(spec);
         let until = Instant::now() + self.options.timeout.unwrap_or(REPLICATION_WAIT);
         let tables = Vec::from_iter(to_alter.iter().map(|it| it.table.as_str())).join(", ");
         loop {

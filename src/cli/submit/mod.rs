@@ -2,8 +2,10 @@
 
 mod before_load;
 mod options;
+mod spec;
 
 pub(super) use options::{Options, cluster, duration};
+pub(super) use spec::{Rows, Spec};
 
 use super::access::stated;
 use super::output::{COULD_NOT_TELL, Format, causes, screen};
@@ -91,7 +93,8 @@ pub(super) struct Submission<'a, K = ClusterPublication> {
     client: Client,
     namespace: String,
     name: String,
-    spec: Value,
+    /// As it was asked for. The command completes a copy of it.
+    pub(super) spec: Spec,
     digest: String,
     interrupt: Shared<BoxFuture<'static, ()>>,
     /// The rows before and after, if this run loaded the candidate.
@@ -102,37 +105,18 @@ pub(super) struct Submission<'a, K = ClusterPublication> {
     pub(super) blocked: OnceLock<()>,
 }
 
-impl<'a> Submission<'a> {
-    /// `fields` are the spec fields that `options` do not give. `more` is whatever else tells two requests apart.
-    pub(super) async fn new(
-        options: &'a Options,
-        target: &str,
-        fields: Value,
-        more: &[&str],
-    ) -> Result<Self, Stop> {
-        let mut spec = fields;
-        spec["database"] = json!(options.database);
-        spec["target"] = json!(target);
-        Self::of_spec(options, spec, more).await
-    }
-}
-
 impl<'a, K: Followed> Submission<'a, K> {
-    /// The same for any kind. `options` give the cluster, the invocation id and the deadline.
-    pub(super) async fn of_spec(options: &'a Options, mut spec: Value, more: &[&str]) -> Result<Self, Stop> {
+    /// `options` give the cluster, the invocation id and the deadline. `more` is whatever else tells two requests apart.
+    pub(super) async fn new(options: &'a Options, mut spec: Spec, more: &[&str]) -> Result<Self, Stop> {
         let mut config = options.access.config().await?;
         // A hidden resend could be refused after the first request was stored, and `create` would then report no object.
         config.default_retry = false;
         let namespace =
             stated(options.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
-        spec["clusterRef"] = json!(options.cluster);
-        if let Some(id) = &options.invocation_id {
-            spec["invocationId"] = json!(id);
-        }
-        if let Some(deadline) = options.deadline {
-            spec["admissionDeadlineSeconds"] = json!(deadline.as_secs());
-        }
-        let request = Canonical::new("request").text(&spec.to_string());
+        spec.cluster_ref = Some(options.cluster.clone());
+        spec.invocation_id.clone_from(&options.invocation_id);
+        spec.admission_deadline_seconds = options.deadline.map(|deadline| deadline.as_secs());
+        let request = Canonical::new("request").text(&spec.to_json().to_string());
         let digest = more.iter().fold(request, |request, text| request.text(text)).digest().to_string();
         let name = options.name.clone().unwrap_or_else(|| name_of(&spec));
         let client = Client::try_from(config).map_err(Failure::from)?;
@@ -182,37 +166,26 @@ impl<'a, K: Followed> Submission<'a, K> {
     }
 
     /// Asks the API server whether it would accept the object. Stores nothing.
-    pub(super) async fn rehearse(&self, fields: Value) -> Result<(), Stop> {
-        match self.client.request::<Value>(self.post(fields, &[], "&dryRun=All")?).await {
+    pub(super) async fn rehearse(&self, spec: &Spec) -> Result<(), Stop> {
+        match self.client.request::<Value>(self.post(spec, &[], "&dryRun=All")?).await {
             Err(error) if !is_taken(&error) => Err(error.into()),
             _ => Ok(()),
         }
     }
 
     /// Adds `discardWrites`, unless the CRD is too old to have it. Such an operator refuses no writes either.
-    pub(super) async fn discard_writes(&self, fields: &mut Value) {
-        fields["discardWrites"] = true.into();
-        if matches!(self.rehearse(fields.clone()).await, Err(Stop::Refused(_))) {
-            fields["discardWrites"] = Value::Null;
-        }
+    pub(super) async fn discard_writes(&self, spec: &mut Spec) {
+        let rehearsal = self.rehearse(&Spec { discard_writes: true, ..spec.clone() }).await;
+        spec.discard_writes = !matches!(rehearsal, Err(Stop::Refused(_)));
     }
 
-    /// Creates the object with these further spec fields, or returns the one that another run has just created.
-    /// After [`Stop::Refused`] no object has these fields. After [`Stop::Unknown`] one may.
-    pub(super) async fn create(&self, fields: Value) -> Result<K, Stop> {
-        self.create_annotated(fields, &[]).await
-    }
-
-    pub(super) async fn create_annotated(
-        &self,
-        fields: Value,
-        annotations: &[Annotation],
-    ) -> Result<K, Stop> {
+    /// Creates the object, or returns the one that another run has just created.
+    /// After [`Stop::Refused`] no object has this spec. After [`Stop::Unknown`] one may.
+    pub(super) async fn create(&self, spec: &Spec, annotations: &[Annotation]) -> Result<K, Stop> {
         let mut doubt = None;
         for attempt in 0..CREATE_ATTEMPTS {
             tokio::time::sleep(Duration::from_secs(attempt.into())).await;
-            let tried =
-                tokio::time::timeout(CREATE_TIMEOUT, self.create_once(fields.clone(), annotations)).await;
+            let tried = tokio::time::timeout(CREATE_TIMEOUT, self.create_once(spec, annotations)).await;
             match tried.unwrap_or_else(|_| Err(Stop::Unknown("the API server did not respond".to_owned()))) {
                 Ok(object) => return Ok(object),
                 Err(Stop::Refused(why)) if doubt.is_none() => return Err(Stop::Refused(why)),
@@ -263,8 +236,8 @@ impl<'a, K: Followed> Submission<'a, K> {
         })
     }
 
-    async fn create_once(&self, fields: Value, annotations: &[Annotation]) -> Result<K, Stop> {
-        match self.client.request(self.post(fields, annotations, "")?).await {
+    async fn create_once(&self, spec: &Spec, annotations: &[Annotation]) -> Result<K, Stop> {
+        match self.client.request(self.post(spec, annotations, "")?).await {
             Ok(object) => Ok(object),
             Err(error) if is_taken(&error) => self.existing().await?.ok_or_else(|| error.into()),
             Err(error) => Err(error.into()),
@@ -284,28 +257,22 @@ impl<'a, K: Followed> Submission<'a, K> {
         }
     }
 
-    /// A null in `fields` removes that field.
-    fn manifest(&self, fields: Value) -> Value {
-        let mut spec = self.spec.clone();
-        if let (Some(spec), Value::Object(fields)) = (spec.as_object_mut(), fields) {
-            spec.extend(fields);
-            spec.retain(|_, value| !value.is_null());
-        }
+    fn manifest(&self, spec: &Spec) -> Value {
         json!({
             "apiVersion": format!("{}/{}", api::GROUP, api::VERSION),
             "kind": K::kind(&()),
             "metadata": {"name": self.name, "annotations": {REQUEST_ANNOTATION: self.digest}},
-            "spec": spec,
+            "spec": spec.to_json(),
         })
     }
 
     fn post(
         &self,
-        fields: Value,
+        spec: &Spec,
         annotations: &[Annotation],
         parameters: &str,
     ) -> Result<http::Request<Vec<u8>>, Stop> {
-        let mut object = self.manifest(fields);
+        let mut object = self.manifest(spec);
         for (name, value) in annotations {
             object["metadata"]["annotations"][name] = json!(value);
         }
@@ -338,17 +305,17 @@ pub(super) fn interrupt() -> std::io::Result<BoxFuture<'static, ()>> {
 }
 
 /// The same for the same invocation id or, without one, the same candidate. Otherwise it is new each time.
-fn name_of(spec: &Value) -> String {
-    let identity = match (spec.get("invocationId"), spec.get("candidate")) {
-        (Some(id), _) => format!("invocation {id}"),
+fn name_of(spec: &Spec) -> String {
+    let identity = match (&spec.invocation_id, &spec.candidate) {
+        (Some(id), _) => format!("invocation {}", json!(id)),
         // It follows a publication of the same candidate that was refused.
-        (None, Some(candidate)) if spec["discardWrites"] == true => format!("discarding {candidate}"),
-        (None, Some(candidate)) => format!("candidate {candidate}"),
+        (None, Some(candidate)) if spec.discard_writes => format!("discarding {}", json!(candidate)),
+        (None, Some(candidate)) => format!("candidate {}", json!(candidate)),
         (None, None) => format!("random {}", rand::random::<u128>()),
     };
-    let table = json!([spec["clusterRef"], spec["database"], spec["target"]]).to_string();
+    let table = json!([spec.cluster_ref, spec.database, spec.target]).to_string();
     let digest = Canonical::new("name").text(&table).text(&identity).digest().to_string();
-    labelled(spec["target"].as_str().unwrap_or_default(), &digest[..16])
+    labelled(spec.target.as_deref().unwrap_or_default(), &digest[..16])
 }
 
 /// A Kubernetes name: as much of the target's name as fits, and a hash.
@@ -365,9 +332,12 @@ mod tests {
     use super::*;
 
     fn name(database: &str, target: &str, id: &str) -> String {
-        name_of(
-            &json!({"clusterRef": {"name": "c"}, "database": database, "target": target, "invocationId": id}),
-        )
+        name_of(&Spec {
+            database: Some(database.into()),
+            target: Some(target.into()),
+            invocation_id: Some(id.into()),
+            ..Spec::default()
+        })
     }
 
     #[test]
@@ -376,7 +346,7 @@ mod tests {
         assert_ne!(name("shop", "orders", "1"), name("shop", "orders", "2"));
         assert_ne!(name("shop", "orders", "1"), name("mart", "orders", "1"));
         assert_ne!(name("shop", "a_b", "1"), name("shop", "a-b", "1"));
-        let anonymous = json!({"target": "orders"});
+        let anonymous = Spec::default();
         assert_ne!(name_of(&anonymous), name_of(&anonymous));
     }
 
