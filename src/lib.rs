@@ -12,6 +12,7 @@ mod cluster_access;
 pub mod controller;
 mod environment;
 mod kubernetes;
+mod loader;
 pub mod receipts;
 mod released;
 mod telemetry;

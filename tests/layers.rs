@@ -124,6 +124,7 @@ fn operator_folders_import_only_earlier_ones() {
         "kubernetes",
         "receipts",
         "controller",
+        "loader",
         "cli",
     ];
     assert_order("src", "crate::", &order);
@@ -147,7 +148,6 @@ fn clickhouse_folders_import_only_earlier_ones() {
         "records",
         "requests",
         "scratch",
-        "author",
     ];
     assert_order("src/clickhouse", "crate::clickhouse::", &order);
 }

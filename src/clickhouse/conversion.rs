@@ -6,7 +6,7 @@ use publication_protocol::unstable::data_type::{Kind, Type};
 
 /// How the values of one column are converted.
 #[derive(Debug, Default)]
-pub(super) struct Conversion {
+pub(crate) struct Conversion {
     /// SQL conditions, each true for a value that would change.
     pub changes: Vec<String>,
     /// The new type has fewer decimal places.
@@ -15,7 +15,7 @@ pub(super) struct Conversion {
 
 impl Conversion {
     /// Of the SQL expression `value`, between two types as the server prints them.
-    pub(super) fn of(value: &str, from: &str, to: &str) -> Self {
+    pub(crate) fn of(value: &str, from: &str, to: &str) -> Self {
         let (from, to, mut all) = (Type::parse(from), Type::parse(to), Self::default());
         if from.nullable && !to.nullable && !["Dynamic", "Variant"].contains(&to.name.as_str()) {
             all.changes.push(format!("isNull({value})"));

@@ -6,10 +6,10 @@ use publication_protocol::unstable::rebuild::Mark;
 use publication_protocol::unstable::split_arguments;
 
 /// From 26.7 an AggregatingMergeTree with a plain column outside its key needs this table setting, which an older table lacks.
-pub(super) const LOOSE_DIMENSIONS: &str = "allow_dimensions_outside_sorting_key";
+pub(crate) const LOOSE_DIMENSIONS: &str = "allow_dimensions_outside_sorting_key";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Engine {
+pub(crate) struct Engine {
     pub name: String,
     pub arguments: Vec<String>,
     /// Keys, TTL and settings.
@@ -17,7 +17,7 @@ pub(super) struct Engine {
 }
 
 impl Engine {
-    pub(super) fn parse(text: &str) -> Self {
+    pub(crate) fn parse(text: &str) -> Self {
         // A table that is made from this one must not inherit the pause of a rebuild.
         let text = &Mark::strip(text);
         let (name, rest) = text.split_at(text.find(['(', ' ']).unwrap_or(text.len()));
@@ -25,7 +25,7 @@ impl Engine {
         Self { name: name.to_owned(), arguments, clauses: clauses.to_owned() }
     }
 
-    pub(super) fn is_replicated(&self) -> bool {
+    pub(crate) fn is_replicated(&self) -> bool {
         self.name.starts_with("Replicated")
     }
 
@@ -36,14 +36,14 @@ impl Engine {
     }
 
     /// The name and the arguments that say how rows are merged.
-    pub(super) fn without_replication(&self) -> String {
+    pub(crate) fn without_replication(&self) -> String {
         let (name, own) =
             (self.name.trim_start_matches("Replicated"), &self.arguments[self.replication().len()..]);
         if own.is_empty() { name.to_owned() } else { format!("{name}({})", own.join(", ")) }
     }
 
     /// This engine, which has no replication, with that of the other.
-    pub(super) fn replicated_like(mut self, other: &Self) -> Self {
+    pub(crate) fn replicated_like(mut self, other: &Self) -> Self {
         if other.is_replicated() {
             self.name.insert_str(0, "Replicated");
             self.arguments = [other.replication(), &self.arguments].concat();
@@ -52,7 +52,7 @@ impl Engine {
     }
 
     /// The value of an argument that is one string or one name.
-    pub(super) fn text(&self, argument: usize) -> Option<String> {
+    pub(crate) fn text(&self, argument: usize) -> Option<String> {
         match tokenize(self.arguments.get(argument)?)?.as_slice() {
             [Token::Text(text) | Token::Word(text) | Token::Quoted(text)] => Some(text.clone()),
             _ => None,
@@ -60,14 +60,14 @@ impl Engine {
     }
 
     /// Whether `count()` stays the same through every merge.
-    pub(super) fn keeps_rows(&self) -> bool {
+    pub(crate) fn keeps_rows(&self) -> bool {
         let has_ttl =
             tokenize(&self.clauses).is_none_or(|tokens| tokens.contains(&Token::Word("TTL".into())));
         matches!(self.name.as_str(), "MergeTree" | "ReplicatedMergeTree") && !has_ttl
     }
 
     /// The engine of a copy on servers that know [`LOOSE_DIMENSIONS`]. None if it needs no change, or has a hidden secret.
-    pub(super) fn with_loose_dimensions(&self) -> Option<String> {
+    pub(crate) fn with_loose_dimensions(&self) -> Option<String> {
         let is_needed =
             self.name.ends_with("AggregatingMergeTree") && !self.clauses.contains(LOOSE_DIMENSIONS);
         // The settings are the last clause, and always have `index_granularity`.
@@ -76,12 +76,12 @@ impl Engine {
     }
 
     /// Whether another table with this engine would get the same Keeper path.
-    pub(super) fn needs_fresh_path(&self) -> bool {
+    pub(crate) fn needs_fresh_path(&self) -> bool {
         self.is_replicated() && self.text(0).is_some_and(|path| !path.contains("{uuid}"))
     }
 
     /// The same engine for another table. The Keeper path keeps its macros, so the same servers replicate each other.
-    pub(super) fn with_fresh_path(&self) -> String {
+    pub(crate) fn with_fresh_path(&self) -> String {
         let mut arguments = self.arguments.clone();
         if let Some(path) = self.text(0).filter(|_| self.needs_fresh_path()) {
             // Beside the old path: dropping the old table removes everything below it.

@@ -4,12 +4,11 @@
 //! one-shot transport (C-4). Nothing here decides or keeps a server's text. Only reads are ever sent again: when a server
 //! was running too many queries, or had closed an idle connection.
 
-pub(crate) mod author;
 mod authority;
 pub(crate) mod catalog;
-mod conversion;
+pub(crate) mod conversion;
 pub(crate) mod ddl;
-mod engine;
+pub(crate) mod engine;
 mod facade;
 mod nested;
 pub(crate) mod rebuild;

@@ -6,7 +6,7 @@ use crate::api::{Restore, Retain};
 use crate::cli::publish::{Connection, Place, adjust};
 use crate::cli::submit::{self, Options, Rows, Spec, Stop, Submission, duration, note};
 use crate::cli::target::Table;
-use crate::clickhouse::author::Reversal;
+use crate::loader::Reversal;
 use clap::Args as ClapArgs;
 use clap::builder::NonEmptyStringValueParser;
 use publication_protocol::identity::{CANDIDATE_INFIX, PARTITION_INFIX};

@@ -6,7 +6,7 @@
 use super::{Args, file, platform, progress, table};
 use crate::api::{COPIED_FROM_ANNOTATION, ChangeStatus, ClusterPublication, TABLE_ROWS_ANNOTATION};
 use crate::cli::submit::{Rows, Spec, Stop, Submission, note};
-use crate::clickhouse::author::{
+use crate::loader::{
     Adjustment, Candidate, Content, ELSEWHERE, Error, Query, Route, Session, Sources, Target, check_values,
 };
 use k8s_openapi::jiff::Timestamp;

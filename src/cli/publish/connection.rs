@@ -1,7 +1,7 @@
 //! How a command reaches ClickHouse as the author. The password is never an argument, which other users could see.
 
 use crate::cli::submit::Stop;
-use crate::clickhouse::author::{Login, Session};
+use crate::loader::{Login, Session};
 use clap::{Arg, Args, ValueHint};
 use std::path::{Path, PathBuf};
 

@@ -2,7 +2,7 @@
 
 use super::terms::Terms;
 use crate::cli::submit::{Rows, Stop};
-use crate::clickhouse::author::File;
+use crate::loader::File;
 use clap::{ArgGroup, Args};
 use serde_json::json;
 use sha2::{Digest, Sha256};

@@ -21,7 +21,7 @@ pub(super) use table::adjust;
 use super::offenders;
 use super::submit::{self, BLOCKED, Options, Spec, Stop, Submission, note};
 use crate::api::{ClusterPublication, Outcome};
-use crate::clickhouse::author::{parameters, placeholders};
+use crate::loader::{parameters, placeholders};
 use clap::{ArgGroup, ValueHint};
 use kube::ResourceExt;
 use std::path::{Path, PathBuf};

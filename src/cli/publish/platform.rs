@@ -4,7 +4,7 @@ use super::{Args, Connection};
 use crate::api::{self, AccessRule, ClusterRef, ConditionType, PublicationCluster, TablePlacement};
 use crate::cli::access::stated;
 use crate::cli::submit::{Options, Stop, Submission, note};
-use crate::clickhouse::author::{Session, Target};
+use crate::loader::{Session, Target};
 use k8s_openapi::api::core::v1::Namespace;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};

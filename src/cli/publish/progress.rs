@@ -2,7 +2,7 @@
 
 use crate::cli::output::CLEAR_LINE;
 use crate::cli::status::changes::seconds;
-use crate::clickhouse::author::{Candidate, Progress, Upload};
+use crate::loader::{Candidate, Progress, Upload};
 use std::convert::Infallible;
 use std::io::{IsTerminal, Write};
 use std::time::{Duration, Instant};

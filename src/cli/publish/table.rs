@@ -2,7 +2,7 @@
 
 use super::{Args, platform};
 use crate::cli::submit::{Stop, Submission, note};
-use crate::clickhouse::author::{Adjustment, Design, Field, Session, Target, evolve};
+use crate::loader::{Adjustment, Design, Field, Session, Target, evolve};
 use clap::builder::NonEmptyStringValueParser as Text;
 
 const HEADING: &str = "New and changed tables";

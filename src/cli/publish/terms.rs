@@ -3,7 +3,7 @@
 use super::{CHECKS, Checks};
 use crate::api::{DistributeBy, Retain};
 use crate::cli::submit::{Rows, Spec, Stop, duration, note};
-use crate::clickhouse::author::{Candidate, Held, Loaded, Target};
+use crate::loader::{Candidate, Held, Loaded, Target};
 use clap::{ArgGroup, Args};
 use publication_protocol::admission::partitions::shown;
 use std::collections::BTreeSet;

@@ -7,7 +7,7 @@ use crate::cli::publish::Place;
 use crate::cli::submit::{Stop, interrupt};
 use crate::cli::target::{Table, qualified};
 use crate::cli::{Failure, named};
-use crate::clickhouse::author::{Session, Target, locate};
+use crate::loader::{Session, Target, locate};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use kube::api::ListParams;

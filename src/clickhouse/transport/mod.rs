@@ -18,7 +18,7 @@ mod pace;
 pub(super) mod permit;
 pub(super) mod settings;
 mod silence;
-pub(super) mod tls;
+pub(crate) mod tls;
 pub(super) mod wire;
 
 use super::rows::Read;

@@ -1,6 +1,6 @@
 //! Schedules, time zones, and the time for which a Job was scheduled.
 
-use crate::clickhouse::author::placeholders;
+use crate::loader::placeholders;
 use k8s_openapi::jiff::Timestamp;
 use k8s_openapi::jiff::tz::TimeZone;
 

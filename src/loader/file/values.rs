@@ -3,9 +3,9 @@
 use super::parquet::{UUID_BYTES, UUID_STORED};
 use super::text::{Spelling, cast, replace};
 use super::{Column, File, Layout};
-use crate::clickhouse::author::session::OWN_MESSAGE;
-use crate::clickhouse::author::statement::Statement;
 use crate::clickhouse::conversion::Conversion;
+use crate::loader::session::OWN_MESSAGE;
+use crate::loader::statement::Statement;
 use publication_protocol::quoting::{identifier, literal};
 use publication_protocol::unstable::data_type::{self, Type};
 
@@ -148,7 +148,7 @@ pub(super) fn select(layout: &Layout, file: &File, warnings: &mut Vec<String>) -
 }
 
 /// The line and the test in the message of a failed guard. Line 0 is an unknown one.
-pub(in crate::clickhouse::author) fn misfit(message: &str) -> Option<(u64, usize)> {
+pub(in crate::loader) fn misfit(message: &str) -> Option<(u64, usize)> {
     let (line, test) = message.split_once(' ')?;
     Some((line.parse().ok()?, test.parse().ok()?))
 }

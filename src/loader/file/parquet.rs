@@ -4,7 +4,7 @@ use super::stream::{Metered, PARQUET};
 use super::upload::{Rows, Step};
 use super::values::{Field, Kind};
 use super::{Header, Layout, Result, Session, refused, unreadable};
-use crate::clickhouse::author::Field as Described;
+use crate::loader::Field as Described;
 use publication_protocol::unstable::data_type::Type;
 use serde::Deserialize;
 use std::io::Read;

@@ -2,7 +2,7 @@
 
 use super::stream::Meter;
 use super::{Column, Error, Layout, Result, Session, in_thread, refused};
-use crate::clickhouse::author::Loaded;
+use crate::loader::Loaded;
 use futures::FutureExt;
 use http_body_util::{BodyExt, StreamBody};
 use hyper::body::{Bytes, Frame};
@@ -109,7 +109,7 @@ impl Upload {
     }
 
     /// Like [`Session::load`].
-    pub(in crate::clickhouse::author) async fn send(
+    pub(in crate::loader) async fn send(
         &self,
         session: &Session,
         insert: &str,
