@@ -13,6 +13,8 @@ pub mod controller;
 mod environment;
 mod kubernetes;
 mod loader;
+mod planner;
+mod presentation;
 pub mod receipts;
 mod released;
 mod telemetry;

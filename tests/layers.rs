@@ -123,6 +123,8 @@ fn operator_folders_import_only_earlier_ones() {
         "telemetry",
         "kubernetes",
         "receipts",
+        "presentation",
+        "planner",
         "controller",
         "loader",
         "cli",

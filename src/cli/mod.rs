@@ -3,7 +3,6 @@
 pub mod access;
 pub mod adjudicate;
 mod approve;
-mod audit;
 pub mod called;
 pub mod colour;
 pub mod completion;
@@ -16,12 +15,9 @@ mod history;
 mod init;
 pub mod inspect;
 mod installer;
-mod label;
 mod named;
-pub mod note;
 mod offenders;
 pub mod output;
-pub mod pages;
 mod placement;
 pub mod plan;
 mod proxy;
@@ -40,7 +36,10 @@ mod target;
 mod text;
 pub mod words;
 
+pub use crate::presentation::{note, pages};
+
 use crate::api::manifests;
+use crate::presentation::{audit, label};
 use access::Access;
 use called::Called;
 use clap::{Parser, Subcommand};

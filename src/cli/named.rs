@@ -2,10 +2,10 @@
 
 use super::{Failure, target};
 use crate::api::{ClusterPublication, ExtendedPublication, ExtendedSet};
+pub(super) use crate::planner::screen::is_partial;
 use clap::ArgMatches;
 use kube::api::ListParams;
 use kube::{Api, Client};
-use publication_protocol::identity::PARTITION_INFIX;
 
 /// What may stand before the name of a set: our own word, and those of kubectl.
 const SET_PREFIXES: [&str; 4] = ["set/", "pubs/", "publicationset/", "publicationset.clickhouse.dpone.dev/"];
@@ -98,11 +98,6 @@ fn unless_unavailable<T: Default>(answer: kube::Result<T>) -> kube::Result<T> {
 pub(super) fn shown(object: &ClusterPublication) -> String {
     let prefix = if object.is_of_set() { SET_PREFIXES[0] } else { "" };
     format!("{prefix}{}", object.metadata.name.as_deref().unwrap_or_default())
-}
-
-/// T-1: whether the candidate replaces only partitions. Both names have their database, or neither has.
-pub(super) fn is_partial(candidate: &str, target: &str) -> bool {
-    candidate.strip_prefix(target).is_some_and(|suffix| suffix.starts_with(PARTITION_INFIX))
 }
 
 /// What a publication does, for a title.

@@ -3,6 +3,7 @@
 use super::Failure;
 use super::access::{Access, stated};
 use super::inspect::runtime;
+use super::output::size;
 use super::output::{Format, columns, could_not_tell, for_people, put, tell};
 use super::submit::{cluster, duration};
 use super::tables::age;
@@ -183,11 +184,4 @@ impl Report<'_> {
         );
         columns("", &rows) + if self.omitted > 0 { &more } else { "" }
     }
-}
-
-/// In the largest unit of which it has at least ten.
-pub(super) fn size(bytes: i64) -> String {
-    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
-    let (shift, unit) = units.into_iter().find(|(shift, _)| bytes >> shift >= 10).unwrap_or((0, "B"));
-    format!("{} {unit}", bytes >> shift)
 }

@@ -2,7 +2,7 @@
 
 use super::access::Access;
 use super::{Failure, USAGE};
-use crate::controller::{Settings, run_with};
+use crate::controller::{Settings, run};
 use crate::kubernetes::leader::Candidacy;
 use crate::kubernetes::scope::{Scope, namespace};
 use std::net::SocketAddr;
@@ -62,7 +62,7 @@ pub(super) fn main(args: Args) -> ExitCode {
         runtime.block_on(async {
             let kubernetes = args.access.config().await?;
             let settings = Settings { kubernetes, listen: args.listen, candidacy, scope };
-            Ok(run_with(settings, Some(super::plan::remote::reply)).await?)
+            Ok(run(settings).await?)
         })
     });
     match ran {

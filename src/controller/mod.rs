@@ -99,11 +99,6 @@ pub struct Settings {
 /// # Errors
 /// [`RunError`]: at start, or when leadership is lost.
 pub async fn run(settings: Settings) -> Result<(), RunError> {
-    run_with(settings, None).await
-}
-
-/// With a planner it also answers PublicationPlans.
-pub(crate) async fn run_with(settings: Settings, planner: Option<plan::Planner>) -> Result<(), RunError> {
     let client = Client::try_from(answering(settings.kubernetes, ANSWER_WITHIN))?;
     let listener = health::bind(settings.listen).await?;
     let ready = Arc::new(health::Readiness::new(5));
@@ -127,7 +122,7 @@ pub(crate) async fn run_with(settings: Settings, planner: Option<plan::Planner>)
         let term = Term::unlimited();
         metrics.lead(true);
         let parts = Parts { client, scope, kube_uid, publications, sets, metrics, ready, term };
-        work(parts, planner, signal).await;
+        work(parts, signal).await;
         return Ok(());
     };
     ready.stand_by(true);
@@ -150,7 +145,7 @@ pub(crate) async fn run_with(settings: Settings, planner: Option<plan::Planner>)
         tokio::time::sleep(DRAIN_AFTER_LOSS).await;
     };
     tokio::select! {
-        () = work(parts, planner, stop) => {}
+        () = work(parts, stop) => {}
         () = overdue => tracing::warn!("running reconciles did not finish in time; the next leader will resume them"),
     }
     let ousted = lost.now_or_never().is_some();
@@ -196,7 +191,7 @@ struct Parts {
 }
 
 /// The controllers, until `stop` comes to pass and what is under way has ended.
-async fn work(parts: Parts, planner: Option<plan::Planner>, stop: future::Shared<BoxFuture<'static, ()>>) {
+async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
     let Parts { client, scope, kube_uid, publications, sets, metrics, ready, term } = parts;
     let (publications, publication_writer) = publications;
     let (clusters, cluster_writer) = reflector::store();
@@ -288,7 +283,7 @@ async fn work(parts: Parts, planner: Option<plan::Planner>, stop: future::Shared
     let wakes = (woken.sets, changed_clusters);
     let for_sets = sets::run(Arc::clone(&of_publications), sets.1, wakes, stop_clusters.clone());
     let for_placements = placement::run(Arc::clone(&shared), woken.placements, stop_clusters.clone());
-    let for_plans = plan::run(Arc::clone(&shared), planner, stop_clusters.clone());
+    let for_plans = plan::run(Arc::clone(&shared), stop_clusters.clone());
     let for_prunes = prune::run(Arc::clone(&shared), stop_clusters.clone());
     let for_rebuilds = rebuild::run(Arc::clone(&shared), woken.paused, stop_clusters.clone());
     let for_requests = requests::run(Arc::clone(&shared), stop_clusters.clone());

@@ -2,38 +2,37 @@
 
 use super::running::{CONCURRENCY, caught, retry, told};
 use super::shared::Shared;
-use crate::api::{PublicationPlan, PublicationPlanStatus};
+use crate::api::{PLAN_BYTES_MAX, PublicationPlan, PublicationPlanStatus};
 use crate::environment::kube_now;
 use crate::kubernetes::scope::Scope;
 use crate::kubernetes::undecodable::Undecodable;
 use crate::kubernetes::watch::changes;
 use crate::kubernetes::writes::write_status;
+use crate::planner::report::Verdict;
+use crate::planner::{Answer, Look, answer, time_limit};
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use kube::api::DeleteParams;
 use kube::runtime::controller::{Action, Config};
 use kube::runtime::{Controller, predicates, reflector};
 use kube::{Api, Client, ResourceExt};
+use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::timeout;
 
 /// Whoever asked has read the answer by then, or has gone.
 const KEPT: Duration = Duration::from_secs(30);
 
-/// The code of the `plan` command, which is a layer above the controllers.
-pub(crate) type Planner =
-    for<'a> fn(&'a Client, &'a Scope, &'a PublicationPlan) -> BoxFuture<'a, PublicationPlanStatus>;
-
 /// Runs until `stop`. A plan writes nothing, so none is waited for.
-pub(super) async fn run(shared: Arc<Shared>, planner: Option<Planner>, stop: impl Future<Output = ()>) {
-    let Some(planner) = planner else { return };
+pub(super) async fn run(shared: Arc<Shared>, stop: impl Future<Output = ()>) {
     let (plans, writer) = reflector::store();
     let (at, undecodable) = ((&shared.client, &shared.scope), Undecodable::new(&shared.client));
     let stream = changes(at, writer, undecodable, || {}, predicates::generation::<PublicationPlan>);
     let answering = Controller::for_stream(stream, plans)
         .with_config(Config::default().concurrency(CONCURRENCY))
         .run(
-            move |plan, shared| caught(reconcile(plan, shared, planner)),
+            move |plan, shared| caught(reconcile(plan, shared)),
             |plan, error, shared| retry(plan.as_ref(), error, &shared),
             Arc::clone(&shared),
         )
@@ -44,19 +43,15 @@ pub(super) async fn run(shared: Arc<Shared>, planner: Option<Planner>, stop: imp
     }
 }
 
-async fn reconcile(
-    plan: Arc<PublicationPlan>,
-    shared: Arc<Shared>,
-    planner: Planner,
-) -> kube::Result<Action> {
-    match answer_or_delete(&plan, &shared, planner).await {
+async fn reconcile(plan: Arc<PublicationPlan>, shared: Arc<Shared>) -> kube::Result<Action> {
+    match answer_or_delete(&plan, &shared).await {
         // Whoever asked has deleted it.
         Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(Action::await_change()),
         done => done.inspect_err(super::log::failed),
     }
 }
 
-async fn answer_or_delete(plan: &PublicationPlan, shared: &Shared, planner: Planner) -> kube::Result<Action> {
+async fn answer_or_delete(plan: &PublicationPlan, shared: &Shared) -> kube::Result<Action> {
     let client = &shared.client;
     if plan.status.as_ref().is_some_and(|status| status.verdict.is_some()) {
         let api = Api::<PublicationPlan>::namespaced(client.clone(), &plan.namespace().unwrap_or_default());
@@ -66,8 +61,29 @@ async fn answer_or_delete(plan: &PublicationPlan, shared: &Shared, planner: Plan
     // It tells whoever waits that an operator is there.
     let begun = PublicationPlanStatus { start_time: Some(kube_now()), ..PublicationPlanStatus::default() };
     write_status(client, plan, &begun, None).await?;
-    let answer = planner(client, &shared.scope, plan).await;
-    write_status(client, plan, &PublicationPlanStatus { start_time: begun.start_time, ..answer }, None)
+    let look =
+        Look { client: Ok(client), operator: Some(&shared.scope), mode: plan.spec.mode.unwrap_or_default() };
+    let (verdict, report, text) = match Box::pin(bounded(look, plan)).await {
+        Ok((verdict, report, text)) => (verdict, Some(report), text),
+        Err(why) => (Verdict::Unknown, None, why.to_owned()),
+    };
+    let verdict = json!(verdict).as_str().map(str::to_owned);
+    write_status(client, plan, &PublicationPlanStatus { verdict, report, text: Some(text), ..begun }, None)
         .await?;
     Ok(Action::requeue(KEPT))
+}
+
+async fn bounded(look: Look<'_>, plan: &PublicationPlan) -> Result<(Verdict, String, String), &'static str> {
+    // Not YAML, whose aliases can blow a small text up.
+    let manifest: Value =
+        serde_json::from_str(&plan.spec.manifest).map_err(|_| "spec.manifest is not JSON")?;
+    let answer =
+        timeout(time_limit(look.mode), answer(look, "spec.manifest", &manifest, plan.namespace())).await;
+    let Answer { verdict, report, text } =
+        answer.map_err(|_| "the plan took too long. If the checks are slow, pass --skip-checks")?;
+    let report = serde_json::to_string(&report).unwrap_or_default();
+    if report.len().max(text.len()) > PLAN_BYTES_MAX {
+        return Err("the report is too large for a PublicationPlan. Plan fewer tables at once");
+    }
+    Ok((verdict, report, text))
 }

@@ -1,6 +1,5 @@
-//! The commands for a TablePlacement: `reclaim`, and what `plan` and `status` say of one.
+//! The commands for a TablePlacement: `reclaim`, and what `status` says of one.
 
-pub(super) mod plan;
 pub(super) mod reclaim;
 pub(super) mod status;
 

@@ -5,6 +5,7 @@ use crate::api::{ConditionType, TablePlacement, TablePlacementStatus, is_true};
 use crate::cli::Failure;
 use crate::cli::output::{Format, columns, put, tell, wrapped};
 use crate::cli::pages::{find, remedy};
+use crate::planner::placement::replicas;
 use kube::{Api, ResourceExt};
 use serde::Serialize;
 
@@ -80,21 +81,6 @@ impl View {
         }
         out
     }
-}
-
-/// The part of a screen that says what each replica is. Those that neither have nor get the table are left out.
-pub(super) fn replicas(holders: &[String], wanted: &[String], surplus: &[String]) -> String {
-    let row = |name: &String| {
-        let role = match (wanted.contains(name), holders.contains(name)) {
-            (true, true) => "holder",
-            (true, false) => "wanted; does not serve the table yet",
-            (false, true) => "surplus; serves the table until it is reclaimed",
-            (false, false) => "surplus; does not serve the table",
-        };
-        [name.clone(), role.to_owned()]
-    };
-    let rows: Vec<_> = wanted.iter().chain(surplus).map(row).collect();
-    if rows.is_empty() { String::new() } else { format!("\nReplicas\n{}", columns("  ", &rows)) }
 }
 
 /// Prints the status. With `watch` it prints each change too, until the table is where the spec wants it.

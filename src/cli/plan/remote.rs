@@ -1,17 +1,12 @@
-//! A plan by the operator, for an author who may not read the platform's Secret: both ends of a PublicationPlan.
+//! A plan by the operator, for an author who may not read the platform's Secret: the asking end of a PublicationPlan.
 
-use super::gather::{Look, said};
-use super::report::Verdict;
-use super::{Answer, answer};
 use crate::api::{
-    ClusterRef, ExtendedCluster, PLAN_BYTES_MAX, PlanMode, PublicationPlan, PublicationPlanSpec,
-    PublicationPlanStatus,
+    ClusterRef, ExtendedCluster, PlanMode, PublicationPlan, PublicationPlanSpec, PublicationPlanStatus,
 };
 use crate::cluster_access::credentials::connect_as_caller;
-use crate::kubernetes::scope::Scope;
-use futures::future::BoxFuture;
+use crate::planner::{Answer, said, time_limit};
 use kube::api::{DeleteParams, PostParams};
-use kube::{Api, Client, ResourceExt};
+use kube::{Api, Client};
 use publication_protocol::code::ErrorCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -22,11 +17,6 @@ use tokio::time::{sleep, timeout};
 const PATIENCE: Duration = Duration::from_secs(10);
 const POLL_FIRST: Duration = Duration::from_millis(20);
 const POLL_MAX: Duration = Duration::from_secs(1);
-
-/// How long the operator looks. Only checks take long.
-fn limit(mode: PlanMode) -> Duration {
-    Duration::from_secs(if mode == PlanMode::Full { 600 } else { 60 })
-}
 
 /// Whether the caller lacks the right to read the manifest's PublicationCluster or its Secret.
 pub(super) async fn is_denied(client: &Client, namespace: &str, manifest: &Value) -> bool {
@@ -67,7 +57,7 @@ pub(in crate::cli) async fn ask(
         let begun = timeout(PATIENCE, until(&api, &name, |status| status.start_time.is_some())).await;
         begun.map_err(|_| "it is busy, stopped or too old, or may not watch PublicationPlans")??;
         let ended =
-            timeout(limit(mode) + PATIENCE, until(&api, &name, |status| status.verdict.is_some())).await;
+            timeout(time_limit(mode) + PATIENCE, until(&api, &name, |status| status.verdict.is_some())).await;
         ended.map_err(|_| "it did not finish in time")?
     };
     let status = answered.await;
@@ -94,36 +84,4 @@ async fn until(
         sleep(pause).await;
         pause = (pause * 5 / 4).min(POLL_MAX);
     }
-}
-
-/// What the operator writes into the status. It reads with its own rights, for the namespace of the object.
-pub(in crate::cli) fn reply<'a>(
-    client: &'a Client,
-    scope: &'a Scope,
-    plan: &'a PublicationPlan,
-) -> BoxFuture<'a, PublicationPlanStatus> {
-    Box::pin(async move {
-        let look =
-            Look { client: Ok(client), operator: Some(scope), mode: plan.spec.mode.unwrap_or_default() };
-        let (verdict, report, text) = match bounded(look, plan).await {
-            Ok((verdict, report, text)) => (verdict, Some(report), text),
-            Err(why) => (Verdict::Unknown, None, why.to_owned()),
-        };
-        let verdict = json!(verdict).as_str().map(str::to_owned);
-        PublicationPlanStatus { start_time: None, verdict, report, text: Some(text) }
-    })
-}
-
-async fn bounded(look: Look<'_>, plan: &PublicationPlan) -> Result<(Verdict, String, String), &'static str> {
-    // Not YAML, whose aliases can blow a small text up.
-    let manifest: Value =
-        serde_json::from_str(&plan.spec.manifest).map_err(|_| "spec.manifest is not JSON")?;
-    let answer = timeout(limit(look.mode), answer(look, "spec.manifest", &manifest, plan.namespace())).await;
-    let Answer { verdict, report, text } =
-        answer.map_err(|_| "the plan took too long. If the checks are slow, pass --skip-checks")?;
-    let report = serde_json::to_string(&report).unwrap_or_default();
-    if report.len().max(text.len()) > PLAN_BYTES_MAX {
-        return Err("the report is too large for a PublicationPlan. Plan fewer tables at once");
-    }
-    Ok((verdict, report, text))
 }

@@ -2,8 +2,8 @@
 
 use super::find::Scene;
 use crate::api::{ConditionType, Outcome, RebuildPhase, TableRebuild, TableRebuildStatus, Word};
+use crate::cli::output::size;
 use crate::cli::output::{Format, screen, tell};
-use crate::cli::prune::size;
 use crate::cli::publish::{Line, draw};
 use crate::cli::status::changes::seconds;
 use crate::cli::submit::{BLOCKED, NOT_FINISHED, REFUSED, Stop, note};

@@ -1,16 +1,14 @@
 //! `plan -f` of a TablePlacement: where the table is, and the statements that would move it. Reads only.
 
-use super::status::replicas;
+use super::Answer;
+use super::manifest::{self, object_names};
+use super::report::Verdict;
 use crate::api::{self, ExtendedCluster, Reclaim, TablePlacement};
-use crate::cli::Failure;
-use crate::cli::note::{Level, Note};
-use crate::cli::output::columns;
-use crate::cli::plan::Answer;
-use crate::cli::plan::manifest::{object_names, unknown_field};
-use crate::cli::plan::report::Verdict;
 use crate::clickhouse::{Authority, MemberCatalog, sql};
 use crate::cluster_access::credentials::connect_as_caller;
 use crate::cluster_access::{self, no_cluster};
+use crate::presentation::note::{Level, Note};
+use crate::presentation::text::columns;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
 use publication_protocol::code::ErrorCode;
@@ -19,11 +17,11 @@ use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::inventory::Member;
 use publication_protocol::placement::{Planned, Step};
 use publication_protocol::rule::Rule;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use serde_json::Value;
 use std::sync::Arc;
 
-pub(in crate::cli) const KIND: &str = "TablePlacement";
+pub(crate) const KIND: &str = "TablePlacement";
 const WIDTH: usize = 110;
 
 #[derive(Debug, Serialize)]
@@ -53,41 +51,27 @@ struct Statement {
     sql: String,
 }
 
-pub(in crate::cli) async fn answer(
+pub(crate) async fn answer(
     client: Result<&Client, &str>,
     document: &Value,
     namespace: Option<String>,
-) -> Result<Answer, Failure> {
-    let parsed = parse(document).and_then(|mut object| {
+) -> Result<Answer, Box<dyn std::error::Error>> {
+    let parsed = manifest::object::<TablePlacement>(document).and_then(|mut object| {
         object.metadata.namespace = namespace;
-        object_names(&object.metadata, &object.spec.cluster_ref.name, None).map_err(|why| why.message)?;
+        object_names(&object.metadata, &object.spec.cluster_ref.name, None)?;
         Ok(object)
     });
     let report = match parsed {
         Ok(object) => Report::of(&object, look(client?, &object).await?),
         Err(why) => {
             let object = TablePlacement::new("", api::TablePlacementSpec::default());
-            Report::of(&object, Err(Note::of(&Rule::Api.blocks(ErrorCode::SpecInvalid, why), false)))
+            Report::of(&object, Err(Note::of(&why, false)))
         }
     };
     Ok(Answer::new(report.verdict, &report, report.screen()))
 }
 
-/// Reads strictly, because the API server is not asked.
-fn parse(value: &Value) -> Result<TablePlacement, String> {
-    let version = format!("{}/{}", api::GROUP, api::VERSION);
-    if value["apiVersion"] != version.as_str() {
-        return Err(format!("apiVersion: must be {version}"));
-    }
-    let crd = serde_json::to_value(<TablePlacement as kube::CustomResourceExt>::crd()).unwrap_or_default();
-    let schema = &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
-    if let Some(unknown) = unknown_field("spec", &value["spec"], schema) {
-        return Err(format!("{unknown}: unknown field"));
-    }
-    TablePlacement::deserialize(value).map_err(|error| format!("the object is invalid: {error}"))
-}
-
-async fn look(client: &Client, object: &TablePlacement) -> Result<Result<Preview, Note>, Failure> {
+async fn look(client: &Client, object: &TablePlacement) -> kube::Result<Result<Preview, Note>> {
     let (namespace, spec) = (object.namespace().unwrap_or_default(), &object.spec);
     let refused = |finding: Finding| Note::of(&finding, finding.code == ErrorCode::EndpointUnavailable);
     let found = Api::<ExtendedCluster>::namespaced(client.clone(), &namespace)
@@ -198,4 +182,19 @@ fn statement(planned: &Planned) -> Option<Statement> {
     };
     let step = if planned.reclaims { "reclaim" } else { "add" };
     Some(Statement { step, replica: planned.member.endpoint(), sql: sql.text().to_owned() })
+}
+
+/// The part of a screen that says what each replica is. Those that neither have nor get the table are left out.
+pub(crate) fn replicas(holders: &[String], wanted: &[String], surplus: &[String]) -> String {
+    let row = |name: &String| {
+        let role = match (wanted.contains(name), holders.contains(name)) {
+            (true, true) => "holder",
+            (true, false) => "wanted; does not serve the table yet",
+            (false, true) => "surplus; serves the table until it is reclaimed",
+            (false, false) => "surplus; does not serve the table",
+        };
+        [name.clone(), role.to_owned()]
+    };
+    let rows: Vec<_> = wanted.iter().chain(surplus).map(row).collect();
+    if rows.is_empty() { String::new() } else { format!("\nReplicas\n{}", columns("  ", &rows)) }
 }

@@ -1,6 +1,6 @@
 //! The report of `plan`: its shape, as programs read it.
 
-use crate::cli::note::Note;
+use crate::presentation::note::Note;
 use serde::{Deserialize, Serialize};
 
 /// What it comes to.

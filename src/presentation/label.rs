@@ -5,7 +5,7 @@ use strum::{EnumMessage, EnumString, IntoStaticStr};
 /// `serialize` is the released value, `message` the text on a screen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, EnumMessage, EnumString, IntoStaticStr)]
 #[strum(const_into_str)]
-pub(super) enum Label {
+pub(crate) enum Label {
     #[strum(serialize = "facade", message = "control table")]
     ControlTable,
     #[strum(serialize = "members among themselves", message = "replica connections")]
@@ -43,6 +43,6 @@ impl From<Label> for String {
 }
 
 /// What a screen shows for a value of a report. A value that is not a [`Label`] is shown as it is.
-pub(super) fn shown(value: &str) -> &str {
+pub(crate) fn shown(value: &str) -> &str {
     value.parse::<Label>().ok().and_then(|label| label.get_message()).unwrap_or(value)
 }

@@ -1,11 +1,11 @@
 //! Runs a manifest's checks and scans for orphans, with the operator's queries and limits, and words their results for `plan`.
 
 use crate::api::PlanMode;
-use crate::cli::audit::AuditView;
-use crate::cli::note::{Level, Note};
 use crate::cluster_access::checks::Runner;
 use crate::kubernetes::audit::{change, checks, references};
 use crate::kubernetes::room::Room;
+use crate::presentation::audit::AuditView;
+use crate::presentation::note::{Level, Note};
 use publication_protocol::admission::checks::{Audit, CheckTerms, Measured};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;

@@ -2,9 +2,8 @@
 
 use super::report::{Generation, MemberView, Report, SlotView, Verdict};
 use super::shards::Shards;
-use crate::cli::named::is_partial;
-use crate::cli::output::columns;
-use publication_protocol::identity::Action;
+use crate::presentation::text::columns;
+use publication_protocol::identity::{Action, PARTITION_INFIX};
 
 const WIDTH: usize = 110;
 const UUID_SHOWN: usize = 8;
@@ -134,4 +133,9 @@ fn short(digest: &str) -> String {
 
 fn dash() -> String {
     "-".to_owned()
+}
+
+/// T-1: whether the candidate replaces only partitions. Both names have their database, or neither has.
+pub(crate) fn is_partial(candidate: &str, target: &str) -> bool {
+    candidate.strip_prefix(target).is_some_and(|suffix| suffix.starts_with(PARTITION_INFIX))
 }

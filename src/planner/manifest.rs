@@ -1,16 +1,18 @@
 //! The manifest of `plan`: read strictly, since the API server is not asked.
 
+use super::placement;
 use crate::api::{
     self, ClusterPublication, ClusterPublicationSpec, Decode, ExtendedPublication, PublicationAdditions,
 };
-use crate::cli::placement;
 use crate::cluster_access::{invocation, names, rows};
 use crate::kubernetes::scope;
+use kube::CustomResourceExt;
 use kube::api::ObjectMeta;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
 use publication_protocol::rule::Rule;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 const KIND: &str = "ClusterPublication";
@@ -46,12 +48,12 @@ pub fn parse_extended(text: &str) -> Result<ExtendedPublication, Vec<Finding>> {
 }
 
 /// The publications, sets and rebuilds of a text or, if it has none, its placements.
-pub(super) fn to_plan(text: &str) -> Result<Vec<Value>, Finding> {
+pub(crate) fn to_plan(text: &str) -> Result<Vec<Value>, Finding> {
     let publishes = |document: &Value| {
         [KIND, super::set::KIND, super::rebuild::KIND].iter().any(|kind| document["kind"] == *kind)
     };
     let (publishing, mut others): (Vec<_>, Vec<_>) = documents(text)?.into_iter().partition(publishes);
-    others.retain(|document| document["kind"] == placement::plan::KIND);
+    others.retain(|document| document["kind"] == placement::KIND);
     let none = || invalid(format!("the file has no {KIND}, PublicationSet, TableRebuild or TablePlacement"));
     [publishing, others].into_iter().find(|found| !found.is_empty()).ok_or_else(none)
 }
@@ -96,14 +98,7 @@ pub(super) fn publication(value: &Value) -> Result<ExtendedPublication, Vec<Find
     if value["kind"] != KIND {
         return Err(vec![invalid(format!("kind: must be {KIND} or PublicationSet"))]);
     }
-    let version = format!("{}/{}", api::GROUP, api::VERSION);
-    if value["apiVersion"] != version.as_str() {
-        return Err(vec![invalid(format!("apiVersion: must be {version}"))]);
-    }
-    let schema = api::spec_schema::<ClusterPublication>().unwrap_or_default();
-    if let Some(unknown) = unknown_field("spec", &value["spec"], &schema) {
-        return Err(vec![invalid(format!("{unknown}: unknown field"))]);
-    }
+    check_fields(value, api::spec_schema::<ClusterPublication>()).map_err(|why| vec![why])?;
     ExtendedPublication::decode(value).map_err(|error| {
         let fields = wrong_fields(&value["spec"]);
         let whole = || invalid(format!("the object is invalid: {error}"));
@@ -111,8 +106,26 @@ pub(super) fn publication(value: &Value) -> Result<ExtendedPublication, Vec<Find
     })
 }
 
+/// An object of a kind whose struct has all of its fields.
+pub(super) fn object<K: CustomResourceExt + DeserializeOwned>(value: &Value) -> Result<K, Finding> {
+    let spec =
+        |mut crd: Value| crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"].take();
+    check_fields(value, serde_json::to_value(K::crd()).map(spec))?;
+    K::deserialize(value).map_err(|error| invalid(format!("the object is invalid: {error}")))
+}
+
+/// Refuses another API version, and a field that the spec's schema lacks.
+pub(super) fn check_fields(value: &Value, schema: serde_json::Result<Value>) -> Result<(), Finding> {
+    let version = format!("{}/{}", api::GROUP, api::VERSION);
+    if value["apiVersion"] != version.as_str() {
+        return Err(invalid(format!("apiVersion: must be {version}")));
+    }
+    let unknown = unknown_field("spec", &value["spec"], &schema.unwrap_or_default());
+    unknown.map_or(Ok(()), |field| Err(invalid(format!("{field}: unknown field"))))
+}
+
 /// The path of the first field that the schema lacks, at any depth.
-pub(in crate::cli) fn unknown_field(path: &str, value: &Value, schema: &Value) -> Option<String> {
+fn unknown_field(path: &str, value: &Value, schema: &Value) -> Option<String> {
     match (value, schema["properties"].as_object()) {
         (Value::Object(fields), Some(known)) => fields.iter().find_map(|(name, field)| {
             let path = format!("{path}.{name}");
@@ -164,7 +177,7 @@ pub fn check(object: &ClusterPublication) -> Vec<Finding> {
 }
 
 /// The Kubernetes names of a manifest, by the API server's rules. They go into URLs, so nothing is read before this.
-pub(in crate::cli) fn object_names(
+pub(crate) fn object_names(
     own: &ObjectMeta,
     cluster: &str,
     cluster_namespace: Option<&str>,

@@ -1,7 +1,7 @@
 //! What of a plan holds whatever is loaded into the candidate, and however long that takes.
 
 use super::report::{Report, Verdict};
-use crate::cli::note::{Level, Note};
+use crate::presentation::note::{Level, Note};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::rule::Rule;
 use std::time::Duration;
@@ -11,7 +11,7 @@ const LOOKS_MAX: usize = 12;
 
 /// The looks at one candidate.
 #[derive(Default)]
-pub(super) struct Looks {
+pub(crate) struct Looks {
     taken: usize,
     blocks: Vec<Note>,
 }
@@ -50,8 +50,8 @@ fn lasts(note: &Note) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use super::assemble::{Seen, assemble};
     use super::*;
-    use crate::cli::plan::assemble::{Seen, assemble};
     use publication_protocol::finding::Finding;
 
     fn after(looks: &mut Looks, found: &[&Finding]) -> Option<Verdict> {

@@ -1,20 +1,19 @@
 //! `plan -f` of a TableRebuild: what there is to copy, the writers, and the first objection.
 
 use super::gather::{Look, said, unread};
-use super::manifest::{invalid, object_names, unknown_field};
+use super::manifest::{self, object_names};
 use super::{Answer, report::Verdict};
 use crate::api::{ExtendedCluster, TableRebuild};
-use crate::cli::note::{Level, Note};
-use crate::cli::output::screen;
-use crate::cli::prune::size;
 use crate::clickhouse::rebuild::Servers;
 use crate::cluster_access::credentials::{Asker, connect, connect_as_caller};
 use crate::cluster_access::{no_cluster, rebuild};
-use kube::{Api, CustomResourceExt, Resource, ResourceExt};
+use crate::presentation::note::{Level, Note};
+use crate::presentation::text::{screen, size};
+use kube::{Api, ResourceExt};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
 use publication_protocol::unstable::rebuild::{View, plan};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use serde_json::Value;
 use std::sync::Arc;
 
@@ -75,19 +74,8 @@ pub(super) async fn answer(look: Look<'_>, document: &Value, namespace: Option<S
     Answer::new(verdict, &report, screen(&text))
 }
 
-/// Reads strictly, because the API server is not asked.
 fn parse(value: &Value, namespace: Option<String>) -> Result<TableRebuild, Finding> {
-    let version = TableRebuild::api_version(&());
-    if value["apiVersion"] != *version {
-        return Err(invalid(format!("apiVersion: must be {version}")));
-    }
-    let crd = serde_json::to_value(TableRebuild::crd()).unwrap_or_default();
-    let schema = &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
-    if let Some(unknown) = unknown_field("spec", &value["spec"], schema) {
-        return Err(invalid(format!("{unknown}: unknown field")));
-    }
-    let mut object = TableRebuild::deserialize(value)
-        .map_err(|error| invalid(format!("the object is invalid: {error}")))?;
+    let mut object: TableRebuild = manifest::object(value)?;
     object.metadata.namespace = namespace;
     let cluster = &object.spec.cluster_ref;
     object_names(&object.metadata, &cluster.name, cluster.namespace.as_deref())?;

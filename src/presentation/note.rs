@@ -1,6 +1,6 @@
 //! What `plan` and `doctor` found: one shape, as programs read it and as people do.
 
-use super::output::wrapped;
+use super::text::wrapped;
 use super::{label, pages};
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::{Finding, Severity};
@@ -8,7 +8,7 @@ use publication_protocol::preflight::Older;
 use serde::Serialize;
 
 /// The remedy for a read from the Kubernetes API that failed.
-pub(super) const CHECK_KUBECONFIG: &str =
+pub(crate) const CHECK_KUBECONFIG: &str =
     "Check your kubeconfig, your permissions and that the API server is reachable.";
 
 /// Weight of a finding, heaviest first.

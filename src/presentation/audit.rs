@@ -1,6 +1,6 @@
 //! The change of the table and the check results, as `status`, `plan` and `approve` show them.
 
-use super::output::columns;
+use super::text::columns;
 use crate::api::{ChangeStatus, CheckStatus, ClusterPublicationStatus};
 use crate::kubernetes::audit::checks;
 use crate::kubernetes::room::Room;
@@ -11,31 +11,31 @@ use std::collections::BTreeMap;
 /// Empty for a publication without checks or approval.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct AuditView {
+pub(crate) struct AuditView {
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) change: Option<ChangeStatus>,
+    pub(crate) change: Option<ChangeStatus>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(super) checks: Vec<CheckStatus>,
+    pub(crate) checks: Vec<CheckStatus>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(super) references: Vec<CheckStatus>,
+    pub(crate) references: Vec<CheckStatus>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) approval_digest: Option<String>,
+    pub(crate) approval_digest: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) approved_by: Option<String>,
+    pub(crate) approved_by: Option<String>,
 }
 
 /// A released report with the audit's keys beside its own.
 #[derive(Debug, PartialEq, Serialize)]
-pub(super) struct Audited<T> {
+pub(crate) struct Audited<T> {
     #[serde(flatten)]
-    pub(super) report: T,
+    pub(crate) report: T,
     #[serde(flatten)]
-    pub(super) audit: AuditView,
+    pub(crate) audit: AuditView,
 }
 
 impl AuditView {
     /// Of a receipt.
-    pub(super) fn of_record(checked: Option<&Checked>) -> Self {
+    pub(crate) fn of_record(checked: Option<&Checked>) -> Self {
         checked.map_or_else(Self::default, |checked| Self {
             change: None,
             references: Vec::new(),
@@ -46,12 +46,12 @@ impl AuditView {
     }
 
     /// A screen with the audit's sections before the one with this heading, or at its end.
-    pub(super) fn within(&self, screen: &str, heading: &str) -> String {
+    pub(crate) fn within(&self, screen: &str, heading: &str) -> String {
         let (before, after) = screen.split_at(screen.find(&format!("\n{heading}\n")).unwrap_or(screen.len()));
         format!("{before}{}{after}", self.screen())
     }
 
-    pub(super) fn of(status: Option<&ClusterPublicationStatus>) -> Self {
+    pub(crate) fn of(status: Option<&ClusterPublicationStatus>) -> Self {
         status.map_or_else(Self::default, |status| Self {
             change: status.change.clone(),
             checks: status.checks.clone(),
@@ -62,7 +62,7 @@ impl AuditView {
     }
 
     /// Each section begins with an empty line.
-    pub(super) fn screen(&self) -> String {
+    pub(crate) fn screen(&self) -> String {
         let mut out = String::new();
         if let Some(change) = &self.change {
             out.push_str(&format!("\nChange\n{}", columns("  ", &change_rows(change))));
@@ -87,7 +87,7 @@ impl AuditView {
     }
 }
 
-pub(super) fn change_rows(change: &ChangeStatus) -> Vec<[String; 2]> {
+pub(crate) fn change_rows(change: &ChangeStatus) -> Vec<[String; 2]> {
     let row = |name: &str, value: String| [name.to_owned(), value];
     let Some(before) = change.previous_rows else {
         return vec![row("rows", format!("{} in a new table", change.rows))];

@@ -6,10 +6,10 @@ use super::screen::{closing, sharded_table};
 use super::shards::ShardedReport;
 use super::{Answer, manifest, planned};
 use crate::api::{self, Decode, ExtendedSet};
-use crate::cli::audit::Audited;
-use crate::cli::note::Note;
 use crate::cluster_access;
 use crate::environment::kube_now;
+use crate::presentation::audit::Audited;
+use crate::presentation::note::Note;
 use kube::{Api, ResourceExt};
 use publication_protocol::finding::Finding;
 use serde::Serialize;
@@ -42,14 +42,7 @@ pub(super) async fn answer(
 }
 
 fn parse(document: &Value, namespace: Option<String>) -> Result<ExtendedSet, Finding> {
-    let version = format!("{}/{}", api::GROUP, api::VERSION);
-    if document["apiVersion"] != version.as_str() {
-        return Err(manifest::invalid(format!("apiVersion: must be {version}")));
-    }
-    let schema = api::set_spec_schema().unwrap_or_default();
-    if let Some(unknown) = manifest::unknown_field("spec", &document["spec"], &schema) {
-        return Err(manifest::invalid(format!("{unknown}: unknown field")));
-    }
+    manifest::check_fields(document, api::set_spec_schema())?;
     let mut set = ExtendedSet::decode(document).map_err(|error| manifest::invalid(error.to_string()))?;
     set.metadata.namespace = namespace;
     let cluster = &set.spec.cluster_ref;

@@ -100,7 +100,7 @@ pub fn closest(name: &str, names: impl Iterator<Item = &'static str>) -> Vec<&'s
 }
 
 /// Links read badly on a terminal: their text stays.
-pub(super) fn plain(text: &str) -> String {
+pub(crate) fn plain(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
     while let Some((before, label, after)) = link(rest) {

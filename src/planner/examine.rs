@@ -3,11 +3,11 @@
 use super::assemble::{Seen, Wanted};
 use super::checks;
 use crate::api::PlanMode;
-use crate::cli::audit::AuditView;
-use crate::cli::note::{Level, Note};
 use crate::clickhouse::{Authority, MemberCatalog};
 use crate::cluster_access::checks::Runner;
 use crate::cluster_access::owner;
+use crate::presentation::audit::AuditView;
+use crate::presentation::note::{Level, Note};
 use publication_protocol::admission::checks::CheckTerms;
 use publication_protocol::admission::read_failure;
 use publication_protocol::database::LogEntries;

@@ -6,13 +6,13 @@ use super::manifest;
 use crate::api::{
     ConditionType, ExtendedCluster, ExtendedPublication, Outcome, PlanMode, RowExpectation, is_true,
 };
-use crate::cli::audit::AuditView;
-use crate::cli::note::{CHECK_KUBECONFIG, Level, Note};
-use crate::cli::output::causes;
 use crate::cluster_access::checks::Runner;
 use crate::cluster_access::credentials::{Asker, connect, connect_as_caller};
 use crate::cluster_access::{self, admitted, names, no_cluster, not_going, root, terms};
 use crate::kubernetes::scope::Scope;
+use crate::presentation::audit::AuditView;
+use crate::presentation::note::{CHECK_KUBECONFIG, Level, Note};
+use crate::presentation::text::causes;
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
@@ -29,11 +29,11 @@ use std::sync::Arc;
 
 /// Who looks, and how far.
 #[derive(Clone, Copy)]
-pub(super) struct Look<'a> {
-    pub(super) client: Result<&'a Client, &'a str>,
+pub(crate) struct Look<'a> {
+    pub(crate) client: Result<&'a Client, &'a str>,
     /// The client is the operator's, which works in these namespaces. The author may see only what `spec.access` opens.
-    pub(super) operator: Option<&'a Scope>,
-    pub(super) mode: PlanMode,
+    pub(crate) operator: Option<&'a Scope>,
+    pub(crate) mode: PlanMode,
 }
 
 /// Reads everything about an object; a finding ends only what depends on it.
@@ -280,7 +280,7 @@ fn plain(level: Level, message: &str) -> Note {
 }
 
 /// Kubernetes' own words; they quote nothing but what was asked for.
-pub(super) fn said(error: &kube::Error) -> String {
+pub(crate) fn said(error: &kube::Error) -> String {
     match error {
         kube::Error::Api(status) => status.message.clone(),
         _ => causes(error),

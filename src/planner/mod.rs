@@ -1,0 +1,143 @@
+//! What an admission would say, and the statements that would run. The `plan` command and the operator both ask here.
+
+pub mod assemble;
+mod before_load;
+mod checks;
+mod examine;
+mod gather;
+pub mod manifest;
+pub(crate) mod placement;
+mod rebuild;
+pub mod report;
+pub mod screen;
+mod set;
+mod shards;
+
+pub(crate) use gather::{Look, said};
+
+use crate::api::{ExtendedPublication, PlanMode};
+use crate::presentation::audit::{AuditView, Audited};
+use crate::presentation::note::Level;
+use assemble::{Wanted, assemble_sharded, unreadable};
+use publication_protocol::code::ErrorCode;
+use publication_protocol::finding::Finding;
+use report::Verdict;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use shards::ShardedReport;
+use std::time::Duration;
+
+/// Findings before a load go into a scheduler's log, each on its line.
+const UNWRAPPED: usize = 8_000;
+
+/// The plan of one object, for programs and for people.
+pub(crate) struct Answer {
+    pub(crate) verdict: Verdict,
+    /// Unlike a JSON value, it keeps the order of its keys.
+    pub(crate) report: serde_yaml::Value,
+    pub(crate) text: String,
+}
+
+/// A finding of a report, which may come from an operator of another version.
+#[derive(Deserialize)]
+pub(crate) struct ReportedFinding {
+    pub(crate) level: Level,
+    pub(crate) code: Option<String>,
+    pub(crate) rule: String,
+    pub(crate) message: String,
+    pub(crate) remedy: Option<String>,
+}
+
+impl ReportedFinding {
+    pub(crate) fn is(&self, code: ErrorCode) -> bool {
+        self.code.as_deref() == Some(code.as_str())
+    }
+}
+
+impl Answer {
+    pub(crate) fn findings(&self) -> impl Iterator<Item = ReportedFinding> {
+        let findings = self.report["findings"].as_sequence().into_iter().flatten();
+        findings.filter_map(|finding| ReportedFinding::deserialize(finding).ok())
+    }
+
+    pub(crate) fn new(verdict: Verdict, report: &impl Serialize, text: String) -> Self {
+        Self { verdict, report: serde_yaml::to_value(report).unwrap_or_default(), text }
+    }
+
+    fn of(plan: &Audited<ShardedReport>) -> Self {
+        let Audited { report: ShardedReport { report, shards }, audit } = plan;
+        Self::new(report.verdict, plan, audit.within(&screen::sharded_table(report, shards), "Findings"))
+    }
+
+    pub(crate) fn unreadable(file: &str, findings: &[Finding]) -> Self {
+        let report = assemble_sharded(unreadable(file.to_owned(), findings), &Wanted::default());
+        Self::of(&Audited { report, audit: AuditView::default() })
+    }
+
+    /// One object keeps its own shape.
+    pub(crate) fn together(mut all: Vec<Self>) -> Self {
+        #[derive(Serialize)]
+        struct Several {
+            verdict: Verdict,
+            plans: Vec<serde_yaml::Value>,
+        }
+        if all.len() == 1 {
+            return all.remove(0);
+        }
+        let verdict = Verdict::worst(&all.iter().map(|one| one.verdict).collect::<Vec<_>>());
+        let each: String = all.iter().map(|one| format!("{}\n", one.text)).collect();
+        let text =
+            format!("{each}All {} objects: {verdict:?} (exit code {})\n", all.len(), verdict.exit_code());
+        Self::new(verdict, &Several { verdict, plans: all.into_iter().map(|one| one.report).collect() }, text)
+    }
+}
+
+/// The plan of a publication, a set or a rebuild in this namespace.
+pub(crate) async fn answer(
+    look: Look<'_>,
+    file: &str,
+    document: &Value,
+    namespace: Option<String>,
+) -> Answer {
+    if document["kind"] == set::KIND {
+        return set::answer(look, file, document, namespace).await;
+    }
+    if document["kind"] == rebuild::KIND {
+        return rebuild::answer(look, document, namespace).await;
+    }
+    let mut object = match manifest::publication(document) {
+        Ok(object) => object,
+        Err(findings) => return Answer::unreadable(file, &findings),
+    };
+    // What a file says of the UID is of the object that it was exported from.
+    (object.metadata.namespace, object.metadata.uid) = (namespace, None);
+    let plan = planned(look, &object, &[]).await;
+    let mut answer = Answer::of(&plan);
+    if look.mode == PlanMode::BeforeLoad {
+        answer.text = plan.report.report.findings.iter().map(|note| note.shown(UNWRAPPED)).collect();
+    }
+    answer
+}
+
+/// The plan of a publication, or of one table of a set.
+async fn planned(
+    look: Look<'_>,
+    object: &ExtendedPublication,
+    set: &[ExtendedPublication],
+) -> Audited<ShardedReport> {
+    let mut looks = before_load::Looks::default();
+    loop {
+        let (seen, examined) = gather::gather(look, object.clone(), set).await;
+        let (wanted, audit) = examined.unwrap_or_default();
+        let mut report = assemble_sharded(seen, &wanted);
+        if look.mode != PlanMode::BeforeLoad || looks.settle(&mut report.report) {
+            return Audited { report, audit };
+        }
+        tokio::time::sleep(before_load::PAUSE).await;
+    }
+}
+
+/// How long the operator looks. Only checks take long.
+pub(crate) fn time_limit(mode: PlanMode) -> Duration {
+    Duration::from_secs(if mode == PlanMode::Full { 600 } else { 60 })
+}
