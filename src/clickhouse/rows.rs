@@ -21,25 +21,26 @@ pub trait Held {
     type Columns;
 }
 
+/// Declares rows whose first column is the server that gave them.
 macro_rules! rows {
-    ($($(#[$doc:meta])* $name:ident of $of:literal { $($field:ident: $kind:ty),* $(,)? })*) => {
+    ($($(#[$doc:meta])* $vis:vis $name:ident of $of:literal { $($field:ident: $kind:ty),* $(,)? })*) => {
         $(
             $(#[$doc])*
-            #[derive(Debug, Clone, PartialEq, Eq, Row, Deserialize)]
-            pub struct $name {
+            #[derive(Debug, Clone, PartialEq, Eq, ::clickhouse::Row, ::serde::Deserialize)]
+            $vis struct $name {
                 /// Who gave it.
-                pub server: String,
+                $vis server: String,
                 $(
                     #[allow(missing_docs)]
-                    pub $field: $kind,
+                    $vis $field: $kind,
                 )*
             }
 
-            impl Read for $name {
+            impl $crate::clickhouse::rows::Read for $name {
                 const OF: &'static str = $of;
             }
 
-            impl Held for $name {
+            impl $crate::clickhouse::rows::Held for $name {
                 type Columns = (String, $($kind,)*);
             }
 
@@ -49,7 +50,7 @@ macro_rules! rows {
                 }
             }
 
-            impl Attributed for $name {
+            impl $crate::clickhouse::rows::Attributed for $name {
                 fn server(&self) -> &str {
                     &self.server
                 }
@@ -57,12 +58,13 @@ macro_rules! rows {
         )*
     };
 }
+pub(super) use rows;
 
 rows! {
     /// [`super::sql::identity`]
-    IdentityRow of "version()" { version: String }
+    pub IdentityRow of "version()" { version: String }
     /// [`super::sql::cluster_rows`]
-    ClusterViewRow of "system.clusters" {
+    pub ClusterViewRow of "system.clusters" {
         shard_num: u32,
         replica_num: u32,
         host_name: String,
@@ -71,7 +73,7 @@ rows! {
         internal_replication: u8,
     }
     /// Every cluster that a server knows, for `init`.
-    KnownClusterRow of "system.clusters" {
+    pub KnownClusterRow of "system.clusters" {
         cluster: String,
         shard_num: u32,
         replica_num: u32,
@@ -82,11 +84,11 @@ rows! {
         of_database: u8,
     }
     /// [`super::sql::running`]
-    RunningRow of "system.processes" { running: u64 }
+    pub RunningRow of "system.processes" { running: u64 }
     /// [`super::sql::database_engine`]
-    DatabaseRow of "system.databases" { engine: String }
+    pub DatabaseRow of "system.databases" { engine: String }
     /// [`super::sql::tables`]
-    CatalogRow of "system.tables" {
+    pub CatalogRow of "system.tables" {
         name: String,
         uuid: String,
         engine: String,
@@ -98,11 +100,11 @@ rows! {
         sampling_key: String,
     }
     /// [`super::sql::borne`]
-    NameRow of "system.tables" { name: String }
+    pub NameRow of "system.tables" { name: String }
     /// [`super::sql::replication`]
-    ReplicationRow of "system.replicas" { table: String, zookeeper_name: String, zookeeper_path: String, replica_name: String }
+    pub ReplicationRow of "system.replicas" { table: String, zookeeper_name: String, zookeeper_path: String, replica_name: String }
     /// [`super::sql::health`]
-    HealthRow of "system.replicas" {
+    pub HealthRow of "system.replicas" {
         is_readonly: u8,
         is_session_expired: u8,
         queue_size: u64,
@@ -115,11 +117,11 @@ rows! {
         keeper_exception: u8,
     }
     /// [`super::sql::unfinished_mutations`]
-    MutationRow of "system.mutations" { mutation_id: String }
+    pub MutationRow of "system.mutations" { mutation_id: String }
     /// [`super::sql::count`]
-    CountRow of "the candidate's row count" { rows: u64 }
+    pub CountRow of "the candidate's row count" { rows: u64 }
     /// [`super::sql::slot`]; `found` tells who answers (0), a row of the facade (1), and its definition, as `payload` (2).
-    SlotRow of "the control table" {
+    pub SlotRow of "the control table" {
         found: u8,
         target_key: String,
         operation_id: String,
@@ -131,9 +133,9 @@ rows! {
         version: i64,
     }
     /// `sql::record_keys`
-    RecordKeyRow of "the control table" { target_key: String, version: i64, retains: u8, open: u8 }
+    pub RecordKeyRow of "the control table" { target_key: String, version: i64, retains: u8, open: u8 }
     /// `sql::target_tables`
-    TargetRow of "system.tables" {
+    pub TargetRow of "system.tables" {
         database: String,
         name: String,
         uuid: String,
@@ -146,7 +148,7 @@ rows! {
         sampling_key: String,
     }
     /// `sql::target_replication`
-    TargetReplicationRow of "system.replicas" {
+    pub TargetReplicationRow of "system.replicas" {
         database: String,
         table: String,
         zookeeper_name: String,
@@ -154,9 +156,9 @@ rows! {
         replica_name: String,
     }
     /// [`super::sql::Scratch::row`]
-    ScratchRow of "the scratch table" { found: u8, phase: String, version: i64 }
+    pub ScratchRow of "the scratch table" { found: u8, phase: String, version: i64 }
     /// [`super::sql::queue`]
-    DdlQueueRow of "system.distributed_ddl_queue" {
+    pub DdlQueueRow of "system.distributed_ddl_queue" {
         entry: String,
         token: String,
         cluster: String,
@@ -168,23 +170,23 @@ rows! {
         exception_text: u8,
     }
     /// [`super::sql::server`]
-    ServerRow of "hostName() and version()" { host_name: String, tcp_port: u16, version: String, uptime_s: u64 }
+    pub ServerRow of "hostName() and version()" { host_name: String, tcp_port: u16, version: String, uptime_s: u64 }
     /// [`super::sql::facades`]
-    FacadeRow of "system.tables" { database: String, create_table_query: String }
+    pub FacadeRow of "system.tables" { database: String, create_table_query: String }
     /// [`super::sql::definitions`]
-    DefinitionRow of "system.tables" { database: String, name: String, engine: String, create_table_query: String }
+    pub DefinitionRow of "system.tables" { database: String, name: String, engine: String, create_table_query: String }
     /// [`super::sql::configured_dictionaries`]
-    ConfiguredRow of "system.dictionaries" { name: String, source: String }
+    pub ConfiguredRow of "system.dictionaries" { name: String, source: String }
     /// [`super::sql::table_uses`]
-    UseRow of "system.tables" { name: String, bytes: u64, dependent_databases: Vec<String>, dependent_tables: Vec<String> }
+    pub UseRow of "system.tables" { name: String, bytes: u64, dependent_databases: Vec<String>, dependent_tables: Vec<String> }
     /// [`super::sql::row_policies`]
-    PolicyRow of "system.row_policies" { short_name: String, table: String, effect: String }
+    pub PolicyRow of "system.row_policies" { short_name: String, table: String, effect: String }
     /// [`super::sql::system_column`]
-    ColumnRow of "system.columns" { name: String }
+    pub ColumnRow of "system.columns" { name: String }
     /// [`super::sql::system_column_type`]
-    ColumnTypeRow of "system.columns" { kind: String }
+    pub ColumnTypeRow of "system.columns" { kind: String }
     /// [`super::sql::grants`]
-    GrantRow of "system.grants" {
+    pub GrantRow of "system.grants" {
         grantee: String,
         own: u8,
         access: String,
@@ -195,21 +197,21 @@ rows! {
         wildcard: u8,
     }
     /// [`super::sql::paths`]
-    PathRow of "system.replicas" { database: String, table: String, same: u8, below: u8 }
+    pub PathRow of "system.replicas" { database: String, table: String, same: u8, below: u8 }
     /// [`super::sql::replica_sets`]
-    ReplicaSetRow of "system.replicas" { table: String, replica_name: String, total_replicas: u64, replicas: Vec<String> }
+    pub ReplicaSetRow of "system.replicas" { table: String, replica_name: String, total_replicas: u64, replicas: Vec<String> }
     /// [`super::sql::limits`]
-    LimitRow of "system.settings" { of_server: u8, name: String, value: String, changed: u8 }
+    pub LimitRow of "system.settings" { of_server: u8, name: String, value: String, changed: u8 }
     /// [`super::sql::backlog`]
-    BacklogRow of "system.distributed_ddl_queue" { entry: String, host: String, port: u16, status: String, age_s: u64 }
+    pub BacklogRow of "system.distributed_ddl_queue" { entry: String, host: String, port: u16, status: String, age_s: u64 }
     /// `sql::database::definition`
-    DatabaseDefinitionRow of "system.databases or system.macros" { uuid: String, engine_full: String, macros: Vec<(String, String)> }
+    pub DatabaseDefinitionRow of "system.databases or system.macros" { uuid: String, engine_full: String, macros: Vec<(String, String)> }
     /// `sql::database::replicas` and `children`
-    KeeperNodeRow of "system.zookeeper" { path: String, name: String, value: String }
+    pub KeeperNodeRow of "system.zookeeper" { path: String, name: String, value: String }
     /// `sql::database::entries_with` and its siblings
-    LogEntryRow of "system.zookeeper" { name: String, token: String, query: String, age_s: u64, child_count: u64 }
+    pub LogEntryRow of "system.zookeeper" { name: String, token: String, query: String, age_s: u64, child_count: u64 }
     /// [`super::sql::settings`]
-    SettingRow of "system.settings" { name: String, value: String }
+    pub SettingRow of "system.settings" { name: String, value: String }
 }
 
 type Part<T> = Vec<<T as Held>::Columns>;

@@ -3,35 +3,23 @@
 //! A server spends about as long on a request as on two reads of a system table, and twice as long on a read in a scalar
 //! subquery. So reads that need no order are the branches of one UNION ALL, and their rows are sorted out here.
 
-use super::rows::{Attributed, Read};
+use super::rows::{Attributed, rows};
 use super::sql::{self, Inner};
 use super::transport::Endpoint;
 use super::transport::connection::Connection;
-use clickhouse::Row;
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::ports::{ReadFailure, Silence};
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::VecDeque;
 
 const TOO_MANY_ROWS_OR_BYTES: u32 = 396;
 
-/// [`sql::stacked`]
-#[derive(Row, Deserialize)]
-struct StackedRow {
-    server: String,
-    version: String,
-    of_read: u8,
-    as_json: String,
-}
-
-impl Read for StackedRow {
-    const OF: &'static str = "the system tables";
-}
-
-impl Attributed for StackedRow {
-    fn server(&self) -> &str {
-        &self.server
+rows! {
+    /// [`sql::stacked`]
+    StackedRow of "the system tables" {
+        version: String,
+        of_read: u8,
+        as_json: String,
     }
 }
 

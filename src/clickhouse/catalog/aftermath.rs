@@ -2,11 +2,10 @@
 //!
 //! Both can be repeated at will, so they need no permit and leave nothing in the record.
 
-use crate::clickhouse::rows::{DefinitionRow, Read};
+use crate::clickhouse::rows::{DefinitionRow, rows};
 use crate::clickhouse::transport::connection::Connection;
 use crate::clickhouse::transport::{Answer, Endpoint};
 use crate::clickhouse::{catalog::preflight::definition, sql::aftermath as sql};
-use clickhouse::Row;
 use futures::future::join_all;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::finding::Finding;
@@ -16,7 +15,6 @@ use publication_protocol::quoting::identifier;
 use publication_protocol::rule::Rule;
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::{RetainedSize, RetainedSizes, readers_of};
-use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -24,50 +22,29 @@ use std::time::Duration;
 const RELOAD_WAIT: Duration = Duration::from_secs(60);
 const ACCESS_DENIED: u32 = 497;
 
-/// [`sql::loaded_dictionaries`]
-#[derive(Row, Deserialize)]
-struct DictionaryRow {
-    #[serde(rename = "server")]
-    _server: String,
-    database: String,
-    name: String,
-    id: String,
-    source: String,
-}
-
-impl Read for DictionaryRow {
-    const OF: &'static str = "system.dictionaries";
-}
-
-/// [`sql::uncovered_policies`]
-#[derive(Row, Deserialize)]
-struct UncoveredRow {
-    #[serde(rename = "server")]
-    _server: String,
-    short_name: String,
-    to_all: u8,
-    listed: Vec<String>,
-}
-
-impl Read for UncoveredRow {
-    const OF: &'static str = "system.row_policies";
-}
-
-/// [`sql::retained_sizes`]
-#[derive(Row, Deserialize)]
-struct SizeRow {
-    #[serde(rename = "server")]
-    _server: String,
-    table: String,
-    whole: u64,
-    whole_max: u64,
-    largest: u64,
-    largest_max: u64,
-    unaudited: u8,
-}
-
-impl Read for SizeRow {
-    const OF: &'static str = "system.parts";
+rows! {
+    /// [`sql::loaded_dictionaries`]
+    DictionaryRow of "system.dictionaries" {
+        database: String,
+        name: String,
+        id: String,
+        source: String,
+    }
+    /// [`sql::uncovered_policies`]
+    UncoveredRow of "system.row_policies" {
+        short_name: String,
+        to_all: u8,
+        listed: Vec<String>,
+    }
+    /// [`sql::retained_sizes`]
+    SizeRow of "system.parts" {
+        table: String,
+        whole: u64,
+        whole_max: u64,
+        largest: u64,
+        largest_max: u64,
+        unaudited: u8,
+    }
 }
 
 /// What is left for a person to do, as warnings. Each names every endpoint that it concerns.

@@ -1,11 +1,10 @@
 //! reads the content version, and runs the queries of a check. Numbers only: the protocol judges.
 
-use crate::clickhouse::rows::{Attributed, Read};
+use crate::clickhouse::rows::{Attributed, rows};
 use crate::clickhouse::sql;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use crate::clickhouse::transport::long::QueryLimits;
-use clickhouse::Row;
 use futures::future::try_join_all;
 use publication_protocol::admission::checks::{
     Column, ContentAnswer, ContentAsk, Job, Measurement, MemberContent, Query, Reading, Scan, TableContent,
@@ -13,29 +12,27 @@ use publication_protocol::admission::checks::{
 };
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::ports::ReadFailure;
-use serde::Deserialize;
 
-/// [`sql::checks::content`]
-#[derive(Row, Deserialize)]
-struct ContentRow {
-    server: String,
-    found_tables: Vec<(String, String, String, u64)>,
-    found_columns: Vec<(String, u64, String, String, String)>,
-    keeper_path: String,
-    content_version: String,
-    other_tables: String,
-    counted: u64,
-    rows_in_parts: u64,
-    kept_rows: u64,
-}
-
-impl Read for ContentRow {
-    const OF: &'static str = "the candidate's columns and parts";
-}
-
-impl Attributed for ContentRow {
-    fn server(&self) -> &str {
-        &self.server
+rows! {
+    /// [`sql::checks::content`]
+    ContentRow of "the candidate's columns and parts" {
+        found_tables: Vec<(String, String, String, u64)>,
+        found_columns: Vec<(String, u64, String, String, String)>,
+        keeper_path: String,
+        content_version: String,
+        other_tables: String,
+        counted: u64,
+        rows_in_parts: u64,
+        kept_rows: u64,
+    }
+    /// [`sql::checks::engine`]
+    EngineRow of "a table's engine" {
+        found_engine: String,
+    }
+    /// [`sql::checks::scan`]
+    ScanRow of "the result of a check" {
+        scanned: u64,
+        found: u64,
     }
 }
 
@@ -51,35 +48,6 @@ impl ContentRow {
             columns.into_iter().map(|(_, _, name, of, kind)| Column::new(name, of, kind)).collect();
         Some(table)
     }
-}
-
-/// [`sql::checks::engine`]
-#[derive(Row, Deserialize)]
-struct EngineRow {
-    server: String,
-    found_engine: String,
-}
-
-impl Read for EngineRow {
-    const OF: &'static str = "a table's engine";
-}
-
-impl Attributed for EngineRow {
-    fn server(&self) -> &str {
-        &self.server
-    }
-}
-
-/// [`sql::checks::scan`]
-#[derive(Row, Deserialize)]
-struct ScanRow {
-    server: String,
-    scanned: u64,
-    found: u64,
-}
-
-impl Read for ScanRow {
-    const OF: &'static str = "the result of a check";
 }
 
 /// One query for each member, at its own endpoint.

@@ -1,40 +1,26 @@
 //! reads when a target and its candidate were created and last written to.
 
-use crate::clickhouse::rows::Read;
+use crate::clickhouse::rows::rows;
 use crate::clickhouse::sql::creations::{creations, last_writes};
 use crate::clickhouse::transport::connection::Connection;
-use clickhouse::Row;
 use publication_protocol::unstable::{Creation, Creations, LastWrite};
-use serde::Deserialize;
 
-/// [`creations`]
-#[derive(Row, Deserialize)]
-struct CreationRow {
-    #[serde(rename = "server")]
-    _server: String,
-    id: String,
-    seconds: i64,
-    created_by: i64,
-}
-
-impl Read for CreationRow {
-    const OF: &'static str = "system.zookeeper";
-}
-
-/// [`last_writes`]
-#[derive(Row, Deserialize)]
-struct WriteRow {
-    server: String,
-    id: String,
-    keeper_path: String,
-    partition_id: String,
-    written_by: i64,
-    block: i64,
-    seconds: i64,
-}
-
-impl Read for WriteRow {
-    const OF: &'static str = "system.zookeeper";
+rows! {
+    /// [`creations`]
+    CreationRow of "system.zookeeper" {
+        id: String,
+        seconds: i64,
+        created_by: i64,
+    }
+    /// [`last_writes`]
+    WriteRow of "system.zookeeper" {
+        id: String,
+        keeper_path: String,
+        partition_id: String,
+        written_by: i64,
+        block: i64,
+        seconds: i64,
+    }
 }
 
 impl WriteRow {

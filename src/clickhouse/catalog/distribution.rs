@@ -1,6 +1,6 @@
 //! P-5: reads where the candidate's rows belong, and counts those that are elsewhere. Rows only: the protocol judges.
 
-use crate::clickhouse::rows::{Attributed, Read};
+use crate::clickhouse::rows::{Attributed, Read, rows};
 use crate::clickhouse::sql;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
@@ -25,30 +25,20 @@ struct LayoutRow {
     versions: Vec<(String, i64)>,
 }
 
-/// [`sql::misplaced_rows`]
-#[derive(Row, Deserialize)]
-struct ScanRow {
-    server: String,
-    key_type: String,
-    rows: u64,
-    misplaced: u64,
+rows! {
+    /// [`sql::misplaced_rows`]
+    ScanRow of "the type of the sharding key" {
+        key_type: String,
+        rows: u64,
+        misplaced: u64,
+    }
 }
 
 impl Read for LayoutRow {
     const OF: &'static str = "the definition of the Distributed table or the candidate";
 }
 
-impl Read for ScanRow {
-    const OF: &'static str = "the type of the sharding key";
-}
-
 impl Attributed for LayoutRow {
-    fn server(&self) -> &str {
-        &self.server
-    }
-}
-
-impl Attributed for ScanRow {
     fn server(&self) -> &str {
         &self.server
     }

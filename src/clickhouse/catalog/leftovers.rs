@@ -1,31 +1,30 @@
 //! lists the tables that are named like candidates, and those that requests from SQL name.
 
-use crate::clickhouse::rows::{NameRow, Read};
+use crate::clickhouse::rows::{NameRow, Read, rows};
 use crate::clickhouse::sql::{Sql, leftovers as sql};
 use crate::clickhouse::transport::connection::Connection;
-use clickhouse::{Row, RowOwned, RowRead};
+use clickhouse::{RowOwned, RowRead};
 use futures::future::try_join_all;
 use publication_protocol::admission::read_failure;
 use publication_protocol::finding::Finding;
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::Leftover;
-use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// [`sql::tables`]
-#[derive(Row, Deserialize)]
-struct LeftoverRow {
-    #[serde(rename = "server")]
-    _server: String,
-    name: String,
-    id: String,
-    size: u64,
-    age: u64,
-    idle: u64,
-}
-
-impl Read for LeftoverRow {
-    const OF: &'static str = "system.parts";
+rows! {
+    /// [`sql::tables`]
+    LeftoverRow of "system.parts" {
+        name: String,
+        id: String,
+        size: u64,
+        age: u64,
+        idle: u64,
+    }
+    /// [`sql::retired`]
+    RetiredRow of "system.tables" {
+        database: String,
+        name: String,
+    }
 }
 
 /// By name. A table is as young as its youngest replica.
@@ -58,19 +57,6 @@ pub(crate) async fn requested(connection: &Connection, table: &str) -> Result<BT
     let name = TableName { database: connection.control_database().to_owned(), table: table.to_owned() };
     let rows = everywhere::<NameRow>(connection, &sql::requested(&name)).await?;
     Ok(rows.into_iter().map(|row| row.name).collect())
-}
-
-/// [`sql::retired`]
-#[derive(Row, Deserialize)]
-struct RetiredRow {
-    #[serde(rename = "server")]
-    _server: String,
-    database: String,
-    name: String,
-}
-
-impl Read for RetiredRow {
-    const OF: &'static str = "system.tables";
 }
 
 /// Database and name, from any replica.

@@ -2,63 +2,38 @@
 
 use crate::clickhouse::ddl::partitions::names;
 use crate::clickhouse::engine::{Engine, LOOSE_DIMENSIONS};
-use crate::clickhouse::rows::{Attributed, Read};
+use crate::clickhouse::rows::{Attributed, rows};
 use crate::clickhouse::sql::partitions as sql;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
-use clickhouse::Row;
 use publication_protocol::admission::partitions::{
     MemberPartitions, PartedTable, PartitionAnswer, PartitionAsk, Parts, TableLog,
 };
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::ports::ReadFailure;
 use publication_protocol::sqltext::TableName;
-use serde::Deserialize;
 
 /// Name, engine, `engine_full`, storage policy, three keys, and the definition with the sampling key.
 type FoundTable = (String, String, String, String, String, String, String, (String, String));
 
-/// [`sql::parts`]
-#[derive(Row, Deserialize)]
-struct PartsRow {
-    server: String,
-    found_tables: Vec<FoundTable>,
-    found_columns: Vec<(String, String, String, u8, u8, u8)>,
-    found_parts: Vec<(String, String, u64, u64, i64, i64, u8)>,
-    mutating: Vec<(String, String)>,
-    fixed_granules: u64,
-    unwritable: u64,
-    queued_ranges: u64,
-    drop_bytes_max: u64,
-    running: u64,
-    links: Vec<(String, i64, u64)>,
-}
-
-/// [`sql::log`]
-#[derive(Row, Deserialize)]
-struct LogRow {
-    server: String,
-    entries: Vec<u64>,
-    replacements: Vec<(u64, String, u8)>,
-}
-
-impl Read for PartsRow {
-    const OF: &'static str = "the partitions of the target and the candidate";
-}
-
-impl Read for LogRow {
-    const OF: &'static str = "the target's replication log";
-}
-
-impl Attributed for PartsRow {
-    fn server(&self) -> &str {
-        &self.server
+rows! {
+    /// [`sql::parts`]
+    PartsRow of "the partitions of the target and the candidate" {
+        found_tables: Vec<FoundTable>,
+        found_columns: Vec<(String, String, String, u8, u8, u8)>,
+        found_parts: Vec<(String, String, u64, u64, i64, i64, u8)>,
+        mutating: Vec<(String, String)>,
+        fixed_granules: u64,
+        unwritable: u64,
+        queued_ranges: u64,
+        drop_bytes_max: u64,
+        running: u64,
+        links: Vec<(String, i64, u64)>,
     }
-}
-
-impl Attributed for LogRow {
-    fn server(&self) -> &str {
-        &self.server
+    /// [`sql::log`]
+    LogRow of "the target's replication log" {
+        entries: Vec<u64>,
+        replacements: Vec<(u64, String, u8)>,
     }
 }
 

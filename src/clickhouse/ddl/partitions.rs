@@ -1,33 +1,21 @@
 //! T-3, T-5: the settings that a statement about partitions needs. A server refuses those it does not know, so it is asked first.
 
-use crate::clickhouse::rows::{Attributed, Read};
+use crate::clickhouse::rows::{Attributed, rows};
 use crate::clickhouse::sql::{Sql, partitions as sql};
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
-use clickhouse::Row;
 use publication_protocol::authority::local::Local;
 use publication_protocol::ports::ReadFailure;
-use serde::Deserialize;
 
 /// Without it, newer servers stop a statement at the first partition that the source lacks.
 const EMPTY_SOURCE: &str = "allow_replace_partition_from_empty_source";
 const ZONE: &str = "session_timezone";
 const FLATTEN: &str = "flatten_nested";
 
-/// [`sql::zones`], [`sql::zoneless_column`], [`sql::changeable`]
-#[derive(Row, Deserialize)]
-struct NamesRow {
-    server: String,
-    names: Vec<String>,
-}
-
-impl Read for NamesRow {
-    const OF: &'static str = "the time zones and settings for partitions";
-}
-
-impl Attributed for NamesRow {
-    fn server(&self) -> &str {
-        &self.server
+rows! {
+    /// [`sql::zones`], [`sql::zoneless_column`], [`sql::changeable`]
+    NamesRow of "the time zones and settings for partitions" {
+        names: Vec<String>,
     }
 }
 
