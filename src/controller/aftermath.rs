@@ -3,16 +3,14 @@
 
 use crate::clickhouse::Connection;
 use crate::clickhouse::catalog::aftermath;
-use crate::kubernetes::conditions::cut;
+use crate::kubernetes::events::{self, event};
 use k8s_openapi::api::core::v1::ObjectReference;
-use kube::runtime::events::{Event, EventType, Recorder};
+use kube::runtime::events::{EventType, Recorder};
 use publication_protocol::driver::{End, Report};
 use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::record::Extension;
 use publication_protocol::rule::Rule;
 use publication_protocol::sqltext::TableName;
-
-const NOTE_BYTES_MAX: usize = 1000;
 
 /// Whether the target may have other rows than its dictionaries. A cleanup can stay blocked for long, so they do not wait for it.
 pub(super) fn is_due(report: &Report, was_blocked: bool) -> bool {
@@ -50,16 +48,8 @@ pub(super) async fn settle(
     let notes: Vec<&str> = left.iter().map(|finding| finding.message.as_str()).collect();
     if let Some(first) = left.first() {
         tracing::warn!("{}", notes.join("; "));
-        let event = Event {
-            type_: EventType::Warning,
-            reason: first.code.reason().to_owned(),
-            note: Some(cut(&notes.join("; "), NOTE_BYTES_MAX)),
-            action: "Publish".to_owned(),
-            secondary: None,
-        };
-        if let Err(error) = recorder.publish(&event, about).await {
-            tracing::debug!(%error, "the operator could not create an event");
-        }
+        let event = event(EventType::Warning, first.code.reason(), "Publish", &notes.join("; "));
+        events::record(recorder, about, event).await;
     }
     left
 }

@@ -48,7 +48,7 @@ use kube::runtime::reflector::store::Writer;
 use kube::runtime::reflector::{self, ObjectRef, Store};
 use kube::{Api, Client, ResourceExt};
 use publication::expiry;
-use running::{CONCURRENCY, PUBLICATIONS, caught, retry, told};
+use running::{CONCURRENCY, PUBLICATIONS, drive};
 use shared::{Caches, Shared, StopFlag, Wakeups};
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -283,27 +283,23 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
     let wakes = (woken.sets, changed_clusters);
     let for_sets = sets::run(Arc::clone(&of_publications), sets.1, wakes, stop_clusters.clone());
     let for_placements = placement::run(Arc::clone(&shared), woken.placements, stop_clusters.clone());
-    let for_plans = plan::run(Arc::clone(&shared), stop_clusters.clone());
-    let for_prunes = prune::run(Arc::clone(&shared), stop_clusters.clone());
+    // A plan writes nothing, and the upkeep finishes a prune that has taken its record.
+    let for_plans = running::answer_each(&shared, plan::reconcile, stop_clusters.clone());
+    let for_prunes = running::answer_each(&shared, prune::reconcile::reconcile, stop_clusters.clone());
     let for_rebuilds = rebuild::run(Arc::clone(&shared), woken.paused, stop_clusters.clone());
     let for_requests = requests::run(Arc::clone(&shared), stop_clusters.clone());
     let config = Config::default().concurrency(CONCURRENCY);
-    let for_clusters = Controller::for_stream(cluster_stream, clusters)
+    let controller = Controller::for_stream(cluster_stream, clusters)
         .with_config(config.clone())
         .reconcile_on(woken.clusters.inspect({
             let ctx = Arc::clone(&of_clusters);
             move |cluster| ctx.forget_examination(cluster)
         }))
-        .graceful_shutdown_on(stop_clusters)
-        .run(
-            |object, ctx| caught(cluster::reconcile::reconcile(object, ctx)),
-            |object, error, ctx| retry(object.as_ref(), error, &ctx.shared),
-            of_clusters,
-        )
-        .for_each(told);
+        .graceful_shutdown_on(stop_clusters);
+    let for_clusters = drive(controller, cluster::reconcile::reconcile, of_clusters, &shared);
     let (users, upkept) = (publications.clone(), Arc::clone(&shared));
     let ttls: Mutex<HashMap<ObjectRef<ExtendedCluster>, _>> = Mutex::default();
-    let for_publications = Controller::for_stream(publication_stream, publications)
+    let controller = Controller::for_stream(publication_stream, publications)
         .with_config(config.clone().concurrency(PUBLICATIONS))
         .watches_stream(cluster_changes, move |cluster| {
             upkept.agenda.wake.notify_one();
@@ -320,32 +316,22 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
             let ctx = Arc::clone(&of_publications);
             move |object| ctx.verdict_took_effect(object)
         }))
-        .graceful_shutdown_on(stop_publications)
-        .run(
-            |object, ctx| caught(publication::reconcile::reconcile(object, ctx)),
-            |object, error, ctx| retry(object.as_ref(), error, &ctx.shared),
-            of_publications,
-        )
-        .for_each(told);
-    let for_approvals = Controller::for_stream(approval_stream, approvals)
+        .graceful_shutdown_on(stop_publications);
+    let for_publications = drive(controller, publication::reconcile::reconcile, of_publications, &shared);
+    let controller = Controller::for_stream(approval_stream, approvals)
         .with_config(config.clone())
         .reconcile_on(woken.approvals)
-        .graceful_shutdown_on(stop_verdicts.clone())
-        .run(
-            |object, shared| caught(approval::reconcile::reconcile(object, shared)),
-            |object, error, shared| retry(object.as_ref(), error, &shared),
-            Arc::clone(&shared),
-        )
-        .for_each(told);
-    let for_verdicts = Controller::for_stream(verdict_stream, verdicts)
+        .graceful_shutdown_on(stop_verdicts.clone());
+    let for_approvals = drive(controller, approval::reconcile::reconcile, Arc::clone(&shared), &shared);
+    let controller = Controller::for_stream(verdict_stream, verdicts)
         .with_config(config)
-        .graceful_shutdown_on(stop_verdicts)
-        .run(
-            |object, ctx| caught(verdict::reconcile::reconcile(object, ctx)),
-            |object, error, ctx| retry(object.as_ref(), error, &ctx.shared),
-            Arc::new(verdict::Context::new(Arc::clone(&shared))),
-        )
-        .for_each(told);
+        .graceful_shutdown_on(stop_verdicts);
+    let for_verdicts = drive(
+        controller,
+        verdict::reconcile::reconcile,
+        Arc::new(verdict::Context::new(Arc::clone(&shared))),
+        &shared,
+    );
     tracing::info!(namespaces = %scope, "running");
     futures::join!(
         for_upkeep,

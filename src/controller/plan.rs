@@ -1,21 +1,15 @@
 //! The controller of `PublicationPlan`. It has its own watch, so a missing CRD or right stops nothing else.
 
-use super::running::{CONCURRENCY, caught, retry, told};
 use super::shared::Shared;
 use crate::api::{PLAN_BYTES_MAX, PublicationPlan, PublicationPlanStatus};
 use crate::environment::kube_now;
-use crate::kubernetes::scope::Scope;
-use crate::kubernetes::undecodable::Undecodable;
-use crate::kubernetes::watch::changes;
 use crate::kubernetes::writes::write_status;
 use crate::planner::report::Verdict;
 use crate::planner::{Answer, Look, answer, time_limit};
 use futures::StreamExt;
-use futures::future::BoxFuture;
 use kube::api::DeleteParams;
-use kube::runtime::controller::{Action, Config};
-use kube::runtime::{Controller, predicates, reflector};
-use kube::{Api, Client, ResourceExt};
+use kube::runtime::controller::Action;
+use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,26 +18,7 @@ use tokio::time::timeout;
 /// Whoever asked has read the answer by then, or has gone.
 const KEPT: Duration = Duration::from_secs(30);
 
-/// Runs until `stop`. A plan writes nothing, so none is waited for.
-pub(super) async fn run(shared: Arc<Shared>, stop: impl Future<Output = ()>) {
-    let (plans, writer) = reflector::store();
-    let (at, undecodable) = ((&shared.client, &shared.scope), Undecodable::new(&shared.client));
-    let stream = changes(at, writer, undecodable, || {}, predicates::generation::<PublicationPlan>);
-    let answering = Controller::for_stream(stream, plans)
-        .with_config(Config::default().concurrency(CONCURRENCY))
-        .run(
-            move |plan, shared| caught(reconcile(plan, shared)),
-            |plan, error, shared| retry(plan.as_ref(), error, &shared),
-            Arc::clone(&shared),
-        )
-        .for_each(told);
-    tokio::select! {
-        () = answering => {}
-        () = stop => {}
-    }
-}
-
-async fn reconcile(plan: Arc<PublicationPlan>, shared: Arc<Shared>) -> kube::Result<Action> {
+pub(super) async fn reconcile(plan: Arc<PublicationPlan>, shared: Arc<Shared>) -> kube::Result<Action> {
     match answer_or_delete(&plan, &shared).await {
         // Whoever asked has deleted it.
         Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(Action::await_change()),

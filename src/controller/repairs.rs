@@ -1,8 +1,9 @@
 //! Q: tells of repairs in events, the log and the metric, whichever controller carries them out.
 
 use super::shared::Shared;
+use crate::kubernetes::events::{self, event};
 use k8s_openapi::api::core::v1::ObjectReference;
-use kube::runtime::events::{Event, EventType, Recorder};
+use kube::runtime::events::{EventType, Recorder};
 use publication_protocol::repair::{Direction, Orderer, Progress};
 
 /// What a repair does, and who asked for it.
@@ -35,11 +36,7 @@ pub(crate) async fn announce(
     });
     for (type_, reason, text) in started.into_iter().chain(done) {
         tracing::info!("{text}");
-        let note = Some(format!("{database}.{table}: {text}"));
-        let event =
-            Event { type_, reason: reason.to_owned(), note, action: "Repair".to_owned(), secondary: None };
-        if let Err(error) = recorder.publish(&event, about).await {
-            tracing::debug!(error = %error, "the operator could not create an event");
-        }
+        let event = event(type_, reason, "Repair", &format!("{database}.{table}: {text}"));
+        events::record(recorder, about, event).await;
     }
 }

@@ -1,11 +1,13 @@
 //! What every controller is run with.
 
 use super::shared::Shared;
-use futures::FutureExt;
-use kube::ResourceExt;
-use kube::runtime::controller::{self, Action};
-use std::error::Error;
+use crate::kubernetes::undecodable::Undecodable;
+use crate::kubernetes::watch::{Watched, changes};
+use futures::{FutureExt, StreamExt};
+use kube::runtime::controller::{Action, Config};
+use kube::runtime::{Controller, predicates, reflector};
 use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Objects of one kind reconciled at once; publications of all clusters together, each of which has its own bound.
@@ -21,15 +23,38 @@ pub(super) async fn caught(pass: impl Future<Output = kube::Result<Action>>) -> 
     })
 }
 
-/// An API write failed: the pass is repeated; whatever it did is in the record. The pass itself has told it.
-pub(super) fn retry(object: &impl ResourceExt, error: &kube::Error, shared: &Shared) -> Action {
-    Action::requeue(shared.refused.again_after(object, error))
+/// After a failed API write the pass is repeated, because whatever it did is in the record. The pass or the watch has
+/// already logged each error.
+pub(super) async fn drive<K: Watched, C, F>(
+    controller: Controller<K>,
+    reconcile: fn(Arc<K>, Arc<C>) -> F,
+    ctx: Arc<C>,
+    shared: &Shared,
+) where
+    F: Future<Output = kube::Result<Action>> + Send + 'static,
+{
+    let retry = |object: Arc<K>, error: &kube::Error, _| {
+        Action::requeue(shared.refused.again_after(object.as_ref(), error))
+    };
+    controller.run(|object, ctx| caught(reconcile(object, ctx)), retry, ctx).count().await;
 }
 
-/// What is wrong has been told: by the pass, with the operation that it was about, or by the watch. That an object which is
-/// to be looked at again has gone is nothing wrong.
-pub(super) async fn told<T, E>(_: Result<T, controller::Error<kube::Error, E>>)
-where
-    E: Error + 'static,
+/// The controller of a kind whose objects are questions. It has its own watch, and waits for no answer after `stop`.
+pub(super) async fn answer_each<K: Watched, F>(
+    shared: &Arc<Shared>,
+    reconcile: fn(Arc<K>, Arc<Shared>) -> F,
+    stop: impl Future<Output = ()>,
+) where
+    F: Future<Output = kube::Result<Action>> + Send + 'static,
 {
+    let (objects, writer) = reflector::store();
+    let undecodable = Undecodable::new(&shared.client);
+    let stream =
+        changes((&shared.client, &shared.scope), writer, undecodable, || {}, predicates::generation::<K>);
+    let controller =
+        Controller::for_stream(stream, objects).with_config(Config::default().concurrency(CONCURRENCY));
+    tokio::select! {
+        () = drive(controller, reconcile, Arc::clone(shared), shared) => {}
+        () = stop => {}
+    }
 }

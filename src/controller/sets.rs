@@ -1,7 +1,7 @@
 //! Runs the controller of `PublicationSet`, whose reconcile is in `publication/set/`.
 
 use super::publication::{Context, set};
-use super::running::{PUBLICATIONS, caught, retry, told};
+use super::running::{PUBLICATIONS, drive};
 use super::set_cache::until_forbidden;
 use super::shared::WokenSet;
 use crate::api::{ExtendedCluster, ExtendedSet};
@@ -61,13 +61,8 @@ pub(super) async fn run(
         .with_config(Config::default().concurrency(PUBLICATIONS))
         .reconcile_on(woken)
         .reconcile_on(users)
-        .graceful_shutdown_on(stop.clone())
-        .run(
-            |object, ctx| caught(set::reconcile(object, ctx)),
-            |object, error, ctx| retry(object.as_ref(), error, &ctx.shared),
-            ctx,
-        )
-        .for_each(told);
+        .graceful_shutdown_on(stop.clone());
+    let controller = drive(controller, set::reconcile, ctx, &shared);
     let without_sets = async {
         tokio::select! {
             () = until_forbidden(&shared.client, &shared.scope) => known(),

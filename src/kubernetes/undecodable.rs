@@ -5,7 +5,8 @@
 
 use super::listed::Listed;
 use super::witness::Witness;
-use kube::runtime::events::{Event, EventType, Recorder, Reporter};
+use crate::kubernetes::events::{self, event};
+use kube::runtime::events::{EventType, Recorder, Reporter};
 use kube::runtime::reflector::{ObjectRef, Store};
 use kube::runtime::watcher;
 use kube::{Client, Resource, ResourceExt};
@@ -117,19 +118,11 @@ impl Undecodable {
         );
         let object = format!("{}/{}", listed.namespace().unwrap_or_default(), listed.name_any());
         tracing::warn!(kind = %K::kind(&()), %object, "{note}");
-        let event = Event {
-            type_: EventType::Warning,
-            reason: "Undecodable".to_owned(),
-            note: Some(note),
-            action: "Decode".to_owned(),
-            secondary: None,
-        };
+        let event = event(EventType::Warning, "Undecodable", "Decode", &note);
         let (recorder, reference) = (self.recorder.clone(), listed.object_ref(&()));
         // The watch does not wait for the API server.
         tokio::spawn(async move {
-            if let Err(error) = recorder.publish(&event, &reference).await {
-                tracing::debug!(%error, "An event could not be published.");
-            }
+            events::record(&recorder, &reference, event).await;
         });
     }
 

@@ -14,6 +14,7 @@ use kube::runtime::{WatchStreamExt, predicates, watcher};
 use kube::{Api, Client, Resource, ResourceExt};
 use std::collections::hash_map::DefaultHasher;
 use std::error::Error;
+use std::fmt::Debug;
 use std::hash::{Hash, Hasher};
 
 /// Objects in one page of a list: each may have a megabyte.
@@ -81,24 +82,31 @@ fn ending(status: ClusterPublicationStatus) -> ClusterPublicationStatus {
     }
 }
 
+/// A kind that a controller watches.
+pub(crate) trait Watched:
+    Pruned + Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + Send + Sync + 'static
+{
+}
+
+impl<K> Watched for K where
+    K: Pruned
+        + Resource<DynamicType = (), Scope = NamespaceResourceScope>
+        + Clone
+        + Debug
+        + Send
+        + Sync
+        + 'static
+{
+}
+
 /// A watch that keeps a pruned store and passes on what a person changed: status writes of our own start no pass.
-pub(crate) fn changes<K>(
+pub(crate) fn changes<K: Watched>(
     (client, scope): (&Client, &Scope),
     writer: reflector::store::Writer<K>,
     undecodable: Undecodable,
     filled: impl Fn() + Send + 'static,
     hash: impl Fn(&K) -> Option<u64> + Send + 'static,
-) -> impl futures::Stream<Item = Result<K, watcher::Error>> + Send + 'static
-where
-    K: Pruned
-        + Resource<DynamicType = (), Scope = NamespaceResourceScope>
-        + Clone
-        + std::fmt::Debug
-        + serde::de::DeserializeOwned
-        + Send
-        + Sync
-        + 'static,
-{
+) -> impl futures::Stream<Item = Result<K, watcher::Error>> + Send + 'static {
     let store = writer.as_reader();
     let events = events(client, scope, &store, &undecodable);
     let hash = move |object: &K| {
@@ -128,22 +136,12 @@ fn told(error: &watcher::Error) {
 }
 
 /// What happens wherever it is looked.
-fn events<K>(
+fn events<K: Watched>(
     client: &Client,
     scope: &Scope,
     store: &Store<K>,
     undecodable: &Undecodable,
-) -> BoxStream<'static, Result<watcher::Event<K>, watcher::Error>>
-where
-    K: Pruned
-        + Resource<DynamicType = (), Scope = NamespaceResourceScope>
-        + Clone
-        + std::fmt::Debug
-        + serde::de::DeserializeOwned
-        + Send
-        + Sync
-        + 'static,
-{
+) -> BoxStream<'static, Result<watcher::Event<K>, watcher::Error>> {
     let watched = |api: Api<Listed<K>>, namespace: Option<String>| {
         let (undecodable, store) = (undecodable.clone(), store.clone());
         with_backoff(watcher(api, watcher::Config::default().page_size(PAGE_SIZE).timeout(WATCH_SECONDS)))

@@ -8,8 +8,9 @@ use crate::clickhouse::{Authority, DistributedDdl, MemberCatalog, MemberProcesse
 use crate::cluster_access::credentials::deadlines;
 use crate::cluster_access::names;
 use crate::environment::{System, now};
+use crate::kubernetes::events::{self, event};
 use crate::telemetry::metered::{Cas, Metered};
-use kube::runtime::events::{Event, EventType, Recorder, Reporter};
+use kube::runtime::events::{EventType, Recorder, Reporter};
 use kube::runtime::reflector::ObjectRef;
 use kube::{Resource, ResourceExt};
 use publication_protocol::adjudicate::{Outcome, Ports, SlotName};
@@ -100,13 +101,9 @@ impl Follower<'_> {
         let (replicas, shards) = (inventory.members.len(), inventory.shards().len());
         let note = format!("the control table is now bound to {replicas} replica(s) in {shards} shard(s)");
         tracing::info!(inventory = %inventory.digest(), "{note}");
-        let (reason, action) = ("MembershipChanged".to_owned(), "Rebind".to_owned());
-        let event =
-            Event { type_: EventType::Normal, reason, note: Some(note.clone()), action, secondary: None };
+        let event = event(EventType::Normal, "MembershipChanged", "Rebind", &note);
         let recorder = Recorder::new(self.ctx.shared.client.clone(), Reporter::from("publication-operator"));
-        if let Err(error) = recorder.publish(&event, &self.cluster.object.object_ref(&())).await {
-            tracing::debug!(%error, "the operator could not create an event");
-        }
+        events::record(&recorder, &self.cluster.object.object_ref(&()), event).await;
         self.ctx.count_failures(&self.cluster.uid, false);
         Rule::X2.waits(ErrorCode::IncompleteInventory, note)
     }

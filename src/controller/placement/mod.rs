@@ -4,7 +4,7 @@ mod reconcile;
 pub(super) mod status;
 
 use super::per_object::PerObject;
-use super::running::{caught, retry, told};
+use super::running::drive;
 use super::shared::Shared;
 use crate::api::{ExtendedCluster, TablePlacement};
 use crate::kubernetes::undecodable::Undecodable;
@@ -32,17 +32,11 @@ pub(super) async fn run(
     let remembered = PerObject::default();
     let ctx = Arc::new(Context { shared: Arc::clone(&shared), placements: placements.clone(), remembered });
     let finder = Arc::clone(&ctx);
-    Controller::for_stream(stream, placements)
+    let controller = Controller::for_stream(stream, placements)
         .with_config(Config::default().concurrency(CONCURRENCY))
         .reconcile_on(woken.flat_map(move |cluster| futures::stream::iter(finder.of(&cluster))))
-        .graceful_shutdown_on(stop)
-        .run(
-            |object, ctx| caught(reconcile::reconcile(object, ctx)),
-            |object, error, ctx| retry(object.as_ref(), error, &ctx.shared),
-            ctx,
-        )
-        .for_each(told)
-        .await;
+        .graceful_shutdown_on(stop);
+    drive(controller, reconcile::reconcile, ctx, &shared).await;
 }
 
 /// What every reconcile of a TablePlacement gets.

@@ -27,7 +27,10 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// A pause doubles between these.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
 
-pub(super) async fn reconcile(request: Arc<PublicationPrune>, shared: Arc<Shared>) -> kube::Result<Action> {
+pub(in crate::controller) async fn reconcile(
+    request: Arc<PublicationPrune>,
+    shared: Arc<Shared>,
+) -> kube::Result<Action> {
     if request.status.as_ref().is_some_and(|status| status.completion_time.is_some()) {
         return Ok(Action::await_change());
     }

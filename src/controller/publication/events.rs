@@ -4,14 +4,11 @@ use super::Context;
 use super::status::stuck;
 use crate::api::phase_name;
 use crate::api::{ClusterPublication, ClusterPublicationStatus, Outcome};
-use crate::kubernetes::conditions::cut;
+use crate::kubernetes::events::{self, NOTE_BYTES_MAX, event};
 use crate::kubernetes::findings::{is_said, told};
 use kube::runtime::events::{Event, EventType};
 use publication_protocol::driver::{End, Report};
 use publication_protocol::phase::Phase;
-
-/// A note may have 1024 bytes.
-const NOTE_BYTES_MAX: usize = 1000;
 
 /// Publishes what is new in this pass. Losing an event loses nothing else.
 pub(crate) async fn publish(
@@ -23,9 +20,7 @@ pub(crate) async fn publish(
 ) {
     let reference = object.stored_ref();
     for event in of_pass(old, report, tell_news) {
-        if let Err(error) = ctx.recorder.publish(&event, &reference).await {
-            tracing::debug!(error = %error, "the operator could not create an event");
-        }
+        events::record(&ctx.recorder, &reference, event).await;
     }
 }
 
@@ -39,7 +34,7 @@ fn of_pass(old: &ClusterPublicationStatus, report: &Report, tell_news: bool) -> 
 fn phases(report: &Report) -> Vec<Event> {
     let passed = |phase: &Phase| {
         // The recorder's key ignores the note, so the phase is in the reason.
-        normal(&phase_name(*phase), "Publish", phase_note(*phase).to_owned())
+        event(EventType::Normal, &phase_name(*phase), "Publish", phase_note(*phase))
     };
     report.passed.iter().map(passed).collect()
 }
@@ -66,26 +61,16 @@ fn news(old: &ClusterPublicationStatus, report: &Report) -> Vec<Event> {
     if let Some((code, text)) = told(&report.findings, NOTE_BYTES_MAX)
         && !is_said(old, code, report.end)
     {
-        events.push(Event {
-            type_: if report.end == End::Waiting { EventType::Normal } else { EventType::Warning },
-            reason: code.reason().to_owned(),
-            note: Some(cut(&text, NOTE_BYTES_MAX)),
-            // The recorder's key ignores the note: an end is not one more of the same.
-            action: if report.end == End::Failed { "End" } else { "Observe" }.to_owned(),
-            secondary: None,
-        });
+        let kind = if report.end == End::Waiting { EventType::Normal } else { EventType::Warning };
+        // The recorder's key ignores the note: an end is not one more of the same.
+        let action = if report.end == End::Failed { "End" } else { "Observe" };
+        events.push(event(kind, code.reason(), action, &text));
     }
     if let Some((cause, message)) = stuck::reason(report)
         && report.findings.is_empty()
         && old.cause.as_deref() != Some(cause.as_str())
     {
-        events.push(Event {
-            type_: EventType::Warning,
-            reason: cause.to_string(),
-            note: Some(cut(&message, NOTE_BYTES_MAX)),
-            action: "Observe".to_owned(),
-            secondary: None,
-        });
+        events.push(event(EventType::Warning, cause.as_str(), "Observe", &message));
     }
     if report.end == End::Succeeded && old.outcome != Some(Outcome::Succeeded) {
         let proved = match report.findings.is_empty() {
@@ -94,19 +79,9 @@ fn news(old: &ClusterPublicationStatus, report: &Report) -> Vec<Event> {
                 "the table was published earlier; the operator could not confirm that every replica still serves it"
             }
         };
-        events.push(normal("Succeeded", "Prove", proved.to_owned()));
+        events.push(event(EventType::Normal, "Succeeded", "Prove", proved));
     }
     events
-}
-
-fn normal(reason: &str, action: &str, note: String) -> Event {
-    Event {
-        type_: EventType::Normal,
-        reason: reason.to_owned(),
-        note: Some(note),
-        action: action.to_owned(),
-        secondary: None,
-    }
 }
 
 #[cfg(test)]

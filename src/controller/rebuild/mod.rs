@@ -6,7 +6,7 @@ mod report;
 pub(super) mod status;
 
 use super::per_object::PerObject;
-use super::running::{caught, retry, told};
+use super::running::drive;
 use super::shared::Shared;
 use crate::api::{ExtendedCluster, TableRebuild, TableRebuildStatus};
 use crate::kubernetes::undecodable::Undecodable;
@@ -44,15 +44,10 @@ pub(super) async fn run(
         memory: PerObject::default(),
         shown: PerObject::default(),
     });
-    let reconciling = Controller::for_stream(stream, rebuilds)
+    let controller = Controller::for_stream(stream, rebuilds)
         .with_config(Config::default().concurrency(CONCURRENCY))
-        .graceful_shutdown_on(stop)
-        .run(
-            |object, ctx| caught(reconcile::reconcile(object, ctx)),
-            |object, error, ctx| retry(object.as_ref(), error, &ctx.shared),
-            Arc::clone(&ctx),
-        )
-        .for_each(told);
+        .graceful_shutdown_on(stop);
+    let reconciling = drive(controller, reconcile::reconcile, Arc::clone(&ctx), &ctx.shared);
     let adopting = paused.for_each_concurrent(None, |cluster| orphan::adopt(&ctx.shared, cluster));
     tokio::select! {
         () = reconciling => {}

@@ -12,11 +12,11 @@ use super::agenda::{Look, Says, Told};
 use super::shared::Shared;
 use crate::api::ExtendedCluster;
 use crate::cluster_access::root;
-use crate::kubernetes::conditions::cut;
+use crate::kubernetes::events::{self, event};
 use expiry::Work;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
-use kube::runtime::events::{Event, EventType, Recorder, Reporter};
+use kube::runtime::events::{EventType, Recorder, Reporter};
 use kube::runtime::reflector::ObjectRef;
 use kube::{Resource, ResourceExt};
 use publication_protocol::identity::RootId;
@@ -29,8 +29,6 @@ use tracing::Instrument;
 
 /// How often the clusters are asked whether something is due. That reads memory only.
 const TICK: Duration = Duration::from_secs(1);
-/// An event's note may have 1024 bytes.
-const NOTE_BYTES_MAX: usize = 1000;
 
 /// What one round of a cluster leaves to the next.
 #[derive(Debug, Default)]
@@ -177,16 +175,8 @@ async fn tell(shared: &Shared, recorder: &Recorder, cluster: &ExtendedCluster, t
 }
 
 async fn warn(recorder: &Recorder, cluster: &ExtendedCluster, reason: &str, message: &str) {
-    let event = Event {
-        type_: EventType::Warning,
-        reason: reason.to_owned(),
-        note: Some(cut(message, NOTE_BYTES_MAX)),
-        action: "Observe".to_owned(),
-        secondary: None,
-    };
-    if let Err(error) = recorder.publish(&event, &cluster.object_ref(&())).await {
-        tracing::debug!(error = %error, "the operator could not create an event");
-    }
+    let event = event(EventType::Warning, reason, "Observe", message);
+    events::record(recorder, &cluster.object_ref(&()), event).await;
 }
 
 /// Whom a record names while a move holds it.
