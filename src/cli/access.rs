@@ -3,8 +3,8 @@
 use super::{Failure, proxy};
 use clap::{Args, ValueHint};
 use http::header::{HeaderValue, USER_AGENT};
-use kube::Config;
 use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::{Client, Config};
 use std::env;
 use std::ffi::OsString;
 use std::path::Path;
@@ -49,6 +49,13 @@ fn says_something(file: &Path) -> bool {
 }
 
 impl Access {
+    /// A client, and the namespace that was asked for or else that of the context.
+    pub(super) async fn connect(&self, namespace: Option<&String>) -> Result<(Client, String), Failure> {
+        let config = self.config().await?;
+        let namespace = stated(namespace).unwrap_or_else(|| config.default_namespace.clone());
+        Ok((Client::try_from(config)?, namespace))
+    }
+
     /// What they name.
     pub(super) async fn config(&self) -> Result<Config, Failure> {
         let file = self.kubeconfig.as_ref().filter(|file| !file.is_empty());

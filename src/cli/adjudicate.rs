@@ -6,9 +6,10 @@
 )]
 
 use super::inspect::report::{self, Report};
-use super::inspect::{At, Cluster, Failure, Found, find, runtime, screen};
+use super::inspect::{At, Cluster, Failure, Found, find, screen};
 use super::output::{Format, could_not_tell, for_people, put, screen as lines, tell};
 use crate::api::{Decision, ExtendedVerdict, LocalClusterRef, PublicationVerdictSpec};
+use crate::cli::block_on;
 use crate::cli::confirm;
 use clap::{Args as ClapArgs, ValueEnum};
 use kube::api::PostParams;
@@ -152,7 +153,7 @@ pub fn consent(form: Format, yes: bool, seen: Option<&str>, now: &str) -> Consen
 
 /// Runs the command.
 pub(super) fn main(args: &Args) -> ExitCode {
-    match runtime().and_then(|runtime| runtime.block_on(adjudicate(args))) {
+    match block_on(adjudicate(args)) {
         Ok(None) => ExitCode::SUCCESS,
         Ok(Some(why)) => {
             eprintln!("not confirmed: no verdict was created{why}");

@@ -1,14 +1,13 @@
 //! `publication-operator approve NAME`: shows what a publication would change, asks, and creates the PublicationApproval. It
 //! reads only the publication's status, so it needs no Secret and no access to ClickHouse.
 
-use super::Failure;
-use super::access::{Access, stated};
+use super::access::Access;
 use super::audit::AuditView;
-use super::inspect::runtime;
 use super::named::{self, Named};
 use super::output::{Format, could_not_tell, for_people, put, screen, tell};
 use super::status::set::SetView;
 use super::status::watch::{Followed, Shown};
+use super::{Failure, block_on};
 use crate::api::{ClusterPublication, PublicationApproval, PublicationApprovalSpec, PublicationRef};
 use crate::cli::confirm;
 use clap::Args as ClapArgs;
@@ -63,7 +62,7 @@ struct Answer {
 
 /// Runs the command.
 pub(super) fn main(args: &Args) -> ExitCode {
-    match runtime().and_then(|runtime| runtime.block_on(approve(args))) {
+    match block_on(approve(args)) {
         Ok(Ok(())) => ExitCode::SUCCESS,
         Ok(Err(why)) => {
             eprint!("{}", screen(&format!("not approved: {why}")));
@@ -75,9 +74,7 @@ pub(super) fn main(args: &Args) -> ExitCode {
 
 /// The inner error says why there is no approval.
 async fn approve(args: &Args) -> Result<Result<(), String>, Failure> {
-    let config = args.access.config().await?;
-    let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
-    let client = Client::try_from(config)?;
+    let (client, namespace) = args.access.connect(args.namespace.as_ref()).await?;
     let publication = format!("{namespace}/{}", args.name);
     let found = named::find(&client, &namespace, &args.name).await?.ok_or_else(|| {
         format!("there is no ClusterPublication {publication}, and no such PublicationSet. Use -n to choose the namespace")

@@ -1,10 +1,11 @@
 //! `publication-operator grants`: the statements that give the operator's user what admission checks, for the platform
 //! to run on every member. Reads the PublicationCluster and its Secret's user name; ClickHouse is not asked.
 
-use super::inspect::{At, Failure, runtime};
+use super::inspect::{At, Failure};
 use super::output::{Format, could_not_tell, put, render, wrapped};
 use super::request_grants;
 use crate::api::{ExtendedCluster, PublicationCluster};
+use crate::cli::block_on;
 use crate::cluster_access::credentials::{check_user_as_caller, user_as_caller};
 use crate::cluster_access::{no_cluster, scope, scopes};
 use clap::Args as ClapArgs;
@@ -131,8 +132,8 @@ pub fn table(report: &Report) -> String {
 
 /// Prints; nothing is sent to ClickHouse.
 pub(super) fn main(args: &Args) -> ExitCode {
-    let told = runtime().and_then(|runtime| {
-        let report = runtime.block_on(gather(args))?;
+    let told = block_on(async {
+        let report = gather(args).await?;
         put(&render(&report, args.output, table)?)?;
         Ok::<_, Failure>(())
     });
@@ -140,9 +141,7 @@ pub(super) fn main(args: &Args) -> ExitCode {
 }
 
 async fn gather(args: &Args) -> Result<Report, Failure> {
-    let config = args.at.access.config().await?;
-    let namespace = args.at.home().unwrap_or_else(|| config.default_namespace.clone());
-    let client = Client::try_from(config)?;
+    let (client, namespace) = args.at.access.connect(args.at.home().as_ref()).await?;
     let api: Api<ExtendedCluster> = Api::namespaced(client.clone(), &namespace);
     let object = api.get_opt(args.at.name()).await?;
     let object = object.ok_or_else(|| no_cluster(&namespace, args.at.name()).message)?;

@@ -222,6 +222,10 @@ pub use run::LogFormat;
 
 type Failure = Box<dyn std::error::Error>;
 
+fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(work)
+}
+
 fn print_crds(out: Option<PathBuf>) -> Result<(), Failure> {
     match out {
         Some(directory) => {

@@ -1,19 +1,18 @@
 //! `prune`: has the operator list leftover candidates, asks for confirmation, and has it drop exactly those.
 
-use super::Failure;
-use super::access::{Access, stated};
-use super::inspect::runtime;
+use super::access::Access;
 use super::output::size;
-use super::output::{Format, columns, could_not_tell, for_people, put, tell};
+use super::output::{Format, columns, could_not_tell, tell};
 use super::submit::{cluster, duration};
 use super::tables::age;
+use super::{Failure, block_on};
 use crate::api::{
     ClusterRef, PinnedTable, PruneState, PrunedTable, PublicationPrune, PublicationPruneSpec,
     PublicationPruneStatus,
 };
 use crate::cli::confirm;
+use kube::Api;
 use kube::api::{DeleteParams, PostParams};
-use kube::{Api, Client};
 use serde::Serialize;
 use std::io::stdout;
 use std::process::ExitCode;
@@ -66,13 +65,12 @@ struct Report<'a> {
 }
 
 pub(super) fn main(args: &Args) -> ExitCode {
-    runtime().and_then(|runtime| runtime.block_on(prune(args))).unwrap_or_else(|error| could_not_tell(&error))
+    block_on(prune(args)).unwrap_or_else(|error| could_not_tell(&error))
 }
 
 async fn prune(args: &Args) -> Result<ExitCode, Failure> {
-    let config = args.access.config().await?;
-    let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
-    let api = Api::namespaced(Client::try_from(config)?, &namespace);
+    let (client, namespace) = args.access.connect(args.namespace.as_ref()).await?;
+    let api = Api::namespaced(client, &namespace);
     let listed = ask(&api, args, Vec::new()).await?;
     let mut report = Report {
         database: &args.database,

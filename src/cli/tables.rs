@@ -1,13 +1,13 @@
 //! `tables`: one row for each target, from the publications and sets in Kubernetes. ClickHouse is not asked.
 
-use super::access::{Access, stated};
+use super::access::Access;
 use super::output::{Format, columns, could_not_tell, tell};
 use super::target::{self, Table};
-use super::{Failure, named};
+use super::{Failure, block_on, named};
 use crate::api::{ExtendedPublication, Outcome};
 use crate::environment::kube_now;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use kube::{Client, ResourceExt};
+use kube::ResourceExt;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::process::ExitCode;
@@ -59,16 +59,14 @@ struct Last {
 }
 
 pub(super) fn main(args: &Args) -> ExitCode {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let told = runtime.map_err(Failure::from).and_then(|runtime| runtime.block_on(show(args)));
+    let told = block_on(show(args));
     told.map_or_else(|error| could_not_tell(&error), |()| ExitCode::SUCCESS)
 }
 
 async fn show(args: &Args) -> Result<(), Failure> {
-    let config = args.access.config().await?;
-    let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
+    let (client, namespace) = args.access.connect(args.namespace.as_ref()).await?;
     let namespace = (!args.all_namespaces).then_some(namespace);
-    let objects = named::all(&Client::try_from(config)?, namespace.as_deref()).await?;
+    let objects = named::all(&client, namespace.as_deref()).await?;
     let now = kube_now();
     tell(&Tables::new(namespace, objects, &now), args.output, |tables| tables.screen(&now))
 }

@@ -91,7 +91,7 @@ pub fn closest(name: &str, names: impl Iterator<Item = &'static str>) -> Vec<&'s
         .map(|(at, name)| {
             let squeezed = squeezed(name);
             let part = !wanted.is_empty() && squeezed.contains(&wanted);
-            (if part { 0 } else { distance(&wanted, &squeezed) }, at, name)
+            (if part { 0 } else { strsim::levenshtein(&wanted, &squeezed) }, at, name)
         })
         .filter(|(score, _, name)| *score <= name.len() / 3)
         .collect();
@@ -120,20 +120,4 @@ fn link(text: &str) -> Option<(&str, &str, &str)> {
 
 fn squeezed(name: &str) -> String {
     name.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect()
-}
-
-/// Levenshtein's.
-fn distance(a: &str, b: &str) -> usize {
-    let b: Vec<char> = b.chars().collect();
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, x) in a.chars().enumerate() {
-        let mut corner = row[0];
-        row[0] = i + 1;
-        for (j, y) in b.iter().enumerate() {
-            let replaced = corner + usize::from(x != *y);
-            corner = row[j + 1];
-            row[j + 1] = replaced.min(corner + 1).min(row[j] + 1);
-        }
-    }
-    row[b.len()]
 }

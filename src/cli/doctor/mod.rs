@@ -14,8 +14,9 @@ mod servers;
 mod settings;
 mod tables;
 
-use super::inspect::{At, Failure, runtime};
+use super::inspect::{At, Failure};
 use super::output::{Format, could_not_tell, put, tell};
+use crate::cli::block_on;
 use clap::Args as ClapArgs;
 use std::process::ExitCode;
 
@@ -37,12 +38,12 @@ pub struct Args {
 
 /// Prints the report; the exit code says healthy (0), blocked (1), waiting (2), could not tell (3).
 pub(super) fn main(args: &Args) -> ExitCode {
-    let told = runtime().and_then(|runtime| {
+    let told = block_on(async {
         if args.print_fix {
-            put(&runtime.block_on(fix::script(&args.at))?)?;
+            put(&fix::script(&args.at).await?)?;
             return Ok(0);
         }
-        let report = judge::report(&runtime.block_on(gather::gather(&args.at, args.self_test)));
+        let report = judge::report(&gather::gather(&args.at, args.self_test).await);
         tell(&report, args.output, screen::table)?;
         Ok::<_, Failure>(report.verdict.exit_code())
     });

@@ -3,21 +3,16 @@
 use super::Which;
 use super::report::{History, Source};
 use crate::api::{ClusterRef, ExtendedPublication};
-use crate::cli::Failure;
-use crate::cli::access::stated;
 use crate::cli::inspect::{At, Cluster, Found, find};
 use crate::cli::submit::{Stop, note};
 use crate::cli::target::{Table, qualified};
 use crate::cluster_access::retention::retained;
 use crate::environment::kube_now;
-use kube::Client;
 use publication_protocol::record::Ending;
 use std::collections::BTreeSet;
 
 pub(super) async fn history(which: &Which) -> Result<History, Stop> {
-    let config = which.access.config().await?;
-    let namespace = stated(which.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
-    let client = Client::try_from(config).map_err(Failure::from)?;
+    let (client, namespace) = which.access.connect(which.namespace.as_ref()).await?;
     let mut objects = crate::cli::named::all(&client, Some(&namespace)).await?;
     objects.retain(|object| which.matches(&Table::of(object), &namespace));
     let table = which.table(&objects, &namespace)?;

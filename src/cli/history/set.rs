@@ -3,12 +3,11 @@
 use super::report::History;
 use super::rollback::{Args, restore, rollback_of};
 use crate::api::{ExtendedPublication, ExtendedSet, Outcome, Phase, Retain};
-use crate::cli::access::stated;
+use crate::cli::named;
 use crate::cli::submit::{Spec, Stop, Submission, note};
 use crate::cli::target::Table;
-use crate::cli::{Failure, named};
 use crate::environment::kube_now;
-use kube::{Api, Client, ResourceExt};
+use kube::{Api, ResourceExt};
 use publication_protocol::canonical::Canonical;
 
 const NAME_PREFIX_MAX: usize = 40;
@@ -20,9 +19,7 @@ pub(super) async fn rollback(args: &Args, name: &str) -> Result<u8, Stop> {
             "--to, --evolve, --live and --cluster are for one table, not for a set".to_owned(),
         ));
     }
-    let config = which.access.config().await?;
-    let namespace = stated(which.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
-    let client = Client::try_from(config).map_err(Failure::from)?;
+    let (client, namespace) = which.access.connect(which.namespace.as_ref()).await?;
     let found = Api::<ExtendedSet>::namespaced(client.clone(), &namespace).get_opt(name).await?;
     let missing = || format!("there is no PublicationSet {namespace}/{name}. Use -n to choose the namespace");
     let set = found.ok_or_else(|| Stop::Refused(missing()))?;

@@ -9,9 +9,8 @@ mod setup;
 
 pub(super) use render::create_user;
 
-use super::inspect::runtime;
 use super::output::{could_not_tell, put};
-use super::{Failure, USAGE};
+use super::{Failure, USAGE, block_on};
 use clap::{Args as ClapArgs, ValueHint};
 use login::{Address, Login, password};
 use publication_protocol::facade::FACADE_TABLE;
@@ -178,8 +177,8 @@ pub(super) fn main(args: &Args) -> ExitCode {
             return ExitCode::from(USAGE);
         }
     };
-    let told = runtime().and_then(|runtime| {
-        let setup = runtime.block_on(setup::gather(args, &given))?;
+    let told = block_on(async {
+        let setup = setup::gather(args, &given).await?;
         put(&match &given.new_password {
             Some(password) => render::sql(&setup, password),
             None => render::manifest(&setup),

@@ -28,9 +28,8 @@ pub(in crate::cli) struct Cluster {
 
 impl Cluster {
     pub(in crate::cli) async fn open(at: &At) -> Result<Self, Failure> {
-        let config = at.access.config().await?;
-        let namespace = at.home().unwrap_or_else(|| config.default_namespace.clone());
-        Self::connect(Client::try_from(config)?, &namespace, at.name()).await
+        let (client, namespace) = at.access.connect(at.home().as_ref()).await?;
+        Self::connect(client, &namespace, at.name()).await
     }
 
     pub(in crate::cli) async fn connect(

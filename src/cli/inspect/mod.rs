@@ -10,6 +10,7 @@ pub(super) use gather::{Cluster, find};
 
 use super::access::{Access, stated};
 use super::output::{Format, could_not_tell, tell};
+use crate::cli::block_on;
 use clap::Args as ClapArgs;
 use report::Report;
 use std::process::ExitCode;
@@ -60,15 +61,11 @@ pub(super) type Failure = Box<dyn std::error::Error>;
 
 /// Prints the report.
 pub(super) fn main(args: &Args) -> ExitCode {
-    let told = runtime().and_then(|runtime| {
-        let report = runtime.block_on(report(args))?;
+    let told = block_on(async {
+        let report = report(args).await?;
         tell(&report, args.output, screen::table)
     });
     told.map_or_else(|error| could_not_tell(&error), |()| ExitCode::SUCCESS)
-}
-
-pub(super) fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
-    Ok(tokio::runtime::Builder::new_current_thread().enable_all().build()?)
 }
 
 async fn report(args: &Args) -> Result<Report, Failure> {

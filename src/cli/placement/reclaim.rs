@@ -3,14 +3,13 @@
 use super::status::View;
 use super::{named, until};
 use crate::api::{ConditionType, RECLAIM_ANNOTATION, TablePlacement};
-use crate::cli::Failure;
-use crate::cli::access::{Access, stated};
+use crate::cli::access::Access;
 use crate::cli::confirm;
-use crate::cli::inspect::runtime;
-use crate::cli::output::{Format, could_not_tell, for_people, put, screen, tell};
+use crate::cli::output::{Format, could_not_tell, for_people, screen, tell};
 use crate::cli::submit::duration;
+use crate::cli::{Failure, block_on};
 use kube::api::{Patch, PatchParams};
-use kube::{Api, Client, ResourceExt};
+use kube::{Api, ResourceExt};
 use serde_json::json;
 use std::io::stdout;
 use std::process::ExitCode;
@@ -45,7 +44,7 @@ enum Left {
 
 /// Runs the command.
 pub(in crate::cli) fn main(args: &Args) -> ExitCode {
-    let (why, code) = match runtime().and_then(|runtime| runtime.block_on(reclaim(args))) {
+    let (why, code) = match block_on(reclaim(args)) {
         Ok(Ok(())) => return ExitCode::SUCCESS,
         Ok(Err(Left::Refused(why))) => (format!("not reclaimed: {why}"), 1),
         Ok(Err(Left::NotFinished(why))) => (format!("not finished: {why}"), 2),
@@ -56,9 +55,8 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
 }
 
 async fn reclaim(args: &Args) -> Result<Result<(), Left>, Failure> {
-    let config = args.access.config().await?;
-    let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
-    let api: Api<TablePlacement> = Api::namespaced(Client::try_from(config)?, &namespace);
+    let (client, namespace) = args.access.connect(args.namespace.as_ref()).await?;
+    let api: Api<TablePlacement> = Api::namespaced(client, &namespace);
     let (name, begun) = (named(&args.name).unwrap_or(&args.name), Instant::now());
     let is_late = || args.timeout.is_some_and(|timeout| begun.elapsed() >= timeout);
 

@@ -4,9 +4,9 @@ pub(super) mod remote;
 
 pub use crate::planner::{assemble, manifest, report, screen};
 
-use super::Failure;
 use super::access::{Access, stated};
 use super::output::{Format, could_not_tell, tell};
+use super::{Failure, block_on};
 use crate::api::PlanMode;
 use crate::planner::{Answer, Look, answer, placement};
 use clap::{Args as ClapArgs, ValueHint};
@@ -44,9 +44,7 @@ fn print_plans(args: &Args) -> Result<u8, Failure> {
     let file = shown(&args.filename);
     let text = super::text::read(&args.filename).map_err(|e| format!("{file}: {e}"))?;
     let answer = match manifest::to_plan(&text) {
-        Ok(documents) => {
-            Answer::together(super::inspect::runtime()?.block_on(each(args, &file, &documents))?)
-        }
+        Ok(documents) => Answer::together(block_on(each(args, &file, &documents))?),
         Err(finding) => Answer::unreadable(&file, &[finding]),
     };
     tell(&answer.report, args.output, |_| answer.text.clone())?;

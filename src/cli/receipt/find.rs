@@ -2,7 +2,6 @@
 
 use super::Args;
 use crate::api::{ClusterPublication, table_of_set};
-use crate::cli::access::stated;
 use crate::cli::inspect::Failure;
 use crate::cli::named::{self, Named};
 use crate::receipts::{label, name, publication_annotation, receipt_in};
@@ -18,9 +17,7 @@ pub(super) enum Receipt {
 }
 
 pub(super) async fn receipt(args: &Args) -> Result<Receipt, Failure> {
-    let config = args.access.config().await?;
-    let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
-    let client = Client::try_from(config)?;
+    let (client, namespace) = args.access.connect(args.namespace.as_ref()).await?;
     let beside = args.platform_namespace.as_deref();
     let one = |document| Receipt::Publication(Box::new(document));
     if let Ok(operation) = Digest::try_from(args.name.clone()) {

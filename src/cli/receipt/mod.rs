@@ -8,8 +8,9 @@ mod set;
 
 use super::access::Access;
 use super::audit::AuditView;
-use super::inspect::{Failure, runtime};
+use super::inspect::Failure;
 use super::output::{Format, could_not_tell, tell};
+use crate::cli::block_on;
 use clap::{Args as ClapArgs, ValueHint};
 use publication_protocol::receipt::{ExtendedDocument, SetReceipt, verify_extended};
 use report::{Report, Verdict};
@@ -54,8 +55,8 @@ pub struct VerifyArgs {
 
 /// Prints the receipt.
 pub(super) fn main(args: &Args) -> ExitCode {
-    let told = runtime().and_then(|runtime| {
-        let document = match runtime.block_on(find::receipt(args))? {
+    let told = block_on(async {
+        let document = match find::receipt(args).await? {
             find::Receipt::Publication(document) => document,
             find::Receipt::Set(receipt) => return tell(&receipt, args.output, set::document),
         };
@@ -93,7 +94,7 @@ fn judged(args: &VerifyArgs, text: &str) -> Result<Report, Failure> {
     if !args.live || !flaws.is_empty() {
         return Ok(Report::offline(&document, &flaws));
     }
-    let found = runtime()?.block_on(live::compared(&document, &args.access))?;
+    let found = block_on(live::compared(&document, &args.access))?;
     Ok(Report::live(&document, &found))
 }
 

@@ -3,7 +3,8 @@
 use super::report::{Finding, Report, Told, Verdict};
 use super::{VerifyArgs, live, screen};
 use crate::cli::audit::AuditView;
-use crate::cli::inspect::{Failure, runtime};
+use crate::cli::block_on;
+use crate::cli::inspect::Failure;
 use crate::cli::output::{columns, tell, wrapped};
 use publication_protocol::receipt::{SetReceipt, verify_set};
 use serde::Serialize;
@@ -54,7 +55,7 @@ pub(super) fn verify(text: &str, args: &VerifyArgs) -> Result<Verdict, Failure> 
         findings: super::report::findings(&flaws),
     };
     for (table, told) in receipt.tables.iter().zip(&report.tables).filter(|_| report.live) {
-        let own = Report::live(table, &runtime()?.block_on(live::compared(table, &args.access))?);
+        let own = Report::live(table, &block_on(live::compared(table, &args.access))?);
         if own.verdict != Verdict::Holds && report.verdict != Verdict::Refused {
             report.verdict = own.verdict;
         }

@@ -7,9 +7,9 @@ mod subject;
 
 use super::access::Access;
 use super::adjudicate::{Consent, consent, create};
-use super::inspect::{self, Found, runtime};
+use super::inspect::{self, Found};
 use super::output::{Format, could_not_tell, for_people, put, screen, tell};
-use super::{Failure, submit};
+use super::{Failure, block_on, submit};
 use crate::api::{
     AddedDecision, ClusterRef, Decision, ExtendedVerdict, LocalClusterRef, PublicationVerdictSpec,
 };
@@ -78,7 +78,7 @@ impl Args {
 }
 
 pub(super) fn main(args: &Args) -> ExitCode {
-    let ended = runtime().and_then(|runtime| runtime.block_on(repair(args)));
+    let ended = block_on(repair(args));
     ended.map_or_else(|error| could_not_tell(&error), ExitCode::from)
 }
 

@@ -3,7 +3,6 @@
 use super::Args;
 use crate::api::{ClusterPublication, ExtendedPublication, ExtendedSet};
 use crate::cli::Failure;
-use crate::cli::access::stated;
 use crate::cli::inspect::Cluster;
 use crate::cli::named::{self, Named};
 use kube::{Client, ResourceExt};
@@ -26,9 +25,7 @@ pub(super) struct Subject {
 
 impl Subject {
     pub(super) async fn of(args: &Args) -> Result<Self, Failure> {
-        let config = args.access.config().await?;
-        let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
-        let client = Client::try_from(config)?;
+        let (client, namespace) = args.access.connect(args.namespace.as_ref()).await?;
         let publication = match &args.name {
             Some(name) => Some(publication(&client, &namespace, name).await?),
             None => None,

@@ -8,12 +8,13 @@ pub(super) mod set;
 pub mod view;
 pub(super) mod watch;
 
-use super::access::{Access, stated};
+use super::access::Access;
 use super::audit::{AuditView, Audited};
 use super::named::{self, Named};
 use super::output::{COULD_NOT_TELL, Format, could_not_tell, tell};
 use super::placement;
 use crate::api::Outcome;
+use crate::cli::block_on;
 use clap::Args as ClapArgs;
 use kube::{Api, Client};
 use std::process::ExitCode;
@@ -42,8 +43,7 @@ type Failure = Box<dyn std::error::Error>;
 
 /// Prints; with `--watch` the exit code says whether it Succeeded.
 pub(super) fn main(args: &Args) -> ExitCode {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let told = runtime.map_err(Failure::from).and_then(|runtime| runtime.block_on(show(args)));
+    let told = block_on(show(args));
     match told {
         Ok(Some(Outcome::Failed)) if args.watch => ExitCode::FAILURE,
         // Its reader went away before the end: who goes by the exit code must not take that for one.
@@ -54,9 +54,7 @@ pub(super) fn main(args: &Args) -> ExitCode {
 }
 
 async fn show(args: &Args) -> Result<Option<Outcome>, Failure> {
-    let config = args.access.config().await?;
-    let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
-    let client = Client::try_from(config)?;
+    let (client, namespace) = args.access.connect(args.namespace.as_ref()).await?;
     let missing = || {
         Failure::from(format!(
             "there is no ClusterPublication {namespace}/{}, and no such PublicationSet or published table. Use -n to choose the namespace",

@@ -11,7 +11,7 @@ use super::access::stated;
 use super::output::{COULD_NOT_TELL, Format, causes, screen};
 use super::status::brief::Brief;
 use super::status::watch::{Followed, Viewer, Watch, follow};
-use super::{Failure, called, colour};
+use super::{Failure, block_on, called, colour};
 use crate::api::{self, ChangeStatus, ClusterPublication, Outcome};
 use crate::kubernetes::writes::strict_post;
 use futures::FutureExt;
@@ -69,9 +69,7 @@ impl From<kube::Error> for Stop {
 
 /// Runs a command, and prints why it stopped.
 pub(super) fn run(command: impl Future<Output = Result<u8, Stop>>) -> ExitCode {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let ended =
-        runtime.map_err(|e| Stop::Unknown(e.to_string())).and_then(|runtime| runtime.block_on(command));
+    let ended = block_on(command.map(Ok)).unwrap_or_else(|error| Err(error.into()));
     let (code, why) = match ended {
         Ok(code) => return ExitCode::from(code),
         Err(Stop::Refused(why)) => (REFUSED, why),
