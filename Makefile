@@ -116,7 +116,7 @@ rules:
 crds:
 	@cargo run --locked -p publication-operator --bin publication-operator -- crds --out crds
 	@cargo run --locked -p publication-operator --bin publication-operator -- crds --out charts/publication-operator/crds
-	@UPDATE_CRDS=1 cargo test --locked -p publication-operator --test surface api_reference
+	@UPDATE_CRDS=1 cargo test --locked -p publication-operator --test surface api::reference
 
 chart:
 	@tools/chart update

@@ -1,5 +1,5 @@
 //! docs/operations/recovery.md on the in-memory cluster: each stop is reached, left by the steps of its row and no others, and then
-//! the operation ends. `tests/docs_recovery.rs` sees to it that each row has such a test, here or on real processes.
+//! the operation ends. `tests/docs/recovery.rs` sees to it that each row has such a test, here or on real processes.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 use crate::support::build::{ALIEN, CANDIDATE, NEW, OLD, TARGET, intent, intent_of};

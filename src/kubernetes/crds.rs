@@ -68,7 +68,7 @@ async fn served_schemas(client: &Client) -> kube::Result<Option<Value>> {
 /// The kinds, fields and enum values of our CRDs that the document lacks. A newer CRD may have more.
 fn missing_from(document: &Value) -> Vec<String> {
     let mut missing = Vec::new();
-    // tests/api_crds.rs shows that the CRDs of a build serialise.
+    // tests/api/crds.rs shows that the CRDs of a build serialise.
     let crds = api::crds().and_then(serde_json::to_value).unwrap_or_default();
     for crd in crds.as_array().into_iter().flatten() {
         let kind = crd["spec"]["names"]["kind"].as_str().unwrap_or_default();

@@ -3,7 +3,7 @@
 
 #![allow(clippy::unwrap_used, clippy::panic)] // helpers of tests are tests as well
 
-#[path = "../../../tests/clickhouse_support/mod.rs"]
+#[path = "../../../tests/clickhouse/support.rs"]
 mod clickhouse_support;
 
 mod absence;

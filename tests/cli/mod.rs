@@ -1,0 +1,12 @@
+//! What the commands print.
+
+mod called;
+mod doctor;
+mod grants;
+mod inspect;
+mod manifests;
+mod preflight;
+mod receipt;
+mod screens;
+mod support;
+mod watch;
