@@ -113,10 +113,14 @@ lint:
 rules:
 	@tools/rules
 
-crds:
+crds: examples/dbt/macros/publication.sql
 	@cargo run --locked -p publication-operator --bin publication-operator -- crds --out crds
 	@cargo run --locked -p publication-operator --bin publication-operator -- crds --out charts/publication-operator/crds
 	@UPDATE_CRDS=1 cargo test --locked -p publication-operator --test surface api::reference
+
+# People copy examples/dbt, or download this one file, so a link would not do.
+examples/dbt/macros/publication.sql: examples/dbt-package/macros/publication.sql
+	cp $< $@
 
 chart:
 	@tools/chart update
