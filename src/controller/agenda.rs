@@ -5,8 +5,8 @@ use crate::api::{ConditionType, ExtendedCluster, Reason};
 use crate::environment::now;
 use crate::kubernetes::conditions::Conditions;
 use kube::runtime::reflector::ObjectRef;
+use parking_lot::Mutex;
 use publication_protocol::finding::Finding;
-use std::sync::{Mutex, PoisonError};
 use tokio::sync::{Notify, watch};
 
 /// A table by database and name.
@@ -95,11 +95,11 @@ impl Agenda {
     }
 
     fn add(&self, look: Look) {
-        self.looks.lock().unwrap_or_else(PoisonError::into_inner).push(look);
+        self.looks.lock().push(look);
         self.wake.notify_one();
     }
 
     pub(crate) fn take_looks(&self) -> Vec<Look> {
-        std::mem::take(&mut *self.looks.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut *self.looks.lock())
     }
 }

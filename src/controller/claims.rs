@@ -1,8 +1,8 @@
 //! A deletion of a PublicationCluster and a witness (C-14) that a pass is about to write there exclude each other. The caches
 //! alone do not see to it: they show a witness only after it was written.
 
+use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Which publications may dispatch on which cluster, by UID; in memory only, since a new process begins with full caches.
 #[derive(Debug, Default)]
@@ -17,7 +17,7 @@ struct State {
 impl Claims {
     /// Before a witness is written. False: the cluster was let go, and nothing may begin there.
     pub(crate) fn claim(&self, publication: &str, cluster: &str) -> bool {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         if state.let_go.contains(cluster) {
             return false;
         }
@@ -27,29 +27,25 @@ impl Claims {
 
     /// The publication shows no witness any more, or is over.
     pub(crate) fn give_back(&self, publication: &str) {
-        self.lock().held.remove(publication);
+        self.0.lock().held.remove(publication);
     }
 
     /// Drops what is held for publications that are not there: one whose finalizer was taken away by hand ends without a pass.
     /// The cache is read under the lock: whoever claims is in it before.
     pub(crate) fn keep(&self, there: impl FnOnce() -> HashSet<String>) {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         let there = there();
         state.held.retain(|publication, _| there.contains(publication));
     }
 
     /// Before the cluster's finalizer goes. False: something may have begun there that the caches do not show yet.
     pub(crate) fn let_go(&self, cluster: &str) -> bool {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         if state.held.values().any(|held| held == cluster) {
             return false;
         }
         state.let_go.insert(cluster.to_owned());
         true
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

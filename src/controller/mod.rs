@@ -47,12 +47,13 @@ use kube::runtime::controller::Config;
 use kube::runtime::reflector::store::Writer;
 use kube::runtime::reflector::{self, ObjectRef, Store};
 use kube::{Api, Client, ResourceExt};
+use parking_lot::Mutex;
 use publication::expiry;
 use running::{CONCURRENCY, PUBLICATIONS, drive};
 use shared::{Caches, Shared, StopFlag, Wakeups};
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Passes that go on when leadership is lost: they begin nothing new. Their end is of no account to the next leader.
@@ -306,7 +307,7 @@ async fn work(parts: Parts, stop: future::Shared<BoxFuture<'static, ()>>) {
             upkept.wake.placements(ObjectRef::from_obj(&cluster));
             // Of another cluster with the name finished publications may have waited for one.
             let ttl = (cluster.uid(), expiry::ttl(&cluster));
-            let mut known = ttls.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut known = ttls.lock();
             let new = known.insert(ObjectRef::from_obj(&cluster), ttl.clone()) != Some(ttl);
             let _ = cluster_changed.unbounded_send((ObjectRef::from_obj(&cluster), new));
             users_of(&users, &cluster, new)

@@ -4,10 +4,10 @@ use super::agenda::Target;
 use crate::api::ExtendedCluster;
 use crate::environment::now;
 use kube::runtime::reflector::ObjectRef;
+use parking_lot::Mutex;
 use publication_protocol::adjudicate::Waits;
 use publication_protocol::record::Record;
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
 
 #[derive(Default)]
 pub(crate) struct ServedWaits(Mutex<HashMap<(ObjectRef<ExtendedCluster>, Target), Waits>>);
@@ -17,7 +17,7 @@ impl ServedWaits {
     pub(crate) fn note(&self, cluster: &ObjectRef<ExtendedCluster>, record: &Record) {
         let names = &record.payload.names;
         let key = (cluster.clone(), (names.database.clone(), names.target.clone()));
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         let mut waits = all.remove(&key).unwrap_or_default();
         waits.note(record, now());
         if !waits.is_empty() {
@@ -26,7 +26,7 @@ impl ServedWaits {
     }
 
     pub(crate) fn of(&self, cluster: ObjectRef<ExtendedCluster>, target: Target) -> Waits {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = self.0.lock();
         all.get(&(cluster, target)).cloned().unwrap_or_default()
     }
 }

@@ -7,8 +7,9 @@ use crate::kubernetes::undecodable::Undecodable;
 use kube::api::ListParams;
 use kube::runtime::reflector::{ObjectRef, Store};
 use kube::{Client, ResourceExt};
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How long the first list may take before the operator asks whether it is forbidden.
@@ -37,7 +38,7 @@ impl SetCache {
 
     /// Every set in the store, with its tables.
     pub(crate) fn all(&self) -> Vec<Arc<Viewed>> {
-        let mut known = self.viewed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.viewed.lock();
         let mut before = std::mem::take(&mut *known);
         for set in self.store.state() {
             let uid = set.uid().unwrap_or_default();

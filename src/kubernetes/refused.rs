@@ -2,8 +2,8 @@
 
 use crate::environment::now;
 use kube::ResourceExt;
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 const PAUSE_MAX: Duration = Duration::from_secs(60);
@@ -32,7 +32,7 @@ impl Refused {
     }
 
     fn doubled(&self, uid: String, now_ms: u64) -> Duration {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         let ms = |pause: &Duration| u64::try_from(pause.as_millis()).unwrap_or(u64::MAX);
         all.retain(|_, (at, pause)| now_ms.saturating_sub(*at) < ms(pause).saturating_add(FORGOTTEN_MS));
         let pause = all.get(&uid).map_or(Duration::from_secs(2), |(_, pause)| (*pause * 2).min(PAUSE_MAX));

@@ -10,8 +10,9 @@ use kube::runtime::events::{EventType, Recorder, Reporter};
 use kube::runtime::reflector::{ObjectRef, Store};
 use kube::runtime::watcher;
 use kube::{Client, Resource, ResourceExt};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The undecodable objects of one watch.
 #[derive(Clone)]
@@ -127,10 +128,10 @@ impl Undecodable {
     }
 
     fn current(&self) -> MutexGuard<'_, HashMap<String, Current>> {
-        self.current.lock().unwrap_or_else(PoisonError::into_inner)
+        self.current.lock()
     }
 
     fn versions(&self) -> MutexGuard<'_, HashMap<String, String>> {
-        self.versions.lock().unwrap_or_else(PoisonError::into_inner)
+        self.versions.lock()
     }
 }

@@ -10,10 +10,11 @@ use crate::api::{ExtendedCluster, ExtendedPublication, FINALIZER, IN_USE_FINALIZ
 use kube::api::{Patch, PatchParams};
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Resource, ResourceExt};
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 pub(crate) const MANAGER: &str = "publication-operator";
 
@@ -57,16 +58,13 @@ impl Version {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Last> {
-        self.last.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn get(&self) -> Option<String> {
-        self.lock().version.clone()
+        self.last.lock().version.clone()
     }
 
     fn set<K: Resource + Serialize>(&self, object: &K) {
-        *self.lock() = Last { version: object.meta().resource_version.clone(), content: content(object) };
+        *self.last.lock() =
+            Last { version: object.meta().resource_version.clone(), content: content(object) };
         self.written.note(object);
     }
 }
@@ -99,7 +97,7 @@ where
             // A label, say. What this pass has found is not lost for it: some of it no later pass can find.
             let api: Api<K> = Api::namespaced(client.clone(), &object.namespace().unwrap_or_default());
             let Ok(now) = api.get(&object.name_any()).await else { return Err(conflict) };
-            if content(&now) != version.lock().content {
+            if content(&now) != version.last.lock().content {
                 return Err(conflict);
             }
             write_status(client, object, status, now.resource_version()).await?

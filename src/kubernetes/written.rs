@@ -3,8 +3,8 @@
 
 use crate::environment::now;
 use kube::{Resource, ResourceExt};
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Longer than a change takes to the caches. Not for ever: an API server that was restored counts anew.
 const AWAITED_MS: u64 = 10_000;
@@ -32,7 +32,7 @@ impl Written {
     }
 
     fn note_at<K: Resource>(&self, object: &K, now_ms: u64) {
-        let mut known = self.lock();
+        let mut known = self.0.lock();
         known.retain(|_, (_, at)| now_ms.saturating_sub(*at) < KEPT_MS);
         if let (Some(uid), Some(version)) = (object.meta().uid.clone(), number(object)) {
             known.insert(uid, (version, now_ms));
@@ -41,13 +41,9 @@ impl Written {
 
     /// How long ago we wrote something newer than this object.
     fn age_at<K: Resource>(&self, object: &K, now_ms: u64) -> Option<u64> {
-        let (version, at) = *self.lock().get(object.meta().uid.as_deref()?)?;
+        let (version, at) = *self.0.lock().get(object.meta().uid.as_deref()?)?;
         let age = now_ms.saturating_sub(at);
         (number(object)? < version && age < KEPT_MS).then_some(age)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, (u64, u64)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -10,11 +10,12 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{DeleteParams, Patch, PatchParams};
 use kube::runtime::reflector::{ObjectRef, Store};
 use kube::{Api, Client, ResourceExt};
+use parking_lot::Mutex;
 use publication_protocol::driver::Report;
 use publication_protocol::receipt::{Scene, of_extended};
 use publication_protocol::record::{Extension, Slot};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 const OPERATOR_VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -86,7 +87,7 @@ struct Lists(Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>);
 
 impl Lists {
     fn of(&self, namespace: &str, cluster: &str) -> Arc<tokio::sync::Mutex<()>> {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         Arc::clone(all.entry(format!("{namespace}/{cluster}")).or_default())
     }
 }

@@ -1,6 +1,7 @@
 //! Ports that count what goes through them. Nothing is decided here.
 
 use super::metrics::Metrics;
+use parking_lot::Mutex;
 use publication_protocol::authority::local::{LocalOutcome, LocalPermit};
 use publication_protocol::authority::{DispatchPermit, Mutation, MutationAnswer, MutationOutcome};
 use publication_protocol::identity::{CorrelationToken, ServerUuid};
@@ -9,7 +10,6 @@ use publication_protocol::preflight::Backlog;
 use publication_protocol::queue::QueueRow;
 use publication_protocol::record::VersionedRow;
 use publication_protocol::refusal::Refusal;
-use std::sync::{Mutex, PoisonError};
 use strum::{EnumCount, VariantArray};
 
 /// C-5: what became of a compare-and-swap.
@@ -74,7 +74,7 @@ impl<'a, P> Metered<'a, P> {
 impl<P> Metered<'_, P> {
     /// Counts the writes of the pass. `last`: what it made of the last of so many, where the server acknowledged it.
     pub(crate) fn judge(&self, last: impl FnOnce(usize) -> Cas) {
-        let answers = std::mem::take(&mut *self.answers.lock().unwrap_or_else(PoisonError::into_inner));
+        let answers = std::mem::take(&mut *self.answers.lock());
         for outcome in judged(&answers, last(answers.len())) {
             self.metrics.swapped(outcome);
         }
@@ -105,7 +105,7 @@ impl<P: ControlTable + Sync> ControlTable for Metered<'_, P> {
 
     async fn mutate(&self, server: &ServerUuid, mutation: &Mutation) -> MutationAnswer {
         let answer = self.port.mutate(server, mutation).await;
-        self.answers.lock().unwrap_or_else(PoisonError::into_inner).push(answer);
+        self.answers.lock().push(answer);
         answer
     }
 }

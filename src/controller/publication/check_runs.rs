@@ -7,9 +7,10 @@ use crate::cluster_access::checks::{Runner, concurrent_max};
 use crate::controller::shared::Shared;
 use crate::environment::now;
 use kube::ResourceExt;
+use parking_lot::Mutex;
 use publication_protocol::admission::checks::{Audit, Job, Measured};
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 
@@ -55,10 +56,6 @@ impl Run {
 
 type Runs = Mutex<HashMap<String, Run>>;
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// The runs of all publications.
 #[derive(Debug, Default)]
 pub(crate) struct CheckRuns {
@@ -71,7 +68,7 @@ pub(crate) struct CheckRuns {
 impl CheckRuns {
     /// For the next pass. A run as another `checkUser` is forgotten.
     pub(super) fn measured(&self, uid: &str, sql_user: Option<&str>) -> Option<Measured> {
-        let mut runs = lock(&self.runs);
+        let mut runs = self.runs.lock();
         if runs.get(uid)?.sql_user.as_deref() != sql_user {
             runs.remove(uid);
         }
@@ -80,7 +77,7 @@ impl CheckRuns {
 
     /// Also cancels what is running.
     pub(super) fn forget(&self, uid: &str) {
-        lock(&self.runs).remove(uid);
+        self.runs.lock().remove(uid);
     }
 
     /// Starts the jobs that are due, unless some are running for this content. The object is reconciled when they have ended.
@@ -93,7 +90,7 @@ impl CheckRuns {
     ) {
         let uid = object.uid().unwrap_or_default();
         let triggers = Triggers { requested_at, cluster_generation: runner.cluster.metadata.generation };
-        let mut runs = lock(&self.runs);
+        let mut runs = self.runs.lock();
         let fresh = || Run {
             measured: Measured::new(audit.binding()),
             sql_user: runner.sql_user.clone(),
@@ -132,7 +129,7 @@ impl CheckRuns {
                 let ended_ms = now().boot_ms;
                 let took_ms = ended_ms.saturating_sub(begun_ms);
                 shared.metrics.checks.ran(job.kind, took_ms);
-                let mut all = lock(&all);
+                let mut all = all.lock();
                 // An abort takes effect only at the next await.
                 let Some(run) = all.get_mut(&uid).filter(|run| run.measured.binding == binding) else {
                     return;
@@ -150,7 +147,7 @@ impl CheckRuns {
 
     /// A turn lasts for one check, so a publication with many checks does not keep the others waiting for all of them.
     fn turns(&self, owner: String, max: usize) -> Arc<Semaphore> {
-        let mut all = lock(&self.turns);
+        let mut all = self.turns.lock();
         all.retain(|_, turns| turns.strong_count() > 0);
         let known = all.entry((owner, max)).or_default();
         let turns = known.upgrade().unwrap_or_else(|| Arc::new(Semaphore::new(max)));

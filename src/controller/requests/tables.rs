@@ -10,6 +10,7 @@ use crate::cluster_access::{labels, root};
 use crate::controller::shared::Shared;
 use kube::ResourceExt;
 use kube::runtime::reflector::ObjectRef;
+use parking_lot::Mutex;
 use publication_protocol::admission::read_failure;
 use publication_protocol::canonical::Canonical;
 use publication_protocol::code::ErrorCode;
@@ -17,7 +18,6 @@ use publication_protocol::finding::{Finding, Severity};
 use publication_protocol::ports::{ReadFailure, Silence};
 use publication_protocol::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::Notify;
 
@@ -47,13 +47,9 @@ impl Replicas {
         Self { known: Mutex::new(known), inspect }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Vec<Replica>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The first of the members with the most usable tables, and those tables.
     pub(super) fn best(&self) -> Option<(usize, RequestTables, Vec<String>)> {
-        let known = self.lock();
+        let known = self.known.lock();
         let usable = known.iter().enumerate().filter(|(_, replica)| !replica.usable.is_empty());
         let (member, replica) = usable.rev().max_by_key(|(_, replica)| replica.usable.len())?;
         Some((member, replica.server.clone()?, replica.usable.clone()))
@@ -61,13 +57,13 @@ impl Replicas {
 
     /// Leaves the member out until it has been inspected again.
     pub(super) fn failed(&self, member: usize) {
-        self.lock()[member].usable.clear();
+        self.known.lock()[member].usable.clear();
         self.inspect[member].notify_one();
     }
 
     /// How many tables have a problem on some member.
     pub(super) fn unusable(&self) -> usize {
-        let known = self.lock();
+        let known = self.known.lock();
         let trouble = known.iter().flat_map(|replica| replica.trouble.iter().flatten());
         trouble.map(|(table, _)| table).collect::<BTreeSet<_>>().len()
     }
@@ -80,7 +76,7 @@ pub(super) async fn maintain(served: &Served, member: usize) {
         let replica = inspect(served, member).await;
         let healthy = replica.trouble.as_ref().is_some_and(BTreeMap::is_empty);
         {
-            let mut known = served.replicas.lock();
+            let mut known = served.replicas.known.lock();
             known[member] = replica;
             // The cluster's own check reports a replica that is down.
             let mut trouble = known.iter().flat_map(|replica| replica.trouble.iter().flatten());
@@ -116,10 +112,10 @@ pub(super) fn report(shared: &Shared, cluster: &ExtendedCluster, trouble: Option
 async fn inspect(served: &Served, member: usize) -> Replica {
     let connected = connect(&served.shared.client, &served.cluster).await;
     let server = connected.ok().and_then(|connection| RequestTables::at(connection, member));
-    let before = served.replicas.lock()[member].usable.clone();
+    let before = served.replicas.known.lock()[member].usable.clone();
     let Some(server) = server else {
         // Clients still get answers while the Secret cannot be read.
-        let server = served.replicas.lock()[member].server.clone();
+        let server = served.replicas.known.lock()[member].server.clone();
         return Replica { server, usable: before, trouble: None };
     };
     let (mut usable, mut trouble) = (Vec::new(), BTreeMap::new());

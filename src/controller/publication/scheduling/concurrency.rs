@@ -2,8 +2,9 @@
 
 use crate::api::{ExtendedCluster, ExtendedPublication};
 use kube::runtime::reflector::ObjectRef;
+use parking_lot::Mutex;
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// One pass is a handful of small queries to each member.
@@ -27,7 +28,7 @@ pub(crate) struct ConcurrencyLimiter(Mutex<HashMap<Cluster, Places>>);
 impl ConcurrencyLimiter {
     /// A permit for one reconcile. If the cluster is at its limit, the object joins the line instead.
     pub(crate) fn try_acquire(&self, cluster: Cluster, object: Publication) -> Option<OwnedSemaphorePermit> {
-        let mut all = self.lock();
+        let mut all = self.0.lock();
         all.retain(|of, places| *of == cluster || places.free.available_permits() < OF_ONE_CLUSTER);
         let new = || Places { free: Arc::new(Semaphore::new(OF_ONE_CLUSTER)), waiting: VecDeque::new() };
         let places = all.entry(cluster).or_insert_with(new);
@@ -42,13 +43,9 @@ impl ConcurrencyLimiter {
 
     /// Gives a permit back, and returns the object that has waited longest.
     pub(crate) fn release(&self, cluster: &Cluster, permit: OwnedSemaphorePermit) -> Option<Publication> {
-        let mut all = self.lock();
+        let mut all = self.0.lock();
         drop(permit);
         all.get_mut(cluster)?.waiting.pop_front()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<Cluster, Places>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -4,8 +4,8 @@
 use crate::api::ExtendedPublication;
 use crate::controller::shared::Wakeups;
 use kube::ResourceExt;
+use parking_lot::Mutex;
 use std::collections::HashSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Finished objects to which a slot was left, by UID.
 #[derive(Debug)]
@@ -22,17 +22,13 @@ impl PendingReleases {
     /// This object, as a live GET shows it, holds a PREPARED slot: it is woken if it has ended.
     pub(crate) fn found(&self, object: &ExtendedPublication) {
         if object.is_finished() {
-            self.lock().extend(object.uid());
+            self.uids.lock().extend(object.uid());
             self.wake.publication(object);
         }
     }
 
     /// Whether the slot was left to this object; told once.
     pub(crate) fn take(&self, object: &ExtendedPublication) -> bool {
-        object.metadata.uid.as_ref().is_some_and(|uid| self.lock().remove(uid))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashSet<String>> {
-        self.uids.lock().unwrap_or_else(PoisonError::into_inner)
+        object.metadata.uid.as_ref().is_some_and(|uid| self.uids.lock().remove(uid))
     }
 }

@@ -6,8 +6,9 @@ use crate::controller::publication::Context;
 use crate::controller::publication::status::stages;
 use crate::environment::now;
 use kube::ResourceExt;
+use parking_lot::Mutex;
 use std::collections::HashSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// How long an object without a status is waited for: from its creation, from this process's start, or from when its reconcile
 /// was last put off. A busy cluster can put the first reconcile off for much longer than this.
@@ -18,13 +19,9 @@ const UNSEEN_MS_MAX: u64 = 60_000;
 pub(crate) struct JustEnded(Mutex<HashSet<String>>);
 
 impl JustEnded {
-    fn lock(&self) -> MutexGuard<'_, HashSet<String>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The cache shows its end by now.
     pub(crate) fn forget(&self, object: &ExtendedPublication) {
-        self.lock().remove(&object.uid().unwrap_or_default());
+        self.0.lock().remove(&object.uid().unwrap_or_default());
     }
 }
 
@@ -88,7 +85,7 @@ fn first_before(
 ) -> Option<String> {
     let place = |o: &ExtendedPublication| (created_ms(o), o.namespace().unwrap_or_default(), o.name_any());
     let own = place(object);
-    let ended = ended.lock();
+    let ended = ended.0.lock();
     let before = all
         .iter()
         .filter(|o| o.has_target_of(object) && place(o) < own && line.has(o))
@@ -112,7 +109,7 @@ impl Line<'_> {
 
 /// It has ended: objects that waited for it are looked at now.
 pub(crate) fn wake_next(object: &ExtendedPublication, ctx: &Context) {
-    ctx.just_ended.lock().extend(object.uid());
+    ctx.just_ended.0.lock().extend(object.uid());
     let waiting =
         |o: &Arc<ExtendedPublication>| o.uid() != object.uid() && !o.is_finished() && o.has_target_of(object);
     for other in ctx.shared.caches.tables().iter().filter(|o| waiting(o)) {
@@ -170,7 +167,7 @@ mod tests {
         let later = Line { is_new: &|created| created > 1_000, put_off_ms: &|_| 0, returns: false };
         assert_eq!(first_before(&all[2], &all, &ended, &later), Some("shop/b".into()));
         // Its end is written, and the cache is late.
-        ended.lock().insert("a".into());
+        ended.0.lock().insert("a".into());
         assert_eq!([1, 2].map(|at| before(at, &all)), [None, Some("shop/b".into())]);
         // Somebody else's finalizer keeps it.
         let gone = json!({"metadata": {"deletionTimestamp": "1970-01-01T00:01:00Z", "finalizers": ["x/y"]}});

@@ -15,12 +15,13 @@ use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use index::{FAR, Index, NEAR};
 use nodes::Nodes;
+use parking_lot::{Mutex, MutexGuard};
 use publication_protocol::identity::CorrelationToken;
 use publication_protocol::ports::{ReadFailure, Silence};
 use publication_protocol::queue::QueueRow;
 use std::collections::BTreeSet;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// How long the system table is used after a probe has failed.
@@ -208,7 +209,7 @@ impl KeeperQueue {
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+        self.known.lock()
     }
 }
 
