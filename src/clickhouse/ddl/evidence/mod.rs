@@ -1,6 +1,6 @@
 //! D-3: reads what became of distributed statements. Every read of the DDL queue goes through [`EvidenceReader`].
 //!
-//! The reader chooses the server to ask. An [`EvidenceSource`] knows where that server keeps the evidence.
+//! The reader chooses the server to ask.
 
 pub(in crate::clickhouse) mod database_log;
 pub(in crate::clickhouse) mod keeper;
@@ -8,13 +8,11 @@ mod queue_table;
 
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
-use futures::future::BoxFuture;
 use keeper::{At, KeeperQueue};
 use publication_protocol::identity::{CorrelationToken, ServerUuid};
 use publication_protocol::ports::ReadFailure;
 use publication_protocol::preflight::Backlog;
 use publication_protocol::queue::QueueRow;
-use queue_table::QueueTable;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// ClickHouse before 25.6 fails with this code when it cannot parse somebody else's entry.
@@ -31,40 +29,16 @@ pub(super) enum Entries<'a> {
     All,
 }
 
-/// One place where a server shows its DDL queue.
-///
-/// A source returns every matching entry or fails: the protocol takes a missing row to mean a missing entry.
-trait EvidenceSource: Sync {
-    /// One row for each entry and host.
-    fn entries<'a>(
-        &self,
-        connection: &'a Connection,
-        endpoint: &'a Endpoint,
-        cluster: &'a str,
-        which: Entries<'a>,
-    ) -> BoxFuture<'a, Result<Vec<QueueRow>, ReadFailure>>;
-
-    /// The entries that the cluster's hosts have not finished, whoever sent them, without their statements.
-    fn backlog<'a>(
-        &self,
-        connection: &'a Connection,
-        endpoint: &'a Endpoint,
-        cluster: &'a str,
-    ) -> BoxFuture<'a, Result<Vec<Backlog>, ReadFailure>>;
-}
-
 /// Reads DDL evidence through the endpoints of one connection.
 pub(in crate::clickhouse) struct EvidenceReader<'a> {
     connection: &'a Connection,
-    source: &'static dyn EvidenceSource,
     scans: Option<&'a AtomicU64>,
     keeper: Option<&'a KeeperQueue>,
 }
 
 impl<'a> EvidenceReader<'a> {
-    /// Chooses the source for this connection.
     pub(in crate::clickhouse) fn new(connection: &'a Connection) -> Self {
-        Self { connection, source: &QueueTable, scans: None, keeper: None }
+        Self { connection, scans: None, keeper: None }
     }
 
     /// Adds each scan of the queue to `scans`.
@@ -117,7 +91,7 @@ impl<'a> EvidenceReader<'a> {
         which: Entries<'_>,
     ) -> Result<Vec<QueueRow>, ReadFailure> {
         self.count_scan();
-        self.source.entries(self.connection, endpoint, cluster, which).await
+        queue_table::entries(self.connection, endpoint, cluster, which).await
     }
 
     /// Reads from the first endpoint that answers. The error has the label and the failure of the last endpoint.
@@ -128,7 +102,7 @@ impl<'a> EvidenceReader<'a> {
         self.count_scan();
         let mut last = None;
         for endpoint in self.connection.endpoints() {
-            match self.source.backlog(self.connection, endpoint, cluster).await {
+            match queue_table::backlog(self.connection, endpoint, cluster).await {
                 Ok(backlog) => return Ok(backlog),
                 Err(failure) => last = Some((endpoint.label().to_owned(), failure)),
             }

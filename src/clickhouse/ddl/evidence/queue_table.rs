@@ -2,48 +2,39 @@
 //!
 //! Every answer has one row without an entry, which only says which server answered.
 
-use super::{Entries, EvidenceSource};
+use super::Entries;
 use crate::clickhouse::rows::{BacklogRow, DdlQueueRow};
 use crate::clickhouse::sql;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
-use futures::future::BoxFuture;
 use publication_protocol::ports::ReadFailure;
 use publication_protocol::preflight::{Backlog, EntryState};
 use publication_protocol::queue::{ExceptionText, QueueRow};
 
-pub(super) struct QueueTable;
+/// One row for each entry and host. It gives all or fails, because the protocol takes a missing row for a missing entry.
+pub(super) async fn entries(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    cluster: &str,
+    which: Entries<'_>,
+) -> Result<Vec<QueueRow>, ReadFailure> {
+    let query = match which {
+        Entries::WithTokens(tokens) => sql::queue(cluster, tokens),
+        Entries::Bootstraps => sql::bootstraps(cluster),
+        Entries::All => sql::all_ours(cluster),
+    };
+    let (_, rows) = connection.read::<DdlQueueRow>(endpoint, &query).await?;
+    rows.into_iter().filter(|row| !row.entry.is_empty()).map(queue_row).collect()
+}
 
-impl EvidenceSource for QueueTable {
-    fn entries<'a>(
-        &self,
-        connection: &'a Connection,
-        endpoint: &'a Endpoint,
-        cluster: &'a str,
-        which: Entries<'a>,
-    ) -> BoxFuture<'a, Result<Vec<QueueRow>, ReadFailure>> {
-        let query = match which {
-            Entries::WithTokens(tokens) => sql::queue(cluster, tokens),
-            Entries::Bootstraps => sql::bootstraps(cluster),
-            Entries::All => sql::all_ours(cluster),
-        };
-        Box::pin(async move {
-            let (_, rows) = connection.read::<DdlQueueRow>(endpoint, &query).await?;
-            rows.into_iter().filter(|row| !row.entry.is_empty()).map(queue_row).collect()
-        })
-    }
-
-    fn backlog<'a>(
-        &self,
-        connection: &'a Connection,
-        endpoint: &'a Endpoint,
-        cluster: &'a str,
-    ) -> BoxFuture<'a, Result<Vec<Backlog>, ReadFailure>> {
-        Box::pin(async move {
-            let (_, rows) = connection.read::<BacklogRow>(endpoint, &sql::backlog(cluster)).await?;
-            Ok(rows.into_iter().filter(|row| !row.entry.is_empty()).map(backlog_row).collect())
-        })
-    }
+/// The entries that the cluster's hosts have not finished, whoever sent them, without their statements.
+pub(super) async fn backlog(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    cluster: &str,
+) -> Result<Vec<Backlog>, ReadFailure> {
+    let (_, rows) = connection.read::<BacklogRow>(endpoint, &sql::backlog(cluster)).await?;
+    Ok(rows.into_iter().filter(|row| !row.entry.is_empty()).map(backlog_row).collect())
 }
 
 fn queue_row(row: DdlQueueRow) -> Result<QueueRow, ReadFailure> {
