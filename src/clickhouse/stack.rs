@@ -3,7 +3,7 @@
 //! A server spends about as long on a request as on two reads of a system table, and twice as long on a read in a scalar
 //! subquery. So reads that need no order are the branches of one UNION ALL, and their rows are sorted out here.
 
-use super::rows::{Attributed, rows};
+use super::rows::rows;
 use super::sql::{self, Inner};
 use super::transport::Endpoint;
 use super::transport::connection::Connection;

@@ -6,7 +6,6 @@ use crate::environment::kube_now;
 use crate::kubernetes::writes::write_status;
 use crate::planner::report::Verdict;
 use crate::planner::{Answer, Look, answer, time_limit};
-use futures::StreamExt;
 use kube::api::DeleteParams;
 use kube::runtime::controller::Action;
 use kube::{Api, ResourceExt};

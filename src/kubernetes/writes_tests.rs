@@ -32,7 +32,7 @@ impl OneObject {
     }
 
     fn object(&self) -> ExtendedPublication {
-        serde_json::from_value(self.0.lock().unwrap().clone()).unwrap()
+        serde_json::from_value(self.0.lock().clone()).unwrap()
     }
 
     fn finalizers(&self) -> Vec<String> {
@@ -41,20 +41,20 @@ impl OneObject {
 
     /// Somebody else's write.
     fn change(&self, field: &str, value: Value) {
-        let mut object = self.0.lock().unwrap();
+        let mut object = self.0.lock();
         *object.pointer_mut(field).unwrap() = value;
         next_version(&mut object);
     }
 
     /// Another controller's write.
     fn add(&self, finalizer: &str) {
-        let mut object = self.0.lock().unwrap();
+        let mut object = self.0.lock();
         object["metadata"]["finalizers"].as_array_mut().unwrap().push(finalizer.into());
         next_version(&mut object);
     }
 
     fn answer(&self, patch: &Value) -> (u16, Value) {
-        let mut object = self.0.lock().unwrap();
+        let mut object = self.0.lock();
         let meta = &patch["metadata"];
         let over = meta["resourceVersion"].as_str();
         if over.is_some_and(|over| object["metadata"]["resourceVersion"] != over) {
@@ -95,7 +95,7 @@ impl tower_service::Service<Request<Body>> for OneObject {
             let is_read = request.method() == http::Method::GET;
             let body = request.into_body().collect().await.unwrap().to_bytes();
             let (code, answer) = match is_read {
-                true => (200, server.0.lock().unwrap().clone()),
+                true => (200, server.0.lock().clone()),
                 false => server.answer(&serde_json::from_slice(&body).unwrap()),
             };
             let body = Body::from(serde_json::to_vec(&answer).unwrap());

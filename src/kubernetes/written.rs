@@ -73,6 +73,6 @@ mod tests {
         assert_eq!((written.age_at(&at("10"), 3_000), written.age_at(&at("11"), 3_000)), (None, None));
         assert_eq!(written.age_at(&at("9"), 1_000 + KEPT_MS), None);
         written.note_at(&at("other"), 1_000 + KEPT_MS);
-        assert!(written.lock().is_empty(), "nothing is kept for objects that are long gone");
+        assert!(written.0.lock().is_empty(), "nothing is kept for objects that are long gone");
     }
 }

@@ -50,8 +50,8 @@ fn lasts(note: &Note) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::assemble::{Seen, assemble};
     use super::*;
+    use crate::planner::assemble::{Seen, assemble};
     use publication_protocol::finding::Finding;
 
     fn after(looks: &mut Looks, found: &[&Finding]) -> Option<Verdict> {

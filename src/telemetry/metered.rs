@@ -176,7 +176,7 @@ mod tests {
         }
 
         async fn mutate(&self, _: &ServerUuid, _: &Mutation) -> MutationAnswer {
-            self.0.lock().unwrap().remove(0)
+            self.0.lock().remove(0)
         }
     }
 

@@ -1,6 +1,6 @@
 //! reads the content version, and runs the queries of a check. Numbers only: the protocol judges.
 
-use crate::clickhouse::rows::{Attributed, rows};
+use crate::clickhouse::rows::rows;
 use crate::clickhouse::sql;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;

@@ -2,7 +2,7 @@
 
 use crate::clickhouse::ddl::partitions::names;
 use crate::clickhouse::engine::{Engine, LOOSE_DIMENSIONS};
-use crate::clickhouse::rows::{Attributed, rows};
+use crate::clickhouse::rows::rows;
 use crate::clickhouse::sql::partitions as sql;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;

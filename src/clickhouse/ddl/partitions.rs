@@ -1,6 +1,6 @@
 //! T-3, T-5: the settings that a statement about partitions needs. A server refuses those it does not know, so it is asked first.
 
-use crate::clickhouse::rows::{Attributed, rows};
+use crate::clickhouse::rows::rows;
 use crate::clickhouse::sql::{Sql, partitions as sql};
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
