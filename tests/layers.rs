@@ -123,7 +123,10 @@ fn operator_folders_import_only_earlier_ones() {
         "telemetry",
         "kubernetes",
         "receipts",
+        "presentation",
+        "planner",
         "controller",
+        "loader",
         "cli",
     ];
     assert_order("src", "crate::", &order);
@@ -147,7 +150,6 @@ fn clickhouse_folders_import_only_earlier_ones() {
         "records",
         "requests",
         "scratch",
-        "author",
     ];
     assert_order("src/clickhouse", "crate::clickhouse::", &order);
 }

@@ -1,21 +1,21 @@
 //! `publication-operator approve NAME`: shows what a publication would change, asks, and creates the PublicationApproval. It
 //! reads only the publication's status, so it needs no Secret and no access to ClickHouse.
 
-use super::Failure;
-use super::access::{Access, stated};
+use super::access::Access;
 use super::audit::AuditView;
-use super::inspect::runtime;
 use super::named::{self, Named};
 use super::output::{Format, could_not_tell, for_people, put, screen, tell};
 use super::status::set::SetView;
 use super::status::watch::{Followed, Shown};
+use super::{Failure, block_on};
 use crate::api::{ClusterPublication, PublicationApproval, PublicationApprovalSpec, PublicationRef};
+use crate::cli::confirm;
 use clap::Args as ClapArgs;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::api::PostParams;
 use kube::{Api, Client, Resource, ResourceExt};
 use serde::Serialize;
-use std::io::{BufRead, IsTerminal};
+use std::io::stdout;
 use std::process::ExitCode;
 
 /// Of a publication's name in the name of its approval, which has at most 253 characters.
@@ -62,7 +62,7 @@ struct Answer {
 
 /// Runs the command.
 pub(super) fn main(args: &Args) -> ExitCode {
-    match runtime().and_then(|runtime| runtime.block_on(approve(args))) {
+    match block_on(approve(args)) {
         Ok(Ok(())) => ExitCode::SUCCESS,
         Ok(Err(why)) => {
             eprint!("{}", screen(&format!("not approved: {why}")));
@@ -74,9 +74,7 @@ pub(super) fn main(args: &Args) -> ExitCode {
 
 /// The inner error says why there is no approval.
 async fn approve(args: &Args) -> Result<Result<(), String>, Failure> {
-    let config = args.access.config().await?;
-    let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
-    let client = Client::try_from(config)?;
+    let (client, namespace) = args.access.connect(args.namespace.as_ref()).await?;
     let publication = format!("{namespace}/{}", args.name);
     let found = named::find(&client, &namespace, &args.name).await?.ok_or_else(|| {
         format!("there is no ClusterPublication {publication}, and no such PublicationSet. Use -n to choose the namespace")
@@ -95,7 +93,7 @@ async fn approve(args: &Args) -> Result<Result<(), String>, Failure> {
         let review = set.as_ref().map_or_else(|| title + &audit.screen(), |set| set.title() + &set.review());
         put(&for_people(&screen(&review)))?;
     }
-    let outcome = match consented(args, &object, &audit)? {
+    let outcome = match consented(args, &object, &audit).await {
         Ok(digest) => create(&client, &object, digest, args.reason.clone()).await?,
         Err(why) => Err(why),
     };
@@ -114,30 +112,24 @@ async fn approve(args: &Args) -> Result<Result<(), String>, Failure> {
 }
 
 /// The digest that the person approves.
-fn consented(
-    args: &Args,
-    object: &ClusterPublication,
-    audit: &AuditView,
-) -> Result<Result<String, String>, Failure> {
-    let Some(digest) = audit.approval_digest.clone() else { return Ok(Err(nothing_to_approve(object))) };
+async fn consented(args: &Args, object: &ClusterPublication, audit: &AuditView) -> Result<String, String> {
+    let Some(digest) = audit.approval_digest.clone() else { return Err(nothing_to_approve(object)) };
     if object.is_finished() && audit.approved_by.is_none() {
-        return Ok(Err("the publication has already ended".to_owned()));
+        return Err("the publication has already ended".to_owned());
     }
-    Ok(match &args.digest {
+    match &args.digest {
         Some(seen) if *seen == digest => Ok(digest),
-        Some(_) => Err(format!("--digest is not the present digest, {digest}. If you copied it whole, the tables or the check results have changed. Review them again")),
+        Some(_) => Err(format!(
+            "--digest is not the present digest, {digest}. If you copied it whole, the tables or the check results have changed. Review them again"
+        )),
         None if args.yes => Ok(digest),
-        None if args.output != Format::Table || !std::io::stdin().is_terminal() => {
-            Err("there is no terminal to confirm on. Pass the digest that you reviewed with --digest, or use --yes".to_owned())
-        }
         None => {
             let what = if object.is_of_set() { "these tables" } else { "this table" };
-            put(&format!("\nPublish {what}? Type yes to approve: "))?;
-            let mut typed = String::new();
-            std::io::stdin().lock().read_line(&mut typed)?;
-            if typed.trim() == "yes" { Ok(digest) } else { Err("you did not type yes".to_owned()) }
+            let question = format!("\nPublish {what}? Type yes to approve: ");
+            let instead = "Pass the digest that you reviewed with --digest, or use --yes";
+            confirm::yes(stdout(), args.output, &question, instead).await.map(|()| digest)
         }
-    })
+    }
 }
 
 fn nothing_to_approve(object: &ClusterPublication) -> String {

@@ -3,10 +3,10 @@
 pub mod access;
 pub mod adjudicate;
 mod approve;
-mod audit;
 pub mod called;
 pub mod colour;
 pub mod completion;
+mod confirm;
 pub mod doctor;
 pub mod explain;
 pub mod grants;
@@ -15,12 +15,9 @@ mod history;
 mod init;
 pub mod inspect;
 mod installer;
-mod label;
 mod named;
-pub mod note;
 mod offenders;
 pub mod output;
-pub mod pages;
 mod placement;
 pub mod plan;
 mod proxy;
@@ -39,7 +36,10 @@ mod target;
 mod text;
 pub mod words;
 
+pub use crate::presentation::{note, pages};
+
 use crate::api::manifests;
+use crate::presentation::{audit, label};
 use access::Access;
 use called::Called;
 use clap::{Parser, Subcommand};
@@ -221,6 +221,10 @@ use output::{causes, put};
 pub use run::LogFormat;
 
 type Failure = Box<dyn std::error::Error>;
+
+fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(work)
+}
 
 fn print_crds(out: Option<PathBuf>) -> Result<(), Failure> {
     match out {

@@ -1,19 +1,20 @@
 //! `prune`: has the operator list leftover candidates, asks for confirmation, and has it drop exactly those.
 
-use super::Failure;
-use super::access::{Access, stated};
-use super::inspect::runtime;
-use super::output::{Format, columns, could_not_tell, for_people, put, tell};
+use super::access::Access;
+use super::output::size;
+use super::output::{Format, columns, could_not_tell, tell};
 use super::submit::{cluster, duration};
 use super::tables::age;
+use super::{Failure, block_on};
 use crate::api::{
     ClusterRef, PinnedTable, PruneState, PrunedTable, PublicationPrune, PublicationPruneSpec,
     PublicationPruneStatus,
 };
+use crate::cli::confirm;
+use kube::Api;
 use kube::api::{DeleteParams, PostParams};
-use kube::{Api, Client};
 use serde::Serialize;
-use std::io::{BufRead, IsTerminal};
+use std::io::stdout;
 use std::process::ExitCode;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -64,13 +65,12 @@ struct Report<'a> {
 }
 
 pub(super) fn main(args: &Args) -> ExitCode {
-    runtime().and_then(|runtime| runtime.block_on(prune(args))).unwrap_or_else(|error| could_not_tell(&error))
+    block_on(prune(args)).unwrap_or_else(|error| could_not_tell(&error))
 }
 
 async fn prune(args: &Args) -> Result<ExitCode, Failure> {
-    let config = args.access.config().await?;
-    let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
-    let api = Api::namespaced(Client::try_from(config)?, &namespace);
+    let (client, namespace) = args.access.connect(args.namespace.as_ref()).await?;
+    let api = Api::namespaced(client, &namespace);
     let listed = ask(&api, args, Vec::new()).await?;
     let mut report = Report {
         database: &args.database,
@@ -85,9 +85,15 @@ async fn prune(args: &Args) -> Result<ExitCode, Failure> {
         tell(&report, args.output, Report::screen)?;
         return Ok(ExitCode::SUCCESS);
     }
-    if let Err(why) = consented(args, &report)? {
-        eprintln!("not pruned: {why}");
-        return Ok(ExitCode::FAILURE);
+    if !args.yes {
+        tell(&report, args.output, Report::screen)?;
+        let question = "\nThe unused tables will be dropped on every replica. Type yes to drop them: ";
+        if let Err(why) =
+            confirm::yes(stdout(), args.output, question, "Pass --yes to drop the unused tables").await
+        {
+            eprintln!("not pruned: {why}");
+            return Ok(ExitCode::FAILURE);
+        }
     }
     let (mut kept, mut unfinished) = (false, false);
     for ended in ask(&api, args, unused).await?.tables {
@@ -99,20 +105,6 @@ async fn prune(args: &Args) -> Result<ExitCode, Failure> {
     }
     tell(&report, args.output, Report::screen)?;
     Ok(ExitCode::from(if unfinished { 2 } else { u8::from(kept) }))
-}
-
-fn consented(args: &Args, report: &Report<'_>) -> Result<Result<(), &'static str>, Failure> {
-    if args.yes {
-        return Ok(Ok(()));
-    }
-    tell(report, args.output, Report::screen)?;
-    if args.output != Format::Table || !std::io::stdin().is_terminal() {
-        return Ok(Err("there is no terminal to confirm on. Pass --yes to drop the unused tables"));
-    }
-    put(&for_people("\nThe unused tables will be dropped on every replica. Type yes to drop them: "))?;
-    let mut typed = String::new();
-    std::io::stdin().lock().read_line(&mut typed)?;
-    Ok(if typed.trim() == "yes" { Ok(()) } else { Err("you did not type yes") })
 }
 
 /// Creates one request and waits for its answer. Deleting the request afterwards also calls off what is left of it.
@@ -190,11 +182,4 @@ impl Report<'_> {
         );
         columns("", &rows) + if self.omitted > 0 { &more } else { "" }
     }
-}
-
-/// In the largest unit of which it has at least ten.
-pub(super) fn size(bytes: i64) -> String {
-    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
-    let (shift, unit) = units.into_iter().find(|(shift, _)| bytes >> shift >= 10).unwrap_or((0, "B"));
-    format!("{} {unit}", bytes >> shift)
 }

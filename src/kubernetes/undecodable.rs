@@ -5,12 +5,14 @@
 
 use super::listed::Listed;
 use super::witness::Witness;
-use kube::runtime::events::{Event, EventType, Recorder, Reporter};
+use crate::kubernetes::events::{self, event};
+use kube::runtime::events::{EventType, Recorder, Reporter};
 use kube::runtime::reflector::{ObjectRef, Store};
 use kube::runtime::watcher;
 use kube::{Client, Resource, ResourceExt};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The undecodable objects of one watch.
 #[derive(Clone)]
@@ -117,27 +119,19 @@ impl Undecodable {
         );
         let object = format!("{}/{}", listed.namespace().unwrap_or_default(), listed.name_any());
         tracing::warn!(kind = %K::kind(&()), %object, "{note}");
-        let event = Event {
-            type_: EventType::Warning,
-            reason: "Undecodable".to_owned(),
-            note: Some(note),
-            action: "Decode".to_owned(),
-            secondary: None,
-        };
+        let event = event(EventType::Warning, "Undecodable", "Decode", &note);
         let (recorder, reference) = (self.recorder.clone(), listed.object_ref(&()));
         // The watch does not wait for the API server.
         tokio::spawn(async move {
-            if let Err(error) = recorder.publish(&event, &reference).await {
-                tracing::debug!(%error, "An event could not be published.");
-            }
+            events::record(&recorder, &reference, event).await;
         });
     }
 
     fn current(&self) -> MutexGuard<'_, HashMap<String, Current>> {
-        self.current.lock().unwrap_or_else(PoisonError::into_inner)
+        self.current.lock()
     }
 
     fn versions(&self) -> MutexGuard<'_, HashMap<String, String>> {
-        self.versions.lock().unwrap_or_else(PoisonError::into_inner)
+        self.versions.lock()
     }
 }

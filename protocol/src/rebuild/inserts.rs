@@ -4,8 +4,8 @@ use super::expression::reads;
 use super::mapping::{Mapping, Source};
 use super::side::{Column, Side};
 use crate::admission::activity::{RunningQuery, after_destination};
-use crate::admission::preflight::columns::type_holds;
 use crate::observation::rebuild::Table;
+use crate::sql::data_type::type_holds;
 use crate::sql::parse::{Token, parenthesised, split_list, tokenize};
 
 /// Besides those `WithNames`. Any other format counts as one that gives its values by position.

@@ -158,7 +158,8 @@ impl<'a> Inflow<'a> {
             }
             // When it flushes an asynchronous insert, it adds a column list that the client has not sent.
             let is_direct = self.inlets.is_end(into) && !writer.query.user.is_empty();
-            let misfit = mapping.filter(|_| is_direct).and_then(|it| Insert::logged(&writer.query).misfit(it));
+            let misfit =
+                mapping.filter(|_| is_direct).and_then(|it| Insert::logged(&writer.query).misfit(it));
             effects.extend(misfit.map(|text| effect(Some(Risk::ChangedColumns), &text)));
         }
         effects

@@ -1,6 +1,8 @@
 //! Parsing and quoting of ClickHouse SQL.
 
+pub mod data_type;
 pub(crate) mod distributed;
+pub(crate) mod lexer;
 pub(crate) mod local;
 pub(crate) mod marks;
 pub(crate) mod parentheses;

@@ -3,15 +3,15 @@
 use super::status::View;
 use super::{named, until};
 use crate::api::{ConditionType, RECLAIM_ANNOTATION, TablePlacement};
-use crate::cli::Failure;
-use crate::cli::access::{Access, stated};
-use crate::cli::inspect::runtime;
-use crate::cli::output::{Format, could_not_tell, for_people, put, screen, tell};
+use crate::cli::access::Access;
+use crate::cli::confirm;
+use crate::cli::output::{Format, could_not_tell, for_people, screen, tell};
 use crate::cli::submit::duration;
+use crate::cli::{Failure, block_on};
 use kube::api::{Patch, PatchParams};
-use kube::{Api, Client, ResourceExt};
+use kube::{Api, ResourceExt};
 use serde_json::json;
-use std::io::{BufRead, IsTerminal};
+use std::io::stdout;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -44,7 +44,7 @@ enum Left {
 
 /// Runs the command.
 pub(in crate::cli) fn main(args: &Args) -> ExitCode {
-    let (why, code) = match runtime().and_then(|runtime| runtime.block_on(reclaim(args))) {
+    let (why, code) = match block_on(reclaim(args)) {
         Ok(Ok(())) => return ExitCode::SUCCESS,
         Ok(Err(Left::Refused(why))) => (format!("not reclaimed: {why}"), 1),
         Ok(Err(Left::NotFinished(why))) => (format!("not finished: {why}"), 2),
@@ -55,9 +55,8 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
 }
 
 async fn reclaim(args: &Args) -> Result<Result<(), Left>, Failure> {
-    let config = args.access.config().await?;
-    let namespace = stated(args.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
-    let api: Api<TablePlacement> = Api::namespaced(Client::try_from(config)?, &namespace);
+    let (client, namespace) = args.access.connect(args.namespace.as_ref()).await?;
+    let api: Api<TablePlacement> = Api::namespaced(client, &namespace);
     let (name, begun) = (named(&args.name).unwrap_or(&args.name), Instant::now());
     let is_late = || args.timeout.is_some_and(|timeout| begun.elapsed() >= timeout);
 
@@ -81,7 +80,9 @@ async fn reclaim(args: &Args) -> Result<Result<(), Left>, Failure> {
         );
     }
     let request = object.reclaim_request();
-    if let Err(why) = consented(args, &view)? {
+    if !args.yes
+        && let Err(why) = consented(args, &view).await
+    {
         return Ok(Err(Left::Refused(why)));
     }
     if let Err(why) = send(&api, &object).await? {
@@ -120,21 +121,11 @@ fn report(args: &Args, view: &View, ending: Result<(), Left>) -> Result<Result<(
     Ok(ending)
 }
 
-fn consented(args: &Args, view: &View) -> Result<Result<(), String>, Failure> {
+async fn consented(args: &Args, view: &View) -> Result<(), String> {
     let surplus = view.status.surplus.join(", ");
-    if args.yes {
-        return Ok(Ok(()));
-    }
-    if args.output != Format::Table || !std::io::stdin().is_terminal() {
-        return Ok(Err(format!(
-            "there is no terminal to confirm on. Pass --yes to drop the copies on {surplus}"
-        )));
-    }
-    put(&for_people(&screen(&format!("{}\nThe copies on {surplus} will be dropped.", view.screen()))))?;
-    put("Type yes to reclaim them: ")?;
-    let mut typed = String::new();
-    std::io::stdin().lock().read_line(&mut typed)?;
-    Ok(if typed.trim() == "yes" { Ok(()) } else { Err("you did not type yes".to_owned()) })
+    let review = for_people(&screen(&format!("{}\nThe copies on {surplus} will be dropped.", view.screen())));
+    let instead = format!("Pass --yes to drop the copies on {surplus}");
+    confirm::yes(stdout(), args.output, &format!("{review}Type yes to reclaim them: "), &instead).await
 }
 
 async fn send(api: &Api<TablePlacement>, object: &TablePlacement) -> Result<Result<(), String>, Failure> {

@@ -8,8 +8,9 @@ use crate::clickhouse::{Authority, DistributedDdl, MemberCatalog, MemberProcesse
 use crate::cluster_access::credentials::deadlines;
 use crate::cluster_access::names;
 use crate::environment::{System, now};
+use crate::kubernetes::events::{self, event};
 use crate::telemetry::metered::{Cas, Metered};
-use kube::runtime::events::{Event, EventType, Recorder, Reporter};
+use kube::runtime::events::{EventType, Recorder, Reporter};
 use kube::runtime::reflector::ObjectRef;
 use kube::{Resource, ResourceExt};
 use publication_protocol::adjudicate::{Outcome, Ports, SlotName};
@@ -21,9 +22,9 @@ use publication_protocol::identity::{Names, RootId};
 use publication_protocol::inventory::Member;
 use publication_protocol::placement::{CopiesAsk, keeps_pins};
 use publication_protocol::ports::Catalog;
-use publication_protocol::remedies::REBOUND;
 use publication_protocol::rule::Rule;
 use publication_protocol::sqltext::TableName;
+use publication_protocol::unstable::FindingCause;
 use publication_protocol::unstable::{
     Followed, candidate_copies, follow_cluster, follow_record, follow_target, is_behind,
 };
@@ -45,7 +46,8 @@ pub(super) async fn after_bootstrap(
     (progress, finding): (&Progress, Option<Finding>),
     ctx: &Context,
 ) -> Following {
-    let has_changed = finding.as_ref().is_some_and(|finding| finding.remedy == Some(REBOUND));
+    let has_changed =
+        finding.as_ref().is_some_and(|finding| finding.cause() == Some(FindingCause::ReplicasChanged));
     let follows = cluster.object.follows_membership() && !ctx.shared.stop.is_set();
     let Some(root) = progress.root.filter(|_| follows && (has_changed || finding.is_none())) else {
         return Following { finding, warning: None };
@@ -99,13 +101,9 @@ impl Follower<'_> {
         let (replicas, shards) = (inventory.members.len(), inventory.shards().len());
         let note = format!("the control table is now bound to {replicas} replica(s) in {shards} shard(s)");
         tracing::info!(inventory = %inventory.digest(), "{note}");
-        let (reason, action) = ("MembershipChanged".to_owned(), "Rebind".to_owned());
-        let event =
-            Event { type_: EventType::Normal, reason, note: Some(note.clone()), action, secondary: None };
+        let event = event(EventType::Normal, "MembershipChanged", "Rebind", &note);
         let recorder = Recorder::new(self.ctx.shared.client.clone(), Reporter::from("publication-operator"));
-        if let Err(error) = recorder.publish(&event, &self.cluster.object.object_ref(&())).await {
-            tracing::debug!(%error, "the operator could not create an event");
-        }
+        events::record(&recorder, &self.cluster.object.object_ref(&()), event).await;
         self.ctx.count_failures(&self.cluster.uid, false);
         Rule::X2.waits(ErrorCode::IncompleteInventory, note)
     }
@@ -159,7 +157,7 @@ impl Follower<'_> {
         done: Result<bool, Finding>,
     ) -> Result<(), Finding> {
         let named = |why: Finding| {
-            let is_denied = why.message.ends_with("(ACCESS_DENIED)");
+            let is_denied = why.cause() == Some(FindingCause::MissingGrant);
             let remedy = if is_denied { "; run what `publication-operator grants` prints there" } else { "" };
             Finding { message: format!("{database}.{target}: {}{remedy}", why.message), ..why }
         };

@@ -15,6 +15,7 @@ use crate::observation::members::MembersAnswer;
 use crate::observation::rebuild::LookAsk;
 use crate::observation::unread::read_failures;
 use crate::rebuild::method::Method;
+use crate::types::cause::FindingCause;
 use crate::types::finding::Finding;
 
 /// How long each step has taken.
@@ -35,10 +36,11 @@ impl Rehearsal {
         let (_, slowest) = (self.drain_ms, "waiting for running inserts")
             .max((2 * self.round_ms, "copying and checking the newest rows"))
             .max((2 * self.seal_ms, "waiting for the replicas"));
-        Err(waits(format!(
+        let message = format!(
             "the switch needs a pause of {} s, mostly for {slowest}; if that lasts, raise maxPauseSeconds",
             needed_ms.div_ceil(1_000)
-        )))
+        );
+        Err(waits(message).because(FindingCause::PauseTooShort))
     }
 }
 

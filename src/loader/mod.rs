@@ -1,0 +1,56 @@
+//! Builds a candidate for `publish` and `rebuild`, as the author's own user. The operator never runs this code.
+
+mod candidate;
+mod content;
+mod definition;
+mod design;
+mod distributed;
+mod evolution;
+mod file;
+mod parameters;
+mod query;
+mod redesign;
+mod route;
+mod session;
+mod shape;
+mod sources;
+mod statement;
+mod target;
+
+pub(crate) use candidate::{Candidate, Held, Loaded, Progress};
+pub(crate) use content::Content;
+pub(crate) use design::Design;
+pub(crate) use distributed::{Adjustment, Reversal};
+pub(crate) use evolution::evolve;
+pub(crate) use file::{File, Upload};
+pub(crate) use parameters::{check_values, parameters, placeholders};
+pub(crate) use query::Query;
+pub(crate) use redesign::{Redesign, locate};
+pub(crate) use route::Route;
+pub(crate) use session::{ELSEWHERE, Login, Session};
+pub(crate) use sources::Sources;
+pub(crate) use target::{Field, Target};
+
+/// Why no candidate can be built. The text is for the author.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Error {
+    /// The same request would fail again.
+    Refused(String),
+    /// A server is away or busy.
+    Unavailable(String),
+    /// A load balancer sent the load to another server than the checks before it. No row was written.
+    Elsewhere,
+}
+
+impl Error {
+    /// Says which step failed.
+    fn within(self, step: &str) -> Self {
+        match self {
+            Self::Refused(why) => Self::Refused(format!("{step}: {why}")),
+            Self::Unavailable(why) => Self::Unavailable(format!("{step}: {why}")),
+            Self::Elsewhere => Self::Unavailable(format!("{step}: {ELSEWHERE}")),
+        }
+    }
+}
+
+type Result<T> = std::result::Result<T, Error>;

@@ -1,0 +1,163 @@
+//! The author's SELECT, checked against the target before anything is created.
+
+use super::session::OWN_MESSAGE;
+use super::statement::Statement;
+use super::target::Column;
+use super::{Error, Field, Result, Session, Target, Upload};
+use crate::clickhouse::conversion::Conversion;
+use publication_protocol::quoting::{identifier, literal};
+use publication_protocol::unstable::data_type::{Kind, Type};
+use publication_protocol::unstable::has_name;
+
+pub(crate) struct Query {
+    pub(super) statement: Statement,
+    /// In the order of the result.
+    pub(super) columns: Vec<String>,
+    /// For each column, its value. It fails the load if the INSERT would change that value.
+    pub(super) values: Vec<String>,
+    pub warnings: Vec<String>,
+    /// The rows of `input()`, if the source is a file.
+    pub upload: Option<Upload>,
+}
+
+impl Query {
+    /// The columns of the result.
+    pub(crate) async fn describe(session: &Session, target: &Target, text: &str) -> Result<Vec<Field>> {
+        Ok(Self::analyse(session, target, text).await?.1)
+    }
+
+    async fn analyse(session: &Session, target: &Target, text: &str) -> Result<(Statement, Vec<Field>)> {
+        // Not all of them, which would exceed a low max_result_rows.
+        let formats = format!(
+            "SELECT name FROM system.formats WHERE positionCaseInsensitive({}, name) > 0",
+            literal(text)
+        );
+        let formats = session.names(&formats).await?;
+        let statement = Statement::parse(text, &formats).map_err(Error::Refused)?;
+        let settings = [
+            ("database", target.database.as_str()),
+            ("describe_include_subcolumns", "0"),
+            ("print_pretty_type_names", "0"),
+        ];
+        let describe = format!("DESCRIBE {}{}", statement.subquery, statement.settings);
+        let described = session.rows::<Field>(&describe, &settings).await;
+        let described = described.map_err(|error| match error {
+            Error::Refused(why) if why.contains("(UNKNOWN_QUERY_PARAMETER)") => {
+                Error::Refused(format!("the query needs a --param NAME=VALUE: {why}"))
+            }
+            error => error.within("ClickHouse does not accept the query"),
+        })?;
+        Ok((statement, described))
+    }
+
+    /// Lets the server analyse the query, and matches its columns to the target's by name.
+    pub(crate) async fn check(session: &Session, target: &Target, text: &str) -> Result<Self> {
+        let (statement, described) = Self::analyse(session, target, text).await?;
+        let mut query =
+            Self { statement, columns: Vec::new(), values: Vec::new(), warnings: Vec::new(), upload: None };
+        for column in described {
+            query.add(column, target).map_err(Error::Refused)?;
+        }
+        let missing = query.left_out(target).find(|column| column.default_kind.is_empty());
+        match missing {
+            Some(missing) => Err(Error::Refused(format!(
+                "the query does not return the column {} of {}, which has no DEFAULT",
+                identifier(&missing.name),
+                target.shown()
+            ))),
+            None => Ok(query),
+        }
+    }
+
+    /// For a query that reads the target. `SELECT *` leaves out MATERIALIZED columns, and the INSERT then computes them again.
+    pub(crate) fn check_as_copy(&mut self, target: &Target) -> Result<()> {
+        let of_kind =
+            |kind: &'static str| self.left_out(target).filter(move |column| column.default_kind == kind);
+        let mut warnings = Vec::new();
+        for Column { name, default_expression, .. } in of_kind("MATERIALIZED") {
+            let name = identifier(name);
+            let left_out = format!(
+                "the query reads {}, but does not return its MATERIALIZED column {name}",
+                target.shown()
+            );
+            if let Some(input) = of_kind("EPHEMERAL").find(|input| has_name(default_expression, &input.name))
+            {
+                let input = identifier(&input.name);
+                return Err(Error::Refused(format!(
+                    "{left_out}. Its values would be lost, because {input} is not stored. Return {name} or {input}"
+                )));
+            }
+            warnings.push(format!(
+                "{left_out}, which is therefore computed again. Return it to keep the stored values"
+            ));
+        }
+        self.warnings.extend(warnings);
+        Ok(())
+    }
+
+    /// What follows `INSERT INTO table (columns)`.
+    pub(super) fn select(&self, condition: &str) -> String {
+        format!(
+            "SELECT {} FROM {} WHERE {condition}{}",
+            self.values.join(", "),
+            self.statement.subquery,
+            self.statement.settings
+        )
+    }
+
+    fn left_out<'a>(&self, target: &'a Target) -> impl Iterator<Item = &'a Column> {
+        target.columns.iter().filter(|column| !self.columns.contains(&column.name))
+    }
+
+    fn add(
+        &mut self,
+        Field { name, r#type: from }: Field,
+        target: &Target,
+    ) -> std::result::Result<(), String> {
+        let (quoted, shown) = (identifier(&name), target.shown());
+        if self.columns.contains(&name) {
+            return Err(format!("the query returns the column {quoted} twice"));
+        }
+        let writable = || target.columns.iter().filter(|column| column.default_kind != "ALIAS");
+        let Some(Column { r#type: to, .. }) = writable().find(|column| column.name == name) else {
+            let known: Vec<String> = writable().map(|column| identifier(&column.name)).collect();
+            return Err(format!(
+                "the query returns the column {quoted}, but {shown} takes only {}. Columns are matched by name, so rename it with AS, leave it out, or add it with --evolve",
+                known.join(", ")
+            ));
+        };
+        let Conversion { changes, rounds } = Conversion::of(&quoted, &from, to);
+        let types = format!("the query returns {quoted} as {from}, and {shown} stores it as {to}");
+        // A number that would lose a digit fails the load instead.
+        if rounds && !matches!(Type::parse(to).kind(), Kind::Integer | Kind::Decimal) {
+            self.warnings.push(format!(
+                "{types}, which may change its decimal places. Convert it in the query if that is meant"
+            ));
+        }
+        let message = literal(&format!(
+            "{OWN_MESSAGE}{types}, which cannot hold one of its values. Correct the value, round or convert it in the query, or pass --evolve with a type that holds the column's values and this one{OWN_MESSAGE}"
+        ));
+        let value = by_printed_digits(&quoted, &from, to).unwrap_or(quoted);
+        // Not a WHERE clause, which the server could apply to rows that the query itself filters out later.
+        self.values.push(match changes.is_empty() {
+            true => value,
+            false => format!("if(throwIf({}, {message}), {value}, {value})", changes.join(" OR ")),
+        });
+        self.columns.push(name);
+        Ok(())
+    }
+}
+
+/// Floats for a column of decimals. The INSERT would cut the binary fraction, which makes 19.98 of 19.99.
+fn by_printed_digits(value: &str, from: &str, to: &str) -> Option<String> {
+    let (from, to) = (Type::parse(from), Type::parse(to));
+    if from.name == "Array" && to.name == "Array" {
+        let item = format!("_{}", "i".repeat(value.len()));
+        return Some(format!(
+            "arrayMap({item} -> {}, {value})",
+            by_printed_digits(&item, &from.item(), &to.item())?
+        ));
+    }
+    let places = to.scale().filter(|_| from.kind() == Kind::Float && to.kind() == Kind::Decimal)?;
+    Some(format!("toDecimal256(toString(if(NOT isFinite({value}), 0, {value})), {places})"))
+}

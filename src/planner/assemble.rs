@@ -1,0 +1,356 @@
+//! From what was read to the report. Pure.
+
+use super::report::{Generation, MemberView, Report, SlotView, StatementView, Verdict};
+use super::shards::{ShardedReport, Shards, host};
+use crate::api::ErrorStatus;
+use crate::clickhouse::sql;
+use crate::presentation::note::{Level, Named, Note, grouped};
+use crate::presentation::pages::remedy;
+use publication_protocol::admission::{Terms, read_failure, read_failures, unhealthy};
+use publication_protocol::code::ErrorCode;
+use publication_protocol::database::is_replicated;
+use publication_protocol::driver::{Review, Standing};
+use publication_protocol::finding::{Finding, Severity};
+use publication_protocol::generation::{NotAGeneration, TableFact};
+use publication_protocol::identity::{Names, RowExpectation};
+use publication_protocol::inventory::ClusterRow;
+use publication_protocol::ports::{AuthorityRead, MemberAnswer, MembersAnswer, ReadFailure};
+use publication_protocol::preflight::{PreflightAnswer, Subject, backlog};
+use publication_protocol::record::{Ending, Slot};
+use publication_protocol::rule::Rule;
+use publication_protocol::unstable::FindingCause;
+use publication_protocol::unstable::{self, Planned, Situation};
+
+/// What was read.
+#[derive(Debug, Default)]
+pub struct Seen {
+    /// Namespace and name of the object.
+    pub publication: String,
+    /// Database, target, candidate as the manifest has them; none = it cannot be read.
+    pub tables: Option<[String; 3]>,
+    /// As in [`Report::cluster`].
+    pub cluster: Option<String>,
+    ///
+    pub names: Option<Names>,
+    /// Expected rows.
+    pub rows: Option<RowExpectation>,
+    /// As in [`Report::operation`].
+    pub operation: Option<String>,
+    /// The slot at every member.
+    pub read: Option<AuthorityRead>,
+    /// The members, as an admission reads them.
+    pub answer: Option<MembersAnswer>,
+    /// Each member at its own endpoint, for a caller who read `answer` through one of them.
+    pub each: Option<MembersAnswer>,
+    /// Of which the rest was asked; none = the members do not agree on who they are.
+    pub subject: Option<Subject>,
+    /// What every member said of it.
+    pub facts: Option<PreflightAnswer>,
+    /// The judgement.
+    pub review: Option<Review>,
+    /// What stopped this very operation, as its own status says.
+    pub stopped: Option<ErrorStatus>,
+    /// What was found beside it.
+    pub notes: Vec<Note>,
+}
+
+/// What the statements depend on beside [`Seen`], whose fields are released.
+#[derive(Debug, Default)]
+pub(super) struct Wanted {
+    pub(super) terms: Terms,
+    pub(super) in_set: bool,
+}
+
+/// What there is to say of a file that no object can be read from.
+pub fn unreadable(file: String, findings: &[Finding]) -> Seen {
+    let correct = |finding: &Finding| Note {
+        remedy: Some(format!("Fix {file} and run plan again. Nothing was created.")),
+        ..Note::of(finding, false)
+    };
+    let notes = findings.iter().map(correct).collect();
+    Seen { publication: file, notes, ..Seen::default() }
+}
+
+/// Puts everything together.
+pub fn assemble(seen: Seen) -> Report {
+    assemble_sharded(seen, &Wanted::default()).report
+}
+
+pub(super) fn assemble_sharded(seen: Seen, wanted: &Wanted) -> ShardedReport {
+    let shards = seen.each.as_ref().or(seen.answer.as_ref()).map(Shards::of).unwrap_or_default();
+    ShardedReport { report: report(seen, wanted, &shards), shards }
+}
+
+fn report(seen: Seen, wanted: &Wanted, shards: &Shards) -> Report {
+    let facts = seen.each.as_ref().or(seen.answer.as_ref());
+    let unread = unread(&seen);
+    let resolved = resolved(&seen);
+    let standing = seen.review.as_ref().map(|review| review.standing);
+    // A member that is away is waited for; that it is, is said below.
+    let stopped = seen.stopped.filter(|error| {
+        standing == Some(Standing::UnderWay) && error.code != ErrorCode::EndpointUnavailable.as_str()
+    });
+    let mut findings = seen.notes;
+    findings.extend(stopped.as_ref().map(own));
+    let mut add = |finding: &Finding| {
+        // H-2: who could not be read is said below, with the member that it is.
+        let unseen = finding.is_about(Rule::H2) && finding.code != ErrorCode::IdentityDrift;
+        let goes_on = finding.cause() == Some(FindingCause::AlreadyRunning);
+        if unseen || (goes_on && stopped.is_some()) || resolved.contains(finding) {
+            return;
+        }
+        let transient = finding.severity == Severity::Wait && unread.contains(finding);
+        let note = Note::of(finding, transient);
+        if !findings.contains(&note) {
+            findings.push(note);
+        }
+    };
+    seen.review.iter().flat_map(|review| &review.findings).for_each(&mut add);
+    unread.iter().for_each(&mut add);
+    let members = facts.map(|answer| members(seen.names.as_ref(), answer, shards)).unwrap_or_default();
+    let spent = findings.iter().any(|note| note.is(ErrorCode::CandidateNameSpent));
+    for note in findings.iter_mut().filter(|note| spent && note.is(ErrorCode::CandidateInvalid)) {
+        // Under the spent name it would be refused again.
+        note.remedy = Some(remedy(ErrorCode::CandidateNameSpent));
+    }
+    findings.extend(older(seen.subject.as_ref(), seen.facts.as_ref()));
+    let statements = match (standing, &seen.names, facts) {
+        (Some(Standing::Over(_) | Standing::UnderWay), _, _) => Vec::new(),
+        (_, Some(names), Some(answer)) => statements(names, seen.tables.as_ref(), wanted, answer),
+        _ => Vec::new(),
+    };
+    if let (Some(names), Some(answer)) = (&seen.names, facts)
+        && !statements.is_empty()
+        && target_exists(names, answer) == Some(false)
+    {
+        findings.push(first_publication(names));
+    }
+    let named: Vec<Named> = members.iter().map(|member| named(member, shards)).collect();
+    let findings = grouped(findings, &named);
+    let table = |at: usize| seen.tables.as_ref().map(|names| format!("{}.{}", names[0], names[at]));
+    Report {
+        verdict: verdict(standing, &findings),
+        publication: seen.publication,
+        cluster: seen.cluster,
+        target: table(1),
+        candidate: table(2),
+        rows: seen.rows.map(rows),
+        operation: seen.operation,
+        slot: seen.review.as_ref().map(|review| {
+            let partial = seen.read.as_ref().is_some_and(|read| !read.failures.is_empty());
+            slot(review.standing, review.slot.as_ref(), partial)
+        }),
+        members,
+        findings,
+        statements,
+    }
+}
+
+/// The trouble of the operation itself: it does not go on without somebody.
+fn own(error: &ErrorStatus) -> Note {
+    let code = ErrorCode::ALL.iter().find(|code| code.as_str() == error.code);
+    let message = format!("this publication is blocked: {}", error.message);
+    Note {
+        code: code.map(|code| code.as_str()),
+        remedy: error.remedy.clone().or_else(|| code.map(|code| remedy(*code))),
+        ..Note::plain(Level::Block, "api", message)
+    }
+}
+
+fn verdict(standing: Option<Standing>, findings: &[Note]) -> Verdict {
+    let worst = findings.iter().map(|note| note.level).min();
+    match (standing, worst) {
+        (Some(Standing::Over(Ending::Completed)), _) => Verdict::Done,
+        (_, Some(Level::Block)) => Verdict::Blocked,
+        (_, Some(Level::Unknown)) => Verdict::Unknown,
+        (_, Some(Level::Wait)) => Verdict::Waiting,
+        // Nothing was judged: nothing can be promised.
+        (None, _) => Verdict::Unknown,
+        (Some(_), Some(Level::Warn | Level::Ok) | None) => Verdict::Admissible,
+    }
+}
+
+/// What failed to answer, as the findings that follow from it.
+fn unread(seen: &Seen) -> Vec<Finding> {
+    let read = seen.read.iter().flat_map(|read| &read.failures);
+    let answers = seen.answer.iter().chain(&seen.each).flat_map(|answer| &answer.failures);
+    let mut findings: Vec<Finding> = Vec::new();
+    let facts = seen.facts.iter().flat_map(|facts| &facts.failures);
+    let facts = facts.map(|failed| (&failed.endpoint, &failed.failure));
+    // Rights that preflight lacks are said by its own findings, all at once.
+    let facts = facts.filter(|(_, failure)| **failure != ReadFailure::AccessDenied);
+    for (endpoint, failure) in read.chain(answers).map(|(e, f)| (e, f)).chain(facts) {
+        let finding = read_failure(endpoint, *failure);
+        if !findings.contains(&finding) {
+            findings.push(finding);
+        }
+    }
+    findings
+}
+
+/// What is told in another way: several failures of one read one by one, and, where an endpoint could not answer for all
+/// but does for itself, those that do not.
+fn resolved(seen: &Seen) -> Vec<Finding> {
+    let reads = seen.read.iter().map(|read| &read.failures);
+    let reads = reads.chain(seen.answer.iter().map(|answer| &answer.failures));
+    let several = reads.filter(|failures| failures.len() > 1);
+    let mut resolved: Vec<Finding> = several.filter_map(|failures| read_failures(failures)).collect();
+    let (Some(through), Some(each)) = (&seen.answer, &seen.each) else { return resolved };
+    if each.failures.is_empty() {
+        return resolved;
+    }
+    let silent = |label: &String| each.failures.iter().any(|(other, _)| other == label);
+    let passed = through.failures.iter().filter(|(label, _)| !silent(label));
+    resolved.extend(passed.map(|(label, failure)| read_failure(label, *failure)));
+    resolved
+}
+
+fn named(member: &MemberView, shards: &Shards) -> Named {
+    let others = member.server.iter().chain([&member.host]).cloned().collect();
+    Named { name: shards.name_of(member), others }
+}
+
+/// K13: what a statement would wait behind.
+fn older(subject: Option<&Subject>, facts: Option<&PreflightAnswer>) -> Vec<Note> {
+    let (Some(subject), Some(facts)) = (subject, facts) else { return Vec::new() };
+    backlog(&subject.cluster(), &facts.backlog).iter().map(Note::older).collect()
+}
+
+/// A target that was mistyped looks like a first publication.
+fn first_publication(names: &Names) -> Note {
+    let message = format!(
+        "target: {}.{} does not exist on any replica. RENAME will create it, and no table is replaced",
+        names.database, names.target
+    );
+    let remedy = "No action is needed if this is the first publication. To replace an existing table, fix spec.target.";
+    Note { remedy: Some(remedy.to_owned()), ..Note::plain(Level::Warn, "B-7", message) }
+}
+
+fn members(names: Option<&Names>, answer: &MembersAnswer, shards: &Shards) -> Vec<MemberView> {
+    let mut members: Vec<MemberView> =
+        answer.members.iter().map(|member| view(names, member, answer)).collect();
+    members.sort_by_cached_key(|member| (shards.shard_of(member), member.replica, member.host.clone()));
+    members.extend(answer.failures.iter().map(|(endpoint, _)| MemberView {
+        replica: None,
+        host: endpoint.clone(),
+        server: None,
+        version: None,
+        target: None,
+        candidate: None,
+        rows: None,
+        health: "does not answer".to_owned(),
+    }));
+    members
+}
+
+/// P-1: how many replicas the member's candidate should have: those of its shard, or all if it is shared across shards.
+fn group_size(candidate: &str, member: &MemberAnswer, answer: &MembersAnswer) -> u64 {
+    let shard = |of: &MemberAnswer| of.view.iter().find(|row| row.is_local).map(|row| row.shard);
+    let table = |of: &MemberAnswer| of.tables.get(candidate)?.identity().cloned();
+    let own = table(member);
+    let shared = |other: &MemberAnswer| {
+        shard(other) != shard(member)
+            && own.as_ref().zip(table(other)).is_some_and(|(a, b)| a.replicates_with(&b))
+    };
+    let everywhere = shard(member).is_none() || answer.members.iter().any(shared);
+    member.view.iter().filter(|row| everywhere || Some(row.shard) == shard(member)).count() as u64
+}
+
+fn view(names: Option<&Names>, member: &MemberAnswer, answer: &MembersAnswer) -> MemberView {
+    let own: Option<&ClusterRow> = member.view.iter().find(|row| row.is_local);
+    let at =
+        |name: fn(&Names) -> &String| names.and_then(|names| member.tables.get(name(names))).map(generation);
+    let candidate = at(|names| &names.candidate);
+    let replicas = group_size(names.map_or("", |names| &names.candidate), member, answer);
+    let health = match &member.health {
+        Some(health) => unhealthy(health, replicas).unwrap_or_else(|| "healthy".to_owned()),
+        None => "-".to_owned(),
+    };
+    MemberView {
+        replica: own.map(|row| row.replica),
+        host: own.map_or_else(|| member.server_uuid.to_string(), host),
+        server: Some(member.server_uuid.to_string()),
+        version: Some(member.server_version.clone()),
+        target: at(|names| &names.target),
+        candidate,
+        rows: member.count,
+        health,
+    }
+}
+
+fn generation(fact: &TableFact) -> Generation {
+    let is = |what: &str| Generation { is: what.to_owned(), digest: None };
+    match fact {
+        TableFact::Absent => is("absent"),
+        TableFact::Generation { identity, .. } => {
+            Generation { is: identity.uuid.to_string(), digest: Some(identity.digest().to_string()) }
+        }
+        TableFact::Other(NotAGeneration::Engine(engine)) => is(&format!("a {engine}")),
+        TableFact::Other(NotAGeneration::Unparseable) => is("unreadable"),
+        TableFact::Other(NotAGeneration::NoUuid) => is("without UUID"),
+        TableFact::Other(NotAGeneration::NotInReplicas) => is("not in system.replicas"),
+    }
+}
+
+fn slot(standing: Standing, slot: Option<&Slot>, partial: bool) -> SlotView {
+    let record = slot.map(|slot| &slot.record);
+    SlotView {
+        standing: match standing {
+            Standing::Free => "free",
+            Standing::Held => "held",
+            Standing::UnderWay => "underWay",
+            Standing::Over(_) => "over",
+            Standing::Unread => "unread",
+        },
+        partial,
+        operation: record.map(|record| record.operation.to_string()),
+        owner: record.map(|record| &record.payload.owner).map(|o| format!("{}/{}", o.namespace, o.name)),
+        phase: record.map(|record| record.phase.to_string()),
+        version: slot.map(|slot| slot.version),
+    }
+}
+
+fn rows(rows: RowExpectation) -> String {
+    match rows {
+        RowExpectation::Exact(exact) => format!("exactly {exact}"),
+        RowExpectation::Between { min, max: Some(max) } => format!("{min} to {max}"),
+        RowExpectation::Between { min, max: None } => format!("at least {min}"),
+    }
+}
+
+/// None unless every member says the same.
+fn target_exists(names: &Names, answer: &MembersAnswer) -> Option<bool> {
+    let exists = |member: &MemberAnswer| member.tables.get(&names.target) != Some(&TableFact::Absent);
+    let first = exists(answer.members.first().filter(|_| answer.failures.is_empty())?);
+    answer.members.iter().all(|member| exists(member) == first).then_some(first)
+}
+
+/// For a rollback, `present` has the table's present name and `tables` the candidate name of the manifest.
+fn statements(
+    present: &Names,
+    tables: Option<&[String; 3]>,
+    wanted: &Wanted,
+    answer: &MembersAnswer,
+) -> Vec<StatementView> {
+    let Some(target_exists) = target_exists(present, answer) else { return Vec::new() };
+    let candidate = tables.map_or(&present.candidate, |[.., candidate]| candidate);
+    let situation = Situation {
+        target_exists,
+        replicated_database: is_replicated(answer),
+        sharded: answer
+            .members
+            .iter()
+            .any(|its| its.view.windows(2).any(|pair| pair[0].shard != pair[1].shard)),
+        in_set: wanted.in_set,
+        retained_as: Some(present.candidate.as_str()).filter(|name| name != candidate),
+    };
+    let names = Names { candidate: candidate.clone(), ..present.clone() };
+    let view = |(step, planned): (&'static str, Planned)| {
+        let sql = match planned {
+            Planned::Queued(statement) => sql::statement(&statement)?.text().to_owned(),
+            Planned::Local(statement) => sql::local::statement(&statement)?.text().to_owned(),
+        };
+        Some(StatementView { step, sql })
+    };
+    unstable::statements(&names, &wanted.terms, situation).into_iter().filter_map(view).collect()
+}
