@@ -128,8 +128,9 @@ pub async fn exactly_once(s: &mut Stage, pipeline: Pipeline) -> Result<()> {
     s.rebuild_is("outcome", "Succeeded").await?;
     s.has_every_row(writers, (NEW_KEY, "1")).await?;
     if has_second_view {
-        let ids =
-            |table| format!("SELECT DISTINCT id FROM {{db}}.{table} WHERE intDiv(id, {FIRST_ID}) = 1 ORDER BY id");
+        let ids = |table| {
+            format!("SELECT DISTINCT id FROM {{db}}.{table} WHERE intDiv(id, {FIRST_ID}) = 1 ORDER BY id")
+        };
         s.everywhere_gives(&ids("beside"), &s.on_first(&ids("events")).await?).await?;
     }
     stop_consumers(s).await
