@@ -162,7 +162,9 @@ impl Pass {
 
     /// For the model checker: states that differ only in what a later report would say are one state.
     #[cfg(test)]
-    pub(crate) fn forget_what_only_reports_show(&mut self) -> Option<crate::classify::Classification> {
+    pub(crate) fn forget_what_only_reports_show(
+        &mut self,
+    ) -> Option<crate::strategy::exchange::classify::Classification> {
         let report = std::mem::replace(&mut self.report, Report::of_nothing(End::Waiting, Vec::new()));
         self.report.target = report.target;
         self.report.candidate = report.candidate;
