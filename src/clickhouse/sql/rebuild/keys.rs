@@ -31,8 +31,20 @@ pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &Ends, k
             "count() > 1",
         ),
         Scan::Uncancelled { key, elements, sign, keeps_twins } => {
-            let fault = if *keeps_twins { "sum(abs(__variant)) > 1" } else { "countIf(__variant != 0) > 1" };
-            faulty(&rows.with_candidate(key, elements, sign), "sum(__value)", fault)
+            let value = Value {
+                old: format!("({}, (1, {place}))", sign.old),
+                new: format!("({}, (0, (0, 0)))", sign.new),
+            };
+            let last_state_and_balance = "(maxIf(__value.2, __value.1 > 0), sum(__value.1))";
+            let several_stay =
+                if *keeps_twins { "sum(abs(__variant.2)) > 1" } else { "countIf(__variant.2 != 0) > 1" };
+            // A cancelling row that has the values of the next state would cancel that, instead of the earlier one.
+            let an_earlier_stays = "max(__variant.2) > 0 AND max(__variant).2 <= 0";
+            faulty(
+                &rows.with_candidate(key, elements, &value),
+                last_state_and_balance,
+                &format!("{several_stay} OR ({an_earlier_stays})"),
+            )
         }
         Scan::Reordered { key, old_version, new_version } => {
             // The target's new rows come after all rows of the candidate.

@@ -144,6 +144,12 @@ pub const ALL: &[Migration] = &[
         ..VERSIONED
     },
     Migration {
+        name: "cancelled_with_the_next_version",
+        meanwhile: Meanwhile::AfterFirstChunk("INSERT INTO {table} VALUES (7, 3, -1), (7, 3, 1)"),
+        ending: Ending::Fails { naming: &["events"] },
+        ..VERSIONED
+    },
+    Migration {
         name: "unordered_states",
         old: VISITORS,
         new: Table { keys: "ORDER BY (page, site)", ..VISITORS },
