@@ -316,7 +316,7 @@ pub fn hide_a_dropped_part(stage: Stage) -> BTreeSet<&'static str> {
     let play = |seed: u64| {
         let mut run = Run::new(seed);
         run.ports.expiring = true;
-        run.objects.max_pause_ms = 20_000;
+        run.objects = Objects::new(20_000, None);
         (0..STEPS).find(|_| run.step().unwrap() || run.is_in(&[stage])).unwrap();
         run.deleted = BTreeSet::from_iter(run.ports.with(|_, servers| {
             let table = servers.table(OLD);
