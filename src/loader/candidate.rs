@@ -131,6 +131,14 @@ impl<'a> Candidate<'a> {
     /// An empty table with other columns or keys, which replicates between the same servers as the target.
     pub(crate) async fn create_as(&self, definition: &str) -> Result<()> {
         let mut settings = settings_of_a_copy(self.session, self.target).await?;
+        // A definition from a file says `Nested` where the server has made the target an array for each field.
+        let columns = &self.target.columns;
+        if columns.iter().any(|it| it.name.contains('.'))
+            && !columns.iter().any(|it| it.r#type.starts_with("Nested("))
+        {
+            settings.retain(|(name, _)| *name != "flatten_nested");
+            settings.push(("flatten_nested".into(), "1".into()));
+        }
         self.create_table(self.name, definition, &mut settings).await?;
         self.count().await.map(drop)
     }

@@ -3,7 +3,8 @@
 use super::expression::reads;
 use super::mapping::{Mapping, Source};
 use super::side::{Column, Side};
-use crate::admission::activity::{RunningQuery, after_destination};
+use super::writers::Writer;
+use crate::admission::activity::after_destination;
 use crate::observation::rebuild::Table;
 use crate::sql::data_type::type_holds;
 use crate::sql::parse::{Token, parenthesised, split_list, tokenize};
@@ -19,11 +20,12 @@ pub(super) struct Insert {
     listed: Option<Vec<String>>,
     /// In lower case. Empty for VALUES and SELECT.
     format: String,
+    refuses_unknown_fields: bool,
 }
 
 impl Insert {
-    pub(super) fn logged(query: &RunningQuery) -> Self {
-        let tokens = after_destination(query);
+    pub(super) fn logged(writer: &Writer) -> Self {
+        let tokens = after_destination(&writer.query);
         let list = parenthesised(&tokens);
         let rest = &tokens[list.map_or(0, |list| list.len() + 2)..];
         let source =
@@ -32,7 +34,11 @@ impl Insert {
             [keyword, Token::Word(format), ..] if keyword.is_word("FORMAT") => format.to_lowercase(),
             _ => String::new(),
         };
-        Self { listed: list.and_then(|list| split_list(list).into_iter().map(column_name).collect()), format }
+        Self {
+            listed: list.and_then(|list| split_list(list).into_iter().map(column_name).collect()),
+            format,
+            refuses_unknown_fields: writer.refuses_unknown_fields,
+        }
     }
 
     /// What the server would refuse, or silently store elsewhere.
@@ -57,17 +63,30 @@ impl Insert {
         let is_taken =
             |it: &&Column| it.is_ordinary() || (is_listed && (it.is_ephemeral() || it.kind == column.kind));
         let Some(new) = mapping.new.column(name).filter(is_taken) else {
-            if is_listed {
+            if is_listed || self.refuses_unknown_fields {
                 return Some(format!("names column {name}, which the new table does not take"));
             }
-            return is_renamed(column, mapping)
+            return (mapping.new.column(name).is_some() || is_renamed(column, mapping))
                 .then(|| format!("has no column list, so its values for {name} would be ignored"));
         };
-        let is_misread =
-            self.format.starts_with("rowbinary") && !has_same_bytes(&column.data_type, &new.data_type);
-        let is_refused = self.format.ends_with("andtypes") && column.data_type != new.data_type;
-        (is_misread || is_refused)
+        // Its values would not get the conversion that the copied ones need.
+        let is_converted =
+            mapping.inserted(name).is_some_and(|it| matches!(it.source, Source::Expression(_)))
+                && column.data_type != format!("Nullable({})", new.data_type)
+                && !type_holds(&new.data_type, &column.data_type);
+        let is_harmed = is_converted || self.is_misread(&column.data_type, &new.data_type);
+        (column.data_type != new.data_type && is_harmed)
             .then(|| format!("sends column {name} as {}, and that type changes", column.data_type))
+    }
+
+    fn is_misread(&self, old_type: &str, new_type: &str) -> bool {
+        match self.format.as_str() {
+            format if format.ends_with("andtypes") => true,
+            format if format.starts_with("rowbinary") => !has_same_bytes(old_type, new_type),
+            "native" | "parquet" | "arrow" | "arrowstream" | "orc" => false,
+            // A number is read in the column's unit, and a text in its time zone.
+            _ => old_type.contains("DateTime") && !new_type.contains(&format!("({old_type})")),
+        }
     }
 
     fn has_names(&self) -> bool {
@@ -119,7 +138,7 @@ fn by_position(side: &Side) -> Vec<&Column> {
 fn is_renamed(column: &Column, mapping: &Mapping) -> bool {
     mapping.inserted.iter().any(|it| match &it.source {
         Source::Expression(expression) => reads(expression, &mapping.old.columns).contains(&column),
-        Source::Namesake { .. } => it.column.name == column.name && it.column.is_ephemeral(),
+        Source::Namesake { .. } => false,
     })
 }
 

@@ -29,6 +29,8 @@ pub struct Writer {
     pub ignores_view_errors: bool,
     /// A Distributed table would queue the rows of every shard, also its own.
     pub queues_all_shards: bool,
+    /// `input_format_skip_unknown_fields = 0`.
+    pub refuses_unknown_fields: bool,
 }
 
 /// What applies to the inserts that a server makes by itself.
@@ -158,8 +160,7 @@ impl<'a> Inflow<'a> {
             }
             // When it flushes an asynchronous insert, it adds a column list that the client has not sent.
             let is_direct = self.inlets.is_end(into) && !writer.query.user.is_empty();
-            let misfit =
-                mapping.filter(|_| is_direct).and_then(|it| Insert::logged(&writer.query).misfit(it));
+            let misfit = mapping.filter(|_| is_direct).and_then(|it| Insert::logged(writer).misfit(it));
             effects.extend(misfit.map(|text| effect(Some(Risk::ChangedColumns), &text)));
         }
         effects

@@ -278,13 +278,22 @@ impl Site for Servers<'_> {
     }
 
     async fn writers(&self, tables: &[TableName]) -> Result<Option<Vec<Writer>>, Finding> {
-        let writer =
-            |(user, database, head, function, unwaited, ignores, queues): (_, _, _, _, u8, u8, u8)| Writer {
-                query: RunningQuery { id: String::new(), user, database, head, function },
-                unwaited: unwaited != 0,
-                ignores_view_errors: ignores != 0,
-                queues_all_shards: queues != 0,
-            };
+        let writer = |(user, database, head, function, unwaited, ignores, queues, strict): (
+            _,
+            _,
+            _,
+            _,
+            u8,
+            u8,
+            u8,
+            u8,
+        )| Writer {
+            query: RunningQuery { id: String::new(), user, database, head, function },
+            unwaited: unwaited != 0,
+            ignores_view_errors: ignores != 0,
+            queues_all_shards: queues != 0,
+            refuses_unknown_fields: strict != 0,
+        };
         let each: Option<Vec<_>> = self.logged(|| sql::writers(tables)).await?.into_iter().collect();
         Ok(each.map(|all| all.into_iter().flatten().map(writer).collect()))
     }

@@ -174,6 +174,13 @@ async fn there_and_back(s: &mut Stage) -> Result<()> {
     for (args, words) in bad.into_iter().chain([order]) {
         author.rebuild(s, &[&cluster, args].concat(), 1, words).await?;
     }
+    let nested = "id UInt8, links Nested(at DateTime, name String)";
+    s.merge_tree("spans", nested, "", "ORDER BY id").await?;
+    let file = format!("CREATE TABLE t ({nested}, kind UInt8) ENGINE = MergeTree ORDER BY id");
+    let file = s.env.work.write("nested.sql", file)?.display().to_string();
+    author
+        .run(s, &[&["rebuild", "spans", "--definition", &file], &cluster[..]].concat(), 1, "Pass --yes")
+        .await?;
     author.has_left_nothing(s).await?;
 
     let change =

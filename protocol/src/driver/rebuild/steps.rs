@@ -20,6 +20,7 @@ use crate::types::rule::Rule;
 
 /// Pauses under one generation of the object.
 const ATTEMPTS_MAX: u32 = 6;
+const REHEARSAL_ROUNDS_MAX: u32 = 8;
 /// The disks and the writers are checked this often during the copy.
 const SURVEY_EVERY_MS: u64 = 60_000;
 
@@ -97,9 +98,17 @@ impl Steps {
     }
 
     async fn rehearse<S: Site>(&mut self, run: &mut Run<'_, S>, survey: &Survey) -> Step<()> {
+        let drain_ms = time_the_drain(run, &survey.background(|_| true)).await?;
+        // More than a chunk may have arrived since the last round, and would again after the next survey.
+        let mut round = self.catch_up(run, &survey.method).await;
+        for _ in 1..REHEARSAL_ROUNDS_MAX {
+            if matches!(round, Err(Stop::Later(0, None))) && run.record.stage == Stage::Proved {
+                round = self.catch_up(run, &survey.method).await;
+            }
+        }
         let rehearsal = Rehearsal {
-            drain_ms: time_the_drain(run, &survey.background(|_| true)).await?,
-            round_ms: self.catch_up(run, &survey.method).await?,
+            drain_ms,
+            round_ms: round?,
             seal_ms: time_the_seal(run, &mut self.copier, &survey.method).await?,
         };
         Ok(rehearsal.fits(run.request.max_pause_ms)?)

@@ -158,10 +158,10 @@ pub(in crate::clickhouse) fn writers(tables: &[TableName]) -> Inner {
     );
     let names: Vec<String> = tables.iter().map(|name| mentions(&name.table)).collect();
     Inner(format!(
-        "SELECT who, place, head, called, unwaited, ignores, queues FROM (SELECT DISTINCT toValidUTF8(user) AS who, \
+        "SELECT who, place, head, called, unwaited, ignores, queues, is_strict FROM (SELECT DISTINCT toValidUTF8(user) AS who, \
          toValidUTF8(current_database) AS place, toValidUTF8(substring({up_to_rows}, 1, 32768)) AS head, {} AS called, \
          toUInt8({} AND ({} OR query_kind = 'AsyncInsertFlush')) AS unwaited, toUInt8({}) AS ignores, \
-         toUInt8({} AND NOT {} AND NOT {}) AS queues \
+         toUInt8({} AND NOT {} AND NOT {}) AS queues, toUInt8({}) AS is_strict \
          FROM system.query_log WHERE event_date >= yesterday() AND event_time > now() - 3600 AND is_initial_query \
          AND query_kind IN ('Insert', 'AsyncInsertFlush') AND ({}) ORDER BY unwaited DESC, ignores DESC, queues LIMIT 2000)",
         called(),
@@ -171,6 +171,7 @@ pub(in crate::clickhouse) fn writers(tables: &[TableName]) -> Inner {
         off("prefer_localhost_replica"),
         on("distributed_foreground_insert"),
         on("insert_distributed_sync"),
+        off("input_format_skip_unknown_fields"),
         names.join(" OR "),
     ))
 }

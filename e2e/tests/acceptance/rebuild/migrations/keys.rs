@@ -146,6 +146,7 @@ pub const ALL: &[Migration] = &[
     Migration {
         name: "cancelled_with_the_next_version",
         meanwhile: Meanwhile::AfterFirstChunk("INSERT INTO {table} VALUES (7, 3, -1), (7, 3, 1)"),
+        wanted: "SELECT number, multiIf(number = 7, 3, number < 300, 2, 1), 1 FROM numbers(1000)",
         ending: Ending::Fails { naming: &["events"] },
         ..VERSIONED
     },

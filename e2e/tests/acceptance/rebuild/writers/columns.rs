@@ -28,6 +28,9 @@ const VERSIONED: Change = Change {
     columns: "n UInt8, tenant UInt8, uid String, version UInt8",
     spec: "columns: {version: tenant}",
 };
+const CONVERTED: Change =
+    Change { columns: "n UInt8, tenant UInt8, uid UInt8", spec: "columns: {uid: length(uid)}" };
+const FINER: Change = Change { columns: "n UInt8, tenant DateTime64(6), uid String", spec: "{}" };
 
 const BINARY: &str = "INSERT INTO {table} FORMAT RowBinary\n\x01\x02\x01x";
 const LISTED_BINARY: &str =
@@ -36,6 +39,8 @@ const VALUES: &str = "INSERT INTO {table} VALUES (1, 2, 'x')";
 const LISTED: &str = "INSERT INTO {table} (n, tenant, uid) VALUES (1, 2, 'x')";
 const JSON: &str =
     r#"INSERT INTO {table} SETTINGS async_insert = 1 FORMAT JSONEachRow {"n": 1, "tenant": 2, "uid": "x"}"#;
+const STRICT: &str =
+    r#"INSERT INTO {table} SETTINGS input_format_skip_unknown_fields = 0 FORMAT JSONEachRow {"uid": "x"}"#;
 const VIEW: &str = "CREATE TABLE IF NOT EXISTS {table}_in AS {table} ENGINE = Null; \
     CREATE MATERIALIZED VIEW IF NOT EXISTS {table}_view TO {table} AS SELECT * FROM {table}_in; INSERT INTO {table}_in VALUES (1, 2, 'x')";
 
@@ -51,6 +56,10 @@ const WRITERS: &[(&str, Change, Option<&str>)] = &[
     (JSON, EPHEMERAL, Some("values for uid would be ignored")),
     (VIEW, RENAMED, Some("passes on column uid")),
     (LISTED, VERSIONED, Some("omits the new column version")),
+    (LISTED, CONVERTED, Some("column uid as String")),
+    (JSON, FINER, Some("column tenant as DateTime64(3)")),
+    (JSON, COMPUTED, Some("values for uid would be ignored")),
+    (STRICT, DROPPED, Some("names column uid")),
     (LISTED_BINARY, SWAPPED, None),
     (BINARY, ENCODED, None),
     (VALUES, WIDER, None),
@@ -64,7 +73,9 @@ pub async fn changed(s: &mut Stage) -> Result<()> {
     s.allow_rebuilds(|_| {}).await?;
     let named = WRITERS.iter().enumerate().map(|(at, it)| (format!("writer_{at}"), *it));
     play_all(s, named, async |trial, (writer, change, words)| {
-        let old = Table { columns: OLD, engine: "MergeTree", keys: "ORDER BY n" };
+        let columns =
+            if change.columns == FINER.columns { "n UInt8, tenant DateTime64(3), uid String" } else { OLD };
+        let old = Table { columns, engine: "MergeTree", keys: "ORDER BY n" };
         let engine =
             if change.columns.contains("version") { "ReplacingMergeTree(version)" } else { old.engine };
         trial.create(old, Table { columns: change.columns, engine, ..old }).await?;
