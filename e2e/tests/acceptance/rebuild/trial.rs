@@ -122,13 +122,13 @@ impl<'a> Trial<'a> {
         // The test's own inserts have the old columns.
         let accepted = spec["accept"].as_array().cloned().unwrap_or_default();
         spec["accept"] = accepted.into_iter().chain([json!("ChangedColumns")]).collect();
+        spec["cutover"] = json!("Manual");
         self.start_with_only(spec).await
     }
 
     pub async fn start_with_only(&self, mut spec: Value) -> Result<()> {
         spec["target"] = json!(self.target);
         spec["candidate"] = json!(self.candidate);
-        spec["cutover"] = json!("Manual");
         self.stage.rebuild_as(&self.object, spec).await
     }
 

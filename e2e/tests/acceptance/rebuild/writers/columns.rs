@@ -81,7 +81,7 @@ pub async fn changed(s: &mut Stage) -> Result<()> {
         trial.create(old, Table { columns: change.columns, engine, ..old }).await?;
         write(trial, writer).await?;
         trial.start_with_only(serde_yaml::from_str::<Value>(change.spec).unwrap()).await?;
-        let status = trial.switch().await?;
+        let status = trial.outcome().await?;
         if let Some(words) = words {
             has_outcome(&status, &["Blocked"])?;
             expect(
