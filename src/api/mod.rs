@@ -7,6 +7,7 @@
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::CustomResourceExt;
+use publication_protocol::canonical::Canonical;
 
 mod extended;
 mod lifecycle;
@@ -86,12 +87,13 @@ pub fn crds() -> Result<Vec<CustomResourceDefinition>, serde_json::Error> {
     .collect()
 }
 
-/// Begins the part of a cluster's `Ready` message that is about request tables. Its released status has no field for that.
-pub(crate) const REQUESTS_KEY: &str = "sqlRequests: ";
+/// A condition of the cluster, only while a request table cannot be used. The released [`ConditionType`] can gain no variant.
+pub(crate) const REQUESTS_BLOCKED: &str = "RequestsBlocked";
 
-/// Begins a target's entry in a condition of the cluster, for the same reason.
-pub(crate) fn target_key(database: &str, table: &str) -> String {
-    format!("{database}.{table}: ")
+/// The condition that has one target's share of `RepairBlocked`. A type cannot have every character of a table's name.
+pub(crate) fn repair_blocked(database: &str, table: &str) -> String {
+    let digest = Canonical::new("condition/v1").text(database).text(table).digest().to_string();
+    format!("{}.{digest:.12}", ConditionType::RepairBlocked.as_str())
 }
 
 /// Whether a condition is true.

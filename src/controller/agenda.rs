@@ -1,13 +1,16 @@
 //! what the other controllers ask of the upkeep, and what it tells the PublicationCluster's status.
 
 use super::per_object::PerObject;
-use crate::api::{ConditionType, ExtendedCluster, Reason};
+use crate::api::{ConditionType, ExtendedCluster, Reason, repair_blocked};
 use crate::environment::now;
 use crate::kubernetes::conditions::Conditions;
 use kube::runtime::reflector::ObjectRef;
 use parking_lot::Mutex;
 use publication_protocol::finding::Finding;
 use tokio::sync::{Notify, watch};
+
+/// A status has room for 16 conditions.
+const BLOCKED_REPAIRS_MAX: usize = 5;
 
 /// A table by database and name.
 pub(crate) type Target = (String, String);
@@ -42,6 +45,7 @@ pub(crate) struct Told {
     pub(crate) expiry: Says,
     pub(crate) drift: Says,
     pub(crate) repair: Says,
+    pub(crate) blocked_repairs: Vec<(Target, Finding)>,
 }
 
 impl Told {
@@ -54,6 +58,9 @@ impl Told {
     }
 
     pub(crate) fn show(&self, conditions: &mut Conditions<'_>) {
+        for ((database, table), why) in self.blocked_repairs.iter().take(BLOCKED_REPAIRS_MAX) {
+            conditions.raise(&repair_blocked(database, table), why);
+        }
         for (kind, says) in self.each() {
             match says {
                 Says::AsBefore => conditions.keep(kind),

@@ -31,12 +31,17 @@ impl<'a> Conditions<'a> {
 
     /// Sets a condition; equal status keeps its transition time.
     pub(crate) fn set(&mut self, kind: ConditionType, is: bool, reason: impl Into<Reason>, message: &str) {
-        self.say(kind, if is { "True" } else { "False" }, reason.into(), message);
+        self.say(kind.as_str(), if is { "True" } else { "False" }, reason.into(), message);
+    }
+
+    /// Sets a condition that exists only while this finding stands.
+    pub(crate) fn raise(&mut self, kind: &str, why: &Finding) {
+        self.say(kind, "True", why.code.into(), &why.message);
     }
 
     /// Nobody knows.
     pub(crate) fn unknown(&mut self, kind: ConditionType, reason: impl Into<Reason>, message: &str) {
-        self.say(kind, "Unknown", reason.into(), message);
+        self.say(kind.as_str(), "Unknown", reason.into(), message);
     }
 
     /// Something before it stands in the way, so it was not looked at.
@@ -44,10 +49,10 @@ impl<'a> Conditions<'a> {
         self.unknown(kind, Word::NotReached, "");
     }
 
-    fn say(&mut self, kind: ConditionType, status: &str, reason: Reason, message: &str) {
-        let before = self.old.iter().find(|c| c.type_ == kind.as_str() && c.status == status);
+    fn say(&mut self, kind: &str, status: &str, reason: Reason, message: &str) {
+        let before = self.old.iter().find(|c| c.type_ == kind && c.status == status);
         self.new.push(Condition {
-            type_: kind.as_str().to_owned(),
+            type_: kind.to_owned(),
             status: status.to_owned(),
             reason: reason.as_str().to_owned(),
             message: cut(message, self.bytes_max),

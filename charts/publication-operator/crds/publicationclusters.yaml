@@ -504,7 +504,7 @@ spec:
             description: Result of the operator's last check of the cluster.
             properties:
               conditions:
-                description: '`Ready` is true if the cluster can take publications; otherwise it names the replica and the failed rule, with `Reconciling` (the operator retries) or `Stalled` (you must fix something). `FacadeReady` describes the control table. `Suspended`, `DeletionBlocked`, `RepointingBlocked` and `ExpiryBlocked` appear only while true. `Drifted` needs `driftCheckSeconds`.'
+                description: '`Ready` is true if the cluster can take publications; otherwise it names the replica and the failed rule, with `Reconciling` (the operator retries) or `Stalled` (you must fix something). `FacadeReady` describes the control table. `Suspended`, `DeletionBlocked`, `RepointingBlocked`, `ExpiryBlocked`, `RequestsBlocked` and `RepairBlocked` appear only while true. Up to five blocked repairs also get a `RepairBlocked.<id>` each. `Drifted` needs `driftCheckSeconds`.'
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:

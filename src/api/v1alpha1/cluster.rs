@@ -235,7 +235,7 @@ pub struct PublicationClusterStatus {
     /// Why the cluster is not ready. Absent while it is ready.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ClusterError>,
-    /// `Ready` is true if the cluster can take publications; otherwise it names the replica and the failed rule, with `Reconciling` (the operator retries) or `Stalled` (you must fix something). `FacadeReady` describes the control table. `Suspended`, `DeletionBlocked`, `RepointingBlocked` and `ExpiryBlocked` appear only while true. `Drifted` needs `driftCheckSeconds`.
+    /// `Ready` is true if the cluster can take publications; otherwise it names the replica and the failed rule, with `Reconciling` (the operator retries) or `Stalled` (you must fix something). `FacadeReady` describes the control table. `Suspended`, `DeletionBlocked`, `RepointingBlocked`, `ExpiryBlocked`, `RequestsBlocked` and `RepairBlocked` appear only while true. Up to five blocked repairs also get a `RepairBlocked.<id>` each. `Drifted` needs `driftCheckSeconds`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]

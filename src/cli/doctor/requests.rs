@@ -1,7 +1,7 @@
 //! W-1: for each `sqlRequests` entry, its namespace, its table on every replica and the operator's grants on it.
 
 use super::judge::{Seen, named, plain};
-use crate::api::{AccessRule, ConditionType, ExtendedCluster};
+use crate::api::{AccessRule, ExtendedCluster, REQUESTS_BLOCKED};
 use crate::cli::note::{Level, Note};
 use crate::cli::request_grants::{OPERATOR, entries};
 use crate::clickhouse::Connection;
@@ -153,8 +153,7 @@ async fn namespace(
 /// Only the operator knows which namespaces it watches, and whether a request table is another PublicationCluster's.
 fn reported(object: &ExtendedCluster) -> Option<Note> {
     let conditions = &object.status.as_ref()?.conditions;
-    let ready = conditions.iter().find(|condition| condition.type_ == ConditionType::Ready.as_str())?;
-    let (_, trouble) = ready.message.split_once(crate::api::REQUESTS_KEY)?;
+    let trouble = &conditions.iter().find(|condition| condition.type_ == REQUESTS_BLOCKED)?.message;
     let remedy = "Do what the message says. If you have just done so, run doctor again in a moment.";
     Some(plain(Level::Wait, CHECK, Rule::W1.id(), format!("the operator reports: {trouble}"), Some(remedy)))
 }

@@ -3,7 +3,9 @@
 use super::Args;
 use super::report::End;
 use super::subject::Subject;
-use crate::api::{ClusterPublication, ConditionType, ExtendedCluster, ExtendedVerdict, Outcome};
+use crate::api::{
+    ClusterPublication, ConditionType, ExtendedCluster, ExtendedVerdict, Outcome, repair_blocked,
+};
 use crate::cli::Failure;
 use crate::cli::output::causes;
 use crate::cli::submit::note;
@@ -152,11 +154,9 @@ impl Following<'_> {
         let Subject { cluster, slot, .. } = self.subject;
         let api: Api<ExtendedCluster> = Api::namespaced(cluster.client.clone(), &cluster.namespace());
         let now = api.get(&cluster.object.name_any()).await?;
-        let [before, now] = [&cluster.object, &now].map(|object| {
-            let condition = find(&object.status.as_ref()?.conditions, ConditionType::RepairBlocked)?;
-            let ours = condition.message.contains(&crate::api::target_key(&slot.database, &slot.target));
-            ours.then_some(condition)
-        });
+        let kind = repair_blocked(&slot.database, &slot.target);
+        let [before, now] = [&cluster.object, &now]
+            .map(|object| object.status.as_ref()?.conditions.iter().find(|it| it.type_ == kind));
         Ok(now.filter(|now| before != Some(*now)).map(|now| format!("{}: {}", now.reason, now.message)))
     }
 }

@@ -2,7 +2,8 @@
 
 use super::guard::InUse;
 use crate::api::{
-    ClusterError, ConditionType, MemberStatus, PublicationCluster, PublicationClusterStatus, Reason, Word,
+    ClusterError, ConditionType, MemberStatus, PublicationCluster, PublicationClusterStatus,
+    REQUESTS_BLOCKED, Reason, Word,
 };
 use crate::cluster_access::status::stage;
 use crate::environment::kube_now;
@@ -11,6 +12,7 @@ use crate::kubernetes::room::{Room, fitted};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use publication_protocol::driver::bootstrap::{LossOutcome, Progress, Readiness, Stage};
 use publication_protocol::finding::{Finding, Severity};
+use publication_protocol::rule::Rule;
 
 /// What the probe found. What it did not find stays as it is in the status.
 #[derive(Debug, Clone, Default)]
@@ -54,6 +56,9 @@ fn within(
     set_facade_ready(&mut conditions, stage(&old), progress, finding);
     in_use.show(&mut conditions, observed.inventory_digest.as_deref());
     upkeep.show(&mut conditions);
+    if let Some(why) = observed.warning.as_ref().filter(|it| it.is_about(Rule::W1)) {
+        conditions.raise(REQUESTS_BLOCKED, why);
+    }
     if cluster.spec.suspend {
         let message = "spec.suspend is true, so the operator sends no new statements";
         conditions.set(ConditionType::Suspended, true, Word::SpecSuspend, message);

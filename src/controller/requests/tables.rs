@@ -2,7 +2,6 @@
 
 use super::{Served, Table};
 use crate::api::ExtendedCluster;
-use crate::api::REQUESTS_KEY;
 use crate::clickhouse::requests::RequestTables;
 use crate::clickhouse::sql::requests::PATH_PREFIX;
 use crate::cluster_access::credentials::connect;
@@ -152,7 +151,7 @@ async fn prepare(
     let (full_name, replica) = (format!("{}.{name}", cluster.spec.control_database), server.endpoint.label());
     let unusable = |code, why: &str| {
         Rule::W1
-            .blocks(code, format!("{REQUESTS_KEY}the table {full_name} cannot be used on {replica}: {why}"))
+            .blocks(code, format!("sqlRequests: the table {full_name} cannot be used on {replica}: {why}"))
     };
     let failed = |failure| match (failure, read_failure(replica, failure)) {
         (ReadFailure::AccessDenied, _) => unusable(
@@ -188,7 +187,7 @@ async fn prepare(
 pub(super) async fn admits_namespace(served: &Served, name: &str, table: &Table) -> Result<(), Finding> {
     let (cluster, namespace) = (&served.cluster, &table.namespace);
     let denied =
-        |why: String| Err(Rule::W1.blocks(ErrorCode::ReferenceDenied, format!("{REQUESTS_KEY}{why}")));
+        |why: String| Err(Rule::W1.blocks(ErrorCode::ReferenceDenied, format!("sqlRequests: {why}")));
     let Some(rule) = table.entry.and_then(|at| cluster.spec.access.get(at)) else {
         return denied(format!("the platform has removed the table {name} from the PublicationCluster"));
     };

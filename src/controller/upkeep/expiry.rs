@@ -91,6 +91,12 @@ impl Schedule {
         self.targets.values().filter_map(|due| due.blocks(Work::Expiry)).count()
     }
 
+    pub(super) fn blocked_repairs(&self) -> Vec<(Target, Finding)> {
+        let blocked =
+            |(target, due): (&Target, &Due)| Some((target.clone(), due.blocks(Work::Repair)?.clone()));
+        self.targets.iter().filter_map(blocked).collect()
+    }
+
     pub(super) fn says(&self, work: Work) -> Says {
         let forgotten = || {
             self.forgotten.tables.iter().filter(|_| work == Work::Expiry).map(|(target, why)| (target, why))
@@ -105,7 +111,7 @@ impl Schedule {
             return if self.listed { Says::Nothing } else { Says::AsBefore };
         };
         let each: Vec<String> = blocked()
-            .map(|((database, table), why)| crate::api::target_key(database, table) + &why.message)
+            .map(|((database, table), why)| format!("{database}.{table}: {}", why.message))
             .collect();
         let each: Vec<&str> = each.iter().map(String::as_str).collect();
         Says::This(Some(true), first.code.into(), joined(&each, "; ", Room::FULL.condition))

@@ -149,7 +149,9 @@ async fn round(
     }
     state.drift.run(shared, cluster, ready.err()).await;
     let (expiry, repair) = (state.expiry.says(Work::Expiry), state.expiry.says(Work::Repair));
-    tell(shared, recorder, cluster, Told { expiry, drift: state.drift.says(), repair }).await;
+    let blocked_repairs = state.expiry.blocked_repairs();
+    tell(shared, recorder, cluster, Told { expiry, drift: state.drift.says(), repair, blocked_repairs })
+        .await;
 }
 
 /// Has the cluster's controller write conditions that have changed, and adds an event for each that is true.
