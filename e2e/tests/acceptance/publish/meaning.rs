@@ -392,7 +392,8 @@ pub async fn order_and_digits(s: &mut Stage) -> Result<()> {
     desk.profile(s, &parallel).await?;
     let query = "SELECT number % 1000 AS id, intDiv(number, 1000) AS turn, 1999 / 100 AS price, \
                  [29 / 100, NULL, 0.1 + 0.2, 1e-300] AS prices FROM numbers(38000) ORDER BY number";
-    desk.run(s, &["--query", query], 0, "Succeeded").await?;
+    desk.run(s, &["--query", query], 1, "round or convert it").await?;
+    desk.run(s, &["--query", &query.replace("0.1 + 0.2", "round(0.1 + 0.2, 2)")], 0, "Succeeded").await?;
     on_every_replica(s, "SELECT DISTINCT turn, price, prices FROM orders FINAL", "37 19.99 [0.29,NULL,0.3,0]")
         .await
 }
