@@ -41,7 +41,7 @@ spec:
         description: Copies a table that takes inserts into an empty table with another definition, pauses the inserts briefly, and publishes the new table. Runs once, like a Job.
         properties:
           spec:
-            description: One rebuild. `suspend`, `cutover`, `maxPauseSeconds`, `maxBytesPerSecond`, `maxChunkRows` and `accept` can be changed while it runs. Delete the object to cancel it.
+            description: One rebuild. `suspend`, `cutover`, `maxPauseSeconds`, `maxBytesPerSecond`, `maxChunkRows`, `accept` and `backfill.keepPartitions` can be changed while it runs. Delete the object to cancel it.
             properties:
               accept:
                 description: Risks that would otherwise block the rebuild.
@@ -49,15 +49,30 @@ spec:
                   description: |-
                     `LostInserts`: writers that get no error lose the rows of the pause. `RepeatedInserts`: a writer's retry may double rows.
                     `Deduplication`: the new table merges or hides rows that the old one keeps apart. `ChangedColumns`: inserts of the last hour, or a view,
-                    would not fit the new columns.
+                    would not fit the new columns. `LostHistory`: a backfill drops keys or lowers totals. `MixedReads`: while the shards of a rebalance
+                    switch, a query can count moved rows twice or not at all.
                   enum:
                   - LostInserts
                   - RepeatedInserts
                   - Deduplication
                   - ChangedColumns
+                  - LostHistory
+                  - MixedReads
                   type: string
-                maxItems: 4
+                maxItems: 6
                 type: array
+              backfill:
+                description: The schema has the description of the type.
+                properties:
+                  keepPartitions:
+                    description: Partitions of the target that are copied as they are and get no recomputed rows, each by its `partition_id` in `system.parts`.
+                    items:
+                      maxLength: 200
+                      minLength: 1
+                      type: string
+                    maxItems: 3000
+                    type: array
+                type: object
               candidate:
                 description: An empty table with the new definition, named `<target>__pub_<suffix>`. Columns are matched by name.
                 maxLength: 200
@@ -209,6 +224,26 @@ spec:
                 maximum: 600.0
                 minimum: 1.0
                 type: integer
+              rebalance:
+                description: The schema has the description of the type.
+                properties:
+                  database:
+                    description: Its database. Defaults to that of the target.
+                    maxLength: 200
+                    minLength: 1
+                    type: string
+                  distributed:
+                    description: A Distributed table over the target, which every server has.
+                    maxLength: 200
+                    minLength: 1
+                    type: string
+                required:
+                - distributed
+                type: object
+                x-kubernetes-validations:
+                - message: 'rebalance is immutable: create a new TableRebuild'
+                  reason: FieldValueForbidden
+                  rule: self == oldSelf
               retain:
                 description: How long the old table is kept. Defaults to `retain` of the access entry, or else to a day.
                 properties:
@@ -240,14 +275,17 @@ spec:
             - target
             type: object
             x-kubernetes-validations:
-            - message: 'spec: only suspend, cutover, maxPauseSeconds, maxBytesPerSecond, maxChunkRows and accept can change: create a new TableRebuild for the rest'
-              rule: self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && self.candidate == oldSelf.candidate && [has(self.dropColumns), has(self.columns), has(self.checks), has(self.retain)] == [has(oldSelf.dropColumns), has(oldSelf.columns), has(oldSelf.checks), has(oldSelf.retain)]
+            - message: 'spec: only suspend, cutover, maxPauseSeconds, maxBytesPerSecond, maxChunkRows, accept and backfill.keepPartitions can change: create a new TableRebuild for the rest'
+              rule: self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && self.candidate == oldSelf.candidate && [has(self.dropColumns), has(self.columns), has(self.checks), has(self.retain), has(self.backfill), has(self.rebalance)] == [has(oldSelf.dropColumns), has(oldSelf.columns), has(oldSelf.checks), has(oldSelf.retain), has(oldSelf.backfill), has(oldSelf.rebalance)]
             - fieldPath: .candidate
               message: 'candidate: must begin with the target''s name followed by ''__pub_'' (A-8): create the empty table as TARGET__pub_SUFFIX'
               rule: self.candidate.startsWith(self.target + '__pub_')
             - fieldPath: .retain
               message: 'retain: a rebuild keeps the table that it replaces (Y-8): give at least 1 second, or omit retain'
               rule: '!has(self.retain) || self.retain.seconds > 0'
+            - fieldPath: .backfill
+              message: 'backfill: the views give the rows their values and their shard (Y-12): leave out columns and rebalance'
+              rule: '!has(self.backfill) || !(has(self.rebalance) || has(self.columns))'
           status:
             description: Progress and result. Bytes are uncompressed, and are summed over the shards.
             properties:
@@ -338,6 +376,10 @@ spec:
                 description: For one server of each shard that has such rows, the query that selects them there.
                 maxProperties: 256
                 type: object
+              mixedReadsMilliseconds:
+                description: For at most this long, some servers of a rebalance had switched and others had not.
+                format: int64
+                type: integer
               observedGeneration:
                 description: The `metadata.generation` that this status describes.
                 format: int64
@@ -388,7 +430,7 @@ spec:
                 maxLength: 256
                 type: string
               rowsCopied:
-                description: Rows that are in the candidate.
+                description: Rows that are in the candidate. A backfill counts the rows of its sources, once for each view.
                 format: int64
                 type: integer
               rowsLeft:

@@ -30,10 +30,13 @@ pub mod rebuild {
     pub use crate::driver::rebuild::{Memory, Readiness, Report, Request, View, Wish, pass, plan, turn_key};
     pub use crate::observation::rebuild::{Both, Ends, Look, LookAsk, Mutation, Part, Server, Table};
     pub use crate::rebuild::Risk;
+    pub use crate::rebuild::backfill::Feed;
+    pub use crate::rebuild::backfill::history::{History, Total};
     pub use crate::rebuild::chunk::{Chunk, Ranges, Slice};
     pub use crate::rebuild::identity::{Scan, Value};
     pub use crate::rebuild::mapping::{Inserted, Mapping, Source};
     pub use crate::rebuild::method::{Method, Unit};
+    pub use crate::rebuild::rebalance::Sharding;
     pub use crate::rebuild::side::{Column, Expiry, Family, Side, Structure};
     pub use crate::rebuild::storage::{Storage, Volume};
     pub use crate::rebuild::writers::{Profile, Writer};

@@ -35,6 +35,12 @@ pub struct Args {
     /// Also print the grants that publications of partitions need.
     #[arg(long)]
     partitions: bool,
+    /// Also print the grants that a backfill needs if a view reads a dictionary.
+    #[arg(long)]
+    backfill: bool,
+    /// Also print the grants that a rebalance needs.
+    #[arg(long)]
+    rebalance: bool,
     /// Also give the authors' role of each sqlRequests entry the grants that dbt needs.
     #[arg(long)]
     dbt: bool,
@@ -159,6 +165,9 @@ async fn gather(args: &Args) -> Result<Report, Failure> {
         report.statements.extend(for_following(&report.user));
     }
     report.statements.extend(for_other_users(&client, &object, &report.user).await);
+    if args.backfill || args.rebalance {
+        report.statements.extend(for_backfill_and_rebalance(&client, &object, args).await?);
+    }
     if args.placement {
         report.statements.extend(for_placement(&object, &report.user));
     }
@@ -275,6 +284,51 @@ async fn for_other_users(client: &Client, object: &ExtendedCluster, operator: &s
         });
     }
     all
+}
+
+/// Y-12, Y-14: what each `rebuildUser` needs besides.
+async fn for_backfill_and_rebalance(
+    client: &Client,
+    object: &ExtendedCluster,
+    args: &Args,
+) -> Result<Vec<Statement>, Failure> {
+    let reason = |right: &'static str, rule: Rule, why: &'static str| Reason { right, rule: rule.id(), why };
+    let lookups = reason("dictGet", Rule::Y12, "the rebuildUser runs the queries of the views");
+    let flushes = reason(
+        "SYSTEM FLUSH DISTRIBUTED",
+        Rule::Y14,
+        "the rebuildUser sends the inserts that were queued for the old shards",
+    );
+    let rights =
+        Vec::from_iter(args.backfill.then_some(lookups).into_iter().chain(args.rebalance.then_some(flushes)));
+    let mut all = Vec::new();
+    for (entry, added) in object.spec.access.iter().zip(&object.additions().access) {
+        let Some(login) = &added.rebuild_user else { continue };
+        let user = check_user_as_caller(client, object, &login.secret_ref.name).await.ok();
+        all.extend(on_each(
+            object,
+            &Vec::from_iter(entry.databases.iter().filter_map(scope)),
+            user.as_deref(),
+            &rights,
+        ));
+        all.extend(args.rebalance.then(|| Statement {
+            sql: format!(
+                "GRANT REMOTE, CREATE TEMPORARY TABLE ON *.* TO {}",
+                user.as_deref().map_or("<user>".to_owned(), identifier)
+            ),
+            rights: vec![
+                reason("REMOTE", Rule::Y14, "the rebuildUser sends rows to other shards with cluster()"),
+                reason("CREATE TEMPORARY TABLE", Rule::Y14, "an INSERT into a table function needs it"),
+            ],
+            note: None,
+        }));
+    }
+    if all.is_empty() {
+        return Err(
+            "--backfill, --rebalance: no entry of spec.access has a rebuildUser; add one first".into()
+        );
+    }
+    Ok(all)
 }
 
 /// One statement with these rights for each database.

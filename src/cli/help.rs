@@ -30,6 +30,8 @@ const PUBLISH: &[(&str, &str)] = &[
 const REBUILD: &[(&str, &str)] = &[
     ("Change the sorting key while clients insert", "--order-by 'user_id, at'"),
     ("Go back to the old definition, with the rows that arrived since", "--undo"),
+    ("Give the table of a new materialized view its history", "--backfill"),
+    ("Move rows to a new shard", "--rebalance --accept MixedReads"),
 ];
 
 pub(super) fn arranged(command: Command, called: Called) -> Command {

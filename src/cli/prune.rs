@@ -19,7 +19,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-pub(super) const EXIT_CODES: &str = "Exit code: 0 listed or dropped, 1 not confirmed or a confirmed table was kept, 2 not finished yet, 3 could not tell. See docs/guides/prune.md.";
+pub(super) const EXIT_CODES: &str = "Exit code: 0 listed or dropped, 1 not confirmed or a confirmed table was kept, 2 not finished yet, 3 could not tell. See docs/guides/publishing.md.";
 
 /// How long the operator may take to begin, and then to answer for one more table.
 const PATIENCE: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(300));

@@ -17,6 +17,7 @@ use publication_protocol::identity::{RootId, ServerUuid};
 use publication_protocol::ports::ControlTable;
 use publication_protocol::record::Owner;
 use publication_protocol::rule::Rule;
+use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{Readiness, Rebuild, Request, Risk, Wish};
 
 const PAUSE_SECONDS: u64 = 10;
@@ -68,6 +69,8 @@ pub(crate) fn request(
         RebuildRisk::RepeatedInserts => Risk::RepeatedInserts,
         RebuildRisk::Deduplication => Risk::Deduplication,
         RebuildRisk::ChangedColumns => Risk::ChangedColumns,
+        RebuildRisk::LostHistory => Risk::LostHistory,
+        RebuildRisk::MixedReads => Risk::MixedReads,
     };
     let created = object.creation_timestamp().map_or(0, |at| at.0.as_millisecond());
     Ok(Request {
@@ -93,6 +96,11 @@ pub(crate) fn request(
         bytes_per_second: spec.max_bytes_per_second.as_ref().and_then(bytes),
         max_chunk_rows: spec.max_chunk_rows.and_then(|it| it.try_into().ok()),
         manual: spec.cutover == Some(Cutover::Manual),
+        backfill: spec.backfill.as_ref().map(|it| it.keep_partitions.iter().cloned().collect()),
+        rebalance: spec.rebalance.clone().map(|it| TableName {
+            database: it.database.unwrap_or_else(|| spec.database.clone()),
+            table: it.distributed,
+        }),
     })
 }
 
@@ -130,6 +138,10 @@ pub(crate) async fn permit(
         let message = format!("clusterRef: the access entry for database {database} has no rebuildUser; ask the platform to add one");
         Rule::Y1.blocks(ErrorCode::ReferenceDenied, message)
     })?;
+    if request.rebalance.is_some() && cluster.additions().accept.internal_replication_off {
+        let message = "rebalance: without internal_replication, each replica would store every moved row again; turn it on, and remove accept.internalReplicationOff";
+        return Err(Rule::Y14.blocks(ErrorCode::UnsupportedTopology, message));
+    }
     servers.user = Some(connect_rebuild_user(client, cluster, &user.secret_ref.name, asker).await?);
     servers.memory_bytes = checks::limits(cluster).memory_bytes;
     // `grants` lets the operator pause tables only there.
@@ -159,6 +171,8 @@ pub(crate) fn from_record(record: &Rebuild, root: RootId, wish: Wish) -> Request
         bytes_per_second: None,
         max_chunk_rows: None,
         manual: true,
+        backfill: None,
+        rebalance: None,
     }
 }
 

@@ -25,7 +25,7 @@ pub(crate) use evolution::evolve;
 pub(crate) use file::{File, Upload};
 pub(crate) use parameters::{check_values, parameters, placeholders};
 pub(crate) use query::Query;
-pub(crate) use redesign::{Redesign, locate};
+pub(crate) use redesign::{Redesign, distributed_over, locate};
 pub(crate) use route::Route;
 pub(crate) use session::{ELSEWHERE, Login, Session};
 pub(crate) use sources::Sources;

@@ -131,31 +131,48 @@ impl Target {
     }
 }
 
+#[derive(serde::Deserialize)]
+struct Listed {
+    database: String,
+    name: String,
+    engine_full: String,
+}
+
+impl Listed {
+    async fn all(session: &Session, condition: &str) -> Result<Vec<Self>> {
+        let sql = format!(
+            "SELECT database, name, engine_full FROM system.tables WHERE {condition} ORDER BY database, name"
+        );
+        session.rows(&sql, &[]).await
+    }
+
+    /// Database and name of the table that a Distributed table is over.
+    fn local(&self) -> Option<(String, String)> {
+        let engine = Engine::parse(&self.engine_full);
+        engine.text(1).zip(engine.text(2)).filter(|_| engine.name == "Distributed")
+    }
+}
+
 /// Database and name of each table that TABLE or DATABASE.TABLE can mean. A Distributed table stands for its local table.
 pub(crate) async fn locate(
     session: &Session,
     database: Option<&str>,
     name: &str,
 ) -> Result<Vec<(String, String)>> {
-    #[derive(serde::Deserialize)]
-    struct Row {
-        database: String,
-        name: String,
-        engine_full: String,
-    }
     let within = database.map_or("!= 'system'".to_owned(), |database| format!("= {}", literal(database)));
-    let sql = format!(
-        "SELECT database, name, engine_full FROM system.tables \
-         WHERE database {within} AND (name = {0} OR concat(database, '.', name) = {0}) ORDER BY database",
-        literal(name)
-    );
-    let local = |Row { database, name, engine_full }| {
-        let engine = Engine::parse(&engine_full);
-        engine
-            .text(1)
-            .zip(engine.text(2))
-            .filter(|_| engine.name == "Distributed")
-            .unwrap_or((database, name))
-    };
-    Ok(session.rows(&sql, &[]).await?.into_iter().map(local).collect())
+    let condition =
+        format!("database {within} AND (name = {0} OR concat(database, '.', name) = {0})", literal(name));
+    let found = Listed::all(session, &condition).await?;
+    Ok(found.into_iter().map(|it| it.local().unwrap_or((it.database, it.name))).collect())
+}
+
+/// Database and name of each Distributed table over this one.
+pub(crate) async fn distributed_over(
+    session: &Session,
+    database: &str,
+    table: &str,
+) -> Result<Vec<(String, String)>> {
+    let mut found = Listed::all(session, "engine = 'Distributed'").await?;
+    found.retain(|it| it.local() == Some((database.to_owned(), table.to_owned())));
+    Ok(found.into_iter().map(|it| (it.database, it.name)).collect())
 }

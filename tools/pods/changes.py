@@ -10,6 +10,7 @@ from contextlib import suppress
 from altinity import NAMESPACE, RECONCILED_S, Bed
 from beds import SPACE
 from kube import ROOT, check, until
+from kube import run as run_program
 
 FIRST = "chi-db-main-0-0"
 REPEAT = (2, 3)
@@ -142,4 +143,43 @@ def servers_restarted(bed: Bed) -> list[str]:
     return [*seen, check("servers that were not restarted", [it for it in bed.servers() if bed.sql(it, starts) < before], [])]
 
 
-CASES = (replica_added, shard_added, volume_lost, replica_removed, servers_restarted)
+def run_command(bed: Bed, *arguments: str) -> str:
+    login = {"CLICKHOUSE_URL": "http://127.0.0.1:30123", "CLICKHOUSE_USER": "harness", "CLICKHOUSE_PASSWORD": bed.admin}
+    return str(run_program("target/image/publication-operator", *arguments, "--cluster", "platform/analytics", env=bed.env | login))
+
+
+def allow_rebalances(bed: Bed) -> None:
+    """Altinity does not copy SQL users to a new server, so the installation declares both, with what `grants` prints."""
+    password = secrets.token_hex(16)
+    for namespace in (NAMESPACE, "platform"):
+        bed.secret(namespace, "ch-rebuilder", username="rebuilder", password=password)
+    user = [{"op": "add", "path": "/spec/access/0/rebuildUser", "value": {"secretRef": {"name": "ch-rebuilder"}}}]
+    bed.kubectl("-n", "platform", "patch", "pubc", "analytics", "--type=json", "-p", json.dumps(user))
+    grants: dict[str, list[str]] = {}
+    for statement in json.loads(run_command(bed, "grants", "--rebalance", "-o", "json"))["statements"]:
+        grant, _, grantee = statement["sql"].rpartition(" TO ")
+        grants.setdefault(f"{grantee.strip('`')}/grants/query", []).append(grant)
+    secret = {"valueFrom": {"secretKeyRef": {"name": "ch-rebuilder", "key": "password"}}}
+    users = {"rebuilder/password": secret, "rebuilder/networks/ip": ["::/0"], **grants}
+    bed.change(json.dumps({"spec": {"restart": None, "configuration": {"users": users}}}))
+    bed.wait_reconciled()
+
+
+def shard_filled(bed: Bed) -> list[str]:
+    """Altinity adds a shard, and one command fills it"""
+    allow_rebalances(bed)
+    table = create_table(bed, "moved")
+    expected = publish(bed, table)
+    shards = len({shard(server) for server in bed.servers()}) + 1
+    resize(bed, *[1] * shards)
+    bed.wait_reconciled()
+    known = ("pubc", "analytics", "-n", "platform")
+    until("the operator has the new shard", lambda: len(bed.get(*known)["status"]["members"]) == shards or None)
+    bed.kubectl("wait", *known, "--for=condition=Ready", f"--timeout={RECONCILED_S}s")
+    said = run_command(bed, "rebuild", f"shop.{table}", "-n", SPACE, "--rebalance", "--accept", "MixedReads", "--yes", "--timeout", "10m")
+    for at, server in enumerate(bed.servers()):
+        check(f"rows on {server}", rows(bed, server, table), [row for row in expected if int(row.split()[0]) % shards == at])
+    return [said, check_everywhere(bed, table, expected)]
+
+
+CASES = (replica_added, shard_added, volume_lost, replica_removed, servers_restarted, shard_filled)

@@ -26,8 +26,13 @@ pub fn sized(real: usize, tiny: usize) -> usize {
 
 /// Members, control plane, operator. `counted`: the operator goes through the proxies; else straight to the members, as a hand does.
 pub async fn start(name: &str, members: usize, counted: bool) -> Result<Environment> {
-    let mut env =
-        Environment::start(Options { name: format!("bench-{name}"), members, ..Options::default() }).await?;
+    start_shards(name, vec![members], counted).await
+}
+
+pub async fn start_shards(name: &str, replicas: Vec<usize>, counted: bool) -> Result<Environment> {
+    let options =
+        Options { name: format!("bench-{name}"), replicas_by_shard: Some(replicas), ..Options::default() };
+    let mut env = Environment::start(options).await?;
     env.apply_platform().await?;
     if !counted {
         let members = env.cluster.members.iter();

@@ -41,6 +41,8 @@ async fn main() -> Result<()> {
         ("dbt", dbt::measure().boxed_local()),
         ("placement", placement::measure().boxed_local()),
         ("rebuild", rebuild::measure().boxed_local()),
+        ("backfill", rebuild::backfill::measure().boxed_local()),
+        ("rebalance", rebuild::rebalance::measure().boxed_local()),
     ];
     let names = parts.each_ref().map(|(name, _)| *name);
     if let Some(unknown) = chosen.as_deref().filter(|chosen| !names.contains(chosen)) {

@@ -78,12 +78,15 @@ fn settings(cluster: &ClusterSpec, member: &MemberSpec) -> Result<String> {
 fn shards(cluster: &ClusterSpec) -> String {
     let replica =
         |m: &MemberSpec| format!("<replica><host>{}</host><port>{}</port></replica>", m.host, m.tcp_port);
-    let shard = |members: &[MemberSpec]| {
+    let shard = |(at, members): (usize, &[MemberSpec])| {
         let replicas: String = members.iter().map(replica).collect();
         let internal = cluster.internal_replication;
-        format!("<shard><internal_replication>{internal}</internal_replication>{replicas}</shard>")
+        let weight = cluster.weights.get(at).unwrap_or(&1);
+        format!(
+            "<shard><weight>{weight}</weight><internal_replication>{internal}</internal_replication>{replicas}</shard>"
+        )
     };
     let listed = cluster.members.iter().enumerate().filter(|(at, _)| !cluster.unlisted.contains(at));
     let listed: Vec<MemberSpec> = listed.map(|(_, member)| member.clone()).collect();
-    listed.chunk_by(|a, b| a.shard == b.shard).map(shard).collect()
+    listed.chunk_by(|a, b| a.shard == b.shard).enumerate().map(shard).collect()
 }

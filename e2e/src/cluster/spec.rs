@@ -87,6 +87,8 @@ pub struct ClusterSpec {
     pub members: Vec<MemberSpec>,
     /// Members that run, but are not in `remote_servers`.
     pub unlisted: Vec<usize>,
+    /// Of the first shards. The others have weight 1.
+    pub weights: Vec<u32>,
     pub internal_replication: bool,
     /// Whether the harness creates the operator's user and grants it its rights.
     pub publisher: bool,
@@ -126,6 +128,7 @@ impl ClusterSpec {
             keeper_map_prefix: KEEPER_MAP_PREFIX.to_owned(),
             members,
             unlisted: Vec::new(),
+            weights: Vec::new(),
             internal_replication: true,
             publisher: true,
             publisher_password,

@@ -1,6 +1,7 @@
 //! `make demo`: from nothing to a proved publication, and one fault, on one terminal.
 
 mod audit;
+mod backfill;
 mod plugin;
 mod pods;
 mod proof;
@@ -181,12 +182,13 @@ async fn play(ui: &Terminal, slot: &mut Option<Environment>) -> Result<(), Failu
         story::paused_replica(ui, env).await?;
         audit::play(ui, env).await?;
         rollback::play(ui, env).await?;
-        // The scene creates a ClickHouse user and a Secret, which it does only on the demo's own servers.
+        // These scenes need a ClickHouse user and a Secret, which the demo creates only on its own servers.
         let rebuilds = External::from_env()?.is_none();
         if rebuilds {
             rebuild::play(ui, env).await?;
+            backfill::play(ui, env).await?;
         }
-        story::summary(ui, env, 9 + u8::from(rebuilds)).await
+        story::summary(ui, env, if rebuilds { 11 } else { 9 }).await
     };
     told.await.map_err(|error| match env.operators.first() {
         Some(operator) => Failure::with_log(error, operator.log_path(), TAIL_LINES),

@@ -15,7 +15,7 @@ use crate::manifests::{CLUSTER_OBJECT, PLATFORM, condition};
 use crate::paths;
 use crate::writers::{EVENTS, FIRST_ID, Writer, Writers, events};
 
-const TABLE: &str = "shop.events";
+pub(super) const TABLE: &str = "shop.events";
 const ROWS: u64 = 200_000;
 const USER: &str = "rebuilder";
 
@@ -30,25 +30,12 @@ pub async fn play(ui: &Terminal, env: &Environment) -> Result<()> {
         let engine = "ReplicatedMergeTree('/clickhouse/tables/{uuid}/{shard}', '{replica}')";
         cluster.create_table("shop", "events", &format!("({EVENTS}) ENGINE = {engine} ORDER BY id")).await?;
         cluster.sql(0, &format!("INSERT INTO {TABLE} {}", events(ROWS))).await?;
-        let each = cluster.members.iter().map(|it| Writer {
-            client: it.client(),
-            table: TABLE.to_owned(),
-            settings: &[],
-        });
-        // Each insert is a part, which the other replica must fetch in time even on a busy machine.
-        let writers = Writers::start(each.collect(), Duration::from_millis(500));
-        writers.acknowledged(4).await?;
-        Ok(writers)
+        start_writers(env).await
     };
     let said = format!("{} events, and a client on each replica that keeps inserting", grouped(ROWS));
     let writers = ui.step("create and fill", start, |_| said).await?;
 
-    let first = cluster.member(0)?;
-    let (url, (user, password)) = (format!("http://{}", first.http()), first.login());
-    let login =
-        [("CLICKHOUSE_URL", url.as_str()), ("CLICKHOUSE_USER", user), ("CLICKHOUSE_PASSWORD", password)];
-    run_with(ui, env, &["rebuild", "events", "-n", "shop", "--order-by", "user_id,at", "--yes"], &login)
-        .await?;
+    run_as_author(ui, env, &["rebuild", "events", "-n", "shop", "--order-by", "user_id,at", "--yes"]).await?;
 
     writers.acknowledged(4).await?;
     let written = writers.stop().await?;
@@ -79,6 +66,26 @@ pub async fn play(ui: &Terminal, env: &Environment) -> Result<()> {
         written.acknowledged.len()
     ));
     Ok(())
+}
+
+pub(super) async fn start_writers(env: &Environment) -> Result<Writers> {
+    let each = env.cluster.members.iter().map(|it| Writer {
+        client: it.client(),
+        table: TABLE.to_owned(),
+        settings: &[],
+    });
+    // Each insert is a part, which the other replica must fetch in time even on a busy machine.
+    let writers = Writers::start(each.collect(), Duration::from_millis(500));
+    writers.acknowledged(4).await?;
+    Ok(writers)
+}
+
+pub(super) async fn run_as_author(ui: &Terminal, env: &Environment, args: &[&str]) -> Result<()> {
+    let first = env.cluster.member(0)?;
+    let (url, (user, password)) = (format!("http://{}", first.http()), first.login());
+    let login =
+        [("CLICKHOUSE_URL", url.as_str()), ("CLICKHOUSE_USER", user), ("CLICKHOUSE_PASSWORD", password)];
+    run_with(ui, env, args, &login).await
 }
 
 /// The platform team's part.

@@ -76,6 +76,10 @@ impl Absence {
             (terms.partitions.apply() || !kept.partitions.is_empty(), "it restores partitions"),
             (has_references, "the table has references"),
             (terms.distribute_by.is_some(), "it has distributeBy"),
+            (
+                record.generations().iter().any(|it| it.rebalanced),
+                "a rebalance has moved rows between the shards",
+            ),
             (!is_recorded, "the replicas have changed since the table was retained"),
             (
                 cluster.shards().iter().chain(&groups).any(is_lost),

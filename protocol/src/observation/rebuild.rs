@@ -39,6 +39,8 @@ pub struct LookAsk {
     pub others: Vec<TableName>,
     /// Tables of the target's database whose parts are read too.
     pub parts_of: Vec<String>,
+    /// Further tables that are read with their parts.
+    pub sources: Vec<TableName>,
     /// A server that hangs must not delay the others by a whole read timeout.
     pub hurried: bool,
 }
@@ -48,7 +50,7 @@ impl LookAsk {
     pub fn of(names: &Names) -> Self {
         let target = TableName { database: names.database.clone(), table: names.target.clone() };
         let parts_of = vec![names.target.clone(), names.candidate.clone()];
-        Self { target, others: Vec::new(), parts_of, hurried: false }
+        Self { target, others: Vec::new(), parts_of, sources: Vec::new(), hurried: false }
     }
 }
 
@@ -67,13 +69,17 @@ pub struct Server {
     /// Its own clock, read before `running`.
     pub now_seconds: u64,
     pub tables: Vec<Table>,
-    /// The statements of rebuilds that it runs, by query id, with the rows that each has written.
+    /// The statements of rebuilds that it runs, also for another server, by query id, with the rows that each has written.
     pub running: BTreeMap<String, u64>,
 }
 
 impl Server {
     pub(crate) fn table(&self, database: &str, name: &str) -> Option<&Table> {
         self.tables.iter().find(|it| it.name.database == database && it.name.table == name)
+    }
+
+    pub(crate) fn named(&self, name: &TableName) -> Option<&Table> {
+        self.table(&name.database, &name.table)
     }
 
     /// What the replicas of a table have in common: the Keeper path, or else the table on this server.
@@ -249,6 +255,11 @@ impl Table {
     /// How many block numbers below this one are covered by a part.
     pub(crate) fn blocks_below(&self, id: &str, end: u64) -> u64 {
         self.parts_in(id, &(0..end)).iter().map(|part| end.min(part.max_block + 1) - part.min_block).sum()
+    }
+
+    /// A lightweight UPDATE needs this setting. It changes no part, and `system.mutations` does not list it.
+    pub(crate) fn may_have_patches(&self) -> bool {
+        self.has_patches || settings(&self.engine_full).contains_key("enable_block_offset_column")
     }
 
     pub(crate) fn has(&self, mark: Mark) -> bool {

@@ -6,8 +6,8 @@
 use super::chunk::is_border;
 use super::expression::{objection, reads};
 use super::method::{Method, Unit};
-use crate::observation::rebuild::{Both, Mutation, Part, Table};
-use crate::record::rebuild::{Group, Proved, Watermark};
+use crate::observation::rebuild::{Both, Ends, Mutation, Part, Table};
+use crate::record::rebuild::{Checkpoint, Group, Proved, Watermark};
 use crate::sql::marks::settings;
 use std::collections::BTreeSet;
 
@@ -17,23 +17,39 @@ const MUTATIONS_KEPT: usize = 100;
 /// Partitions of the target.
 pub(crate) type Partitions = BTreeSet<String>;
 
-/// Forgets all that was copied. The candidate's rows are unproved from then on, so they are deleted.
-pub(crate) fn void_all(group: &mut Group) {
-    group.copied.clear();
-    group.sliced = None;
-    group.proved = Some(Proved::default());
+/// Forgets all that these linked groups have copied. Their candidates' rows are unproved from then on, so they are deleted.
+pub(crate) fn void_all(groups: &mut [Group]) {
+    for group in groups {
+        group.copied.clear();
+        group.sliced = None;
+        group.checkpoint = None;
+        group.proved = Some(Proved::default());
+    }
 }
 
-/// Has these partitions deleted from the candidate and copied again.
-pub(crate) fn void(group: &mut Group, method: &Method, partitions: &Partitions) {
+/// Has these partitions deleted from the candidates of linked groups, and copied again.
+pub(crate) fn void(groups: &mut [Group], method: &Method, partitions: &Partitions) {
     for id in partitions {
-        group.sliced.take_if(|it| it.partition == *id);
-        let had_rows = group.copied.remove(id).is_some_and(|it| it.end > 0);
-        if had_rows && method.old_partition.is_none() {
-            void_all(group);
-        } else if had_rows {
-            group.proved.get_or_insert_default().void.insert(id.clone());
+        let had_rows = groups.iter().any(|group| group.watermark(id).end > 0);
+        if had_rows && method.of_partition(id).old_partition.is_none() {
+            return void_all(groups);
         }
+        for group in groups.iter_mut() {
+            group.sliced.take_if(|it| it.partition == *id);
+            group.checkpoint = None;
+            group.copied.remove(id);
+            if had_rows {
+                group.proved.get_or_insert_default().void.insert(id.clone());
+            }
+        }
+    }
+}
+
+/// Y-14: before the first slice of any of these groups.
+pub(crate) fn set_checkpoint(groups: &mut [Group]) {
+    for group in groups {
+        let candidate_ends = group.proved.as_ref().map(|it| it.ends.clone()).unwrap_or_default();
+        group.checkpoint = Some(Checkpoint { copied: group.copied.clone(), candidate_ends });
     }
 }
 
@@ -53,12 +69,42 @@ pub(crate) fn is_candidate_intact(group: &Group, method: &Method, new: &Table) -
 }
 
 /// Takes back the slices of a part that has been merged or has lost rows, because their offsets mean nothing any more.
-pub(crate) fn undo_lost_slices(group: &mut Group, method: &Method, Both { old, new }: Both<&Table>) {
-    let Some(sliced) = group.sliced.take_if(|it| it.part_in(old).is_none()) else { return };
-    let is_mixed = sliced.candidate_ends.iter().any(|(id, end)| new.has_part_across(id, *end));
-    if is_mixed && method.mapping.new.merges_rows() {
-        return void(group, method, &[sliced.partition].into());
+/// True if there were any.
+pub(crate) fn undo_lost_slices(groups: &mut [Group], method: &Method, tables: &[Both<&Table>]) -> bool {
+    let each = || groups.iter().zip(tables);
+    let lost =
+        each().filter_map(|(group, its)| group.sliced.as_ref().filter(|it| it.part_in(its.old).is_none()));
+    let lost = Partitions::from_iter(lost.map(|it| it.partition.clone()));
+    if lost.is_empty() {
+        return false;
     }
+    let can_delete = |(group, its): (&Group, &Both<&Table>)| {
+        let own = group.sliced.as_ref().filter(|_| tables.len() == 1).map(|it| &it.candidate_ends);
+        let ends = own.or(group.checkpoint.as_ref().map(|it| &it.candidate_ends));
+        let is_mixed = |ends: &Ends| ends.iter().any(|(id, end)| its.new.has_part_across(id, *end));
+        ends.is_some_and(|ends| !(is_mixed(ends) && method.mapping.new.merges_rows()))
+    };
+    if !each().all(can_delete) {
+        void(groups, method, &lost);
+    } else if let [group] = groups {
+        undo_slices(group);
+    } else {
+        groups.iter_mut().for_each(return_to_checkpoint);
+    }
+    true
+}
+
+fn return_to_checkpoint(group: &mut Group) {
+    let Some(Checkpoint { copied, candidate_ends }) = group.checkpoint.take() else { return };
+    group.sliced = None;
+    group.copied = copied;
+    let proved = group.proved.get_or_insert_default();
+    proved.ends = candidate_ends;
+    proved.is_deleting = true;
+}
+
+fn undo_slices(group: &mut Group) {
+    let Some(sliced) = group.sliced.take() else { return };
     let now = group.watermark(&sliced.partition);
     let Watermark { end, rows, blocks, scanned, .. } = sliced.before;
     group.copied.insert(sliced.partition, Watermark { end, rows, blocks, scanned, ..now });
@@ -69,7 +115,8 @@ pub(crate) fn undo_lost_slices(group: &mut Group, method: &Method, Both { old, n
 
 /// The partitions in which copied and uncopied rows can no longer be told apart.
 pub(crate) fn mixed(group: &Group, method: &Method, old: &Table) -> Partitions {
-    let mixed = group.copied.iter().filter(|(id, done)| !is_border(old, id, done.end, method.unit));
+    let mixed =
+        group.copied.iter().filter(|(id, done)| !is_border(old, id, done.end, method.of_partition(id).unit));
     mixed.map(|(id, _)| id.clone()).collect()
 }
 
@@ -80,7 +127,7 @@ pub(crate) fn changed(group: &Group, old: &Table, before: Option<&Table>, now_se
         let is_kept = |part: &Part| match old.parts_in(id, &(part.min_block..part.max_block + 1)) {
             [] => (1..=now_seconds).contains(&part.expires_seconds),
             // A mutation renames the parts that it does not change.
-            [now] if is_mutated => now.checksum == part.checksum && !may_have_patches(old),
+            [now] if is_mutated => now.checksum == part.checksum && !old.may_have_patches(),
             [now] => now.min_block <= part.min_block && part.max_block <= now.max_block,
             _ => false,
         };
@@ -89,11 +136,6 @@ pub(crate) fn changed(group: &Group, old: &Table, before: Option<&Table>, now_se
         (is_mutated || old.blocks_below(id, done.end) < done.blocks) && !is_harmless()
     };
     group.copied.iter().filter(has_changed).map(|(id, _)| id.clone()).collect()
-}
-
-/// A lightweight UPDATE needs this setting. It changes no part, and `system.mutations` does not list it.
-fn may_have_patches(table: &Table) -> bool {
-    table.has_patches || settings(&table.engine_full).contains_key("enable_block_offset_column")
 }
 
 /// DELETEs of the target that the candidate can repeat.
@@ -114,11 +156,15 @@ impl Replay {
         changed: &Partitions,
         finished: &[Mutation],
     ) -> Option<Self> {
+        // The candidate has other rows than the table that got the DELETE.
+        if method.sharding.is_some() || !method.views.is_empty() {
+            return None;
+        }
         let is_new_in = |it: &Mutation, id: &String| it.block(id) > Some(group.watermark(id).mutation);
         let new = Vec::from_iter(finished.iter().filter(|it| changed.iter().any(|id| is_new_in(it, id))));
         let kept =
             settings(&old.engine_full).get("finished_mutations_to_keep").and_then(|it| it.parse().ok());
-        if new.is_empty() || new.len() >= kept.unwrap_or(MUTATIONS_KEPT) || may_have_patches(old) {
+        if new.is_empty() || new.len() >= kept.unwrap_or(MUTATIONS_KEPT) || old.may_have_patches() {
             return None;
         }
         // It would also delete the rows that were inserted after it.

@@ -89,7 +89,13 @@ impl Chunk {
             for part in old.parts_in(&id, &range) {
                 let rows_max = limit.rows_of(part, old, group.watermark(&id));
                 let blocks = range.start..range.end.min(part.max_block + 1);
-                load += scaled(FULL, part.rows, rows_max);
+                let own_load = scaled(FULL, part.rows, rows_max);
+                // A large part would otherwise wait for ever behind a partition that always has a few new rows.
+                if load < FULL / 2 && load + own_load > FULL && !chunk.ranges.contains_key(&id) {
+                    chunk.ranges.clear();
+                    load = 0;
+                }
+                load += own_load;
                 let may_end_here = unit != Unit::Partition || !chunk.ranges.contains_key(&id);
                 if load > FULL && may_end_here && !chunk.ranges.is_empty() {
                     return Some(chunk);
@@ -110,6 +116,15 @@ impl Chunk {
 
     pub(crate) fn parts<'a>(&'a self, old: &'a Table) -> impl Iterator<Item = &'a Part> {
         self.ranges.iter().flat_map(|(id, range)| old.parts_in(id, range))
+    }
+
+    /// About how many of its rows are not copied yet.
+    pub(crate) fn new_rows(&self, group: &Group, old: &Table) -> u64 {
+        let each = self
+            .ranges
+            .iter()
+            .map(|(id, range)| old.rows_below(id, range.end).saturating_sub(group.watermark(id).rows));
+        each.sum::<u64>().min(self.slice.as_ref().map_or(u64::MAX, |it| it.offsets.end - it.offsets.start))
     }
 
     /// Whether the target still has these rows apart from all others. Then it had when they were read.
@@ -139,7 +154,6 @@ impl Chunk {
             }
             group.copied.insert(id.clone(), after);
         }
-        group.accept_candidate(now.new);
     }
 }
 
@@ -182,4 +196,38 @@ pub(crate) fn left(group: &Group, old: &Table) -> Size {
 /// `value * times / by`, without overflow.
 pub(crate) fn scaled(value: u64, times: u64, by: u64) -> u64 {
     u64::try_from(u128::from(value) * u128::from(times) / u128::from(by.max(1))).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sql::parse::TableName;
+
+    // proves: Y-2
+    #[test]
+    fn a_large_part_is_copied_although_an_earlier_partition_always_has_new_rows() {
+        let size = Size { rows: 100, bytes: u64::MAX };
+        for rows in [100, 1_000] {
+            let mut old = Table::named(TableName { database: "db".into(), table: "events".into() });
+            old.add_part(Part { partition: "b".into(), rows, bytes: rows, ..Part::default() }, 0);
+            let mut group = Group::default();
+            for block in 0..20 {
+                old.add_part(
+                    Part {
+                        partition: "a".into(),
+                        min_block: block,
+                        max_block: block,
+                        rows: 1,
+                        bytes: 1,
+                        ..Part::default()
+                    },
+                    block,
+                );
+                let chunk =
+                    Chunk::next(&group, &old, &old.ends, Unit::Block, Limit { read: size, written: size });
+                chunk.unwrap().commit(&mut group, &old, Both { old: &old, new: &old });
+            }
+            assert_eq!(left(&group, &old).rows, 0, "a part of {rows} rows");
+        }
+    }
 }

@@ -4,6 +4,7 @@
 
 use super::expression::reads;
 use super::mapping::Mapping;
+use super::method::Method;
 use super::side::{Column, Family, Side};
 use crate::observation::rebuild::Both;
 use crate::sql::data_type::type_holds;
@@ -34,13 +35,28 @@ pub enum Scan {
     Uncancelled { key: Vec<Value>, elements: Vec<Value>, sign: Value, keeps_twins: bool },
     /// Of the rows with one old key, the two version columns choose different ones.
     Reordered { key: Vec<Value>, old_version: Value, new_version: Value },
+    /// Y-12: a view gives different rows with one key and the highest version, so the order of the inserts would decide.
+    Unordered { key: Vec<Value>, version: Value },
+    /// Y-12: a row of a view's source has a block number outside of its part, so it could be in two chunks.
+    Renumbered,
 }
 
 impl Scan {
     /// Why the rebuild fails if the scan finds rows.
-    pub(crate) fn finding(&self, mapping: &Mapping, server: &str) -> Finding {
+    pub(crate) fn finding(&self, method: &Method, server: &str) -> Finding {
+        let mapping = &method.mapping;
         let accept = "add Deduplication to spec.accept";
         let why = match self {
+            Self::Renumbered => format!(
+                "{} has attached parts with foreign block numbers; run OPTIMIZE TABLE … FINAL on it while enable_block_number_column is off",
+                mapping.old.name.table
+            ),
+            Self::Unordered { .. } => format!(
+                "a view gives different rows with the same key and version, and the order of their inserts is unknown; use a version that tells them apart, or {accept}"
+            ),
+            Self::Joined { .. } if method.sharding.is_some() => format!(
+                "several shards have rows with the same key; to keep the highest version of each, {accept}"
+            ),
             Self::Joined { .. } if mapping.new.sign().is_some() => {
                 "rows with different old keys would cancel each other, also with Deduplication; keep every column of the old keys".to_owned()
             }

@@ -138,7 +138,7 @@ fn by_position(side: &Side) -> Vec<&Column> {
 fn is_renamed(column: &Column, mapping: &Mapping) -> bool {
     mapping.inserted.iter().any(|it| match &it.source {
         Source::Expression(expression) => reads(expression, &mapping.old.columns).contains(&column),
-        Source::Namesake { .. } => false,
+        Source::Namesake { .. } | Source::Output { .. } => false,
     })
 }
 

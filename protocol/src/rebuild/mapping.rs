@@ -22,6 +22,8 @@ pub enum Source {
     Namesake { data_type: String },
     /// An entry of `spec.columns`.
     Expression(String),
+    /// The result of a view's query that has the same name. The proof leaves it out unless it is repeatable.
+    Output { is_repeatable: bool },
 }
 
 impl Inserted {
@@ -31,7 +33,9 @@ impl Inserted {
             Source::Namesake { data_type } if *data_type == self.column.data_type => {
                 identifier(&self.column.name)
             }
-            Source::Namesake { .. } => cast(&identifier(&self.column.name), &self.column),
+            Source::Namesake { .. } | Source::Output { .. } => {
+                cast(&identifier(&self.column.name), &self.column)
+            }
             Source::Expression(expression) => cast(&format!("({expression})"), &self.column),
         }
     }
@@ -95,12 +99,13 @@ impl Mapping {
                 self.old.column(&column.name).filter(|it| is_float(it) || !is_float(column))
             }
             Some(Source::Expression(expression)) => self.old.column(&bare(expression)?).filter(fits),
+            Some(Source::Output { .. }) => None,
             None => self.origin(self.new.column(&bare(&column.default)?).filter(fits)?),
         }
     }
 
     /// An expression over the candidate's columns, for a row of the target.
-    pub(super) fn on_old(&self, expression: &str) -> String {
+    pub fn on_old(&self, expression: &str) -> String {
         self.on_old_within(expression, &self.new.columns)
     }
 

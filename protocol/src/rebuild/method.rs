@@ -1,9 +1,12 @@
 //! Y-2, Y-5: how the rows of one table are copied into another, or why that cannot be exact.
 
+use super::backfill::history::History;
+use super::backfill::{Feed, prefix_of};
 use super::expression::reads;
 use super::identity::{Identities, Scan};
 use super::inserts::unfilled;
 use super::mapping::Mapping;
+use super::rebalance::Sharding;
 use super::side::{Column, Expiry, Family, Side, Structure};
 use crate::observation::rebuild::{Both, Table};
 use crate::sql::quoting::identifier;
@@ -29,6 +32,7 @@ pub(crate) struct Terms<'a> {
     pub(crate) dropped: &'a [String],
     pub(crate) expressions: &'a BTreeMap<String, String>,
     pub(crate) deduplicates: bool,
+    pub(crate) is_backfill: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,9 +47,30 @@ pub struct Method {
     /// If both tables must have the same number of rows: the TTLs of both, over the columns of each.
     pub counted: Option<Both<Vec<Expiry>>>,
     pub(crate) warnings: Vec<String>,
+    /// Y-12: a backfill has a further method for each view, and each of those has a feed.
+    pub views: Vec<Method>,
+    pub feed: Option<Feed>,
+    pub history: Option<History>,
+    /// Y-14.
+    pub sharding: Option<Sharding>,
 }
 
 impl Method {
+    pub(super) fn new(mapping: Mapping, unit: Unit) -> Self {
+        Self {
+            mapping,
+            unit,
+            scans: Vec::new(),
+            old_partition: None,
+            counted: None,
+            warnings: Vec::new(),
+            views: Vec::new(),
+            feed: None,
+            history: None,
+            sharding: None,
+        }
+    }
+
     pub(crate) fn of(
         tables: Both<&Table>,
         structures: &Both<Structure>,
@@ -54,7 +79,9 @@ impl Method {
         let old = Side::of(tables.old, &structures.old, ErrorCode::TargetInvalid)?;
         let new = Side::of(tables.new, &structures.new, ErrorCode::CandidateInvalid)?;
         let mapping = Mapping::of(old, new, terms.dropped, terms.expressions)?;
-        check_engines(&mapping)?;
+        if !terms.is_backfill {
+            check_engines(&mapping)?;
+        }
         let identities = Identities::of(&mapping, terms.deduplicates);
         let split_scans = identities.split_scans();
         let unfilled = unfilled(&mapping).map(|it| format!("an update can miss its row if it {it}"));
@@ -67,13 +94,25 @@ impl Method {
             _ => Unit::Part,
         };
         Ok(Self {
-            unit,
             scans: [split_scans.unwrap_or_default(), identities.join_scans()].concat(),
             old_partition: old_partition(&mapping).filter(|_| !identities.may_join_partitions()),
             counted,
             warnings: identities.warnings().into_iter().chain(unfilled).collect(),
-            mapping,
+            ..Self::new(mapping, unit)
         })
+    }
+
+    /// This one, and those of the views.
+    pub(crate) fn each(&self) -> impl Iterator<Item = &Self> {
+        [self].into_iter().chain(&self.views)
+    }
+
+    pub(crate) fn copies(&self, partition: &str) -> bool {
+        prefix_of(partition) == self.feed.as_ref().map_or("", |it| &it.prefix)
+    }
+
+    pub(crate) fn of_partition(&self, id: &str) -> &Self {
+        self.views.iter().find(|it| it.copies(id)).unwrap_or(self)
     }
 
     /// Whether no merge changes the row count of either table.
@@ -91,6 +130,15 @@ impl Method {
             && new.merges_rows()
             && self.unit != Unit::Partition
             && new.columns.iter().any(needs_order)
+    }
+
+    /// As SQL over a row of the target.
+    pub fn new_sorting_key(&self) -> Vec<String> {
+        let on_old = |element: &String| match element.strip_suffix(" DESC") {
+            Some(reversed) => self.mapping.on_old(reversed) + " DESC",
+            None => self.mapping.on_old(element),
+        };
+        self.mapping.new.sorting_key.iter().map(on_old).collect()
     }
 
     /// The candidate's new key columns, each with its default as SQL over a row of the target.
@@ -112,7 +160,7 @@ impl Method {
     }
 }
 
-fn check_engines(mapping: &Mapping) -> Result<(), Finding> {
+pub(super) fn check_engines(mapping: &Mapping) -> Result<(), Finding> {
     let Mapping { old, new, .. } = mapping;
     let is_known = old.family == new.family
         || matches!(
@@ -163,10 +211,10 @@ fn counted(mapping: &Mapping) -> Option<Both<Vec<Expiry>>> {
 
 fn old_partition(mapping: &Mapping) -> Option<String> {
     let key = &mapping.old.partition_key;
+    let id = mapping.old.partition_id();
     if key.is_empty() {
-        return Some("'all'".to_owned());
+        return Some(id);
     }
-    let id = format!("partitionId({})", key.join(", "));
     let on_new = mapping.on_new(&id)?;
     Some(if on_new == id && *key == mapping.new.partition_key { "_partition_id".to_owned() } else { on_new })
 }

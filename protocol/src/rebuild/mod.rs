@@ -1,6 +1,7 @@
 //! Y: the decisions of a rebuild that need no port: how the rows are copied and compared, who writes, and what is left.
 #![allow(missing_docs)]
 
+pub(crate) mod backfill;
 pub(crate) mod changes;
 pub(crate) mod chunk;
 mod expression;
@@ -9,6 +10,7 @@ mod inserts;
 mod kafka;
 pub(crate) mod mapping;
 pub(crate) mod method;
+pub(crate) mod rebalance;
 pub(crate) mod side;
 pub(crate) mod storage;
 pub(crate) mod tails;
@@ -25,4 +27,8 @@ pub enum Risk {
     Deduplication,
     /// A writer's inserts would fail on the candidate's columns, or fill the wrong ones.
     ChangedColumns,
+    /// A backfill drops what only the target knows.
+    LostHistory,
+    /// While the shards of a rebalance switch, a query can count moved rows twice or not at all.
+    MixedReads,
 }

@@ -137,6 +137,15 @@ impl Side {
         [self.sorting_key.as_slice(), &self.partition_key].concat()
     }
 
+    /// The id of a row's partition, as SQL.
+    pub(super) fn partition_id(&self) -> String {
+        if self.partition_key.is_empty() {
+            "'all'".to_owned()
+        } else {
+            format!("partitionId({})", self.partition_key.join(", "))
+        }
+    }
+
     /// Whether rows that agree in `key` agree in the expression too.
     pub(super) fn follows_from(&self, expression: &str, key: &[String]) -> bool {
         let is_in_key = |column: &&Column| key.iter().any(|it| bare(it).as_ref() == Some(&column.name));

@@ -43,6 +43,11 @@ impl Storage {
         Ok(())
     }
 
+    /// The size of a backfill's result is unknown, so the margin follows the candidate as it grows.
+    pub(crate) fn allow_for_growth(&mut self) {
+        self.target_bytes = self.target_bytes.max(self.volumes.iter().map(|it| it.used.new).sum());
+    }
+
     pub(crate) fn drop_warning(&self) -> Option<String> {
         (1..self.target_bytes).contains(&self.drop_bytes_max).then(|| {
             format!(

@@ -97,11 +97,7 @@ impl<'a> Inflow<'a> {
             if distance == 0 || !self.is(name, "MergeTree") {
                 continue;
             }
-            let covers = |scope: &DatabaseScope| match scope {
-                DatabaseScope::Name(own) => *own == database,
-                DatabaseScope::Prefix(start) => database.starts_with(start),
-            };
-            if !allowed.iter().any(covers) {
+            if !allowed.iter().any(|scope| scope.covers(&database)) {
                 let message = format!(
                     "target: {database}.{table} feeds it and has to be paused too, but this namespace has no access to {database} with a rebuildUser; the platform grants that in spec.access"
                 );

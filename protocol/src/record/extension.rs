@@ -118,6 +118,9 @@ pub struct Retained {
     /// a rebuild replaced it, so it lacks the rows that were inserted since.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) rebuilt: bool,
+    /// Y-14: its rows are on other shards than those of the table that replaced it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) rebalanced: bool,
 }
 
 impl Extension {

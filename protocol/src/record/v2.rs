@@ -140,6 +140,8 @@ struct Retained {
     placed: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     rebuilt: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    rebalanced: bool,
 }
 
 impl Stored {
@@ -160,6 +162,7 @@ impl Stored {
             partitions: kept.partitions.clone(),
             placed: kept.placed,
             rebuilt: kept.rebuilt,
+            rebalanced: kept.rebalanced,
             until_ms: kept.until_ms,
             identities: kept.identities.iter().map(|identity| identity.as_ref().map(&mut index)).collect(),
         });
@@ -234,6 +237,7 @@ impl TryFrom<Stored> for (Payload, Extension) {
             partitions: kept.partitions,
             placed: kept.placed,
             rebuilt: kept.rebuilt,
+            rebalanced: kept.rebalanced,
             until_ms: kept.until_ms,
             identities: kept.identities.into_iter().map(|index| index.map(generation)).collect(),
         });
@@ -314,6 +318,7 @@ impl Stored {
                 partitions: Vec::new(),
                 placed: !self.others.is_empty(),
                 rebuilt: self.rebuild.is_some(),
+                rebalanced: self.rebuild.is_some() || self.retained.iter().any(|it| it.rebalanced),
                 identities: vec![self.generations.len().checked_sub(1); self.desired.len()],
             });
         }

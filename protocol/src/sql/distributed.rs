@@ -1,6 +1,7 @@
 //! The engine clause of a Distributed table.
 
 use super::parse::{TableName, Token, parenthesised, split_list, tokenize};
+use std::collections::BTreeMap;
 
 /// The name of the engine.
 pub(crate) const ENGINE: &str = "Distributed";
@@ -32,6 +33,26 @@ impl Distributed {
             }
             _ => None,
         }
+    }
+
+    /// The sharding key, if this creates a Distributed table over the target. An error continues "the table …".
+    pub(crate) fn key_over(
+        create_query: &str,
+        target: &TableName,
+        wanted_cluster: &str,
+        macros: &BTreeMap<String, String>,
+    ) -> Result<Vec<Token>, String> {
+        let Self { cluster, local, key } =
+            Self::of_create(create_query).ok_or("is not a Distributed table")?;
+        if local != *target {
+            return Err(format!("is over {}.{}, not over the target,", local.database, local.table));
+        }
+        let cluster =
+            macros.iter().fold(cluster, |text, (name, value)| text.replace(&format!("{{{name}}}"), value));
+        if cluster != wanted_cluster {
+            return Err(format!("uses the cluster {cluster}, not {wanted_cluster},"));
+        }
+        Ok(key.ok_or("has no sharding key")?)
     }
 
     fn of_tokens(tokens: &[Token]) -> Option<Self> {

@@ -45,6 +45,11 @@ pub fn tokenize(text: &str) -> Option<Vec<Token>> {
     lexemes(text, Author::Server).into_iter().map(|lexeme| lexeme.token).collect()
 }
 
+/// The same tokens, each with its place in the text.
+pub(crate) fn spanned(text: &str) -> Vec<(Token, Range<usize>)> {
+    lexemes(text, Author::Server).into_iter().filter_map(|it| Some((it.token?, it.span))).collect()
+}
+
 /// The tokens of a text that a person wrote, which may be cut off anywhere.
 pub(crate) fn lex(text: &str) -> Vec<Token> {
     lexemes(text, Author::Person).into_iter().filter_map(|lexeme| lexeme.token).collect()

@@ -227,6 +227,12 @@ pub enum Rule {
     Y11,
     #[strum(serialize = "X-6")]
     X6,
+    #[strum(serialize = "Y-12")]
+    Y12,
+    #[strum(serialize = "Y-13")]
+    Y13,
+    #[strum(serialize = "Y-14")]
+    Y14,
 }
 
 impl Rule {

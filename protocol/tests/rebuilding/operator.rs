@@ -77,6 +77,8 @@ impl Objects {
             max_pause_ms: self.max_pause_ms,
             bytes_per_second: None,
             manual: false,
+            backfill: None,
+            rebalance: None,
         }
     }
 

@@ -169,6 +169,7 @@ impl Servers {
                     "copied again"
                 });
             }
+            Statement::Flush(table) => panic!("only a rebalance flushes {table:?}"),
             Statement::Kill(query_id) => drop(self.copies.remove(query_id)),
         }
         LocalOutcome::Done
@@ -224,10 +225,13 @@ impl Servers {
                     }
                 }
                 surplus.retain(|_, rows| *rows != 0);
-                surplus.into_keys().map(|partition| Tally { partition, ..Tally::default() }).collect()
+                surplus
+                    .into_iter()
+                    .map(|(partition, rows)| Tally { partition, rows: rows.cast_unsigned(), hash: 0 })
+                    .collect()
             }
             Question::Trial(_) => Vec::new(),
-            Question::Scan { .. } | Question::Values { .. } => {
+            _ => {
                 panic!("two plain tables need no {question:?}")
             }
         })

@@ -229,7 +229,11 @@ impl Site for Ports {
         self
     }
 
-    async fn describe(&self, _: &Names) -> Result<Description, Finding> {
+    async fn output(&self, _: &ServerUuid, query: &str) -> Result<Vec<Column>, u32> {
+        panic!("only a backfill describes {query}")
+    }
+
+    async fn describe(&self, _: &Names, _: &[TableName]) -> Result<Description, Finding> {
         let column = |name: &str, data_type: &str| Column {
             name: name.into(),
             data_type: data_type.into(),
@@ -250,7 +254,7 @@ impl Site for Ports {
         Vec::new()
     }
 
-    async fn hidden_changes(&self, _: &Names, _: u64) -> Result<Vec<Logged>, Finding> {
+    async fn hidden_changes(&self, _: &Names, _: &[TableName], _: u64) -> Result<Vec<Logged>, Finding> {
         let query =
             RunningQuery { head: format!("ALTER TABLE db.{TARGET} DROP PART ?"), ..RunningQuery::default() };
         let count = self.with(|_, servers| servers.logged_drops);

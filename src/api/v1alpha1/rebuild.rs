@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 pub(crate) const REBUILD_FINALIZER: &str = "clickhouse.dpone.dev/rebuild";
 pub(crate) const REBUILD_WRITERS_MAX: usize = 16;
 
-/// One rebuild. `suspend`, `cutover`, `maxPauseSeconds`, `maxBytesPerSecond`, `maxChunkRows` and `accept` can be changed while it runs. Delete the object to cancel it.
+/// One rebuild. `suspend`, `cutover`, `maxPauseSeconds`, `maxBytesPerSecond`, `maxChunkRows`, `accept` and `backfill.keepPartitions` can be changed while it runs. Delete the object to cancel it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, CustomResource, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[kube(
@@ -41,16 +41,19 @@ pub(crate) const REBUILD_WRITERS_MAX: usize = 16;
 )]
 #[x_kube(validation = Rule::new(
     "self.clusterRef == oldSelf.clusterRef && self.database == oldSelf.database && self.target == oldSelf.target && \
-     self.candidate == oldSelf.candidate && [has(self.dropColumns), has(self.columns), has(self.checks), has(self.retain)] == \
-     [has(oldSelf.dropColumns), has(oldSelf.columns), has(oldSelf.checks), has(oldSelf.retain)]"
+     self.candidate == oldSelf.candidate && [has(self.dropColumns), has(self.columns), has(self.checks), has(self.retain), has(self.backfill), has(self.rebalance)] == \
+     [has(oldSelf.dropColumns), has(oldSelf.columns), has(oldSelf.checks), has(oldSelf.retain), has(oldSelf.backfill), has(oldSelf.rebalance)]"
 ).message(
-    "spec: only suspend, cutover, maxPauseSeconds, maxBytesPerSecond, maxChunkRows and accept can change: create a new TableRebuild for the rest"
+    "spec: only suspend, cutover, maxPauseSeconds, maxBytesPerSecond, maxChunkRows, accept and backfill.keepPartitions can change: create a new TableRebuild for the rest"
 ))]
 #[x_kube(validation = Rule::new("self.candidate.startsWith(self.target + '__pub_')").field_path(".candidate").message(
     "candidate: must begin with the target's name followed by '__pub_' (A-8): create the empty table as TARGET__pub_SUFFIX"
 ))]
 #[x_kube(validation = Rule::new("!has(self.retain) || self.retain.seconds > 0").field_path(".retain").message(
     "retain: a rebuild keeps the table that it replaces (Y-8): give at least 1 second, or omit retain"
+))]
+#[x_kube(validation = Rule::new("!has(self.backfill) || !(has(self.rebalance) || has(self.columns))").field_path(".backfill").message(
+    "backfill: the views give the rows their values and their shard (Y-12): leave out columns and rebalance"
 ))]
 pub(crate) struct TableRebuildSpec {
     /// The PublicationCluster. The access entry of this namespace and database must have a `rebuildUser`.
@@ -75,6 +78,13 @@ pub(crate) struct TableRebuildSpec {
     #[schemars(extend("maxProperties" = 256, "additionalProperties" = {"type": "string", "minLength": 1, "maxLength": 4096}))]
     #[x_kube(validation = rules::immutable("columns", "create a new TableRebuild"))]
     pub columns: BTreeMap<String, String>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backfill: Option<Backfill>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(validation = rules::immutable("rebalance", "create a new TableRebuild"))]
+    pub rebalance: Option<Rebalance>,
     /// If the switch has not begun this long after inserts were paused, the operator lets them in again and tries later. Defaults to 10.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 600))]
@@ -97,7 +107,7 @@ pub(crate) struct TableRebuildSpec {
     pub suspend: bool,
     /// Risks that would otherwise block the rebuild.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = 4))]
+    #[schemars(length(max = 6))]
     pub accept: Vec<RebuildRisk>,
     /// Tests that the candidate must pass when it has caught up, before inserts are paused.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -108,6 +118,28 @@ pub(crate) struct TableRebuildSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = rules::immutable("retain", "create a new TableRebuild"))]
     pub retain: Option<Retain>,
+}
+
+/// Fills the candidate from the materialized views that write to the target, instead of from the target's rows.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Backfill {
+    /// Partitions of the target that are copied as they are and get no recomputed rows, each by its `partition_id` in `system.parts`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 3000), inner(length(min = 1, max = 200)))]
+    pub keep_partitions: Vec<String>,
+}
+
+/// Sends each row to the shard that a Distributed table selects. It needs `MixedReads` in `accept`.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Rebalance {
+    /// A Distributed table over the target, which every server has.
+    #[schemars(length(min = 1, max = 200))]
+    pub distributed: String,
+    /// Its database. Defaults to that of the target.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 200))]
+    pub database: Option<String>,
 }
 
 /// `Automatic` (the default) switches as soon as the copy has caught up. `Manual` stays caught up until you change it to `Automatic`.
@@ -121,13 +153,16 @@ pub(crate) enum Cutover {
 
 /// `LostInserts`: writers that get no error lose the rows of the pause. `RepeatedInserts`: a writer's retry may double rows.
 /// `Deduplication`: the new table merges or hides rows that the old one keeps apart. `ChangedColumns`: inserts of the last hour, or a view,
-/// would not fit the new columns.
+/// would not fit the new columns. `LostHistory`: a backfill drops keys or lowers totals. `MixedReads`: while the shards of a rebalance
+/// switch, a query can count moved rows twice or not at all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub(crate) enum RebuildRisk {
     LostInserts,
     RepeatedInserts,
     Deduplication,
     ChangedColumns,
+    LostHistory,
+    MixedReads,
 }
 
 /// `Pending`: the target has not been touched. `Verifying`: the operator scans the keys of all rows. `CaughtUp`: it copies new rows as they
@@ -169,7 +204,7 @@ pub(crate) struct TableRebuildStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub publication: Option<String>,
-    /// Rows that are in the candidate.
+    /// Rows that are in the candidate. A backfill counts the rows of its sources, once for each view.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rows_copied: Option<i64>,
     /// Rows of the target that are not copied yet.
@@ -202,6 +237,9 @@ pub(crate) struct TableRebuildStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     pub pause_milliseconds: Vec<i64>,
+    /// For at most this long, some servers of a rebalance had switched and others had not.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mixed_reads_milliseconds: Option<i64>,
     /// How many inserts of each user got error 252 or 741 because of a pause, by the query logs. Each retry counts again.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = REBUILD_WRITERS_MAX))]

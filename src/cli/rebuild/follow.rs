@@ -1,7 +1,9 @@
 //! Shows a rebuild until it ends or needs a person.
 
 use super::find::Scene;
-use crate::api::{ConditionType, Outcome, RebuildPhase, TableRebuild, TableRebuildStatus, Word};
+use crate::api::{
+    ConditionType, Outcome, RebuildPhase, TableRebuild, TableRebuildSpec, TableRebuildStatus, Word,
+};
 use crate::cli::output::size;
 use crate::cli::output::{Format, screen, tell};
 use crate::cli::publish::{Line, draw};
@@ -38,9 +40,9 @@ pub(super) async fn follow(scene: &Scene<'_>, mut object: TableRebuild) -> Resul
     }
     let status = current(&object).cloned().unwrap_or_default();
     let (code, text) = match (status.outcome, &status.retained_table) {
-        (Some(Outcome::Succeeded), _) => (0, switched(scene, &status)),
+        (Some(Outcome::Succeeded), _) => (0, switched(scene, &object.spec, &status)),
         (Some(Outcome::Failed), Some(_)) => {
-            (REFUSED, format!("{}\nFailed: {}", switched(scene, &status), problem(&status)))
+            (REFUSED, format!("{}\nFailed: {}", switched(scene, &object.spec, &status), problem(&status)))
         }
         (Some(Outcome::Failed), None) => (
             REFUSED,
@@ -188,8 +190,12 @@ pub(super) fn problem(status: &TableRebuildStatus) -> String {
     let message = ready(status).map(|it| it.message.as_str()).unwrap_or_default();
     let Some(error) = &status.error else { return message.to_owned() };
     let remedy = error.remedy.as_ref().map(|remedy| format!("\n{remedy}")).unwrap_or_default();
-    let options =
-        [("accept", "--accept"), ("maxPauseSeconds", "--max-pause"), ("dropColumns", "--drop-column")];
+    let options = [
+        ("accept", "--accept"),
+        ("maxPauseSeconds", "--max-pause"),
+        ("dropColumns", "--drop-column"),
+        ("backfill.keepPartitions", "--keep-partitions"),
+    ];
     let named = options.iter().filter(|(field, _)| message.contains(field) || remedy.contains(field));
     let options: String =
         named.map(|(field, option)| format!("\nThe option for spec.{field} is {option}.")).collect();
@@ -228,14 +234,22 @@ fn figures(status: &TableRebuildStatus) -> String {
     )
 }
 
-fn switched(scene: &Scene<'_>, status: &TableRebuildStatus) -> String {
-    let pauses = status.pause_milliseconds.iter().map(|ms| seconds(Duration::from_millis(ms.unsigned_abs())));
+fn switched(scene: &Scene<'_>, spec: &TableRebuildSpec, status: &TableRebuildStatus) -> String {
+    let shown = |ms: &i64| seconds(Duration::from_millis(ms.unsigned_abs()));
+    let (has, more) = if spec.backfill.is_some() {
+        ("the rows of its views on every replica", String::new())
+    } else if let Some(mixed) = status.mixed_reads_milliseconds.as_ref().map(shown) {
+        ("each row on its shard", format!("\nReads across shards could be wrong for at most {mixed}."))
+    } else {
+        (
+            "its new definition on every replica",
+            format!(" To go back and keep all rows: {} --undo", scene.command()),
+        )
+    };
     format!(
-        "{} has its new definition on every replica. Inserts were paused for {}.\n\
-         The old table is retained as {}. To go back and keep all rows: {} --undo",
+        "{} has {has}. Inserts were paused for {}.\nThe old table is retained as {}.{more}",
         scene.table.name(),
-        pauses.collect::<Vec<_>>().join(" and "),
+        Vec::from_iter(status.pause_milliseconds.iter().map(shown)).join(" and "),
         status.retained_table.as_deref().unwrap_or_default(),
-        scene.command()
     )
 }

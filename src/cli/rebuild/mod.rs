@@ -25,14 +25,15 @@ use std::time::Duration;
 pub(super) const EXIT_CODES: &str = "Exit code: 0 Succeeded or done as asked, 1 Failed, refused or not confirmed, 2 not finished yet, 3 could not tell or interrupted, 4 Blocked. See docs/guides/rebuild.md.";
 
 const CHANGE: &str = "The new definition";
+const ROWS: &str = "Backfill and rebalance";
 const PACE: &str = "For a new or a running rebuild";
 const CONTROL: &str = "For a running rebuild";
 
 #[derive(Debug, clap::Args)]
 #[command(
-    group = ArgGroup::new("change").multiple(true).args(["order_by", "partition_by", "engine", "definition", "drop_column", "set", "undo"]),
+    group = ArgGroup::new("change").multiple(true).args(["order_by", "partition_by", "engine", "definition", "drop_column", "set", "undo", "backfill", "rebalance"]),
     group = ArgGroup::new("control").multiple(true).args(["suspend", "resume", "switch", "cancel", "lift"]).conflicts_with("change"),
-    group = ArgGroup::new("pace").multiple(true).args(["accept", "max_pause", "max_bytes_per_second", "max_chunk_rows", "manual", "suspend", "resume", "switch"]),
+    group = ArgGroup::new("pace").multiple(true).args(["accept", "keep_partitions", "max_pause", "max_bytes_per_second", "max_chunk_rows", "manual", "suspend", "resume", "switch"]),
     mut_args = Connection::always,
 )]
 pub(super) struct Args {
@@ -80,8 +81,17 @@ pub(super) struct Args {
     /// The value of a column of the new table, as SQL over the old row, such as 'user_id=uid'. Repeatable.
     #[arg(long, value_name = "COLUMN=SQL", value_parser = assignment, help_heading = CHANGE)]
     set: Vec<(String, String)>,
+    /// Fill the table anew from the materialized views that write to it.
+    #[arg(long, conflicts_with_all = ["set", "undo", "rebalance"], help_heading = ROWS)]
+    backfill: bool,
+    /// Partitions that a backfill keeps as they are, by their ids. A running backfill adds them to its list.
+    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = Text::new(), help_heading = ROWS)]
+    keep_partitions: Vec<String>,
+    /// Move each row to the shard that the Distributed table selects. If several are over the table, pass one of them as the target.
+    #[arg(long, conflicts_with = "undo", help_heading = ROWS)]
+    rebalance: bool,
     /// A risk that would otherwise block the rebuild. Repeat it, or separate risks with commas.
-    #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = ["LostInserts", "RepeatedInserts", "Deduplication", "ChangedColumns"], help_heading = PACE)]
+    #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = ["LostInserts", "RepeatedInserts", "Deduplication", "ChangedColumns", "LostHistory", "MixedReads"], help_heading = PACE)]
     accept: Vec<String>,
     /// Let inserts in again and try later, if the switch has not begun this long after they were paused. Defaults to 10s.
     #[arg(long, value_name = "DURATION", value_parser = pause, help_heading = PACE)]
@@ -141,6 +151,10 @@ async fn rebuild(args: &Args) -> Result<u8, Stop> {
         return scene.unless_interrupted(lift::lift(&scene)).await;
     }
     let (name, command) = (scene.table.name(), scene.command());
+    let follows_a_backfill = !args.has_change() && scene.latest.iter().any(|it| it.spec.backfill.is_some());
+    if !(args.keep_partitions.is_empty() || args.backfill || follows_a_backfill) {
+        return Err(Stop::Refused("--keep-partitions needs --backfill, or a running backfill".to_owned()));
+    }
     let mut object = match (&scene.latest, args.has_change()) {
         (Some(running), true) if !has_ended(running) => {
             return Err(Stop::Refused(format!(
@@ -152,7 +166,7 @@ async fn rebuild(args: &Args) -> Result<u8, Stop> {
         (Some(object), false) => object.clone(),
         (None, false) => {
             return Err(Stop::Refused(format!(
-                "namespace {} has no rebuild of {name}. To start one, pass --order-by, --partition-by, --engine or --definition",
+                "namespace {} has no rebuild of {name}. To start one, pass --order-by, --partition-by, --engine, --definition, --backfill or --rebalance",
                 scene.namespace
             )));
         }
@@ -183,6 +197,8 @@ impl Args {
         parts.iter().any(|part| part.is_some())
             || self.definition.is_some()
             || self.undo
+            || self.backfill
+            || self.rebalance
             || !self.drop_column.is_empty()
             || !self.set.is_empty()
     }
@@ -197,7 +213,12 @@ impl Args {
             Ok(bytes) => json!(bytes),
             Err(_) => json!(format!("{}Mi", bytes >> 20)),
         };
+        let kept =
+            object.spec.backfill.iter().flat_map(|it| &it.keep_partitions).chain(&self.keep_partitions);
+        let kept =
+            (!self.keep_partitions.is_empty()).then(|| json!({"keepPartitions": BTreeSet::from_iter(kept)}));
         let fields = [
+            ("backfill", kept.or(self.backfill.then(|| json!({})))),
             ("accept", (!self.accept.is_empty()).then(|| json!(accepted))),
             ("maxPauseSeconds", self.max_pause.map(Value::from)),
             ("maxBytesPerSecond", self.max_bytes_per_second.map(quantity)),

@@ -3,14 +3,14 @@
 use super::cancel::{UUIDS_ANNOTATION, cancel};
 use super::find::Scene;
 use super::follow::{POLL, current, is_suspended, problem};
-use crate::api::{self, TableRebuild, TableRebuildStatus};
+use crate::api::{self, Rebalance, TableRebuild, TableRebuildStatus};
 use crate::cli::confirm;
 use crate::cli::output::size;
 use crate::cli::publish::{self, discard};
 use crate::cli::submit::{Stop, labelled, note};
 use crate::cli::target::{published, uuid};
 use crate::kubernetes::writes::strict_post;
-use crate::loader::{Candidate, Redesign, Route, Session, Target};
+use crate::loader::{Candidate, Redesign, Route, Session, Target, distributed_over};
 use k8s_openapi::jiff::Timestamp;
 use kube::Resource;
 use publication_protocol::identity::{CANDIDATE_INFIX, Names};
@@ -30,6 +30,9 @@ pub(super) async fn start(scene: &Scene<'_>, checks: Vec<Value>) -> Result<Table
     Names::of_either("cluster", &table.database, &table.target, &name)
         .map_err(|why| Stop::Refused(why.to_string()))?;
     let mut manifest = manifest(scene, &name, &random[..8], checks);
+    if args.rebalance {
+        manifest["spec"]["rebalance"] = json!(scene.unless_interrupted(distributed(scene, session)).await?);
+    }
     let text = args.definition.as_deref().map(|file| publish::read("--definition", file)).transpose()?;
     let (target, definition) = scene
         .unless_interrupted(async {
@@ -63,7 +66,12 @@ pub(super) async fn start(scene: &Scene<'_>, checks: Vec<Value>) -> Result<Table
             return Err(stop);
         }
     };
-    note(&format!("Rebuilding {} changes its definition:\n  {}", table.name(), difference.join("\n  ")));
+    if !difference.is_empty() {
+        note(&format!("Rebuilding {} changes its definition:\n  {}", table.name(), difference.join("\n  ")));
+    }
+    if let Some(Rebalance { distributed, .. }) = &object.spec.rebalance {
+        note(&format!("Each row of {} goes to the shard that {distributed} selects.", table.name()));
+    }
     let agreed = async {
         note(&survey(&checked(scene, &object).await?, &object));
         consent(scene).await
@@ -144,6 +152,29 @@ async fn design(
     Ok((target, sql))
 }
 
+/// Y-14: the Distributed table that the command names, or else the only one over the target.
+async fn distributed(scene: &Scene<'_>, session: &Session) -> Result<Rebalance, Stop> {
+    let (table, given) = (&scene.table, &scene.args.target);
+    let all = distributed_over(session, &table.database, &table.target).await?;
+    let shown = |(database, name): &(String, String)| format!("{database}.{name}");
+    let named = all.iter().find(|it| it.1 == *given || shown(it) == *given);
+    match (named, all.as_slice()) {
+        (Some((database, name)), _) | (None, [(database, name)]) => Ok(Rebalance {
+            distributed: name.clone(),
+            database: (*database != table.database).then(|| database.clone()),
+        }),
+        (None, []) => Err(Stop::Refused(format!(
+            "--rebalance: no Distributed table is over {}. Create one with the sharding key that the rows are to follow",
+            table.name()
+        ))),
+        _ => Err(Stop::Refused(format!(
+            "--rebalance: several Distributed tables are over {}. Name one of them instead: {}",
+            table.name(),
+            Vec::from_iter(all.iter().map(shown)).join(", ")
+        ))),
+    }
+}
+
 /// Y-10: the table that the live one has replaced in a rebuild.
 fn replaced_table<'a>(scene: &'a Scene<'_>) -> Result<&'a str, Stop> {
     let all = published(&scene.publications);
@@ -165,7 +196,7 @@ fn replaced_table<'a>(scene: &'a Scene<'_>) -> Result<&'a str, Stop> {
 fn compare(scene: &Scene<'_>, old: &Target, new: &Target) -> Result<Vec<String>, Stop> {
     let (args, mut difference) = (scene.args, old.difference(new)?);
     difference.extend(args.set.iter().map(|(column, value)| format!("copied rows get {column} = {value}")));
-    if difference.is_empty() {
+    if difference.is_empty() && !args.backfill && !args.rebalance {
         return Err(Stop::Refused(format!("{} has this definition already", old.shown())));
     }
     let lost = old.columns_lost_in(new);
@@ -205,6 +236,14 @@ async fn checked(scene: &Scene<'_>, object: &TableRebuild) -> Result<TableRebuil
             .await?
             .ok_or_else(|| Stop::Refused("the TableRebuild was deleted".to_owned()))?;
         match current(&now) {
+            // Each of the two always has a warning. An operator that does not know them would only copy the table.
+            Some(status)
+                if is_suspended(status)
+                    && status.warnings.is_empty()
+                    && (scene.args.backfill || scene.args.rebalance) =>
+            {
+                return Err(Stop::Refused("the operator is too old for this option; upgrade it".to_owned()));
+            }
             Some(status) if is_suspended(status) => return Ok(status.clone()),
             Some(status) if status.outcome.is_some() => {
                 let writers: String =

@@ -7,10 +7,9 @@ use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::ports::{ReadFailure, Silence};
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{Look, LookAsk, Part, Server, Table};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-type PartRow = (String, String, u64, u64, u64, u64, u64, u64, u64, u8);
+type PartRow = (String, String, String, u64, u64, u64, u64, u64, u64, u64, u8);
 
 const HURRIED: Duration = Duration::from_secs(3);
 
@@ -30,25 +29,36 @@ async fn one(connection: &Connection, endpoint: &Endpoint, ask: &LookAsk) -> Res
     let running = stack.rows::<(String, u64)>()?.into_iter().collect();
     let tables: Vec<(String, String, String, String, String, String)> = stack.rows()?;
     let replicated: Vec<(String,)> = stack.rows()?;
-    let paths: BTreeMap<String, String> = stack.rows::<(_, _)>()?.into_iter().collect();
+    let paths: Vec<(String, String, String)> = stack.rows()?;
     let parts: Vec<PartRow> = stack.rows()?;
-    let mutations: Vec<(String, u8, u64)> = stack.rows()?;
+    let mutations: Vec<(String, String, u8, u64)> = stack.rows()?;
     let table = |(database, name, uuid, engine, engine_full, create_query): (String, String, _, _, _, _)| {
-        let is_own = |table: &String| database == ask.target.database && *table == name;
-        let mutations = mutations.iter().find(|(table, ..)| is_own(table));
+        let is_own = |of: &String, table: &String| *of == database && *table == name;
+        let mutations = mutations.iter().find(|(of, table, ..)| is_own(of, table));
         let mut table = Table {
             uuid,
             engine,
             engine_full,
             create_query,
-            keeper_path: paths.get(&name).filter(|_| database == ask.target.database).cloned(),
+            keeper_path: paths.iter().find(|(of, table, _)| is_own(of, table)).map(|(.., path)| path.clone()),
             in_replicated_database: replicated.iter().any(|it| it.0 == database),
-            mutating: mutations.is_some_and(|(_, all_done, _)| *all_done == 0),
+            mutating: mutations.is_some_and(|(.., all_done, _)| *all_done == 0),
             foreign_mutation: mutations.map_or(0, |(.., foreign)| *foreign),
             ..Table::named(TableName { database: database.clone(), table: name.clone() })
         };
-        for (_, partition, min_block, max_block, version, rows, bytes, checksum, expires_seconds, masked) in
-            parts.iter().filter(|it| is_own(&it.0)).cloned()
+        for (
+            _,
+            _,
+            partition,
+            min_block,
+            max_block,
+            version,
+            rows,
+            bytes,
+            checksum,
+            expires_seconds,
+            masked,
+        ) in parts.iter().filter(|(of, table, ..)| is_own(of, table)).cloned()
         {
             table.add_part(
                 Part {

@@ -1,5 +1,6 @@
 //! Y: the port of a rebuild. Whatever evaluates an author's expressions runs as the `rebuildUser`, and the rest as the operator.
 
+mod description;
 mod pinned;
 
 pub(crate) use super::sql::rebuild::late_rows;
@@ -26,8 +27,8 @@ use publication_protocol::identity::{Names, Random, ServerUuid};
 use publication_protocol::ports::{Catalog, ControlTable, Ddl, Environment, ReadFailure, Silence};
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
-    Background, Both, Change, Column, Description, Effort, Logged, Method, Mutation, Order, Profile,
-    QUERY_PREFIX, Question, Site, Statement, Storage, Structure, Tally, View, Volume, Writer, Writes,
+    Background, Both, Change, Column, Description, Effort, Logged, Method, Mutation, Order, QUERY_PREFIX,
+    Question, Site, Statement, Tally, View, Writer, Writes,
 };
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -69,6 +70,17 @@ struct TallyRow {
 
 impl Read for TallyRow {
     const OF: &'static str = "the comparison of two tables";
+}
+
+#[derive(Row, Deserialize)]
+struct OutputRow {
+    name: String,
+    #[serde(rename = "type")]
+    data_type: String,
+}
+
+impl Read for OutputRow {
+    const OF: &'static str = "the columns of a view's query";
 }
 
 impl Servers<'_> {
@@ -139,24 +151,29 @@ impl Servers<'_> {
             .collect())
     }
 
-    async fn describe_at(&self, endpoint: &Endpoint, names: &Names) -> Result<Description, ReadFailure> {
-        let mut stack = Stack::read(&self.connection, endpoint, &sql::describe(names)).await?;
-        let tables = Both { old: &names.target, new: &names.candidate };
-        let structures = structures(&mut stack, tables)?;
-        let storage = vec![storage(&mut stack, tables, endpoint)?];
-        let ignores_view_errors = stack.rows::<(u8,)>()? != [(0,)];
-        let profiles = vec![Profile { version: stack.version.clone(), ignores_view_errors }];
-        let mut found = Description { profiles, structures, storage, hides_rows: false };
-        found.hides_rows = !stack.rows::<(String,)>()?.is_empty();
-        let query =
-            sql::hidden_rows(&TableName { database: names.database.clone(), table: names.target.clone() });
-        // An insert or a merge between the two counts looks the same, but not several times in a row.
-        for _ in 0..5 {
-            found.hides_rows = found.hides_rows
-                && !self
-                    .tallies(endpoint, &query, Effort::default(), &[("apply_deleted_mask", "0")])
-                    .await?
-                    .is_empty();
+    async fn describe_at(
+        &self,
+        endpoint: &Endpoint,
+        names: &Names,
+        others: &[TableName],
+    ) -> Result<Description, ReadFailure> {
+        let both = Both { old: &names.target, new: &names.candidate }
+            .map(|it| TableName { database: names.database.clone(), table: it.clone() });
+        let all = [&[both.old.clone(), both.new.clone()], others].concat();
+        let mut stack = Stack::read(&self.connection, endpoint, &sql::describe(names, &all)).await?;
+        let mut found = description::of(&mut stack, &both, others, endpoint)?;
+        let policies: Vec<(String, String)> = stack.rows()?;
+        for name in all.iter().filter(|it| **it != both.new) {
+            let mut hides_rows = policies.iter().any(|(database, table)| {
+                *database == name.database && (table.is_empty() || *table == name.table)
+            });
+            let (query, unmasked) = (sql::hidden_rows(name), [("apply_deleted_mask", "0")]);
+            // An insert or a merge between the two counts looks the same, but not several times in a row.
+            for _ in 0..5 {
+                hides_rows = hides_rows
+                    && !self.tallies(endpoint, &query, Effort::default(), &unmasked).await?.is_empty();
+            }
+            found.hides_rows |= hides_rows;
         }
         Ok(found)
     }
@@ -195,6 +212,7 @@ impl Servers<'_> {
                 all.extend(pinned::deleting());
                 (user, rows::delete(method, deletion, &order.server, *until_seconds), timeouts.mutation)
             }
+            Statement::Flush(table) => (user, sql::flush(table), FLUSH_WAIT),
             // Unlike KILL QUERY, taking over the query's id needs no grant.
             Statement::Kill(query_id) => {
                 all = vec![("query_id", query_id.clone()), on("replace_running_query", true)];
@@ -230,8 +248,23 @@ impl Site for Servers<'_> {
         &self.catalog
     }
 
-    async fn describe(&self, names: &Names) -> Result<Description, Finding> {
-        let (all, failures) = self.connection.at_each(|endpoint| self.describe_at(endpoint, names)).await;
+    async fn output(&self, server: &ServerUuid, query: &str) -> Result<Vec<Column>, u32> {
+        let endpoint = self.connection.endpoint_of(server).await.ok_or(0_u32)?;
+        let user = self.user.as_ref().ok_or(code(ReadFailure::Credentials))?;
+        let limits = QueryLimits { time: LONG, memory_bytes: self.memory_bytes };
+        let rows = user
+            .read_long(endpoint, &sql::output(query), limits, pinned::describing())
+            .await
+            .map_err(code)?;
+        Ok(rows
+            .into_iter()
+            .map(|OutputRow { name, data_type }| Column { name, data_type, ..Column::default() })
+            .collect())
+    }
+
+    async fn describe(&self, names: &Names, others: &[TableName]) -> Result<Description, Finding> {
+        let (all, failures) =
+            self.connection.at_each(|endpoint| self.describe_at(endpoint, names, others)).await;
         if let Some((endpoint, failure)) = failures.first() {
             return Err(read_failure(endpoint, *failure));
         }
@@ -253,8 +286,13 @@ impl Site for Servers<'_> {
         .await
     }
 
-    async fn hidden_changes(&self, names: &Names, since_seconds: u64) -> Result<Vec<Logged>, Finding> {
-        let each = self.logged(|| sql::hidden_changes(&names.target, since_seconds)).await?;
+    async fn hidden_changes(
+        &self,
+        names: &Names,
+        sources: &[TableName],
+        since_seconds: u64,
+    ) -> Result<Vec<Logged>, Finding> {
+        let each = self.logged(|| sql::hidden_changes(&names.target, sources, since_seconds)).await?;
         let logged = |(database, head, verb, partitions, count): (_, _, String, _, _)| Logged {
             query: RunningQuery { database, head, ..RunningQuery::default() },
             verb: verb.trim().to_owned(),
@@ -350,8 +388,12 @@ impl Site for Servers<'_> {
         effort: Effort,
     ) -> Result<Vec<Tally>, u32> {
         let endpoint = self.connection.endpoint_of(server).await.ok_or(0_u32)?;
-        let more: &[_] = if matches!(question, Question::Trial(_)) { &pinned::DETERMINISTIC } else { &[] };
-        self.tallies(endpoint, &rows::ask(method, &question), effort, more).await.map_err(code)
+        let more: &[_] = if matches!(question, Question::Trial(_) | Question::Call(_)) {
+            &pinned::DETERMINISTIC
+        } else {
+            &[]
+        };
+        self.tallies(endpoint, &rows::ask(method, server, &question), effort, more).await.map_err(code)
     }
 
     async fn count(&self, server: &ServerUuid, table: &TableName) -> Result<u64, u32> {
@@ -379,44 +421,6 @@ impl Site for Servers<'_> {
     fn is_interrupted(&self) -> bool {
         (self.is_interrupted)()
     }
-}
-
-fn structures(stack: &mut Stack, tables: Both<&String>) -> Result<Both<Structure>, ReadFailure> {
-    let mut columns: Vec<(String, u64, String, String, String, String)> = stack.rows()?;
-    columns.sort();
-    let keys: Vec<(String, String, String)> = stack.rows()?;
-    Ok(tables.map(|table| {
-        let own = columns.iter().filter(|(of, ..)| of == table).cloned();
-        let columns = own
-            .map(|(_, _, name, data_type, kind, default)| Column { name, data_type, kind, default })
-            .collect();
-        let (_, sorting_key, partition_key) =
-            keys.iter().find(|(of, ..)| of == table).cloned().unwrap_or_default();
-        Structure { columns, sorting_key, partition_key }
-    }))
-}
-
-fn storage(stack: &mut Stack, tables: Both<&String>, endpoint: &Endpoint) -> Result<Storage, ReadFailure> {
-    let used: Vec<(String, String, u64)> = stack.rows()?;
-    let free: BTreeMap<String, u64> = stack.rows::<(_, _)>()?.into_iter().collect();
-    let mut volumes: Vec<(u64, String, Vec<String>)> = stack.rows()?;
-    volumes.sort();
-    let (drop_bytes_max,) = stack.rows()?.pop().unwrap_or_default();
-    let used_on = |table: &String, disks: &[String]| -> u64 {
-        used.iter().filter(|(of, disk, _)| of == table && disks.contains(disk)).map(|(.., bytes)| bytes).sum()
-    };
-    let volume = |(_, name, disks): (u64, String, Vec<String>)| Volume {
-        name,
-        // Object storage reports the largest number.
-        free: disks.iter().filter_map(|disk| free.get(disk).copied()).fold(0, u64::saturating_add),
-        used: tables.map(|table| used_on(table, &disks)),
-    };
-    Ok(Storage {
-        server: endpoint.label().to_owned(),
-        volumes: volumes.into_iter().map(volume).collect(),
-        target_bytes: used_on(tables.old, &Vec::from_iter(free.keys().cloned())),
-        drop_bytes_max,
-    })
 }
 
 /// The server's error code, or 0.

@@ -71,6 +71,16 @@ pub(super) fn copying(method: &Method, effort: Effort, query_id: &str) -> Settin
         ("parts_to_throw_insert", 100_000),
         ("allow_custom_error_code_in_throwif", 1),
     ]));
+    if method.sharding.is_some() {
+        all.extend(numbers(&[
+            ("distributed_foreground_insert", 1),
+            ("distributed_background_insert_timeout", 0),
+            ("prefer_localhost_replica", 1),
+            ("parallel_distributed_insert_select", 0),
+            ("insert_shard_id", 0),
+            ("async_insert", 0),
+        ]));
+    }
     // `deduplicate_insert_select` overrides `insert_deduplicate`, and older servers refuse it. No two statements share this token.
     all.push(("insert_deduplication_token", query_id.to_owned()));
     all
@@ -82,5 +92,11 @@ pub(super) fn deleting() -> Settings {
         ("mutations_sync", 0),
         ("distributed_ddl_task_timeout", 0),
     ];
+    [reading(Effort::default()), numbers(&own)].concat()
+}
+
+pub(super) fn describing() -> Settings {
+    let own =
+        [("describe_compact_output", 1), ("describe_include_subcolumns", 0), ("print_pretty_type_names", 0)];
     [reading(Effort::default()), numbers(&own)].concat()
 }

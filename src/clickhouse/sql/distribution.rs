@@ -28,11 +28,15 @@ pub(in crate::clickhouse) fn layout(ask: &LayoutAsk) -> Inner {
 
 /// The Distributed engine widens a key of up to 32 bits to UInt32 and a larger one to UInt64, and then divides. A negative
 /// key therefore has another remainder than `key % total` gives.
+pub(super) fn remainder(key: &str, total_weight: u64) -> String {
+    format!(
+        "if(position(toTypeName({key}), 'Int64') > 0, toUInt64({key}), toUInt64(toUInt32({key}))) % {total_weight}"
+    )
+}
+
 pub(in crate::clickhouse) fn misplaced_rows(scan: &Scan) -> Inner {
     const KEY: &str = "__publication_key";
-    let unsigned =
-        format!("if(position(toTypeName({KEY}), 'Int64') > 0, toUInt64({KEY}), toUInt64(toUInt32({KEY})))");
-    let remainder = format!("{unsigned} % {}", scan.total_weight);
+    let remainder = remainder(KEY, scan.total_weight);
     Inner(format!(
         "SELECT {SERVER}, toTypeName(any({KEY})) AS key_type, toUInt64(count()) AS rows, \
          toUInt64(ifNull(countIf({remainder} < {} OR {remainder} >= {}), 0)) AS misplaced \

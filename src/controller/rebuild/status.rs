@@ -96,6 +96,7 @@ pub(in crate::controller) fn project(
         status.paused_since =
             record.paused_ms.and_then(|ms| Timestamp::from_second(number(ms / 1_000)?).ok()).map(Time);
         status.pause_milliseconds = record.pauses_ms.iter().copied().filter_map(number).collect();
+        status.mixed_reads_milliseconds = record.mixed_reads_ms().and_then(number);
         if let Some(Ending::Switched { old_table, late_rows }) = &record.ending {
             (status.retained_table, status.late_rows) = (Some(old_table.clone()), late_rows.and_then(number));
             let table = TableName { database: record.names.database.clone(), table: old_table.clone() };
@@ -128,6 +129,10 @@ pub(in crate::controller) fn project(
         Some(why) if status.paused_since.is_some() => (why.code.into(), &paused),
         None if status.paused_since.is_some() => (Word::Progressing.into(), &paused),
         Some(why) => (why.code.into(), &why.message),
+        None if has_ended && object.spec.backfill.is_some() => (
+            Word::Published.into(),
+            "every replica serves the new table, with what the views give for every row of their sources",
+        ),
         None if has_ended => {
             (Word::Published.into(), "every replica serves the new table, with every row of the old one")
         }

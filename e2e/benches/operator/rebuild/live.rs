@@ -17,7 +17,7 @@ use super::{SOURCE, long};
 use crate::bed::{DATABASE, SPACE};
 use crate::figures::Figure;
 
-const WITHIN: Duration = Duration::from_secs(1_800);
+pub const WITHIN: Duration = Duration::from_secs(1_800);
 /// Two writers make 10 inserts a second.
 const PACE: Duration = Duration::from_millis(200);
 
@@ -31,13 +31,15 @@ pub struct Peaks {
 /// A table with the rows of the source, its writers, and an empty candidate.
 pub struct Live<'a> {
     env: &'a Environment,
-    name: String,
+    pub name: String,
     shape: Shape,
     rows: u64,
     /// The target, with its database.
     old: String,
     /// The candidate, likewise.
     new: String,
+    /// On shards, the suffix of the Distributed table over each of the two.
+    all: &'static str,
     /// When the table was ready, in microseconds by the server's clock.
     ready: String,
     writers: Writers,
@@ -49,7 +51,15 @@ impl<'a> Live<'a> {
         let old = format!("{DATABASE}.{name}");
         let new = format!("{old}__pub_new");
         shape.create(env, &name, shape.old_key()).await?;
-        shape.create(env, &format!("{name}__pub_new"), shape.new_key()).await?;
+        let is_sharded = env.cluster.shards().len() > 1;
+        let candidate = format!("{name}__pub_new");
+        shape.create(env, &candidate, if is_sharded { shape.old_key() } else { shape.new_key() }).await?;
+        let all = if is_sharded { "_all" } else { "" };
+        for local in [&name, &candidate].into_iter().filter(|_| is_sharded) {
+            let definition =
+                format!("AS {old} ENGINE = Distributed(main, {DATABASE}, {local}, cityHash64(id))");
+            env.cluster.sql_everywhere(&format!("CREATE TABLE {DATABASE}.{local}{all} {definition}")).await?;
+        }
         let partitions =
             long(env, &format!("SELECT DISTINCT _partition_id FROM {DATABASE}.{SOURCE}")).await?;
         for id in partitions.lines() {
@@ -57,12 +67,10 @@ impl<'a> Live<'a> {
                 .await?;
         }
         env.cluster.sql_everywhere(&format!("SYSTEM SYNC REPLICA {old}")).await?;
-        let each = env.cluster.members.iter();
-        let each = each.map(|member| Writer { client: member.client(), table: old.clone(), settings: &[] });
-        let writers = Writers::start(each.collect(), PACE);
-        writers.acknowledged(10).await?;
+        let writers =
+            start_writers(env, &format!("{old}{all}"), &[("prefer_localhost_replica", "0")]).await?;
         let ready = long(env, "SELECT toUnixTimestamp64Micro(now64(6))").await?;
-        Ok(Self { env, name, shape, rows, old, new, ready, writers })
+        Ok(Self { env, name, shape, rows, old, new, all, ready, writers })
     }
 
     async fn exchange(&self) -> Result<()> {
@@ -74,11 +82,11 @@ impl<'a> Live<'a> {
 
     /// The time of the copy and of a checksum of each table.
     pub async fn copy_and_exchange(&self) -> Result<Duration> {
-        let Self { old, new, .. } = self;
+        let [old, new] = [&self.old, &self.new].map(|table| format!("{table}{}", self.all));
         let begun = Instant::now();
         long(
             self.env,
-            &format!("INSERT INTO {new} SETTINGS max_partitions_per_insert_block = 0 SELECT * FROM {old}"),
+            &format!("INSERT INTO {new} SETTINGS max_partitions_per_insert_block = 0, distributed_foreground_insert = 1, parallel_distributed_insert_select = 0 SELECT * FROM {old}"),
         )
         .await?;
         let copy = begun.elapsed();
@@ -106,35 +114,6 @@ impl<'a> Live<'a> {
         long(self.env, &format!("DROP VIEW {old}_view {on}")).await.map(drop)
     }
 
-    async fn create_rebuild(&self) -> Result<String> {
-        let name = self.name.replace('_', "-");
-        let manifest = json!({
-            "apiVersion": "clickhouse.dpone.dev/v1alpha1",
-            "kind": "TableRebuild",
-            "metadata": {"name": name, "namespace": SPACE},
-            "spec": {
-                "clusterRef": {"name": CLUSTER_OBJECT, "namespace": PLATFORM}, "database": DATABASE,
-                "target": self.name, "candidate": format!("{}__pub_new", self.name),
-            },
-        });
-        self.env.control_plane.create(Kind::Rebuild, SPACE, manifest).await?;
-        Ok(name)
-    }
-
-    /// From creating the object to `Succeeded`, and the time of all pauses.
-    pub async fn rebuild(&self) -> Result<(Duration, f64)> {
-        let begun = Instant::now();
-        let name = self.create_rebuild().await?;
-        let ended =
-            |object: &Value| object["status"]["outcome"].is_string().then(|| object["status"].clone());
-        let status = self.env.wait_for(Kind::Rebuild, SPACE, &name, WITHIN, "an outcome", ended).await?;
-        if status["outcome"] != "Succeeded" {
-            return Err(Error::other(name, status));
-        }
-        let pauses = status["pauseMilliseconds"].as_array().into_iter().flatten().filter_map(Value::as_f64);
-        Ok((begun.elapsed(), pauses.sum()))
-    }
-
     /// Starts a rebuild, and returns while its pause is held open.
     pub async fn paused(self) -> Result<Writers> {
         let sealed = self.env.rule(
@@ -142,7 +121,7 @@ impl<'a> Live<'a> {
                 .kind(StatementKind::Alter)
                 .containing("__pub_new` MODIFY SETTING max_parts"),
         )?;
-        self.create_rebuild().await?;
+        create_rebuild(self.env, &self.name, json!({})).await?;
         sealed.reached(1, WITHIN).await?;
         Ok(self.writers)
     }
@@ -163,9 +142,13 @@ impl<'a> Live<'a> {
         let (cluster, target) = (&self.env.cluster, &self.old);
         self.writers.acknowledged(10).await?;
         let written = self.writers.stop().await?;
+        if !self.all.is_empty() {
+            cluster.sql_everywhere(&format!("SYSTEM FLUSH DISTRIBUTED {target}{}", self.all)).await?;
+        }
         cluster.sql_everywhere(&format!("SYSTEM SYNC REPLICA {target} LIGHTWEIGHT")).await?;
         let [lost, doubled] = written.lost_and_doubled(cluster, target, 0).await?;
-        let earlier = format!("SELECT {} FROM {target} WHERE id < {FIRST_ID}", self.shape.count());
+        let earlier =
+            format!("SELECT {} FROM {target}{} WHERE id < {FIRST_ID}", self.shape.count(), self.all);
         if long(self.env, &earlier).await?.trim() != self.rows.to_string() {
             return Err(Error::other(target, "it lacks earlier rows"));
         }
@@ -174,16 +157,77 @@ impl<'a> Live<'a> {
             let summed = format!("SELECT id FROM {target} WHERE id >= {FIRST_ID} AND hits > 1");
             doubled += long(self.env, &summed).await?.lines().count();
         }
-        // Their merges would slow down whatever is measured next.
-        let own = format!(
-            "SELECT name FROM system.tables WHERE database = '{DATABASE}' AND startsWith(name, '{}')",
-            self.name
-        );
-        for table in cluster.sql(0, &own).await?.lines() {
-            cluster.sql_everywhere(&format!("DROP TABLE {DATABASE}.{table} SYNC")).await?;
-        }
+        drop_tables(self.env, &self.name).await?;
         let late = lost.iter().filter(|id| is_late(**id)).count();
         let counts = [("lost on time", lost.len() - late), ("lost late", late), ("doubled", doubled)];
         Ok(counts.map(|(what, count)| Figure::new(format!("{name}, {what}"), "rows", count as f64)))
     }
+}
+
+pub async fn start_writers(
+    env: &Environment,
+    table: &str,
+    settings: &'static [(&str, &str)],
+) -> Result<Writers> {
+    let each = env.cluster.members.iter().map(|it| Writer {
+        client: it.client(),
+        table: table.to_owned(),
+        settings,
+    });
+    let writers = Writers::start(each.collect(), PACE);
+    writers.acknowledged(10).await?;
+    Ok(writers)
+}
+
+/// Their merges would slow down whatever is measured next.
+pub async fn drop_tables(env: &Environment, prefix: &str) -> Result<()> {
+    let own = format!(
+        "SELECT name FROM system.tables WHERE database = '{DATABASE}' AND startsWith(name, '{prefix}')"
+    );
+    for table in env.cluster.sql(0, &own).await?.lines() {
+        env.cluster.sql_everywhere(&format!("DROP TABLE {DATABASE}.{table} SYNC")).await?;
+    }
+    Ok(())
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Status {
+    pause_milliseconds: Vec<f64>,
+    #[serde(default)]
+    pub mixed_reads_milliseconds: f64,
+}
+
+impl Status {
+    pub fn pause_ms(&self) -> f64 {
+        self.pause_milliseconds.iter().sum()
+    }
+}
+
+async fn create_rebuild(env: &Environment, target: &str, mut spec: Value) -> Result<String> {
+    let name = target.replace('_', "-");
+    spec["clusterRef"] = json!({"name": CLUSTER_OBJECT, "namespace": PLATFORM});
+    spec["database"] = json!(DATABASE);
+    spec["target"] = json!(target);
+    spec["candidate"] = json!(format!("{target}__pub_new"));
+    let manifest = json!({
+        "apiVersion": "clickhouse.dpone.dev/v1alpha1",
+        "kind": "TableRebuild",
+        "metadata": {"name": name, "namespace": SPACE},
+        "spec": spec,
+    });
+    env.control_plane.create(Kind::Rebuild, SPACE, manifest).await?;
+    Ok(name)
+}
+
+/// The time is from creating the object to `Succeeded`.
+pub async fn rebuild(env: &Environment, target: &str, spec: Value) -> Result<(Duration, Status)> {
+    let begun = Instant::now();
+    let name = create_rebuild(env, target, spec).await?;
+    let ended = |object: &Value| object["status"]["outcome"].is_string().then(|| object["status"].clone());
+    let status = env.wait_for(Kind::Rebuild, SPACE, &name, WITHIN, "an outcome", ended).await?;
+    if status["outcome"] != "Succeeded" {
+        return Err(Error::other(name, status));
+    }
+    Ok((begun.elapsed(), serde_json::from_value(status).context("the status")?))
 }

@@ -1,6 +1,8 @@
 //! A new sorting key for a table that takes inserts: by a TableRebuild, and by the two usual recipes.
 
+pub mod backfill;
 mod live;
+pub mod rebalance;
 mod shape;
 
 use std::time::Instant;
@@ -21,16 +23,11 @@ const SOURCE: &str = "source";
 
 pub async fn measure() -> Result<Vec<Figure>> {
     let shapes = Shape::selected()?;
-    let mut env = bed::start("rebuild", 2, false).await?;
-    env.cluster.table_with_rows(DATABASE, "other", 1, 0).await?;
-    demo::allow_rebuilds(&env).await?;
+    let mut env = start("rebuild", vec![2]).await?;
     let mut figures = Vec::new();
     for shape in shapes {
         for rows in shape.sizes()? {
-            println!("  {shape:?}, {rows} rows …");
-            shape.create(&env, SOURCE, shape.old_key()).await?;
-            long(&env, &shape::load(SOURCE, rows)).await?;
-            long(&env, &format!("OPTIMIZE TABLE {DATABASE}.{SOURCE} FINAL SETTINGS alter_sync = 2")).await?;
+            load_source(&env, shape, rows).await?;
             figures.extend(compare(&env, shape, rows).await?);
             env.cluster.sql_everywhere(&format!("DROP TABLE {DATABASE}.{SOURCE} SYNC")).await?;
         }
@@ -39,6 +36,21 @@ pub async fn measure() -> Result<Vec<Figure>> {
     figures.push(Figure::new("rebuild: operator's peak memory", "MiB", memory(operator, "VmHWM:")?));
     figures.push(leader_killed(&mut env).await?);
     Ok(figures)
+}
+
+async fn start(name: &str, replicas_by_shard: Vec<usize>) -> Result<Environment> {
+    let env = bed::start_shards(name, replicas_by_shard, false).await?;
+    env.cluster.table_with_rows(DATABASE, "other", 1, 0).await?;
+    demo::allow_rebuilds(&env).await?;
+    Ok(env)
+}
+
+/// On the first shard.
+async fn load_source(env: &Environment, shape: Shape, rows: u64) -> Result<()> {
+    println!("  {shape:?}, {rows} rows …");
+    shape.create(env, SOURCE, shape.old_key()).await?;
+    long(env, &shape::load(SOURCE, rows)).await?;
+    long(env, &format!("OPTIMIZE TABLE {DATABASE}.{SOURCE} FINAL SETTINGS alter_sync = 2")).await.map(drop)
 }
 
 /// Two operators with the chart's lease. The time is from the death of the leader in a pause to the next acknowledged insert.
@@ -80,12 +92,12 @@ async fn compare(env: &Environment, shape: Shape, rows: u64) -> Result<Vec<Figur
     }
 
     let table = Live::start(env, shape, rows, "rebuilt").await?;
-    let (time, pause_ms) = table.rebuild().await?;
+    let (time, status) = live::rebuild(env, &table.name, serde_json::json!({})).await?;
     let peaks = table.peaks().await?;
     figures.extend(table.judge(&name("operator")).await?.map(|figure| figure.goal(0.0)));
     figures.extend([
         Figure::new(name("rebuild"), "ms", ms(time)).against(ms(time_by_hand)).goal_times(1.5),
-        Figure::new(name("pause"), "ms", pause_ms).goal(500.0),
+        Figure::new(name("pause"), "ms", status.pause_ms()).goal(500.0),
         Figure::new(name("longest statement"), "ms", peaks.statement_ms).against(by_hand.statement_ms),
         Figure::new(name("peak query memory"), "MiB", peaks.memory_mib).against(by_hand.memory_mib),
     ]);

@@ -2,13 +2,16 @@
 
 use crate::commands::cli::{run, text};
 use crate::stage::{SOON, SPACE, Stage, expect};
-use publication_e2e::Result;
+use publication_e2e::error::Context;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::writers::{EVENTS, FIRST_ID, Writer, Writers, events};
+use publication_e2e::{Result, paths};
 use serde_json::{Value, json};
+use std::process::{Output, Stdio};
 use std::time::Duration;
+use tokio::process::Command;
 
 pub const USER: &str = "rebuilder";
 pub const ROWS: u64 = 20_000;
@@ -16,8 +19,11 @@ pub const OLD: &str = "PARTITION BY toYYYYMM(at) ORDER BY id";
 pub const NEW: &str = "PARTITION BY user_id % 2 ORDER BY (user_id, at)";
 pub const LONG: Duration = Duration::from_secs(240);
 
+/// A server that is down does not answer, and one that starts has read-only tables.
+pub const SERVER_DOWN: &[Option<i32>] = &[None, Some(242)];
+
 const ASYNCHRONOUS: &[(&str, &str)] = &[("async_insert", "1"), ("wait_for_async_insert", "1")];
-const QUEUED: &[(&str, &str)] = &[("prefer_localhost_replica", "0")];
+pub const QUEUED: &[(&str, &str)] = &[("prefer_localhost_replica", "0")];
 const RESENT: &[(&str, &str)] = &[QUEUED[0], ("deduplicate_blocks_in_dependent_materialized_views", "1")];
 
 impl Stage {
@@ -46,13 +52,49 @@ impl Stage {
 
     /// Runs what `grants` prints for rebuilds in the present database.
     pub async fn grant_rebuilds(&self) -> Result<()> {
-        let args = ["grants", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM];
+        self.grant_besides("--output=table").await
+    }
+
+    /// The same with this option of `grants`.
+    pub async fn grant_besides(&self, option: &str) -> Result<()> {
+        let args = ["grants", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM, option];
         let printed = text(&run(self.env.control_plane.kubeconfig(), &args, "").await?);
-        let is_needed = |line: &&str| line.contains(&self.database) || line.contains("FLUSH LOGS");
+        let is_needed =
+            |line: &&str| line.contains(&self.database) || line.contains("FLUSH LOGS") || line.contains(USER);
         for grant in printed.lines().filter(|line| line.starts_with("GRANT")).filter(is_needed) {
             self.env.cluster.sql_everywhere(grant).await?;
         }
         Ok(())
+    }
+
+    /// Runs `rebuild --yes` as the administrator, and expects this exit code and all these words.
+    pub async fn rebuild_command(&self, args: &[&str], code: i32, words: &[&str]) -> Result<()> {
+        let output =
+            self.run_rebuild(&[args, &["--yes", "--max-pause", "60s", "--timeout", "4m"]].concat()).await?;
+        let said = text(&output);
+        expect(
+            &said,
+            &(output.status.code(), words.iter().find(|it| !said.contains(**it))),
+            &(Some(code), None),
+        )
+    }
+
+    pub async fn run_rebuild(&self, args: &[&str]) -> Result<Output> {
+        let server = self.env.cluster.member(0)?;
+        let (user, password) = server.login();
+        let mut command = Command::new(paths::operator()?);
+        command.arg("rebuild").args(args).args([
+            "--database",
+            &self.database,
+            "-n",
+            SPACE,
+            "--cluster",
+            "platform/analytics",
+        ]);
+        command.env("KUBECONFIG", self.env.control_plane.kubeconfig());
+        command.env("CLICKHOUSE_URL", format!("http://{}", server.http()));
+        command.env("CLICKHOUSE_USER", user).env("CLICKHOUSE_PASSWORD", password);
+        command.stdin(Stdio::null()).output().await.context("rebuild")
     }
 
     /// SQL on the first member, with `{db}` for the present database.
@@ -121,8 +163,7 @@ impl Stage {
     /// only the table deduplicates, and not its views.
     pub async fn writers_that_survive_a_server(&self) -> Result<Writers> {
         let mut writers = self.start_writers(&["spread", "stored", "nothing"], RESENT).await?;
-        // A server that is down does not answer, and one that starts has read-only tables.
-        writers.expected_errors = &[None, Some(242)];
+        writers.expected_errors = SERVER_DOWN;
         Ok(writers)
     }
 

@@ -1,5 +1,6 @@
 //! Y-5: engines whose merges change rows. A twin of the target gets the same inserts, and is never rebuilt.
 
+use super::trial::{Table, Trial, has_outcome, stops_with};
 use crate::stage::Stage;
 use publication_e2e::Result;
 use serde_json::json;
@@ -201,4 +202,61 @@ pub async fn foreign_block_numbers(s: &mut Stage) -> Result<()> {
         s.everywhere_gives(&read("{db}.events"), &s.on_first(&read("{db}.twin")).await?).await?;
     }
     Ok(())
+}
+
+/// A merge that began before the mark gives all its rows the number of its first block.
+// proves: Y-2
+pub async fn earlier_merge(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    let trial = Trial::new(s, "merging");
+    let keys = "ORDER BY id SETTINGS max_bytes_to_merge_at_max_space_in_pool = 1, merge_max_block_size = 1, index_granularity = 1";
+    let new = Table { columns: "id UInt64", engine: "ReplacingMergeTree", keys };
+    // Only this index makes the merge slow.
+    trial.create(Table { columns: "id UInt64, INDEX slow id + sleep(0.5) TYPE minmax", ..new }, new).await?;
+    for first in [0, 1] {
+        trial.sql(&format!("INSERT INTO {{table}} SELECT number * 2 + {first} FROM numbers(20)")).await?;
+    }
+    let held = trial.hold_chunk(1)?;
+    let rebuild = async {
+        s.everywhere_gives("SELECT count() FROM system.merges WHERE database = '{db}'", "1").await?;
+        trial.start(json!({"maxChunkRows": 20})).await?;
+        trial.copied_until(&held).await
+    };
+    futures::try_join!(trial.sql("OPTIMIZE TABLE {table} FINAL"), rebuild)?;
+    held.release();
+    has_outcome(&trial.switch().await?, &["Succeeded"])?;
+    trial.has_rows("SELECT id FROM {table} FINAL", "SELECT number FROM numbers(40)").await
+}
+
+/// The second row arrives in a remainder, whose keys are looked up in a set.
+// proves: Y-11
+pub async fn joined_null_keys(s: &mut Stage) -> Result<()> {
+    s.allow_rebuilds(|_| {}).await?;
+    let trial = Trial::new(s, "nulls");
+    let keys = "ORDER BY (id, region) SETTINGS allow_nullable_key = 1";
+    let old =
+        Table { columns: "id UInt64, region Nullable(String), amount UInt64", engine: "MergeTree", keys };
+    trial.create(old, Table { engine: "ReplacingMergeTree", ..old }).await?;
+    trial.sql("INSERT INTO {table} VALUES (1, NULL, 1)").await?;
+    trial.start(json!({})).await?;
+    trial.caught_up().await?;
+    trial.sql("INSERT INTO {table} VALUES (1, NULL, 2)").await?;
+    stops_with(&trial.switch().await?, "Failed", "the same sorting key")
+}
+
+/// The sort of an INSERT is not stable for rows that are nearly in order, as those of a reordered key are.
+// proves: Y-2
+pub async fn later_row(s: &mut Stage) -> Result<()> {
+    const UPDATED: &str = "SELECT number * 7919 % 50000 AS id, id % 97, 1 FROM numbers(168)";
+    s.allow_rebuilds(|_| {}).await?;
+    let trial = Trial::new(s, "updated");
+    let keys = "ORDER BY (id, account) SETTINGS max_bytes_to_merge_at_max_space_in_pool = 1";
+    let old =
+        Table { columns: "id UInt64, account UInt64, amount UInt64", engine: "ReplacingMergeTree", keys };
+    trial.create(old, Table { keys: "ORDER BY (account, id)", ..old }).await?;
+    trial.sql("INSERT INTO {table} SELECT number, number % 97, 0 FROM numbers(50000)").await?;
+    trial.sql(&format!("INSERT INTO {{table}} {UPDATED}")).await?;
+    trial.start_with_only(json!({})).await?;
+    has_outcome(&trial.outcome().await?, &["Succeeded"])?;
+    trial.has_rows("SELECT * FROM {table} FINAL WHERE amount = 1", UPDATED).await
 }

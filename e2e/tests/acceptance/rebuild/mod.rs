@@ -1,11 +1,13 @@
 //! Y: a table is rebuilt while clients insert into it.
 
+mod backfill;
 mod bed;
 mod command;
 mod engines;
 mod faults;
 mod migrations;
 mod model;
+mod rebalance;
 mod refusals;
 mod scale;
 mod trial;
@@ -21,7 +23,8 @@ use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use publication_e2e::writers::{EVENTS, events};
 use serde_json::{Value, json};
 
-pub const AREA: &[&[Case]] = &[CASES, command::CASES, scale::CASES, writers::CASES];
+pub const AREA: &[&[Case]] =
+    &[CASES, command::CASES, scale::CASES, writers::CASES, backfill::CASES, rebalance::CASES];
 
 const CASES: &[Case] = &[
     case("rebuild_under_writers", 2, |s| Box::pin(under_writers(s))).by_default(),
@@ -35,6 +38,9 @@ const CASES: &[Case] = &[
     case("rebuild_of_replicated_merging_engines", 2, |s| Box::pin(engines::merging(s))),
     case("rebuild_that_would_change_rows", ONE_SERVER, |s| Box::pin(engines::would_change_rows(s))),
     case("rebuild_with_foreign_block_numbers", ONE_SERVER, |s| Box::pin(engines::foreign_block_numbers(s))),
+    case("rebuild_beside_an_earlier_merge", ONE_SERVER, |s| Box::pin(engines::earlier_merge(s))),
+    case("rebuild_that_would_join_null_keys", ONE_SERVER, |s| Box::pin(engines::joined_null_keys(s))),
+    case("rebuild_keeps_the_later_row_of_a_chunk", ONE_SERVER, |s| Box::pin(engines::later_row(s))),
     case("rebuild_matches_the_model", 2, |s| Box::pin(model::seeds(s))).by_default(),
     case("rebuild_on_one_server_matches_the_model", ONE_SERVER, |s| Box::pin(model::seeds(s))),
     case("rebuild_migrations", 2, |s| Box::pin(migrations::of_keys_and_columns(s))),

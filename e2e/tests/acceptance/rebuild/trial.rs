@@ -41,15 +41,27 @@ impl<'a> Trial<'a> {
         Self { stage, candidate: format!("{target}__pub_new"), target, object }
     }
 
-    /// Not `ON CLUSTER`, because the other rebuilds wait for an idle DDL queue.
     pub async fn create(&self, old: Table<'_>, new: Table<'_>) -> Result<()> {
-        let cluster = &self.stage.env.cluster;
-        for (name, Table { columns, engine, keys }) in [(&self.target, old), (&self.candidate, new)] {
-            let engine = if cluster.members.len() == 1 { engine.to_owned() } else { replicated(engine) };
-            let table = format!("{}.{name} UUID '{}'", self.stage.database, Uuid::new_v4());
-            for member in &cluster.members {
-                member.sql(&format!("CREATE TABLE {table} ({columns}) ENGINE = {engine} {keys}")).await?;
-            }
+        self.create_beside("", old).await?;
+        self.create_beside("__pub_new", new).await
+    }
+
+    /// A table with the target's name and this suffix.
+    pub async fn create_beside(
+        &self,
+        suffix: &str,
+        Table { columns, engine, keys }: Table<'_>,
+    ) -> Result<()> {
+        let engine =
+            if self.stage.env.cluster.members.len() == 1 { engine.to_owned() } else { replicated(engine) };
+        let table = format!("{{table}}{suffix} UUID '{}'", Uuid::new_v4());
+        self.sql_everywhere(&format!("CREATE TABLE {table} ({columns}) ENGINE = {engine} {keys}")).await
+    }
+
+    /// Not `ON CLUSTER`, because the other rebuilds wait for an idle DDL queue.
+    pub async fn sql_everywhere(&self, statement: &str) -> Result<()> {
+        for member in 0..self.stage.env.cluster.members.len() {
+            self.sql_on(member, statement).await?;
         }
         Ok(())
     }
@@ -158,6 +170,11 @@ impl<'a> Trial<'a> {
         self.wait("an outcome", |_| false).await
     }
 
+    /// Unlike [`Self::outcome`], it waits while the rebuild is blocked.
+    pub async fn ending(&self) -> Result<Value> {
+        self.stage.rebuild_status(&self.object, "its end", |status| status["phase"] == "Completed").await
+    }
+
     /// Allows the switch, and waits for any outcome.
     pub async fn switch(&self) -> Result<Value> {
         self.change(json!({"cutover": "Automatic"})).await?;
@@ -172,7 +189,7 @@ impl<'a> Trial<'a> {
     /// Holds the answer to the `nth` chunk from now on.
     pub fn hold_chunk(&self, nth: usize) -> Result<Installed> {
         let rule = Rule::new(Fault::HoldAnswer).kind(StatementKind::Insert);
-        self.stage.env.rule(rule.containing(self.chunk_statement()).nth(nth))
+        self.stage.env.rule(rule.containing(&self.candidate).containing("throwIf").nth(nth))
     }
 
     /// Waits until the chunk is held. Gives the status instead if the copy ends before that.
@@ -225,6 +242,11 @@ pub fn error_names(status: &Value, word: &str) -> bool {
         .iter()
         .filter_map(|field| status["error"][field].as_str())
         .any(|text| text.contains(word))
+}
+
+pub fn stops_with(status: &Value, outcome: &str, words: &str) -> Result<()> {
+    has_outcome(status, &[outcome])?;
+    expect(&format!("{words:?} in {}", status["error"]), &error_names(status, words), &true)
 }
 
 /// Compares rows in any order, and shows the first that differ.

@@ -57,6 +57,14 @@ impl Inlets {
         self.routes.iter().filter(|(from, _)| from == table).count()
     }
 
+    /// The tables that the views of the end write to. A view without TO stands for its own table.
+    pub(crate) fn fed_by_end(&self) -> BTreeSet<TableName> {
+        let views = self.routes.iter().filter(|(from, _)| self.is_end(from)).map(|(_, view)| view);
+        views
+            .map(|view| self.routes.iter().find(|(from, _)| from == view).map_or(view, |(_, to)| to).clone())
+            .collect()
+    }
+
     /// The inlets that this one passes its rows to.
     pub(crate) fn after<'a>(&'a self, table: &'a TableName) -> impl Iterator<Item = &'a TableName> {
         let leaving = self.routes.iter().filter(move |(from, _)| from == table && !self.is_end(table));

@@ -176,17 +176,9 @@ fn agree(distributed: &str, members: &[Seen<'_>]) -> Result<(), Finding> {
 fn key_on(names: &Names, distributed: &str, layout: &Layout, member: &str) -> Result<ShardingKey, Finding> {
     let refuse = |what: &str| unusable(distributed, what, member);
     let (_, create) = layout.tables.get(distributed).ok_or_else(|| refuse("is missing"))?;
-    let Distributed { cluster, local, key } =
-        Distributed::of_create(create).ok_or_else(|| refuse("is not a Distributed table"))?;
-    if (&local.database, &local.table) != (&names.database, &names.target) {
-        return Err(refuse(&format!("is over {}.{}, not over the target,", local.database, local.table)));
-    }
-    let cluster =
-        layout.macros.iter().fold(cluster, |text, (name, value)| text.replace(&format!("{{{name}}}"), value));
-    if cluster != names.cluster {
-        return Err(refuse(&format!("uses the cluster {cluster}, not {},", names.cluster)));
-    }
-    let key = key.ok_or_else(|| refuse("has no sharding key"))?;
+    let target = TableName { database: names.database.clone(), table: names.target.clone() };
+    let key = Distributed::key_over(create, &target, &names.cluster, &layout.macros)
+        .map_err(|what| refuse(&what))?;
     let key = ShardingKey::parse(&without_redundant(&key))
         .map_err(|why| refuse(&format!("has a sharding key that {why},")))?;
 

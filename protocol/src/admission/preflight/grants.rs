@@ -93,6 +93,13 @@ fn on_names(names: &Names, replaces: bool, right: Right) -> Vec<(TableName, Stri
 }
 
 impl DatabaseScope {
+    pub(crate) fn covers(&self, database: &str) -> bool {
+        match self {
+            Self::Name(own) => own == database,
+            Self::Prefix(start) => database.starts_with(start),
+        }
+    }
+
     /// Every table in it.
     fn any(&self) -> (TableName, String) {
         let (database, shown) = match self {

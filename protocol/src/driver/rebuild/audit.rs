@@ -42,6 +42,8 @@ pub(super) async fn audit<S: Site>(run: &mut Run<'_, S>, before: &Look) -> Step<
         if is_as_sealed(run, group, &own).await? {
             continue;
         }
+        let ends = group.sealed.as_ref().and_then(|seal| seal.target.as_ref());
+        let group = &Group { copied: ends.unwrap_or(&group.copied).clone(), ..Group::default() };
         let rows = late_rows.get_or_insert(0);
         let late = own.iter().map(|(server, table)| (left(group, table).rows, server, table));
         if let Some((more @ 1.., server, table)) = late.max_by_key(|(rows, ..)| *rows) {

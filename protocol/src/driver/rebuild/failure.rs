@@ -49,7 +49,7 @@ pub(super) fn refused(what: &str, server: &str, code: u32) -> Finding {
             "The profiles of the rebuildUser and of the operator's user must allow changing settings.",
         ),
         497 | 516 => Rule::Y1.blocks(ErrorCode::AccessDenied, said).remedied(
-            "Create the rebuildUser and run the statements that `grants` prints, on every replica.",
+            "Create the rebuildUser and run the statements that `grants` prints, on every replica. Add --backfill or --rebalance for those.",
         ),
         _ => Rule::Y2.waits(ErrorCode::EndpointUnavailable, format!("{said}; retrying")),
     }
@@ -95,6 +95,12 @@ fn unconverted(Inserted { column, source }: &Inserted, server: &Server, code: u3
     };
     if matches!(source, Source::Expression(_)) {
         return invalid_expression(name, &format!("its result {why}"));
+    }
+    if matches!(source, Source::Output { .. }) {
+        let message = format!(
+            "backfill: for an old row, the view's query fails or its column {name} {why}; correct the query"
+        );
+        return Rule::Y12.blocks(ErrorCode::CandidateInvalid, message);
     }
     let message = format!(
         "candidate: column {name} {why}; choose another type, or give its new value in spec.columns (--set {name}=…)"

@@ -132,8 +132,9 @@ enum Turn {
 async fn turn<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Writes>, is_renewed: bool) -> Step<Turn> {
     let begun_ms = run.site.now().wall_ms;
     let fate = fence(run).await?;
+    let sources = run.record.routes().iter().map(|it| it.source.clone());
     let ask = LookAsk {
-        others: run.record.feeders.iter().flatten().map(named).collect(),
+        others: run.record.feeders.iter().flatten().map(named).chain(sources).collect(),
         parts_of: Vec::new(),
         hurried: true,
         ..LookAsk::of(&run.record.names)
@@ -143,7 +144,13 @@ async fn turn<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Writes>, is_re
         let message = "a verdict ended the rebuild's publication; rows that reached the new table meanwhile are still in it";
         run.record.ending = Some(Ending::failed(&Rule::J2.blocks(ErrorCode::OutcomeUnknown, message)));
     }
-    let mut steps = Restoring { record: &run.record, fate, look: &look }.steps();
+    let restoring = Restoring { record: &run.record, fate, look: &look };
+    let mut steps = restoring.steps();
+    if restoring.have_all_switched()
+        && let Some(rebalance) = &mut run.record.rebalance
+    {
+        rebalance.switched_ms.get_or_insert(run.site.now().wall_ms);
+    }
     let lifts = |change: &Change<'_>| change.2 == Mark::Pause;
     if steps.iter().flatten().any(lifts) && run.journal.turn().await?.1.is_some() {
         steps.iter_mut().for_each(|step| step.retain(|change| !lifts(change)));
@@ -174,8 +181,10 @@ async fn turn<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Writes>, is_re
         Fate::Dispatched => Ok(Turn::Waits("waiting for the publication to switch every replica")),
         Fate::Switched if !matches!(run.record.ending, Some(Ending::Switched { .. })) => {
             // An insert that found the old table by name may start on it as soon as that is no longer paused.
-            let background =
-                Background { has_buffer: false, consumers: run.record.consumers.iter().map(named).collect() };
+            let background = Background {
+                consumers: run.record.consumers.iter().map(named).collect(),
+                ..Background::default()
+            };
             let running = writes(run.site, &run.record.names, &background).await?;
             *earlier = Some(earlier.as_ref().map_or_else(|| running.clone(), |before| before & &running));
             if earlier.as_ref().is_some_and(Writes::is_empty) {
@@ -229,13 +238,22 @@ impl<'l> Restoring<'_, 'l> {
         {
             let is_own = |table: &Table| is_old(table) || record.uuids.new.contains(&table.uuid);
             steps.push(self.changes(Mark::Hold, |table| is_own(table) && !self.is_new_target(table)));
-            steps.push(
-                self.changes(Mark::Numbering, |table| {
-                    is_own(table) && !(is_old(table) && audit == Some(false))
-                }),
-            );
+            steps.push(self.changes(Mark::Numbering, |table| {
+                (is_own(table) || self.is_marked_source(table)) && !(is_old(table) && audit == Some(false))
+            }));
         }
         steps
+    }
+
+    /// After the end, the mark could be that of a later rebuild.
+    fn is_marked_source(&self, table: &Table) -> bool {
+        self.record.stage != Stage::Ended
+            && self.record.backfill.as_ref().is_some_and(|it| it.marked.contains(&table.uuid))
+    }
+
+    fn have_all_switched(&self) -> bool {
+        let has_switched = |server: &Server| server.tables.iter().any(|table| self.is_new_target(table));
+        self.look.failures.is_empty() && self.look.servers.iter().all(has_switched)
     }
 
     fn is_new_target(&self, table: &Table) -> bool {

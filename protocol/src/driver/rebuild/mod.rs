@@ -16,6 +16,7 @@ mod query_log;
 mod rehearsal;
 mod settings;
 pub(crate) mod site;
+mod sources;
 mod steps;
 mod survey;
 mod together;
@@ -28,6 +29,7 @@ use crate::rebuild::Risk;
 use crate::rebuild::chunk::scaled;
 use crate::record::rebuild::{Attempts, Ending, Group, Proved, Rebuild, Stage, rebuild_key};
 use crate::record::{Owner, Record};
+use crate::sql::parse::TableName;
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
@@ -71,6 +73,22 @@ pub struct Request {
     pub max_chunk_rows: Option<u64>,
     /// `cutover: Manual`.
     pub manual: bool,
+    /// With the partitions to keep.
+    pub backfill: Option<BTreeSet<String>>,
+    /// The Distributed table.
+    pub rebalance: Option<TableName>,
+}
+
+impl Request {
+    fn check_access(&self, field: &str, TableName { database, table }: &TableName) -> Result<(), Finding> {
+        if self.databases.iter().any(|scope| scope.covers(database)) {
+            return Ok(());
+        }
+        let message = format!(
+            "{field}: it needs {database}.{table}, but this namespace has no access to {database} with a rebuildUser; the platform grants that in spec.access"
+        );
+        Err(Rule::Y1.blocks(ErrorCode::ReferenceDenied, message))
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -134,8 +152,9 @@ impl View {
     pub fn add_running(&mut self, look: &Look, elapsed: Duration) {
         let open =
             self.record.iter().flat_map(|record| &record.groups).filter_map(|group| group.open.as_ref());
-        let written =
-            open.flat_map(|open| look.servers.iter().filter_map(|server| server.running.get(&open.query_id)));
+        let written = open.filter_map(|open| {
+            look.servers.iter().find(|it| it.uuid == open.server)?.running.get(&open.query_id)
+        });
         let rows = written.sum::<u64>().min(self.rows_left);
         let bytes = scaled(self.bytes_left, rows, self.rows_left);
         (self.rows_copied, self.rows_left) = (self.rows_copied + rows, self.rows_left - rows);
@@ -330,7 +349,7 @@ async fn start<S: Site>(
             old: pairs.iter().map(|pair| pair.tables.old.uuid.clone()).collect(),
             new: pairs.iter().map(|pair| pair.tables.new.uuid.clone()).collect(),
         },
-        counted: survey.method.keeps_row_counts(),
+        counted: survey.method.keeps_row_counts() && survey.rebalance.is_none(),
         groups: Pair::first_of_groups(&pairs).iter().map(group).collect(),
         corrections: 0,
         started_seconds: pairs.iter().map(|pair| pair.server.now_seconds).min().unwrap_or(0),
@@ -343,5 +362,7 @@ async fn start<S: Site>(
         attempts: Attempts { generation: request.generation, pauses: 0 },
         ending: None,
         late_blocks: BTreeMap::new(),
+        backfill: survey.backfill,
+        rebalance: survey.rebalance,
     })
 }

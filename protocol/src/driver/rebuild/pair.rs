@@ -2,7 +2,7 @@
 
 use super::failure::done;
 use super::site::Site;
-use super::{Step, Stop, settings};
+use super::{Step, Stop, settings, sources};
 use crate::authority::local::{LocalOutcome, SyncAsk};
 use crate::driver::ports::Catalog;
 use crate::observation::rebuild::{Both, Ends, Look, Server, Table};
@@ -79,6 +79,13 @@ impl<'a> Pair<'a> {
         (self.server, self.tables.old)
     }
 
+    /// The target and the sources of a backfill, each once.
+    pub(super) fn sources(&self, record: &Rebuild) -> Vec<(&'a Server, &'a Table)> {
+        let is_source = |table: &&Table| record.routes().iter().any(|it| it.source == table.name);
+        let sources = self.server.tables.iter().filter(is_source).map(|table| (self.server, table));
+        sources.chain([self.target()]).collect()
+    }
+
     pub(super) fn candidate(&self) -> (&'a Server, &'a Table) {
         (self.server, self.tables.new)
     }
@@ -124,14 +131,30 @@ pub(super) async fn sync(site: &impl Site, mut tables: Vec<(&Server, &Table)>) -
     Ok(())
 }
 
-pub(super) async fn sync_both(site: &impl Site, pairs: &[Pair<'_>]) -> Result<(), Finding> {
-    sync(site, pairs.iter().flat_map(|pair| [pair.target(), pair.candidate()]).collect()).await
+pub(super) async fn sync_all(site: &impl Site, record: &Rebuild, pairs: &[Pair<'_>]) -> Result<(), Finding> {
+    let sources = pairs.iter().flat_map(|pair| pair.sources(record));
+    sync(site, sources.chain(pairs.iter().map(Pair::candidate)).collect()).await
 }
 
-/// The lowest uncommitted block of each of the target's partitions, for each pair.
-pub(super) async fn uncommitted(site: &impl Site, pairs: &[Pair<'_>]) -> Result<Vec<Ends>, Finding> {
-    let path = |pair: &Pair<'_>| Some((pair.server.uuid.clone(), pair.tables.old.keeper_path.clone()?));
-    let mut found = site.uncommitted(&Vec::from_iter(pairs.iter().filter_map(path))).await?.into_iter();
-    // A table that is not replicated numbers a block as it commits it.
-    Ok(pairs.iter().map(|pair| path(pair).and_then(|_| found.next()).unwrap_or_default()).collect())
+/// The lowest uncommitted block of each partition of the target and of the sources, for each pair.
+pub(super) async fn uncommitted(
+    site: &impl Site,
+    record: &Rebuild,
+    pairs: &[Pair<'_>],
+) -> Result<Vec<Ends>, Finding> {
+    let mut paths = Vec::new();
+    let mut owners = Vec::new();
+    for (at, pair) in pairs.iter().enumerate() {
+        for (prefix, table) in sources::on(record.routes(), pair.server, pair.tables.old) {
+            // A table that is not replicated numbers a block as it commits it.
+            let Some(path) = &table.keeper_path else { continue };
+            paths.push((pair.server.uuid.clone(), path.clone()));
+            owners.push((at, prefix));
+        }
+    }
+    let mut all = vec![Ends::new(); pairs.len()];
+    for ((at, prefix), found) in owners.into_iter().zip(site.uncommitted(&paths).await?) {
+        all[at].extend(sources::prefixed(&prefix, &found));
+    }
+    Ok(all)
 }

@@ -3,15 +3,15 @@
 use super::copy::{Copier, Round};
 use super::drain::drain;
 use super::lift::{Fate, publication};
-use super::pair::{Pair, sync, sync_both, uncommitted};
+use super::pair::{Pair, sync, sync_all, uncommitted};
 use super::site::Site;
 use super::survey::Survey;
 use super::together::within;
-use super::{POLL_MS, Run, Step, settings};
+use super::{POLL_MS, Run, Step, settings, sources};
 use crate::admission::rebuild::unchanged;
 use crate::observation::rebuild::{Look, LookAsk, Server, Table};
 use crate::observation::unread::read_failures;
-use crate::record::rebuild::{Seal, Stage};
+use crate::record::rebuild::{Seal, Stage, Watermark};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
@@ -104,7 +104,7 @@ pub(super) async fn switch<S: Site>(
     }
     *doing = "copying and comparing the remainder";
     let (everywhere, groups) = (Pair::all(&names, &survey.look)?, Pair::copiers(&run.record, &survey.look)?);
-    sync(site, groups.iter().map(Pair::target).collect()).await?;
+    sync(site, groups.iter().flat_map(|pair| pair.sources(&run.record)).collect()).await?;
     while !complete(run, copier, survey, (&everywhere, &groups)).await? {
         site.sleep(POLL_MS).await;
     }
@@ -116,12 +116,23 @@ pub(super) async fn switch<S: Site>(
         complete(run, copier, survey, (&everywhere, &groups)).await?;
     }
     run.record.stage = Stage::Sealed;
+    note_unswitched(run, site.now().wall_ms);
     run.save().await?;
     *doing = "waiting for the publication";
-    while publication(run).await?.0 == Fate::Unchanged {
+    loop {
+        let asked_ms = site.now().wall_ms;
+        if publication(run).await?.0 != Fate::Unchanged {
+            return Ok(());
+        }
+        note_unswitched(run, asked_ms);
         site.sleep(POLL_MS * 2).await;
     }
-    Ok(())
+}
+
+fn note_unswitched<S>(run: &mut Run<'_, S>, at_ms: u64) {
+    if let Some(rebalance) = &mut run.record.rebalance {
+        rebalance.unswitched_ms = at_ms;
+    }
 }
 
 /// Returns when the tables are paused on every replica.
@@ -153,21 +164,25 @@ async fn complete<S: Site>(
     if copier.round(run, &survey.method).await? == Round::Behind {
         return Ok(false);
     }
-    if uncommitted(run.site, groups).await?.iter().any(|blocks| !blocks.is_empty()) {
+    if uncommitted(run.site, &run.record, groups).await?.iter().any(|blocks| !blocks.is_empty()) {
         return Ok(false);
     }
-    sync_both(run.site, everywhere).await?;
-    let look = run.site.look(&LookAsk::of(&run.record.names)).await;
+    sync_all(run.site, &run.record, everywhere).await?;
+    let look = run.site.look(&sources::ask(&run.record.names, run.record.routes())).await;
+    let copied = sources::as_copied(&run.record, look.clone())?;
+    if !copier.is_complete(run, &survey.method, &Pair::copiers(&run.record, &copied)?).await? {
+        return Ok(false);
+    }
     let pairs = Pair::copiers(&run.record, &look)?;
-    if !copier.is_complete(run, &survey.method, &pairs).await? {
-        return Ok(false);
-    }
+    let ends = pairs.iter().map(|pair| pair.tables.old.ends.clone()).collect();
+    copier.compare_history(run, &survey.method, &pairs, ends).await?;
     let counted = run.record.counted;
     for (group, pair) in run.record.groups.iter_mut().zip(&pairs) {
         group.sealed = Some(Seal {
             versions: pair.tables.map(|table| table.version(counted)),
             rows: pair.tables.map(Table::rows),
             gaps: pair.tables.old.gaps(),
+            target: run.record.backfill.is_some().then(|| Watermark::at_the_end(pair.tables.old)),
         });
     }
     Ok(true)

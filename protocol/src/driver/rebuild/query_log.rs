@@ -5,9 +5,10 @@ use super::site::{Logged, Site};
 use crate::admission::activity::{Inlets, altered};
 use crate::observation::rebuild::LookAsk;
 use crate::rebuild::changes::Partitions;
-use crate::record::rebuild::{Group, Rebuild};
+use crate::record::rebuild::Rebuild;
 use crate::types::finding::Finding;
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 /// A server keeps its last seconds of queries in memory.
 pub(super) async fn flush(site: &impl Site) -> Result<(), Finding> {
@@ -36,6 +37,8 @@ pub(super) async fn refused_inserts(
 pub(super) struct HiddenChanges {
     /// Their rows in the logs. It grows with each new one.
     pub(super) count: u64,
+    /// The same for the sources of a backfill, which the audit does not cover.
+    of_sources: u64,
     /// Where the target has lost a part.
     partitions: Partitions,
     /// An attached part may have wrong block numbers, or a killed mutation may have changed some parts before a DELETE.
@@ -48,9 +51,11 @@ impl HiddenChanges {
     pub(super) async fn read(site: &impl Site, record: &Rebuild) -> Result<Self, Finding> {
         let names = &record.names;
         let mut all = Self::default();
+        let sources = Vec::from_iter(record.routes().iter().map(|it| it.source.clone()));
         for Logged { query, verb, partitions, count } in
-            site.hidden_changes(names, record.started_seconds).await?
+            site.hidden_changes(names, &sources, record.started_seconds).await?
         {
+            let alters_a_source = altered(&query).is_some_and(|it| sources.contains(&it));
             let alters = |table: &String| {
                 altered(&query).is_some_and(|it| it.database == names.database && it.table == *table)
             };
@@ -58,6 +63,11 @@ impl HiddenChanges {
                 "KILL MUTATION" => all.doubts_inferred = true,
                 // The row counts show the rest.
                 _ if record.counted => continue,
+                _ if alters_a_source => {
+                    all.of_sources += count;
+                    continue;
+                }
+                "RESET SETTING ENABLE_BLOCK_NUMBER_COLUMN" if alters(&names.target) => all.doubts_all = true,
                 _ if alters(&names.candidate) => all.doubts_all = true,
                 "DROP PART" | "DETACH PART" if alters(&names.target) => {
                     all.doubts_all |= partitions.is_empty();
@@ -72,11 +82,23 @@ impl HiddenChanges {
         Ok(all)
     }
 
-    /// The partitions whose copy they may have made wrong.
-    pub(super) fn doubted(&self, group: &Group) -> Partitions {
-        let doubted = group.copied.iter().filter(|(id, done)| {
-            self.doubts_all || self.partitions.contains(*id) || (self.doubts_inferred && done.is_inferred)
+    /// The partitions of these groups whose copy they may have made wrong, unless the record has followed them.
+    pub(super) fn doubted(&self, record: &Rebuild, groups: Range<usize>) -> Partitions {
+        let has_other_sources =
+            record.backfill.as_ref().is_some_and(|it| it.hidden_changes != self.of_sources);
+        let doubted = record.groups[groups].iter().flat_map(|group| &group.copied).filter(|(id, done)| {
+            let is_hit = self.doubts_all
+                || self.partitions.contains(*id)
+                || (self.doubts_inferred && done.is_inferred);
+            has_other_sources || (self.count != record.hidden_changes && is_hit)
         });
         doubted.map(|(id, _)| id.clone()).collect()
+    }
+
+    pub(super) fn mark_as_followed(&self, record: &mut Rebuild) {
+        record.hidden_changes = self.count;
+        if let Some(backfill) = &mut record.backfill {
+            backfill.hidden_changes = self.of_sources;
+        }
     }
 }

@@ -2,17 +2,16 @@
 
 use super::copy::Copier;
 use super::drain::drain;
-use super::pair::{Pair, sync_both};
+use super::pair::{Pair, sync_all};
 use super::pause::waits;
 use super::site::{Background, Site};
 use super::together::within;
-use super::{Run, Step};
+use super::{Run, Step, sources};
 use crate::admission::preflight::PreflightAsk;
 use crate::admission::unhealthy;
 use crate::driver::examination::admission_ask;
 use crate::driver::ports::Catalog;
 use crate::observation::members::MembersAnswer;
-use crate::observation::rebuild::LookAsk;
 use crate::observation::unread::read_failures;
 use crate::rebuild::method::Method;
 use crate::types::cause::FindingCause;
@@ -64,9 +63,9 @@ pub(super) async fn time_the_seal<S: Site>(
     method: &Method,
 ) -> Step<u64> {
     let (site, names, begun_ms) = (run.site, &run.record.names, run.site.now().boot_ms);
-    let look = site.look(&LookAsk::of(names)).await;
+    let look = sources::look(site, &run.record).await?;
     let (everywhere, copiers) = (Pair::all(names, &look)?, Pair::copiers(&run.record, &look)?);
-    sync_both(site, &everywhere).await?;
+    sync_all(site, &run.record, &everywhere).await?;
     copier.counter.count(run, method, &copiers).await?;
     let preflight = PreflightAsk {
         cluster: names.cluster.clone(),

@@ -1,11 +1,10 @@
 //! Y-2, Y-4, Y-7: sets the marks, and gives the tables their own settings back.
 
 use super::failure::done;
-use super::pair::Pair;
 use super::site::{Site, Statement};
 use super::{Run, Step};
 use crate::authority::local::LocalOutcome;
-use crate::observation::rebuild::{Look, Server, Table};
+use crate::observation::rebuild::{Server, Table};
 use crate::record::rebuild::{Rebuild, Replaced};
 use crate::sql::marks::Mark;
 use crate::types::limits::DISPATCH_PERMIT_MS_MAX;
@@ -29,18 +28,6 @@ pub(super) fn remember(record: &mut Rebuild, server: &Server, table: &Table, mar
 pub(super) fn remembered(record: &Rebuild, server: &Server, table: &Table, mark: Mark) -> Option<String> {
     let is_it = |it: &&Replaced| (&it.server, &it.uuid, it.mark) == (&server.uuid, &table.uuid, mark);
     record.replaced.iter().find(is_it).map(|it| it.value.clone())
-}
-
-/// Has merges keep the block numbers in both tables. True if they did not.
-pub(super) async fn number<S: Site>(run: &mut Run<'_, S>, look: &Look) -> Step<bool> {
-    let pairs = Pair::all(&run.record.names, look)?;
-    let is_on = |table: &Table| {
-        Mark::Numbering.value_in(&table.engine_full).is_some_and(|own| own == "1" || own == "true")
-    };
-    // The target always gets the mark, which later keeps it from expiring before its audit.
-    let mut tables = Vec::from_iter(pairs.iter().map(Pair::target));
-    tables.extend(pairs.iter().map(Pair::candidate).filter(|(_, table)| !is_on(table)));
-    mark(run, Mark::Numbering, tables).await
 }
 
 /// True if any of these tables did not have the mark yet.

@@ -8,7 +8,7 @@ use crate::observation::rebuild::{Both, Ends, Look, LookAsk, Mutation};
 use crate::rebuild::chunk::{Chunk, Ranges};
 use crate::rebuild::identity::Scan;
 use crate::rebuild::method::Method;
-use crate::rebuild::side::Structure;
+use crate::rebuild::side::{Column, Structure};
 use crate::rebuild::storage::Storage;
 use crate::rebuild::writers::{Profile, Writer};
 use crate::sql::marks::Mark;
@@ -32,13 +32,25 @@ pub trait Site: Environment + Sync {
     fn activity(&self) -> impl Future<Output = ActivityAnswer> + Send {
         self.catalog().activity()
     }
-    fn describe(&self, names: &Names) -> impl Future<Output = Result<Description, Finding>> + Send;
+    fn describe(
+        &self,
+        names: &Names,
+        others: &[TableName],
+    ) -> impl Future<Output = Result<Description, Finding>> + Send;
+    /// Y-12: the columns of a query's result, as the `rebuildUser`. It fails as [`Self::ask`] does.
+    fn output(
+        &self,
+        server: &ServerUuid,
+        query: &str,
+    ) -> impl Future<Output = Result<Vec<Column>, u32>> + Send;
     /// `SYSTEM FLUSH LOGS` on every server, with the name of each.
     fn flush_logs(&self) -> impl Future<Output = Vec<(String, LocalOutcome)>> + Send;
-    /// Y-3: the logged statements since this time that kill a mutation, or that mention the target and move parts.
+    /// Y-3: the logged statements since this time that kill a mutation, or that mention the target or a source and move parts
+    /// or end its numbering.
     fn hidden_changes(
         &self,
         names: &Names,
+        sources: &[TableName],
         since_seconds: u64,
     ) -> impl Future<Output = Result<Vec<Logged>, Finding>> + Send;
     /// Y-3.
@@ -96,14 +108,20 @@ pub struct Background {
     pub has_buffer: bool,
     /// Kafka tables.
     pub consumers: Vec<TableName>,
+    /// The running and the queued merges of these tables.
+    pub merging: Vec<TableName>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Description {
     pub profiles: Vec<Profile>,
     pub structures: Both<Structure>,
-    pub storage: Vec<Storage>,
-    /// A row policy hides rows of the target from the user that copies them.
+    /// Of the other tables, in their order.
+    pub others: Vec<Structure>,
+    /// The aggregate functions in lower case, if there are other tables.
+    pub aggregates: BTreeSet<String>,
+    pub storage: BTreeMap<ServerUuid, Storage>,
+    /// A row policy hides rows of the target, or of another table, from the user that copies them.
     pub hides_rows: bool,
 }
 
@@ -122,13 +140,14 @@ pub struct Logged {
 pub enum Question {
     /// Y-5: the checksum of these rows of the target, as the candidate would store them.
     Source(Chunk),
-    /// Y-5: the checksum of these blocks of the candidate.
+    /// Y-5: the checksum of these blocks of the candidate. A row on the wrong shard adds nothing to its hash.
     Landed(Ranges),
     /// Y-3: a row if the candidate has any of these.
     Undeleted(Deletion),
     /// Y-3: how many rows of each of these parts are alive at this time. The answer has the part in place of a partition.
     Alive { table: TableName, parts: Vec<String>, alive_at_seconds: u64 },
     /// Y-3: a row for each partition in which these ranges of the target have another number of such rows than the candidate.
+    /// It has the difference, which wraps around.
     Miscounted { ranges: Ranges, alive_at_seconds: u64 },
     /// Y-11: a row if the scan finds a fault, in these ranges of the target or between them and its other rows below `ends`.
     Scan { scan: Scan, ranges: Ranges, ends: Ends, keys: Keys },
@@ -136,6 +155,12 @@ pub enum Question {
     Values { expression: String, chunk: Chunk },
     /// Y-1: fails unless this is a deterministic expression over a row of the target.
     Trial(String),
+    /// Y-12: fails if this function is not deterministic.
+    Call(String),
+    /// Y-13: a row for each partition of the target that would lose history, by its keys whose parts end within these ranges.
+    Lost { ranges: Ranges, keys: Keys, now_seconds: u64 },
+    /// Y-14: fails unless every shard answers.
+    Shards,
 }
 
 /// The keys that one query of a scan looks at.
@@ -196,6 +221,8 @@ pub enum Statement {
     Set { table: TableName, mark: Mark, value: Option<String> },
     /// It has no effect if it starts after `until_seconds`, by its server's clock.
     Rows { method: Box<Method>, change: Change, until_seconds: u64 },
+    /// Sends what this Distributed table has queued.
+    Flush(TableName),
     /// Stops the statement with this query id.
     Kill(String),
 }

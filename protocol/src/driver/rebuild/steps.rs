@@ -1,6 +1,7 @@
 //! The way of a rebuild from its record to its pause. [`Steps::advance`] lists the steps.
 
-use super::copy::{Copier, Round};
+use super::copy::{Comparison, Copier, Round};
+use super::drain::send_queued_inserts;
 use super::pair::Pair;
 use super::pause::{self, waits};
 use super::query_log::HiddenChanges;
@@ -8,9 +9,9 @@ use super::rehearsal::{Rehearsal, time_the_drain, time_the_seal};
 use super::site::Site;
 use super::survey::{Survey, survey};
 use super::together::within;
-use super::{IDLE_MS, RETRY_MS, Readiness, Run, Step, Stop, Wish};
-use crate::observation::rebuild::LookAsk;
+use super::{IDLE_MS, RETRY_MS, Readiness, Run, Step, Stop, Wish, sources};
 use crate::rebuild::changes::void;
+use crate::rebuild::chunk::Chunk;
 use crate::rebuild::method::Method;
 use crate::record::rebuild::{Attempts, Stage};
 use crate::types::cause::FindingCause;
@@ -53,13 +54,19 @@ impl Steps {
         wait_for_admission(run)?;
         let method = self.method(run).await?;
         wait_while_suspended(run)?;
+        sources::follow_kept_partitions(run).await?;
         self.catch_up(run, &method).await?;
+        if Comparison::is_wanted(run) && !self.copier.history.verdict(run)? {
+            let survey = current_survey(run).await?;
+            self.drain_and_catch_up(run, &survey).await?;
+        }
         wait_for_checks_and_cutover(run)?;
         self.wait_until_a_pause_can_succeed(run)?;
         // The first count may take minutes, which would outdate the survey.
         time_the_seal(run, &mut self.copier, &method).await?;
         let survey = survey_for_the_pause(run).await?;
         self.follow_hidden_changes(run, &method).await?;
+        send_queued_inserts(run, &survey).await?;
         self.rehearse(run, &survey).await?;
         self.pause_and_switch(run, &survey).await
     }
@@ -90,15 +97,32 @@ impl Steps {
             return Ok(surveyed.method.clone());
         }
         // A table that was replaced or altered ends the rebuild, whatever else the survey would say of it.
-        Pair::copiers(&run.record, &site.look(&LookAsk::of(&request.names)).await)?;
-        let method = survey(site, request, run.view).await?.method;
+        Pair::copiers(&run.record, &sources::look(site, &run.record).await?)?;
+        let method = current_survey(run).await?.method;
         let until_ms = site.now().boot_ms + SURVEY_EVERY_MS;
         self.surveyed = Some(Surveyed { method: method.clone(), generation: request.generation, until_ms });
         Ok(method)
     }
 
     async fn rehearse<S: Site>(&mut self, run: &mut Run<'_, S>, survey: &Survey) -> Step<()> {
+        let mut rehearsal = self.drain_and_catch_up(run, survey).await?;
+        rehearsal.seal_ms = time_the_seal(run, &mut self.copier, &survey.method).await?;
+        Ok(rehearsal.fits(run.request.max_pause_ms)?)
+    }
+
+    /// The first half of a pause. In a backfill it also compares what the target had before with the candidate.
+    async fn drain_and_catch_up<S: Site>(
+        &mut self,
+        run: &mut Run<'_, S>,
+        survey: &Survey,
+    ) -> Step<Rehearsal> {
+        let pairs = Pair::copiers(&run.record, &survey.look)?;
         let drain_ms = time_the_drain(run, &survey.background(|_| true)).await?;
+        let causes = if Comparison::is_wanted(run) {
+            sources::ends(run.site, &run.record, &pairs).await?
+        } else {
+            Vec::new()
+        };
         // More than a chunk may have arrived since the last round, and would again after the next survey.
         let mut round = self.catch_up(run, &survey.method).await;
         for _ in 1..REHEARSAL_ROUNDS_MAX {
@@ -106,12 +130,20 @@ impl Steps {
                 round = self.catch_up(run, &survey.method).await;
             }
         }
-        let rehearsal = Rehearsal {
-            drain_ms,
-            round_ms: round?,
-            seal_ms: time_the_seal(run, &mut self.copier, &survey.method).await?,
-        };
-        Ok(rehearsal.fits(run.request.max_pause_ms)?)
+        let round_ms = round?;
+        if run
+            .record
+            .groups
+            .iter()
+            .zip(&causes)
+            .any(|(group, ends)| !Chunk::all(group, ends).ranges.is_empty())
+        {
+            return Err(Stop::Later(0, None));
+        }
+        let begun_ms = run.site.now().boot_ms;
+        let ends = pairs.iter().map(|pair| pair.tables.old.ends.clone()).collect();
+        self.copier.compare_history(run, &survey.method, &pairs, ends).await?;
+        Ok(Rehearsal { drain_ms, round_ms: round_ms + run.site.now().boot_ms - begun_ms, seal_ms: 0 })
     }
 
     /// One round, and its time. It passes if that has caught up, and was short enough for a pause to hold another.
@@ -164,12 +196,11 @@ impl Steps {
 
     async fn follow_hidden_changes<S: Site>(&mut self, run: &mut Run<'_, S>, method: &Method) -> Step<()> {
         let hidden = HiddenChanges::read(run.site, &run.record).await?;
-        if hidden.count != run.record.hidden_changes {
-            for at in 0..run.record.groups.len() {
-                self.copier.cleaner.correct(run, at, |group| void(group, method, &hidden.doubted(group)))?;
-            }
-            run.record.hidden_changes = hidden.count;
+        for linked in run.record.all_linked() {
+            let doubted = hidden.doubted(&run.record, linked.clone());
+            self.copier.cleaner.correct(run, linked, |groups| void(groups, method, &doubted))?;
         }
+        hidden.mark_as_followed(&mut run.record);
         if run.record.stage == Stage::Proved { Ok(()) } else { Err(Stop::Later(0, None)) }
     }
 
@@ -219,9 +250,22 @@ fn wait_for_checks_and_cutover<S>(run: &Run<'_, S>) -> Step<()> {
     }
 }
 
+/// It fails the rebuild if the rows would now come from elsewhere, or go elsewhere.
+async fn current_survey<S: Site>(run: &mut Run<'_, S>) -> Step<Survey> {
+    let survey = survey(run.site, run.request, run.view).await?;
+    if survey.backfill.as_ref().map(|it| it.design) != run.record.backfill.as_ref().map(|it| it.design) {
+        return Err(sources::changed());
+    }
+    if survey.rebalance.as_ref().map(|it| it.design) != run.record.rebalance.as_ref().map(|it| it.design) {
+        let message = "the sharding key, the weights or the shards changed during the rebalance; the target is as it was, so start again with a new candidate";
+        return Err(Stop::Fail(Rule::Y14.blocks(ErrorCode::IdentityDrift, message)));
+    }
+    Ok(survey)
+}
+
 async fn survey_for_the_pause<S: Site>(run: &mut Run<'_, S>) -> Step<Survey> {
     let (site, request) = (run.site, run.request);
-    let survey = survey(site, request, run.view).await?;
+    let survey = current_survey(run).await?;
     survey.unpausable.clone().map_or(Ok(()), Err)?;
     Pair::all(&request.names, &survey.look)?.iter().try_for_each(|pair| pair.keeps_options(&run.record))?;
     if site.has_backlog().await? {

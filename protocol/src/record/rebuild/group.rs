@@ -23,6 +23,8 @@ pub(crate) struct Group {
     pub(crate) proved: Option<Proved>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) sliced: Option<Sliced>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) checkpoint: Option<Checkpoint>,
 }
 
 impl Group {
@@ -68,6 +70,11 @@ pub(crate) struct Watermark {
 }
 
 impl Watermark {
+    pub(crate) fn at_the_end(table: &Table) -> BTreeMap<String, Self> {
+        let each = table.partitions().into_iter();
+        each.map(|(id, it)| (id.to_owned(), Self { end: it.end, rows: it.rows, ..Self::default() })).collect()
+    }
+
     /// The copy agrees with the target as it is now.
     pub(crate) fn accept(&mut self, old: &Table, id: &str) {
         let first_block = old.parts_of(id).first().map(|part| part.min_block);
@@ -144,6 +151,14 @@ impl Sliced {
     }
 }
 
+/// Y-14: a group before any group began its present slices. The blocks of a candidate do not show whose slices they have.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Checkpoint {
+    pub(crate) copied: BTreeMap<String, Watermark>,
+    pub(crate) candidate_ends: Ends,
+}
+
 /// The target and the candidate at the end of the last pause.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -153,6 +168,9 @@ pub(crate) struct Seal {
     pub(crate) rows: Both<u64>,
     /// Of the target's partitions, in the order of their ids.
     pub(crate) gaps: Vec<u64>,
+    /// Where the target ended, if the watermarks are those of a backfill's sources.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) target: Option<BTreeMap<String, Watermark>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -2,8 +2,10 @@
 #![allow(missing_docs)]
 
 mod group;
+mod variants;
 
-pub(crate) use group::{Group, Open, Proved, Seal, Sliced, Watermark};
+pub(crate) use group::{Checkpoint, Group, Open, Proved, Seal, Sliced, Watermark};
+pub(crate) use variants::{Backfilling, Rebalancing, Route};
 
 use super::{Owner, RawRow};
 use crate::observation::rebuild::{Both, Ends};
@@ -15,6 +17,7 @@ use crate::types::identity::{Names, RootId, ServerUuid, target_key};
 use crate::types::rule::Rule;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 /// How the keys of these rows begin.
 pub const REBUILD_PREFIX: &str = "rebuild:";
@@ -71,6 +74,10 @@ pub struct Rebuild {
     /// After a failed audit: a server of each shard whose old table has late rows, and their first block in each partition.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub late_blocks: BTreeMap<String, Ends>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) backfill: Option<Backfilling>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) rebalance: Option<Rebalancing>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, strum::IntoStaticStr)]
@@ -172,9 +179,33 @@ pub(crate) struct Rebuilt {
     pub(crate) uid: String,
     /// Of the definitions, the copied ranges and both tables' versions.
     pub(crate) proof: Digest,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) rebalanced: bool,
 }
 
 impl Rebuild {
+    pub(crate) fn routes(&self) -> &[Route] {
+        self.backfill.as_ref().map_or(&[], |it| &it.routes)
+    }
+
+    /// The groups whose candidates can have rows of this one. What is proved or undone holds for them together.
+    pub(crate) fn linked(&self, group: usize) -> Range<usize> {
+        if self.rebalance.is_some() { 0..self.groups.len() } else { group..group + 1 }
+    }
+
+    /// Each such set once.
+    pub(crate) fn all_linked(&self) -> Vec<Range<usize>> {
+        let mut all = Vec::from_iter((0..self.groups.len()).map(|group| self.linked(group)));
+        all.dedup();
+        all
+    }
+
+    /// Y-14: for at most this long, some servers had switched and others had not.
+    pub fn mixed_reads_ms(&self) -> Option<u64> {
+        let rebalance = self.rebalance.as_ref()?;
+        Some(rebalance.switched_ms?.saturating_sub(rebalance.unswitched_ms))
+    }
+
     /// Y-5: what checks and approval are bound to. Rows that are copied after the proof do not change it.
     pub(crate) fn binding(&self) -> Digest {
         let start = Canonical::new("rebuild/v1").text(&self.owner.uid).number(self.corrections);
@@ -189,7 +220,7 @@ impl Rebuild {
     pub(crate) fn rebuilt(&self) -> Rebuilt {
         let groups = serde_json::to_string(&self.groups).unwrap_or_default();
         let proof = Canonical::new("rebuild-proof/v1").bytes(self.binding().bytes()).text(&groups).digest();
-        Rebuilt { uid: self.owner.uid.clone(), proof }
+        Rebuilt { uid: self.owner.uid.clone(), proof, rebalanced: self.rebalance.is_some() }
     }
 
     /// # Errors

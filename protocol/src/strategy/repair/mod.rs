@@ -53,6 +53,12 @@ pub(crate) fn order(
     if direction == Direction::Finish && is_ordered_by_set(record) {
         return Err(refuse(Rule::Q1, "the operation's set is being reverted, which cannot be undone"));
     }
+    if direction == Direction::Revert && record.extension.rebuild.as_ref().is_some_and(|it| it.rebalanced) {
+        return Err(refuse(
+            Rule::Y14,
+            "a rebalance is only repaired forwards, because switched shards take inserts; use Finish",
+        ));
+    }
     let steps = earlier.map(|repair| repair.steps.clone()).unwrap_or_default();
     let is_full = steps.len() + STEPS_PER_ORDER > REPAIR_STEPS_MAX;
     let repair = Repair {

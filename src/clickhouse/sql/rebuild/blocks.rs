@@ -2,12 +2,12 @@
 
 use crate::clickhouse::sql::{literal, literals, table};
 use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Chunk, Ends, Family, Method, Ranges, Slice, Unit};
+use publication_protocol::unstable::rebuild::{Chunk, Ends, Family, Feed, Method, Ranges, Slice, Unit};
 use std::ops::Range;
 
 // Unlike `splitByChar`, `extract` keeps `_part` LowCardinality, so it does not run for each row.
 pub(super) const FIRST_BLOCK: &str = "toUInt64(extract(_part, '_([0-9]+)'))";
-const LAST_BLOCK: &str = "toUInt64(extract(_part, '_[0-9]+_([0-9]+)'))";
+pub(super) const LAST_BLOCK: &str = "toUInt64(extract(_part, '_[0-9]+_([0-9]+)'))";
 /// The partition and both of these.
 pub(super) const BLOCKS: &str = "extract(_part, '^[^_]+_[0-9]+_[0-9]+')";
 
@@ -23,8 +23,22 @@ pub(crate) fn late_rows(old: &TableName, first_blocks: &Ends) -> String {
     )
 }
 
-/// What follows FROM for these rows of the target. It ends in a condition.
-pub(super) fn rows_of(method: &Method, Chunk { ranges, slice }: &Chunk) -> String {
+/// What follows FROM for these rows of the target, or for what a view makes of them. It ends in a condition.
+pub(super) fn rows_of(method: &Method, chunk: &Chunk) -> String {
+    let rows = stored_rows(method, chunk);
+    method.feed.as_ref().map(|feed| through(feed, &rows)).unwrap_or(rows)
+}
+
+pub(super) fn through(feed: &Feed, rows: &str) -> String {
+    let columns = [vec!["*".to_owned()], feed.computed.clone()].concat().join(", ");
+    format!("({}) WHERE {}", feed.query.over(&format!("SELECT {columns} FROM {rows}")), feed.is_recomputed)
+}
+
+pub(super) fn stored_rows(method: &Method, Chunk { ranges, slice }: &Chunk) -> String {
+    let prefix = method.feed.as_ref().map_or("", |feed| &feed.prefix);
+    let own =
+        ranges.iter().filter_map(|(id, range)| Some((id.strip_prefix(prefix)?.to_owned(), range.clone())));
+    let ranges = &Ranges::from_iter(own);
     let old = &method.mapping.old;
     let name = table(&old.name);
     let mut rows = match method.unit {
@@ -67,12 +81,12 @@ pub(super) fn within(ranges: &Ranges) -> String {
     )
 }
 
-fn partitions(ranges: &Ranges) -> String {
+pub(super) fn partitions(ranges: &Ranges) -> String {
     format!("_partition_id IN ({})", literals(ranges.keys().map(String::as_str).chain([""])))
 }
 
 /// The range of a row's partition.
-fn bounds(ranges: &Ranges) -> Range<String> {
+pub(super) fn bounds(ranges: &Ranges) -> Range<String> {
     let bound = |of: fn(&Range<u64>) -> u64| {
         let blocks = Vec::from_iter(ranges.values().map(|it| of(it).to_string()));
         if blocks.iter().all(|it| *it == blocks[0]) {

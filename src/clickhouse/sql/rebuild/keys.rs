@@ -1,13 +1,13 @@
 //! Y-11: the SQL of the scans. Each groups rows by a key, and within that into *variants*, and looks for one group with a fault.
 
-use super::blocks::{FIRST_BLOCK, rows_of};
-use super::rows::{FOUND, new_hash, old_hash};
+use super::blocks::{FIRST_BLOCK, LAST_BLOCK, rows_of, stored_rows};
+use super::rows::{FOUND, new_hash, old_hash, on_shards};
 use crate::clickhouse::sql::table;
 use publication_protocol::unstable::rebuild::{Both, Chunk, Ends, Keys, Method, Ranges, Scan, Unit, Value};
 
 pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &Ends, keys: Keys) -> String {
-    let rows =
-        Rows { method, keys, new_rows: rows_of(method, &Chunk { ranges: ranges.clone(), slice: None }) };
+    let chunk = Chunk { ranges: ranges.clone(), slice: None };
+    let rows = Rows { method, keys, new_rows: rows_of(method, &chunk) };
     let place = if method.unit == Unit::Partition {
         "0".to_owned()
     } else {
@@ -15,6 +15,19 @@ pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &Ends, k
     };
     let nothing = Value { old: "0".to_owned(), new: "0".to_owned() };
     match scan {
+        Scan::Renumbered => format!(
+            "SELECT {FOUND} FROM {} AND {} AND _block_number NOT BETWEEN {FIRST_BLOCK} AND {LAST_BLOCK} LIMIT 1",
+            stored_rows(method, &chunk),
+            // It groups nothing, so the first share can read all rows.
+            !matches!(keys, Keys::Share { share: 1.., .. }),
+        ),
+        Scan::Unordered { key, version } => {
+            let value = Value {
+                old: format!("({}, 0, {})", version.old, old_hash(method)),
+                new: format!("({}, 0, {})", version.new, new_hash(method)),
+            };
+            faulty(&rows.with_candidate(key, &[], &value), &is_tied("__value"), "max(__variant)")
+        }
         Scan::Hidden { tombstone } => {
             format!("SELECT {FOUND} FROM {} AND {tombstone} != 0 LIMIT 1", rows.new_rows)
         }
@@ -22,8 +35,7 @@ pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &Ends, k
         Scan::Tied { identity, version } => faulty(
             &rows.of_target(ends, identity, &format!("({version}, {place}, {})", old_hash(method))),
             "max(__value)",
-            // The highest and the lowest hash of the highest version.
-            "max((__variant.1, __variant.3)).2 != bitNot(max((__variant.1, bitNot(__variant.3))).2)",
+            &is_tied("__variant"),
         ),
         Scan::Split { key, element } => faulty(
             &rows.with_candidate(key, std::slice::from_ref(element), &nothing),
@@ -69,6 +81,11 @@ pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &Ends, k
     }
 }
 
+/// Over tuples of a version, a place and a hash: the highest and the lowest hash of the highest version differ.
+fn is_tied(row: &str) -> String {
+    format!("max(({row}.1, {row}.3)).2 != bitNot(max(({row}.1, bitNot({row}.3))).2)")
+}
+
 /// `variant` aggregates the values of one variant, and `fault` the results of one key.
 fn faulty(rows: &str, variant: &str, fault: &str) -> String {
     format!(
@@ -78,11 +95,11 @@ fn faulty(rows: &str, variant: &str, fault: &str) -> String {
 }
 
 /// The rows of one query.
-struct Rows<'a> {
-    method: &'a Method,
-    keys: Keys,
+pub(super) struct Rows<'a> {
+    pub(super) method: &'a Method,
+    pub(super) keys: Keys,
     /// The uncopied rows of the target.
-    new_rows: String,
+    pub(super) new_rows: String,
 }
 
 impl Rows<'_> {
@@ -90,7 +107,12 @@ impl Rows<'_> {
     fn of_target(&self, ends: &Ends, identity: &Both<Vec<String>>, value: &str) -> String {
         let ranges =
             ends.iter().filter(|(_, end)| **end > 0).map(|(id, end)| (id.clone(), 0..*end)).collect();
-        let all = rows_of(self.method, &Chunk { ranges, slice: None });
+        let all = match &self.method.sharding {
+            Some(sharding) => {
+                format!("cluster({}) WHERE 1", on_shards(sharding, &self.method.mapping.old.name))
+            }
+            None => rows_of(self.method, &Chunk { ranges, slice: None }),
+        };
         let identity = identity.clone().map(|key| list(key.iter()));
         select(
             &identity.new,
@@ -115,7 +137,7 @@ impl Rows<'_> {
         format!("{old} UNION ALL {}", select(&key.new, &by.new, &value.new, &copied))
     }
 
-    fn has_key(&self, key: &str, in_target: &str) -> String {
+    pub(super) fn has_key(&self, key: &str, in_target: &str) -> String {
         match self.keys {
             Keys::Share { shares: 1, .. } => "1".to_owned(),
             Keys::Share { share, shares } => {
@@ -123,8 +145,16 @@ impl Rows<'_> {
             }
             // Only IN uses the primary key.
             Keys::OfNewRows => {
-                let test = if self.method.has_nullable_key() { "nullIn" } else { "in" };
-                format!("{test}(({key}), (SELECT {in_target} FROM {}))", self.new_rows)
+                let test = if self.method.sharding.is_some() { "globalIn" } else { "in" };
+                // A set leaves out the keys that have a NULL.
+                let form = |key: &str| {
+                    if self.method.has_nullable_key() {
+                        format!("toString(tuple({key}))")
+                    } else {
+                        key.to_owned()
+                    }
+                };
+                format!("{test}(({}), (SELECT {} FROM {}))", form(key), form(in_target), self.new_rows)
             }
         }
     }
@@ -135,7 +165,7 @@ fn select(key: &str, by: &str, value: &str, rows: &str) -> String {
 }
 
 /// A column may be in the sorting key and in the partition key, and a key may be empty.
-fn list<'a>(expressions: impl Iterator<Item = &'a String>) -> String {
+pub(super) fn list<'a>(expressions: impl Iterator<Item = &'a String>) -> String {
     let mut all: Vec<&str> = Vec::new();
     for expression in expressions {
         if !all.contains(&expression.as_str()) {

@@ -1,6 +1,7 @@
 //! Y: what a rebuild reads of the system tables, and its statements that touch no row.
 
 mod blocks;
+mod history;
 mod keys;
 pub(in crate::clickhouse) mod rows;
 
@@ -16,14 +17,14 @@ use publication_protocol::unstable::rebuild::{Background, LookAsk, Mark, QUERY_P
 /// The clock, the tables, their databases' engines and the running statements. With `parts_of`, also paths, parts and mutations.
 pub(in crate::clickhouse) fn look(ask: &LookAsk) -> Vec<Inner> {
     let (database, target) = (literal(&ask.target.database), &ask.target.table);
-    let all = || ask.others.iter().chain([&ask.target]);
+    let all = || ask.others.iter().chain(&ask.sources).chain([&ask.target]);
     let databases = literals(all().map(|name| name.database.as_str()));
-    let family =
-        |column: &str| format!("database = {database} AND startsWith({column}, {})", literal(target));
+    let or_sources =
+        if ask.sources.is_empty() { String::new() } else { format!(" OR {}", among("table", &ask.sources)) };
     let mut reads = vec![
         "SELECT toUInt64(now())".to_owned(),
         format!(
-            "SELECT query_id, written_rows FROM system.processes WHERE startsWith(query_id, '{QUERY_PREFIX}')"
+            "SELECT initial_query_id, written_rows FROM system.processes WHERE startsWith(initial_query_id, '{QUERY_PREFIX}')"
         ),
         format!(
             "SELECT database, name, toString(uuid), engine, engine_full, create_table_query FROM system.tables \
@@ -33,24 +34,22 @@ pub(in crate::clickhouse) fn look(ask: &LookAsk) -> Vec<Inner> {
         ),
         format!("SELECT name FROM system.databases WHERE name IN ({databases}) AND engine = 'Replicated'"),
         format!(
-            "SELECT table, if(zookeeper_name = 'default', '', concat(zookeeper_name, ':')) || zookeeper_path \
-             FROM system.replicas WHERE {}",
-            family("table")
+            "SELECT database, table, if(zookeeper_name = 'default', '', concat(zookeeper_name, ':')) || zookeeper_path \
+             FROM system.replicas WHERE database = {database} AND startsWith(table, {}){or_sources}",
+            literal(target)
         ),
     ];
     if !ask.parts_of.is_empty() {
-        let these = format!(
-            "database = {database} AND table IN ({})",
-            literals(ask.parts_of.iter().map(String::as_str))
-        );
+        let own = ask.parts_of.iter().map(|it| TableName { table: it.clone(), ..ask.target.clone() });
+        let these = among("table", &Vec::from_iter(own.chain(ask.sources.clone())));
         reads.push(format!(
-            "SELECT table, partition_id, min_block_number, max_block_number, data_version, rows, data_uncompressed_bytes, \
+            "SELECT database, table, partition_id, min_block_number, max_block_number, data_version, rows, data_uncompressed_bytes, \
              cityHash64(hash_of_all_files), toUInt64(delete_ttl_info_max), toUInt8(has_lightweight_delete) \
              FROM system.parts WHERE {these} AND active"
         ));
         reads.push(format!(
-            "SELECT table, min(is_done), maxIf(toUInt64OrZero(extract(mutation_id, '[0-9]+')) + 1, position(command, '{QUERY_PREFIX}') = 0) \
-             FROM system.mutations WHERE {these} GROUP BY table"
+            "SELECT database, table, min(is_done), maxIf(toUInt64OrZero(extract(mutation_id, '[0-9]+')) + 1, position(command, '{QUERY_PREFIX}') = 0) \
+             FROM system.mutations WHERE {these} GROUP BY database, table"
         ));
     }
     reads.into_iter().map(Inner).collect()
@@ -67,20 +66,14 @@ pub(in crate::clickhouse) fn finished_mutations(name: &TableName) -> Inner {
     ))
 }
 
-/// Columns and keys of both tables, their bytes on each disk, the disks, the candidate's volumes, the limit on a DROP, what the
-/// default profile says of errors in views, and the row policies that could apply.
-pub(in crate::clickhouse) fn describe(names: &Names) -> [Inner; 8] {
+/// Columns and keys of all these tables, the bytes of both on each disk, the disks, the candidate's volumes, the limit on a DROP, what the
+/// default profile says of errors in views, the aggregate functions, and the row policies that could apply.
+pub(in crate::clickhouse) fn describe(names: &Names, all: &[TableName]) -> [Inner; 9] {
     let (database, candidate) = (literal(&names.database), literal(&names.candidate));
     let both = literals([names.target.as_str(), names.candidate.as_str()]);
     [
-        format!(
-            "SELECT table, position, name, type, default_kind, default_expression FROM system.columns \
-             WHERE database = {database} AND table IN ({both})"
-        ),
-        format!(
-            "SELECT name, sorting_key, partition_key FROM system.tables \
-             WHERE database = {database} AND name IN ({both})"
-        ),
+        format!("SELECT database, table, position, name, type, default_kind, default_expression FROM system.columns WHERE {}", among("table", all)),
+        format!("SELECT database, name, sorting_key, partition_key FROM system.tables WHERE {}", among("name", all)),
         format!(
             "SELECT table, disk_name, sum(bytes_on_disk) FROM system.parts \
              WHERE database = {database} AND table IN ({both}) AND active GROUP BY table, disk_name"
@@ -92,10 +85,9 @@ pub(in crate::clickhouse) fn describe(names: &Names) -> [Inner; 8] {
         ),
         format!("SELECT bytes FROM (SELECT {} AS bytes)", drop_limit("max_table_size_to_drop")),
         "SELECT toUInt8(getSetting('materialized_views_ignore_errors'))".to_owned(),
-        format!(
-            "SELECT table FROM system.row_policies WHERE database = {database} AND table IN ('', {})",
-            literal(&names.target)
-        ),
+        // The list is slow to read, and only a backfill needs it.
+        if all.len() > 2 { "SELECT lower(name) FROM system.functions WHERE is_aggregate" } else { "SELECT ''" }.to_owned(),
+        format!("SELECT database, table FROM system.row_policies WHERE database IN ({})", literals(all.iter().map(|it| it.database.as_str()))),
     ]
     .map(Inner)
 }
@@ -130,19 +122,24 @@ fn mentions(table: &str) -> String {
 }
 
 /// Y-3. A statement that has failed counts too, because it may only have timed out. The candidate's name begins with the target's.
-pub(in crate::clickhouse) fn hidden_changes(target: &str, since_seconds: u64) -> Inner {
+pub(in crate::clickhouse) fn hidden_changes(
+    target: &str,
+    sources: &[TableName],
+    since_seconds: u64,
+) -> Inner {
+    let tables = sources.iter().map(|it| it.table.as_str()).chain([target]);
     Inner(format!(
         "SELECT toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 1024)) AS head, \
          replaceRegexpOne(upper(extract({HEAD}, {})), {}, {}) AS verb, groupUniqArrayArray(extractAll(query, {})), count() FROM system.query_log \
          WHERE event_date >= toDate(toDateTime({since_seconds})) - 1 AND event_time >= toDateTime({since_seconds}) \
-         AND (query_kind = 'KillQuery' OR (query_kind IN ('Alter', 'Drop', 'Restore') AND {})) AND verb != '' GROUP BY place, head, verb",
+         AND (query_kind = 'KillQuery' OR (query_kind IN ('Alter', 'Drop', 'Restore') AND ({}))) AND verb != '' GROUP BY place, head, verb",
         literal(
-            r"(?i)\b((?:DROP|DETACH|ATTACH)\s*PART(?:ITION)?|TO\s*TABLE|KILL\s*MUTATION|^\s*TRUNCATE|^\s*RESTORE)\b"
+            r"(?i)\b((?:DROP|DETACH|ATTACH)\s*PART(?:ITION)?|TO\s*TABLE|KILL\s*MUTATION|^\s*TRUNCATE|^\s*RESTORE|RESET SETTING enable_block_number_column)\b"
         ),
         literal(r"\s*(PART|TABLE|MUTATION)"),
         literal(r" \1"),
         literal(r"'([0-9a-z-]+)_[0-9]+_[0-9]+_[0-9_]+'"),
-        mentions(target),
+        Vec::from_iter(tables.map(mentions)).join(" OR "),
     ))
 }
 
@@ -201,8 +198,36 @@ pub(in crate::clickhouse) fn background_writes(of: &Background) -> Vec<Inner> {
          FROM system.kafka_consumers WHERE (database, table) IN ({}) GROUP BY database, table)",
         pairs(&of.consumers)
     );
-    let reads = [of.has_buffer.then(|| flush.to_owned()), (!of.consumers.is_empty()).then_some(cycles)];
+    let merging = among("table", &of.merging);
+    let merges = format!(
+        "SELECT merge FROM (SELECT concat(table, '/', result_part_name) AS merge FROM system.merges WHERE {merging} AND NOT is_mutation \
+         UNION ALL SELECT concat(table, '/', new_part_name) AS merge FROM system.replication_queue WHERE {merging} AND type = 'MERGE_PARTS')"
+    );
+    let reads = [
+        of.has_buffer.then(|| flush.to_owned()),
+        (!of.consumers.is_empty()).then_some(cycles),
+        (!of.merging.is_empty()).then_some(merges),
+    ];
     reads.into_iter().flatten().map(Inner).collect()
+}
+
+/// System tables skip other tables only by a condition on one column. So this can select more than the tables, across databases.
+fn among(column: &str, tables: &[TableName]) -> String {
+    let databases = literals(tables.iter().map(|it| it.database.as_str()));
+    format!(
+        "database IN ({databases}) AND {column} IN ({})",
+        literals(tables.iter().map(|it| it.table.as_str()))
+    )
+}
+
+/// Y-12.
+pub(in crate::clickhouse) fn output(query: &str) -> Sql {
+    Sql(format!("DESCRIBE ({query})"))
+}
+
+/// Y-14.
+pub(in crate::clickhouse) fn flush(distributed: &TableName) -> Sql {
+    Sql(format!("SYSTEM FLUSH DISTRIBUTED {}", table(distributed)))
 }
 
 fn pairs<'a>(names: impl IntoIterator<Item = &'a TableName>) -> String {

@@ -1,14 +1,17 @@
 //! Y-1, Y-2, Y-5: the SQL that copies, deletes and compares a rebuild's rows. No value leaves the server.
 
 use super::blocks::{BLOCKS, FIRST_BLOCK, rows_of, within};
-use super::keys;
+use super::{history, keys};
 use crate::clickhouse::conversion::Conversion;
+use crate::clickhouse::sql::distribution::remainder;
 use crate::clickhouse::sql::{Sql, hashable, identifier, literal, literals, table};
 use publication_protocol::identity::ServerUuid;
+use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::data_type::Type;
 use publication_protocol::unstable::rebuild::{
-    Both, Chunk, Deletion, Expiry, Inserted, MISFIT, Method, QUERY_PREFIX, Question, Ranges, Source,
+    Both, Chunk, Deletion, Expiry, Inserted, MISFIT, Method, QUERY_PREFIX, Question, Ranges, Sharding, Source,
 };
+use std::ops::Range;
 
 /// TIMEOUT_EXCEEDED.
 const TOO_LATE: u32 = 159;
@@ -32,15 +35,43 @@ pub(in crate::clickhouse) fn copy(method: &Method, chunk: &Chunk, until_seconds:
             changes(column).iter().map(|it| format!("NOT throwIf({it}, 'does not fit', toInt32({code}))")),
         );
     }
-    let order =
-        if method.is_ordered() { format!(" ORDER BY {FIRST_BLOCK}, _part_offset") } else { String::new() };
+    // An INSERT that has to sort its block can swap two rows of one key, so it gets them sorted.
+    let order = [method.new_sorting_key(), vec![format!("{FIRST_BLOCK}, _part_offset")]].concat().join(", ");
+    let order = if method.is_ordered() { format!(" ORDER BY {order}") } else { String::new() };
     Sql(format!(
         "INSERT INTO {} ({names}) SELECT {} FROM {} AND {}{order}",
-        table(&method.mapping.new.name),
+        destination(method),
         Vec::from_iter(inserted.iter().map(Inserted::value)).join(", "),
         rows_of(method, chunk),
         guards.join(" AND "),
     ))
+}
+
+fn destination(method: &Method) -> String {
+    let name = &method.mapping.new.name;
+    let sent =
+        |it: &Sharding| format!("FUNCTION cluster({}, {})", on_shards(it, name), sharding_key(method, it));
+    method.sharding.as_ref().map_or_else(|| table(name), sent)
+}
+
+/// The first arguments of `cluster()`.
+pub(super) fn on_shards(sharding: &Sharding, name: &TableName) -> String {
+    literals([sharding.cluster.as_str(), &name.database, &name.table])
+}
+
+fn sharding_key(method: &Method, sharding: &Sharding) -> String {
+    sharding.key.clone().unwrap_or_else(|| new_hash(method))
+}
+
+/// Of a row of the candidate, or 0 if that belongs to another shard.
+fn landed_hash(method: &Method, server: &ServerUuid) -> String {
+    let Some(sharding) = &method.sharding else { return new_hash(method) };
+    let remainder = remainder(&sharding_key(method, sharding), sharding.total_weight());
+    let Range { start, end } = sharding.remainders(server);
+    format!(
+        "CAST(if(({remainder} AS __remainder) >= {start} AND __remainder < {end}, {}, 0), 'UInt64')",
+        new_hash(method)
+    )
 }
 
 /// Conditions that hold for a value which its new type would change.
@@ -92,7 +123,7 @@ fn deleted(method: &Method, Deletion { blocks, partitions, condition }: &Deletio
 }
 
 /// Each row of the answer has a partition, a number of rows and a hash.
-pub(in crate::clickhouse) fn ask(method: &Method, question: &Question) -> Sql {
+pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question: &Question) -> Sql {
     let candidate = table(&method.mapping.new.name);
     let checksum = |hash: &str, rows: &str| {
         format!("SELECT '' AS __partition, count() AS __rows, sum({hash}) AS __hash FROM {rows}")
@@ -100,7 +131,7 @@ pub(in crate::clickhouse) fn ask(method: &Method, question: &Question) -> Sql {
     Sql(match question {
         Question::Source(chunk) => checksum(&old_hash(method), &rows_of(method, chunk)),
         Question::Landed(ranges) => {
-            checksum(&new_hash(method), &format!("{candidate} WHERE {}", within(ranges)))
+            checksum(&landed_hash(method, server), &format!("{candidate} WHERE {}", within(ranges)))
         }
         Question::Undeleted(deletion) => {
             format!("SELECT {FOUND} FROM {candidate} WHERE {} LIMIT 1", deleted(method, deletion))
@@ -119,6 +150,16 @@ pub(in crate::clickhouse) fn ask(method: &Method, question: &Question) -> Sql {
         Question::Scan { scan, ranges, ends, keys } => keys::scan(method, scan, ranges, ends, *keys),
         Question::Values { expression, chunk } => {
             checksum(&format!("byteSize(tuple({expression}))"), &rows_of(method, chunk))
+        }
+        // The query cache judges a function by its name, and the server never resolves an unused alias.
+        Question::Call(function) => format!("WITH {}() AS __unused SELECT {FOUND}", identifier(function)),
+        Question::Lost { ranges, keys, now_seconds } => {
+            method.history.iter().map(|it| history::lost(method, it, ranges, *keys, *now_seconds)).collect()
+        }
+        Question::Shards => {
+            let arguments =
+                String::from_iter(method.sharding.iter().map(|it| on_shards(it, &method.mapping.new.name)));
+            checksum("toUInt64(0)", &format!("cluster({arguments})"))
         }
         // WHERE takes no aggregate or window function.
         Question::Trial(expression) => {
@@ -140,7 +181,9 @@ pub(super) fn new_hash(method: &Method) -> String {
 }
 
 fn hash(method: &Method, value: fn(&Inserted) -> String) -> String {
-    let each = method.mapping.inserted.iter().filter(|it| it.column.is_stored()).filter_map(|it| {
+    let is_proved =
+        |it: &&Inserted| it.column.is_stored() && it.source != Source::Output { is_repeatable: false };
+    let each = method.mapping.inserted.iter().filter(is_proved).filter_map(|it| {
         let (value, data_type) = (value(it), Type::parse(&it.column.data_type));
         if data_type.text.contains("AggregateFunction(") {
             let is_stable = STABLE_STATES.contains(&data_type.arguments.first()?.trim_end_matches("If"));
@@ -154,12 +197,14 @@ fn hash(method: &Method, value: fn(&Inserted) -> String) -> String {
 
 /// For each table, the condition that no TTL of either has ended for a row by this time.
 fn alive(method: &Method, at_seconds: u64) -> Both<String> {
-    method.counted.clone().unwrap_or_default().map(|rules| {
-        let expired = rules.iter().map(|Expiry { at, condition }| {
-            format!("toDateTime({at}) <= toDateTime({at_seconds}) AND ({condition})")
-        });
-        format!("NOT ifNull({}, 0)", Vec::from_iter(expired.chain(["0".to_owned()])).join(" OR "))
-    })
+    method.counted.clone().unwrap_or_default().map(|rules| format!("NOT {}", has_expired(&rules, at_seconds)))
+}
+
+pub(super) fn has_expired(rules: &[Expiry], at_seconds: u64) -> String {
+    let each = rules.iter().map(|Expiry { at, condition }| {
+        format!("toDateTime({at}) <= toDateTime({at_seconds}) AND ({condition})")
+    });
+    format!("ifNull({}, 0)", Vec::from_iter(each.chain(["0".to_owned()])).join(" OR "))
 }
 
 fn miscounted(method: &Method, ranges: &Ranges, alive_at_seconds: u64) -> String {
@@ -167,7 +212,7 @@ fn miscounted(method: &Method, ranges: &Ranges, alive_at_seconds: u64) -> String
     let (old, new) = (table(&method.mapping.old.name), table(&method.mapping.new.name));
     let (old_id, new_id) = method.old_partition.as_ref().map_or(("''", "''"), |id| ("_partition_id", id));
     format!(
-        "SELECT CAST(__id, 'String') AS __partition, toUInt64(abs(sum(__surplus))) AS __rows, toUInt64(0) AS __hash FROM (\
+        "SELECT CAST(__id, 'String') AS __partition, toUInt64(sum(__surplus)) AS __rows, toUInt64(0) AS __hash FROM (\
          SELECT toString({old_id}) AS __id, toInt64(count()) AS __surplus FROM {old} WHERE {} AND {old_alive} GROUP BY __id UNION ALL \
          SELECT toString({new_id}) AS __id, -toInt64(count()) AS __surplus FROM {new} WHERE {new_alive} GROUP BY __id\
          ) GROUP BY __id HAVING __rows > 0 LIMIT 3000",

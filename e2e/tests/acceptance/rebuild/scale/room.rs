@@ -3,11 +3,9 @@
 use super::{NEW, OLD, load, rows};
 use crate::commands::cli::text;
 use crate::rebuild::trial::{Table, Trial, error_names, has_outcome};
-use crate::stage::{SPACE, Stage, expect};
-use publication_e2e::error::Context;
-use publication_e2e::{Result, paths};
+use crate::stage::{Stage, expect};
+use publication_e2e::Result;
 use serde_json::json;
-use tokio::process::Command;
 
 /// Object storage reports endless free space, but new parts go to the first volume.
 // proves: Y-2
@@ -57,23 +55,10 @@ pub async fn above_the_drop_limit(s: &mut Stage) -> Result<()> {
         for server in &s.env.cluster.members {
             server.configure(&configuration).await?;
         }
-        let said = preview(&trial).await?;
+        // Without a terminal or `--yes`, the command ends after its preview.
+        let said = text(&s.run_rebuild(&[&trial.target, "--order-by", "account,id"]).await?);
         expect(&format!("the request to confirm in\n{said}"), &said.contains("--yes"), &true)?;
         expect(&format!("{SETTING} in\n{said}"), &said.contains(SETTING), &is_named)?;
     }
     Ok(())
-}
-
-/// Without a terminal or `--yes`, the command ends after its preview.
-async fn preview(trial: &Trial<'_>) -> Result<String> {
-    let s = trial.stage;
-    let server = s.env.cluster.member(0)?;
-    let (user, password) = server.login();
-    let mut command = Command::new(paths::operator()?);
-    command.args(["rebuild", &trial.target, "--order-by", "account,id", "--database", &s.database]);
-    command.args(["-n", SPACE, "--cluster", "platform/analytics"]);
-    command.env("KUBECONFIG", s.env.control_plane.kubeconfig());
-    command.env("CLICKHOUSE_URL", format!("http://{}", server.http()));
-    command.env("CLICKHOUSE_USER", user).env("CLICKHOUSE_PASSWORD", password);
-    Ok(text(&command.stdin(std::process::Stdio::null()).output().await.context("rebuild")?))
 }

@@ -7,7 +7,7 @@ use super::pace::Pace;
 use super::snapshot::Snapshot;
 use crate::driver::rebuild::failure::{done, is_transient, refused};
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::site::{Change, Deletion, Effort, Question, Site};
+use crate::driver::rebuild::site::{Change, Deletion, Effort, Question, Site, Tally};
 use crate::driver::rebuild::{Run, Step, Stop};
 use crate::observation::rebuild::{Both, Table};
 use crate::rebuild::changes::{self, Partitions, Replay, is_candidate_intact};
@@ -18,6 +18,7 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 /// Corrections without getting further than before.
 const SETBACKS_MAX: usize = 10;
@@ -28,7 +29,7 @@ const EXPIRY_MARGIN_SECONDS: u64 = 60;
 pub(in crate::driver::rebuild) struct Cleaner {
     /// By group: the target when the candidate last agreed with it.
     agreed: BTreeMap<usize, Table>,
-    /// The groups whose two tables had different row counts in a pause.
+    /// The first of any linked groups whose tables had different row counts in a pause.
     pub(super) miscounted: BTreeSet<usize>,
     setbacks: usize,
     /// The fewest rows that were left at a correction.
@@ -57,20 +58,24 @@ impl Cleaner {
         tails: &mut [Tails],
     ) -> Step<bool> {
         let pairs = Pair::copiers(&run.record, &snapshot.look)?;
-        let mut deletes = Vec::new();
+        let mut conditions = Vec::new();
         for (at, pair) in pairs.iter().enumerate() {
-            let Both { old, new } = pair.tables;
-            if !is_candidate_intact(&run.record.groups[at], method, new) {
-                self.correct(run, at, changes::void_all)?;
+            let linked = run.record.linked(at);
+            if !is_candidate_intact(&run.record.groups[at], method, pair.tables.new) {
+                self.correct(run, linked.clone(), changes::void_all)?;
             }
-            let group = &mut run.record.groups[at];
-            pace.lost_slices += u32::from(group.sliced.as_ref().is_some_and(|it| it.part_in(old).is_none()));
-            changes::undo_lost_slices(group, method, pair.tables);
-            let mixed = changes::mixed(group, method, old);
+            let groups = &mut run.record.groups;
+            let tables = Vec::from_iter(pairs[linked.clone()].iter().map(|it| it.tables));
+            pace.lost_slices +=
+                u32::from(changes::undo_lost_slices(&mut groups[linked.clone()], method, &tables));
+            let mixed = changes::mixed(&groups[at], method, pair.tables.old);
             tails[at].overruns += u32::from(!mixed.is_empty());
-            changes::void(group, method, &mixed);
-
-            let condition = self.follow_target(run, method, at, pair).await?;
+            changes::void(&mut groups[linked], method, &mixed);
+            conditions.push(self.follow_target(run, method, at, pair).await?);
+        }
+        let mut deletes = Vec::new();
+        for (at, (pair, condition)) in pairs.iter().zip(conditions).enumerate() {
+            let Both { old, new } = pair.tables;
             let group = &mut run.record.groups[at];
             let partitions = group.proved.iter().flat_map(|it| it.void.clone()).collect();
             let deletion = Deletion { blocks: group.unproved(new), partitions, condition };
@@ -84,17 +89,14 @@ impl Cleaner {
             group.copied.iter_mut().for_each(|(id, watermark)| watermark.accept(old, id));
             group.accept_candidate(new);
             self.agreed.insert(at, old.clone());
-            if self.recount(run, method, at, pair, pace).await? {
-                return Ok(true);
-            }
         }
         if deletes.is_empty() {
-            return Ok(false);
+            return self.recount(run, method, &pairs, pace).await;
         }
         let groups = Vec::from_iter(deletes.iter().map(|(at, _)| *at));
         let statements = open::record(run, method, snapshot, deletes).await?;
         for (at, outcome) in groups.into_iter().zip(run.journal.send(statements).await?) {
-            open::answered(&mut run.record.groups[at], outcome);
+            open::answered(&mut run.record.groups[at], method, outcome);
             done("ALTER TABLE … DELETE on the candidate", &pairs[at].server.label, outcome)?;
         }
         Ok(true)
@@ -133,52 +135,63 @@ impl Cleaner {
                 Err(_) => {}
             }
         }
-        self.correct(run, at, |group| changes::void(group, method, &changed))?;
+        self.correct(run, run.record.linked(at), |groups| changes::void(groups, method, &changed))?;
         Ok(condition)
     }
 
-    /// Finds the partitions behind a wrong count. True if it has voided any.
+    /// Finds the partitions behind a wrong count. True if the round has to begin again.
     async fn recount<S: Site>(
         &mut self,
         run: &mut Run<'_, S>,
         method: &Method,
-        at: usize,
-        pair: &Pair<'_>,
+        pairs: &[Pair<'_>],
         pace: &mut Pace,
     ) -> Step<bool> {
-        let group = &run.record.groups[at];
-        if !self.miscounted.contains(&at) || group.sliced.is_some() {
+        let groups = &run.record.groups;
+        let mut miscounted = self.miscounted.iter().map(|at| run.record.linked(*at));
+        let Some(linked) =
+            miscounted.find(|it| groups[it.clone()].iter().all(|group| group.sliced.is_none()))
+        else {
             return Ok(false);
-        }
-        outside_of_a_pause(&run.record)?;
-        let ranges = group.copied.iter().map(|(id, done)| (id.clone(), 0..done.end)).collect();
-        let count = Question::Miscounted {
-            ranges,
-            alive_at_seconds: pair.server.now_seconds + EXPIRY_MARGIN_SECONDS,
         };
-        let differing = ask(run.site, method, pair, count, pace).await?;
-        self.miscounted.remove(&at);
-        self.correct(run, at, |group| {
-            if differing.iter().all(|id| group.copied.contains_key(id)) {
-                changes::void(group, method, &differing);
+        outside_of_a_pause(&run.record)?;
+        let alive_at_seconds = pairs[linked.start].server.now_seconds + EXPIRY_MARGIN_SECONDS;
+        let mut surplus: BTreeMap<String, u64> = BTreeMap::new();
+        for at in linked.clone() {
+            let ranges = groups[at].copied.iter().map(|(id, done)| (id.clone(), 0..done.end)).collect();
+            for tally in
+                ask(run.site, method, &pairs[at], Question::Miscounted { ranges, alive_at_seconds }, pace)
+                    .await?
+            {
+                let sum = surplus.entry(tally.partition).or_default();
+                *sum = sum.wrapping_add(tally.rows);
+            }
+        }
+        let differing =
+            Partitions::from_iter(surplus.into_iter().filter(|(_, rows)| *rows != 0).map(|(id, _)| id));
+        self.miscounted.remove(&linked.start);
+        self.correct(run, linked, |groups| {
+            if differing.iter().all(|id| groups.iter().any(|group| group.copied.contains_key(id))) {
+                changes::void(groups, method, &differing);
             } else {
-                changes::void_all(group);
+                changes::void_all(groups);
             }
         })?;
-        Ok(!differing.is_empty())
+        Ok(true)
     }
 
     /// Has proved rows copied again. Checks and an approval that have seen them no longer count.
     pub(in crate::driver::rebuild) fn correct<S>(
         &mut self,
         run: &mut Run<'_, S>,
-        at: usize,
-        void: impl FnOnce(&mut Group),
+        linked: Range<usize>,
+        void: impl FnOnce(&mut [Group]),
     ) -> Step<()> {
         let record = &mut run.record;
-        let mut group = record.groups[at].clone();
-        void(&mut group);
-        if group.copied != record.groups[at].copied {
+        let mut groups = record.groups[linked.clone()].to_vec();
+        void(&mut groups);
+        if groups.iter().zip(&record.groups[linked.clone()]).any(|(now, before)| now.copied != before.copied)
+        {
             outside_of_a_pause(record)?;
             let is_further =
                 record.stage == Stage::Proved || self.rows_left.is_none_or(|best| run.view.rows_left < best);
@@ -190,7 +203,7 @@ impl Cleaner {
             record.corrections += 1;
             record.stage = Stage::Copying;
         }
-        record.groups[at] = group;
+        record.groups.splice(linked, groups);
         // One mutation sets every shard back.
         if self.setbacks > SETBACKS_MAX * record.groups.len() {
             let message = format!(
@@ -212,17 +225,16 @@ fn outside_of_a_pause(record: &Rebuild) -> Result<(), Finding> {
     Ok(())
 }
 
-/// The partitions in the answer.
 async fn ask(
     site: &impl Site,
     method: &Method,
     pair: &Pair<'_>,
     question: Question,
     pace: &mut Pace,
-) -> Step<Partitions> {
+) -> Step<Vec<Tally>> {
     let begun_ms = site.now().boot_ms;
     match site.ask(method, &pair.server.uuid, question, pace.effort(None)).await {
-        Ok(found) => Ok(found.into_iter().map(|it| it.partition).collect()),
+        Ok(found) => Ok(found),
         Err(code) => Err(pace
             .failed("a query of the candidate", pair.server, code, site.now().boot_ms - begun_ms)
             .into()),

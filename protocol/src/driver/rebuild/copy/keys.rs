@@ -8,7 +8,7 @@ use crate::driver::rebuild::site::{Effort, Keys, Question, Site};
 use crate::driver::rebuild::together::join_all;
 use crate::driver::rebuild::{Run, Step, Stop};
 use crate::observation::rebuild::{Ends, LookAsk};
-use crate::rebuild::chunk::{Chunk, border_below, left};
+use crate::rebuild::chunk::{Chunk, border_below};
 use crate::rebuild::identity::Scan;
 use crate::rebuild::method::Method;
 use crate::record::rebuild::Group;
@@ -53,10 +53,24 @@ pub(super) async fn scan<S: Site>(
             |ends: &Ends| Chunk::all(group, ends).parts(pairs[at].tables.old).next().is_some();
         // New rows are compared with the candidate, so that must first get all rows of the last scan.
         if group.sliced.is_none() && !has_rows_below(&scanned(at, group)) && has_rows_below(&goals[at]) {
-            searches.push(Search::new(at, group, pairs[at], &goals[at], pace.effort(run.throttle())));
+            let all_rows = pairs[run.record.linked(at)].iter().map(|it| it.tables.old.rows()).sum();
+            searches.push(Search::new(
+                at,
+                group,
+                pairs[at],
+                &goals[at],
+                all_rows,
+                pace.effort(run.throttle()),
+            ));
         }
     }
-    run.view.is_proving = searches.iter().any(|it| it.queries != [Keys::OfNewRows]);
+    // Across shards, shares cover the rows of every group. The first search runs them, so that its failure is seen first.
+    let bulk = searches.iter().position(Search::is_bulk);
+    if let Some(at) = bulk.filter(|_| method.sharding.is_some()) {
+        searches.swap(0, at);
+        searches[1..].iter_mut().for_each(|it| it.queries.clear());
+    }
+    run.view.is_proving = bulk.is_some();
     run.announce();
     let results = join_all(searches.iter().map(|it| it.run(site, method)).collect()).await;
     run.view.is_proving = false;
@@ -77,7 +91,7 @@ pub(super) async fn scan<S: Site>(
                 if !matches!(scan, Scan::Uncancelled { .. })
                     || (rows.is_intact(now, method.unit) && !is_mutated)
                 {
-                    return Err(Stop::Fail(scan.finding(&method.mapping, &pair.server.label)));
+                    return Err(Stop::Fail(scan.finding(method, &pair.server.label)));
                 }
             }
             Ok(None) => {
@@ -92,19 +106,31 @@ pub(super) async fn scan<S: Site>(
     Ok(run.record.groups.iter().enumerate().map(|(at, group)| scanned(at, group)).collect())
 }
 
+/// The queries that cover the keys of so many new rows, or else those of all rows.
+pub(super) fn queries(new_rows: Option<u64>, all_rows: u64, effort: Effort) -> Vec<Keys> {
+    if new_rows.is_some_and(|rows| rows <= FEW_ROWS >> effort.halvings) {
+        return vec![Keys::OfNewRows];
+    }
+    let shares = all_rows.div_ceil(SHARE_ROWS) << effort.halvings.min(4);
+    (0..shares).map(|share| Keys::Share { share, shares }).collect()
+}
+
 impl<'a> Search<'a> {
-    fn new(at: usize, group: &Group, pair: Pair<'a>, goal: &Ends, mut effort: Effort) -> Self {
+    fn new(at: usize, group: &Group, pair: Pair<'a>, goal: &Ends, all_rows: u64, mut effort: Effort) -> Self {
         let rows = Chunk::all(group, goal);
         let mut ends: Ends = group.copied.iter().map(|(id, done)| (id.clone(), done.end)).collect();
         ends.extend(rows.ranges.iter().map(|(id, range)| (id.clone(), range.end)));
-        let shares = pair.tables.old.rows().div_ceil(SHARE_ROWS) << effort.halvings.min(4);
-        let mut queries = Vec::from_iter((0..shares).map(|share| Keys::Share { share, shares }));
-        if pair.tables.new.rows() > 0 && left(group, pair.tables.old).rows <= FEW_ROWS >> effort.halvings {
-            queries = vec![Keys::OfNewRows];
+        let has_begun = group.copied.values().any(|done| done.end > 0) || pair.tables.new.rows() > 0;
+        let queries = queries(has_begun.then(|| rows.new_rows(group, pair.tables.old)), all_rows, effort);
+        if queries == [Keys::OfNewRows] {
             // Its reads do not shrink with the new rows, so under a limit the copy might never catch up.
             effort.bytes_per_second = None;
         }
         Self { group: at, pair, rows, ends, queries, effort }
+    }
+
+    fn is_bulk(&self) -> bool {
+        self.queries != [Keys::OfNewRows]
     }
 
     /// The first scan that finds rows. A query that fails gives its error code and its duration.

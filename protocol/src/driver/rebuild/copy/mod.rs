@@ -2,17 +2,21 @@
 
 mod cleanup;
 mod count;
+mod history;
 mod keys;
 mod merges;
+mod numbering;
 mod open;
 mod pace;
 mod snapshot;
 mod transfer;
 
+pub(super) use history::Comparison;
+
 use super::pair::Pair;
 use super::site::Site;
-use super::{Run, Step, settings};
-use crate::observation::rebuild::{Ends, LookAsk};
+use super::{Run, Step, sources};
+use crate::observation::rebuild::Ends;
 use crate::rebuild::chunk::{Chunk, Size, border_below, left};
 use crate::rebuild::method::Method;
 use crate::rebuild::tails::Tails;
@@ -20,6 +24,7 @@ use crate::record::rebuild::{Group, Stage};
 use cleanup::Cleaner;
 use count::Counter;
 use merges::Merges;
+use numbering::Numbering;
 use pace::Pace;
 use snapshot::Snapshot;
 
@@ -29,7 +34,9 @@ pub(super) struct Copier {
     pub(super) cleaner: Cleaner,
     pub(super) counter: Counter,
     pub(super) pace: Pace,
+    pub(super) history: Comparison,
     merges: Merges,
+    numbering: Numbering,
     /// In the order of the record's groups.
     tails: Vec<Tails>,
     /// What only the pause can copy, in the largest group.
@@ -46,13 +53,15 @@ pub(super) enum Round {
 }
 
 impl Copier {
-    /// Copies and proves one chunk in each group.
+    /// Copies and proves one chunk in each group, and in a backfill one for each view.
     pub(super) async fn round<S: Site>(&mut self, run: &mut Run<'_, S>, method: &Method) -> Step<Round> {
-        let look = run.site.look(&LookAsk::of(&run.record.names)).await;
+        let look = sources::look(run.site, &run.record).await?;
         let pairs = Pair::copiers(&run.record, &look)?;
         self.record_progress(run, &pairs);
         open::wait_for_unanswered(&mut run.record, &look)?;
-        if settings::number(run, &look).await? || self.merges.hold(run, &look).await? {
+        if self.numbering.prepare(run, method, &look, &mut self.cleaner).await?
+            || self.merges.hold(run, &look).await?
+        {
             return Ok(Round::Behind);
         }
         let snapshot = Snapshot::after(run, &look).await?;
@@ -61,17 +70,44 @@ impl Copier {
             return Ok(Round::Behind);
         }
         let goals = self.goals(run, method, &pairs, &snapshot.committed);
-        let scanned = keys::scan(run, method, &pairs, &goals, &mut self.pace).await?;
-        let chunks = self.next_chunks(run, method, &pairs, &scanned);
-        transfer::copy_and_prove(run, method, &snapshot, chunks, &mut self.pace).await?;
-        self.record_progress(run, &pairs);
-        let has_more = self.next_chunks(run, method, &pairs, &goals).iter().any(Option::is_some);
-        Ok(if has_more { Round::Behind } else { Round::CaughtUp })
+        let mut round = Round::CaughtUp;
+        for method in method.each() {
+            let mut sliced = run.record.groups.iter().filter_map(|group| group.sliced.as_ref());
+            if sliced.any(|it| !method.copies(&it.partition)) {
+                round = Round::Behind;
+                continue;
+            }
+            let mut goals = goals.clone();
+            goals.iter_mut().for_each(|goal| goal.retain(|id, _| method.copies(id)));
+            let scanned = keys::scan(run, method, &pairs, &goals, &mut self.pace).await?;
+            let chunks = self.next_chunks(run, method, &pairs, &scanned);
+            transfer::copy_and_prove(run, method, &snapshot, chunks, &mut self.pace).await?;
+            self.record_progress(run, &pairs);
+            if self.next_chunks(run, method, &pairs, &goals).iter().any(Option::is_some) {
+                return Ok(Round::Behind);
+            }
+        }
+        Ok(round)
+    }
+
+    /// Y-13. `pairs` have the target's own parts.
+    pub(super) async fn compare_history<S: Site>(
+        &mut self,
+        run: &Run<'_, S>,
+        method: &Method,
+        pairs: &[Pair<'_>],
+        ends: Vec<Ends>,
+    ) -> Step<()> {
+        if !Comparison::is_wanted(run) {
+            return Ok(());
+        }
+        self.history.compare(run, method, pairs, ends, &mut self.pace).await
     }
 
     /// The spec has changed, so what was learned under the old one may not hold.
     pub(super) fn start_afresh(&mut self) {
         self.pace.forget_failures();
+        self.history.forget_losses();
         self.tails.iter_mut().for_each(|tails| tails.overruns = 0);
     }
 
@@ -88,10 +124,13 @@ impl Copier {
         if !run.record.groups.iter().zip(pairs).all(is_copied) {
             return Ok(false);
         }
-        for (at, rows) in self.counter.count(run, method, pairs).await?.into_iter().enumerate() {
-            let Some((old, new)) = rows.old.zip(rows.new) else { return Ok(false) };
+        let counts = self.counter.count(run, method, pairs).await?;
+        for linked in run.record.all_linked().into_iter().filter(|_| !counts.is_empty()) {
+            let old: Option<u64> = counts[linked.clone()].iter().map(|rows| rows.old).sum();
+            let new: Option<u64> = counts[linked.clone()].iter().map(|rows| rows.new).sum();
+            let Some((old, new)) = old.zip(new) else { return Ok(false) };
             if old != new {
-                self.cleaner.miscounted.insert(at);
+                self.cleaner.miscounted.insert(linked.start);
                 self.counter = Counter::default();
             }
         }
@@ -128,14 +167,15 @@ impl Copier {
             let old = pairs[at].tables.old;
             let mut tail_bytes = 0;
             for (id, end) in goal {
+                let unit = method.of_partition(id).unit;
                 if let Some(start) =
-                    self.tails[at].start(old, id, method.unit).filter(|_| run.record.stage != Stage::Paused)
+                    self.tails[at].start(old, id, unit).filter(|_| run.record.stage != Stage::Paused)
                 {
                     let uncopied = start.max(run.record.groups[at].watermark(id).end)..u64::MAX;
                     tail_bytes += Size::of(old.parts_in(id, &uncopied).iter()).bytes;
                     *end = start.min(*end);
                 }
-                *end = border_below(old, id, *end, method.unit);
+                *end = border_below(old, id, *end, unit);
             }
             self.tail_bytes = self.tail_bytes.max(tail_bytes);
         }
@@ -151,7 +191,12 @@ impl Copier {
     ) -> Vec<Option<Chunk>> {
         let limit = self.pace.limit(method, run.request.max_chunk_rows, run.throttle());
         let each = run.record.groups.iter().zip(pairs).zip(goals);
-        each.map(|((group, pair), goal)| Chunk::next(group, pair.tables.old, goal, method.unit, limit))
-            .collect()
+        // In a rebalance the others wait for the last slice, so that a lost one sets back no more than a part in each group.
+        let is_slicing = method.sharding.is_some() && run.record.groups.iter().any(|it| it.sliced.is_some());
+        each.map(|((group, pair), goal)| {
+            Chunk::next(group, pair.tables.old, goal, method.unit, limit)
+                .filter(|_| !is_slicing || group.sliced.is_some())
+        })
+        .collect()
     }
 }

@@ -43,10 +43,11 @@ pub(super) async fn record<S: Site>(
     Ok(statements)
 }
 
-pub(super) fn answered(group: &mut Group, outcome: LocalOutcome) {
+pub(super) fn answered(group: &mut Group, method: &Method, outcome: LocalOutcome) {
     group.open.take_if(|_| match outcome {
         LocalOutcome::Done | LocalOutcome::NotSent => true,
-        LocalOutcome::Failed(code) => !MAY_STILL_ARRIVE.contains(&code),
+        // The other shards may still be storing what they have got.
+        LocalOutcome::Failed(code) => method.sharding.is_none() && !MAY_STILL_ARRIVE.contains(&code),
         _ => false,
     });
 }
@@ -55,9 +56,11 @@ pub(super) fn answered(group: &mut Group, outcome: LocalOutcome) {
 pub(super) fn wait_for_unanswered(record: &mut Rebuild, look: &Look) -> Result<(), Finding> {
     for group in &mut record.groups {
         let Some(open) = &group.open else { continue };
-        let may_run =
-            |it: &&Server| it.now_seconds <= open.until_seconds || it.running.contains_key(&open.query_id);
-        if let Some(server) = look.servers.iter().find(|it| it.uuid == open.server).filter(may_run) {
+        let may_run = |it: &&Server| {
+            (it.uuid == open.server && it.now_seconds <= open.until_seconds)
+                || it.running.contains_key(&open.query_id)
+        };
+        if let Some(server) = look.servers.iter().find(may_run) {
             let message = format!("waiting for the end of query {} on {}", open.query_id, server.label);
             return Err(Rule::Y2.waits(ErrorCode::CandidateNotConverged, message));
         }

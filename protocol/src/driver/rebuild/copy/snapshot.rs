@@ -2,8 +2,8 @@
 
 use crate::driver::rebuild::pair::{Pair, sync, uncommitted};
 use crate::driver::rebuild::site::Site;
-use crate::driver::rebuild::{Run, Step};
-use crate::observation::rebuild::{Ends, Look, LookAsk};
+use crate::driver::rebuild::{Run, Step, sources};
+use crate::observation::rebuild::{Ends, Look};
 use crate::rebuild::chunk::committed;
 use crate::types::code::ErrorCode;
 use crate::types::rule::Rule;
@@ -27,18 +27,21 @@ impl Snapshot {
         let (site, record) = (run.site, &run.record);
         let pairs = Pair::copiers(record, first)?;
         // The parts were read first. So each block below their end is either listed here, or committed and then fetched.
-        let uncommitted = uncommitted(site, &pairs).await?;
+        let uncommitted = uncommitted(site, record, &pairs).await?;
         let committed =
             pairs.iter().zip(&uncommitted).map(|(pair, held)| committed(pair.tables.old, held)).collect();
         // Waiting for every replica of the candidate slows the copy down to the slowest of them.
-        let mut tables = Vec::from_iter(Pair::all(&record.names, first)?.iter().map(Pair::candidate));
-        tables.extend(pairs.iter().map(Pair::target));
+        let everywhere = Pair::all(&record.names, first)?;
+        let mut tables = Vec::from_iter(everywhere.iter().map(Pair::candidate));
+        // A scan across shards may read any replica.
+        let readers = if record.rebalance.is_some() { &everywhere } else { &pairs };
+        tables.extend(readers.iter().flat_map(|pair| pair.sources(record)));
         sync(site, tables).await?;
 
         let mut earlier = first.clone();
         let mut message = String::new();
         for _ in 0..LOOKS_MAX {
-            let look = site.look(&LookAsk::of(&record.names)).await;
+            let look = sources::look(site, record).await?;
             match unfinished_mutation(&Pair::copiers(record, &earlier)?, &Pair::copiers(record, &look)?) {
                 Some(found) => message = found,
                 None => return Ok(Self { look, taken_ms: site.now().boot_ms, committed }),

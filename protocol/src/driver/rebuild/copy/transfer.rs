@@ -1,19 +1,22 @@
 //! Y-5: copies one chunk in each group, and proves that the candidate's new parts have exactly its rows.
+//! In a rebalance, the chunks of all groups are proved together.
 
 use super::open;
 use super::pace::Pace;
 use super::snapshot::Snapshot;
 use crate::driver::rebuild::failure::{is_about_a_row, misfit, result_of};
-use crate::driver::rebuild::pair::Pair;
+use crate::driver::rebuild::pair::{Pair, sync};
 use crate::driver::rebuild::site::{Change, Effort, Question, Site, Tally};
 use crate::driver::rebuild::together::{join, join_all};
-use crate::driver::rebuild::{Run, Step, Stop};
-use crate::observation::rebuild::{Both, LookAsk};
-use crate::rebuild::changes::is_candidate_intact;
+use crate::driver::rebuild::{Run, Step, Stop, sources};
+use crate::observation::rebuild::{Both, Table};
+use crate::rebuild::changes::{is_candidate_intact, set_checkpoint};
 use crate::rebuild::chunk::{Chunk, Size, scaled};
 use crate::rebuild::method::Method;
+use crate::record::rebuild::Group;
 use crate::types::code::ErrorCode;
 use crate::types::rule::Rule;
+use std::ops::Range;
 
 /// Of chunks in a row. A difference counts for half of this, or for 1 if the target's parts changed between its two reads.
 const MISMATCHES_MAX: u32 = 40;
@@ -26,6 +29,25 @@ struct Transfer<'a> {
     effort: Effort,
 }
 
+impl Transfer<'_> {
+    /// What the copy has read. A view's result says nothing about that.
+    fn bytes(&self, method: &Method, group: &Group, read: &[Tally]) -> u64 {
+        let old = self.pair.tables.old;
+        let rows = if method.feed.is_some() {
+            self.chunk.new_rows(group, old)
+        } else {
+            read.iter().map(|it| it.rows).sum()
+        };
+        let size = Size::of(self.chunk.parts(old));
+        scaled(size.bytes, rows, size.rows)
+    }
+
+    fn has_the_same_parts(&self, now: &Table) -> bool {
+        let before = self.pair.tables.old;
+        self.chunk.parts(before).eq(self.chunk.parts(now)) && before.mutations == now.mutations
+    }
+}
+
 /// A chunk that is not proved stays out of the record, so the next round deletes it.
 pub(super) async fn copy_and_prove<S: Site>(
     run: &mut Run<'_, S>,
@@ -35,7 +57,8 @@ pub(super) async fn copy_and_prove<S: Site>(
     pace: &mut Pace,
 ) -> Step<()> {
     let site = run.site;
-    let each = Pair::copiers(&run.record, &snapshot.look)?.into_iter().zip(chunks).enumerate();
+    let before = Pair::copiers(&run.record, &snapshot.look)?;
+    let each = before.iter().copied().zip(chunks).enumerate();
     let transfers = Vec::from_iter(each.filter_map(|(group, (pair, chunk))| {
         let chunk = chunk?;
         // The server would also count the rows that it skips in a merged part. Two statements share the limit.
@@ -51,49 +74,68 @@ pub(super) async fn copy_and_prove<S: Site>(
     let read = copy(run, method, snapshot, &transfers).await?;
     let copy_ms = site.now().boot_ms - begun_ms;
 
-    let look = site.look(&LookAsk::of(&run.record.names)).await;
+    let mut batches = run.record.all_linked();
+    batches.retain(|linked| transfers.iter().any(|it| linked.contains(&it.group)));
+    if method.sharding.is_some() {
+        // Another replica may have got the rows.
+        sync(site, before.iter().map(Pair::candidate).collect()).await?;
+    }
+    let look = sources::look(site, &run.record).await?;
     let after = Pair::copiers(&run.record, &look)?;
-    let new_parts = |it: &Transfer<'_>| {
-        Question::Landed(run.record.groups[it.group].unproved(after[it.group].tables.new))
-    };
     let effort = pace.effort(run.throttle());
-    let landed = join_all(
-        transfers.iter().map(|it| site.ask(method, &it.pair.server.uuid, new_parts(it), effort)).collect(),
-    )
-    .await;
+    let new_parts = |at: usize| {
+        let question = Question::Landed(run.record.groups[at].unproved(after[at].tables.new));
+        site.ask(method, &after[at].server.uuid, question, effort)
+    };
+    let landed =
+        join_all(batches.iter().map(|it| join_all(it.clone().map(new_parts).collect())).collect()).await;
+    let proof_ms = site.now().boot_ms - begun_ms - copy_ms;
 
     let mut bytes = 0;
     let lost_slices = pace.lost_slices;
     let mismatches = pace.mismatches;
-    for ((transfer, read), landed) in transfers.iter().zip(read).zip(landed) {
-        let Transfer { pair, chunk, .. } = transfer;
-        let tallies = match (read, landed) {
-            (Ok(old), Ok(new)) => Both { old, new },
-            (Err(code), _) if is_about_a_row(code) => {
-                return Err(Stop::Fail(misfit(site, method, pair.server, chunk, code).await));
-            }
-            (Err(code), _) => return Err(pace.failed("the copy", pair.server, code, copy_ms).into()),
-            (_, Err(code)) => {
-                return Err(pace
-                    .failed("the proof", pair.server, code, site.now().boot_ms - begun_ms - copy_ms)
-                    .into());
-            }
-        };
-        let size = Size::of(chunk.parts(pair.tables.old));
-        bytes = scaled(size.bytes, rows(&tallies.old), size.rows).max(bytes);
-        let (group, now) = (&mut run.record.groups[transfer.group], after[transfer.group].tables);
-        if !chunk.is_intact(now.old, method.unit) || !is_candidate_intact(group, method, now.new) {
+    for (linked, landed) in batches.into_iter().zip(landed) {
+        let mut tallies = Both::<Tally>::default();
+        let mut own = Vec::new();
+        for (transfer, read) in transfers.iter().zip(&read) {
+            let Transfer { group, pair, chunk, .. } = transfer;
+            let read = match read {
+                _ if !linked.contains(group) => continue,
+                Ok(read) => read,
+                Err(code) if is_about_a_row(*code) => {
+                    return Err(Stop::Fail(misfit(site, method, pair.server, chunk, *code).await));
+                }
+                Err(code) => return Err(pace.failed("the copy", pair.server, *code, copy_ms).into()),
+            };
+            bytes = bytes.max(transfer.bytes(method, &run.record.groups[*group], read));
+            add(&mut tallies.old, read);
+            own.push(transfer);
+        }
+        for (at, landed) in linked.clone().zip(landed) {
+            add(
+                &mut tallies.new,
+                &landed.map_err(|code| pace.failed("the proof", after[at].server, code, proof_ms))?,
+            );
+        }
+        let groups = &mut run.record.groups;
+        let is_first_slice =
+            own.iter().any(|it| it.chunk.slice.is_some() && groups[it.group].sliced.is_none());
+        let is_intact = own.iter().all(|it| it.chunk.is_intact(after[it.group].tables.old, method.unit))
+            && linked.clone().all(|at| is_candidate_intact(&groups[at], method, after[at].tables.new));
+        if !is_intact {
             // The next round counts the loss of a later slice.
-            pace.lost_slices += u32::from(chunk.slice.is_some() && group.sliced.is_none());
+            pace.lost_slices += u32::from(is_first_slice);
         } else if tallies.old == tallies.new {
-            chunk.commit(group, pair.tables.old, now);
+            if is_first_slice && linked.len() > 1 {
+                set_checkpoint(groups);
+            }
+            commit(groups, &own, linked, &after);
         } else {
-            let is_unchanged = chunk.parts(pair.tables.old).eq(chunk.parts(now.old))
-                && pair.tables.old.mutations == now.old.mutations;
+            let is_unchanged = own.iter().all(|it| it.has_the_same_parts(after[it.group].tables.old));
             pace.mismatches =
                 pace.mismatches.max(mismatches + if is_unchanged { MISMATCHES_MAX / 2 } else { 1 });
             if pace.mismatches >= MISMATCHES_MAX {
-                return Err(different(pair, &tallies));
+                return Err(different(method, &own[0].pair, &tallies));
             }
         }
     }
@@ -127,22 +169,41 @@ async fn copy<S: Site>(
     let (outcomes, checksums) = join(run.journal.send(statements), join_all(checksums)).await;
     let mut results = Vec::new();
     for ((transfer, outcome), checksum) in transfers.iter().zip(outcomes?).zip(checksums) {
-        open::answered(&mut run.record.groups[transfer.group], outcome);
+        open::answered(&mut run.record.groups[transfer.group], method, outcome);
         results.push(result_of(outcome).and(checksum));
     }
     Ok(results)
 }
 
-fn rows(tallies: &[Tally]) -> u64 {
-    tallies.iter().map(|it| it.rows).sum()
+fn commit(groups: &mut [Group], transfers: &[&Transfer<'_>], linked: Range<usize>, after: &[Pair<'_>]) {
+    for Transfer { group, pair, chunk, .. } in transfers {
+        chunk.commit(&mut groups[*group], pair.tables.old, after[*group].tables);
+    }
+    let is_slicing = groups.iter().any(|group| group.sliced.is_some());
+    for at in linked {
+        groups[at].accept_candidate(after[at].tables.new);
+        groups[at].checkpoint.take_if(|_| !is_slicing);
+    }
 }
 
-fn different(pair: &Pair<'_>, tallies: &Both<Vec<Tally>>) -> Stop {
+fn add(sum: &mut Tally, tallies: &[Tally]) {
+    for tally in tallies {
+        sum.rows += tally.rows;
+        sum.hash = sum.hash.wrapping_add(tally.hash);
+    }
+}
+
+fn different(method: &Method, pair: &Pair<'_>, tallies: &Both<Tally>) -> Stop {
+    let likeliest = if method.feed.is_some() {
+        "the view's query may give other rows each time, as a JOIN with a changing table does"
+    } else if method.sharding.is_some() {
+        "the weights or the shards may have changed during the rebalance"
+    } else {
+        "if the target has an added column with a default such as now(), run MATERIALIZE COLUMN first"
+    };
     let message = format!(
-        "the candidate has other values than the target on {}, also after a second copy ({} rows read, {} stored): if the target has an added column with a default such as now(), run MATERIALIZE COLUMN first; otherwise look for a lossy codec, or a writer to the candidate",
-        pair.server.label,
-        rows(&tallies.old),
-        rows(&tallies.new),
+        "the candidate has other values than the target on {}, also after a second copy ({} rows read, {} stored): {likeliest}; otherwise look for a lossy codec, or a writer to the candidate",
+        pair.server.label, tallies.old.rows, tallies.new.rows,
     );
     Stop::Fail(Rule::Y5.blocks(ErrorCode::RowCountMismatch, message))
 }

@@ -1,24 +1,30 @@
 //! Y-1, Y-9: everything that refuses a rebuild. It only reads, so `plan` runs it too.
 
+mod backfill;
+mod rebalance;
+
+pub(super) use backfill::check_kept;
+
 use super::failure::{is_about_a_row, is_transient, misfit, refused};
 use super::pair::Pair;
 use super::site::{Background, Effort, Keys, Question, Site};
-use super::{Request, View, query_log};
+use super::{Request, View, query_log, sources};
 use crate::admission::activity::Inlets;
 use crate::observation::rebuild::{Ends, Look, LookAsk, Server, Table};
 use crate::observation::unread::read_failures;
 use crate::rebuild::Risk;
-use crate::rebuild::chunk::{Chunk, Ranges};
+use crate::rebuild::chunk::{Chunk, Ranges, Size};
 use crate::rebuild::mapping::invalid_expression;
 use crate::rebuild::method::{Method, Terms};
 use crate::rebuild::storage::Storage;
 use crate::rebuild::writers::{Inflow, fires_view, unaccepted};
+use crate::record::rebuild::{Backfilling, Rebalancing};
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 use crate::types::server_error::server_error;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Over all shards. The record has an entry for each.
 pub(super) const PARTITIONS_MAX: usize = 3_000;
@@ -37,6 +43,12 @@ pub(super) struct Survey {
     pub(super) unpausable: Option<Finding>,
     /// With the feeding tables.
     pub(super) look: Look,
+    /// The tables that hold back inserts on some server.
+    pub(super) holding: BTreeSet<TableName>,
+    pub(super) backfill: Option<Backfilling>,
+    pub(super) rebalance: Option<Rebalancing>,
+    /// To be copied.
+    rows: u64,
 }
 
 impl Survey {
@@ -46,6 +58,7 @@ impl Survey {
         Background {
             has_buffer: self.has_buffer,
             consumers: consumers.map(|(table, _)| table.clone()).collect(),
+            merging: Vec::new(),
         }
     }
 }
@@ -54,23 +67,38 @@ impl Survey {
 pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View) -> Result<Survey, Finding> {
     let (names, activity) = (&request.names, site.activity().await);
     read_failures(&activity.failures).map_or(Ok(()), Err)?;
-    let mut ask = LookAsk::of(names);
-    let inlets = Inlets::of(ask.target.clone(), &activity.members);
-    ask.others = inlets.tables().cloned().collect();
+    let inlets = Inlets::of(LookAsk::of(names).target, &activity.members);
+    let routes =
+        if request.backfill.is_some() { backfill::routes(request, &inlets, &activity)? } else { Vec::new() };
+    let ask = LookAsk { others: inlets.tables().cloned().collect(), ..sources::ask(names, &routes) };
     let look = site.look(&ask).await;
-    let copiers = Pair::first_of_groups(&Pair::all(names, &look)?);
+    let pairs = Pair::all(names, &look)?;
+    let copiers = Pair::first_of_groups(&pairs);
     let first = copiers.first().ok_or_else(crate::driver::intent::invariant)?;
-    view.bytes = copiers.iter().flat_map(|pair| &pair.tables.old.parts).map(|part| part.bytes).sum();
+    let backfill = request.backfill.clone().map(|kept| Backfilling {
+        design: sources::design(&routes, &look),
+        routes,
+        kept,
+        marked: BTreeSet::new(),
+        hidden_changes: 0,
+    });
+    let copied = Vec::from_iter(copiers.iter().map(|pair| match &backfill {
+        Some(backfill) => sources::together(backfill, pair.server, pair.tables.old),
+        None => pair.tables.old.clone(),
+    }));
+    let size = Size::of(copied.iter().flat_map(|table| &table.parts));
+    view.bytes = size.bytes;
 
-    let described = site.describe(names).await?;
+    let mut described = site.describe(names, &[&ask.sources, request.rebalance.as_slice()].concat()).await?;
     let terms = Terms {
         dropped: &request.dropped_columns,
         expressions: &request.expressions,
         deduplicates: request.accepted.contains(&Risk::Deduplication),
+        is_backfill: backfill.is_some(),
     };
     let method = Method::of(first.tables, &described.structures, terms);
 
-    let inflow = Inflow::new(inlets, &look, copiers.len() > 1);
+    let inflow = Inflow::new(inlets.clone(), &look, copiers.len() > 1);
     query_log::flush(site).await?;
     let writers = site.writers(&ask.others).await?;
     let mapping = method.as_ref().ok().map(|it| &it.mapping);
@@ -81,19 +109,24 @@ pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View)
     );
     view.writers = (&clients | &tables).into_iter().rev().map(|it| it.text).collect();
 
-    let method = method?;
-    view.warnings.clone_from(&method.warnings);
-    view.warnings.extend(described.storage.iter().find_map(Storage::drop_warning));
-    let partitions: usize = copiers.iter().map(|pair| pair.tables.old.partitions().len()).sum();
-    if partitions > PARTITIONS_MAX {
-        let message = format!(
-            "target: it has {partitions} partitions over all shards, and a rebuild can follow {PARTITIONS_MAX}"
-        );
-        return Err(Rule::Y2.blocks(ErrorCode::UnsupportedTopology, message));
+    let mut method = method?;
+    let mut warnings = Vec::from_iter(described.storage.values().find_map(Storage::drop_warning));
+    if let Some(Backfilling { routes, .. }) = &backfill {
+        backfill::extend(site, request, routes, &pairs, &described, &mut method).await?;
+        described.storage.values_mut().for_each(Storage::allow_for_growth);
+        warnings.extend(backfill::warning(&inlets));
     }
-    described.storage.iter().try_for_each(Storage::check_room)?;
+    let mut rebalance = None;
+    if let Some(distributed) = &request.rebalance {
+        rebalance =
+            Some(rebalance::extend(site, request, distributed, &copiers, &mut described, &mut method).await?);
+        warnings.extend(method.sharding.iter().flat_map(|it| rebalance::warnings(it, &inlets, &activity)));
+    }
+    view.warnings = [method.warnings.clone(), warnings].concat();
+    check_partitions(&copied, rebalance.is_some())?;
+    described.storage.values().try_for_each(Storage::check_room)?;
     if described.hides_rows {
-        let message = "target: a row policy hides some of its rows from the rebuildUser, so they would be lost; exempt that user";
+        let message = "target: a row policy hides some of the rows to copy from the rebuildUser, so they would be lost; exempt that user";
         return Err(Rule::Y1.blocks(ErrorCode::AccessDenied, message));
     }
     let feeders = inflow.feeders(&request.databases)?;
@@ -110,7 +143,30 @@ pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View)
         consumers: inflow.consumers(),
         unpausable,
         look,
+        holding: activity.members.into_iter().flat_map(|it| it.holding).collect(),
+        backfill,
+        rebalance,
+        rows: size.rows,
     })
+}
+
+/// The record of a rebalance has each watermark twice.
+fn check_partitions(copied: &[Table], is_rebalance: bool) -> Result<(), Finding> {
+    let partitions: usize = copied.iter().map(|table| table.partitions().len()).sum();
+    let limit = if is_rebalance { PARTITIONS_MAX / 2 } else { PARTITIONS_MAX };
+    if partitions <= limit {
+        return Ok(());
+    }
+    let message = format!(
+        "target: it has {partitions} partitions to copy over all shards, and this rebuild can follow {limit}"
+    );
+    Err(Rule::Y2.blocks(ErrorCode::UnsupportedTopology, message))
+}
+
+/// A warning, if there are any such tables.
+fn listed(what: &str, tables: &BTreeSet<TableName>) -> Option<String> {
+    let names = Vec::from_iter(tables.iter().map(|it| format!("{}.{}", it.database, it.table)));
+    (!names.is_empty()).then(|| format!("{what}: {}", names.join(", ")))
 }
 
 /// The survey before the start, when the candidate must be empty and the proof must be able to run.
@@ -121,7 +177,7 @@ pub(super) async fn first_survey(
 ) -> Result<Survey, Finding> {
     let found = survey(site, request, view).await?;
     let pairs = Pair::all(&request.names, &found.look)?;
-    view.rows_left = Pair::first_of_groups(&pairs).iter().map(|pair| pair.tables.old.rows()).sum();
+    view.rows_left = found.rows;
     view.bytes_left = view.bytes;
     if let Some((server, new)) = pairs.iter().map(Pair::candidate).find(|(_, new)| new.rows() > 0) {
         let message = format!(
@@ -140,9 +196,19 @@ pub(super) async fn first_survey(
         let message = "candidate: it must replicate between the same servers as the target, and each table needs one definition on all of them";
         return Err(Rule::Y1.blocks(ErrorCode::CandidateInvalid, message));
     }
-    for pair in &pairs {
-        try_expressions(site, request, &found.method, pair.server).await?;
-        try_queries(site, &found.method, pair.server).await?;
+    if let Some(kept) = &request.backfill {
+        check_kept(kept, &pairs)?;
+    }
+    for Pair { server, .. } in &pairs {
+        backfill::try_views(site, &found.method, server).await?;
+        if let Some(distributed) = &request.rebalance {
+            rebalance::try_sharding(site, distributed, &found.method, server).await?;
+        }
+        try_expressions(site, request, &found.method, server).await?;
+        let copies_the_target = request.backfill.as_ref().is_none_or(|kept| !kept.is_empty());
+        for method in found.method.each().skip(usize::from(!copies_the_target)) {
+            try_queries(site, method, server).await?;
+        }
     }
     Ok(found)
 }

@@ -1,0 +1,96 @@
+//! Y-13: a backfill must not lose what only the target knows.
+//!
+//! The target keeps getting rows that the candidate lacks yet. So a key is judged once all its parts are older than the copy, and the
+//! pause reads only the keys of the newest parts.
+
+use super::keys::queries;
+use super::pace::Pace;
+use crate::driver::rebuild::pair::Pair;
+use crate::driver::rebuild::site::{Question, Site};
+use crate::driver::rebuild::{Run, Step};
+use crate::observation::rebuild::Ends;
+use crate::rebuild::Risk;
+use crate::rebuild::changes::Partitions;
+use crate::rebuild::chunk::{Ranges, Size};
+use crate::rebuild::method::Method;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+
+#[derive(Debug, Clone, Default)]
+pub(in crate::driver::rebuild) struct Comparison {
+    /// Those of the record. A correction outdates the rest.
+    corrections: u64,
+    /// For each group: the target's parts below these blocks are judged.
+    judged: Vec<Ends>,
+    lost: Partitions,
+}
+
+impl Comparison {
+    pub(in crate::driver::rebuild) fn is_wanted<S>(run: &Run<'_, S>) -> bool {
+        run.record.backfill.is_some() && !run.request.accepted.contains(&Risk::LostHistory)
+    }
+
+    /// False if the bulk has not been compared yet.
+    pub(in crate::driver::rebuild) fn verdict<S>(&self, run: &Run<'_, S>) -> Result<bool, Finding> {
+        let is_current = self.corrections == run.record.corrections && !self.judged.is_empty();
+        if !is_current || self.lost.is_empty() {
+            return Ok(is_current);
+        }
+        let message = format!(
+            "backfill: keys would vanish, totals would shrink, or the source has begun to expire, in these partitions of the target: {}",
+            Vec::from_iter(self.lost.iter().map(String::as_str)).join(",")
+        );
+        Err(Rule::Y13.blocks(ErrorCode::RowCountMismatch, message).remedied(
+            "To keep their present rows, list them in spec.backfill.keepPartitions. If the views are right, add LostHistory to spec.accept.",
+        ))
+    }
+
+    /// The user may have corrected the tables.
+    pub(super) fn forget_losses(&mut self) {
+        if !self.lost.is_empty() {
+            *self = Self::default();
+        }
+    }
+
+    /// The candidate must have every source row behind the target's parts below `ends`.
+    pub(super) async fn compare<S: Site>(
+        &mut self,
+        run: &Run<'_, S>,
+        method: &Method,
+        pairs: &[Pair<'_>],
+        ends: Vec<Ends>,
+        pace: &mut Pace,
+    ) -> Step<()> {
+        if !self.verdict(run)? {
+            *self = Self { corrections: run.record.corrections, ..Self::default() };
+        }
+        for (at, (pair, ends)) in pairs.iter().zip(&ends).enumerate() {
+            let (old, judged) = (pair.tables.old, self.judged.get(at));
+            let start = |id: &String| judged.and_then(|it| it.get(id)).copied().unwrap_or(0);
+            let ranges = Ranges::from_iter(ends.iter().map(|(id, end)| (id.clone(), start(id)..*end)));
+            let new_rows = Size::of(ranges.iter().flat_map(|(id, range)| old.parts_in(id, range))).rows;
+            let effort = pace.effort(run.throttle().filter(|_| judged.is_none()));
+            if new_rows == 0 {
+                continue;
+            }
+            for keys in queries(judged.map(|_| new_rows), old.rows() + pair.tables.new.rows(), effort) {
+                let question =
+                    Question::Lost { ranges: ranges.clone(), keys, now_seconds: pair.server.now_seconds };
+                let begun_ms = run.site.now().boot_ms;
+                let found =
+                    run.site.ask(method, &pair.server.uuid, question, effort).await.map_err(|code| {
+                        pace.failed(
+                            "the comparison with the target",
+                            pair.server,
+                            code,
+                            run.site.now().boot_ms - begun_ms,
+                        )
+                    })?;
+                self.lost.extend(found.into_iter().map(|it| it.partition));
+            }
+        }
+        self.judged = ends;
+        Ok(self.verdict(run).map(drop)?)
+    }
+}

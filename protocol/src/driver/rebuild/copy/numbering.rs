@@ -1,0 +1,76 @@
+//! Y-2: the copy tells the rows of a merged part apart by their block numbers, which only a merge that began under the mark keeps.
+
+use super::cleanup::Cleaner;
+use crate::driver::rebuild::pair::{Pair, sync};
+use crate::driver::rebuild::query_log::{self, HiddenChanges};
+use crate::driver::rebuild::site::{Background, Site, Writes};
+use crate::driver::rebuild::{Run, Step, settings};
+use crate::observation::rebuild::{Look, Table};
+use crate::rebuild::changes::void_all;
+use crate::rebuild::method::{Method, Unit};
+use crate::sql::marks::Mark;
+use crate::types::code::ErrorCode;
+use crate::types::rule::Rule;
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Numbering {
+    /// The merges that may have begun before the mark. None until they are read.
+    early_merges: Option<Writes>,
+}
+
+impl Numbering {
+    /// True if the copy needs a new look before it can rely on block numbers.
+    pub(super) async fn prepare<S: Site>(
+        &mut self,
+        run: &mut Run<'_, S>,
+        method: &Method,
+        look: &Look,
+        cleaner: &mut Cleaner,
+    ) -> Step<bool> {
+        let pairs = Pair::all(&run.record.names, look)?;
+        let sources = Vec::from_iter(pairs.iter().flat_map(|pair| pair.sources(&run.record)));
+        // Otherwise the row counts show wrong numbers, or the copy reads whole parts.
+        let is_trusted = method.counted.is_none() && method.each().any(|it| it.unit == Unit::Block);
+        if is_trusted && sources.iter().any(|(_, table)| !is_numbered(table)) {
+            cleaner.correct(run, 0..run.record.groups.len(), void_all)?;
+        }
+        // The target always gets the mark, which later keeps it from expiring before its audit.
+        let is_due = |table: &Table| table.name == method.mapping.old.name || !is_numbered(table);
+        let tables = sources.iter().copied().chain(pairs.iter().map(Pair::candidate));
+        let tables = Vec::from_iter(tables.filter(|(_, table)| is_due(table)));
+        if let Some(backfill) = &mut run.record.backfill {
+            backfill.marked.extend(tables.iter().map(|(_, table)| table.uuid.clone()));
+        }
+        if settings::mark(run, Mark::Numbering, tables).await? {
+            self.early_merges = None;
+            return Ok(true);
+        }
+        if run.record.groups.iter().any(|group| !group.copied.is_empty()) {
+            self.early_merges = None;
+            return Ok(false);
+        }
+        if !is_trusted || self.early_merges.as_ref().is_some_and(Writes::is_empty) {
+            return Ok(false);
+        }
+        if self.early_merges.is_none() && run.record.corrections > 0 {
+            // What the logs show by now cannot have harmed a copy that is yet to begin.
+            query_log::flush(run.site).await?;
+            HiddenChanges::read(run.site, &run.record).await?.mark_as_followed(&mut run.record);
+        }
+        // A replica may fetch the result of a merge that is not in its queue yet.
+        let merging = pairs[0].sources(&run.record).iter().map(|(_, table)| table.name.clone()).collect();
+        sync(run.site, sources).await?;
+        let running = run.site.background_writes(&Background { merging, ..Background::default() }).await?;
+        let early = self.early_merges.get_or_insert_with(|| running.clone());
+        early.retain(|it| running.contains(it));
+        early.first().map_or(Ok(true), |(_, merge)| {
+            let message = format!("waiting for the merge {merge}, which began before the rebuild; if merges are stopped, start them");
+            Err(Rule::Y2.waits(ErrorCode::CandidateNotConverged, message).into())
+        })
+    }
+}
+
+fn is_numbered(table: &Table) -> bool {
+    let own = Mark::Numbering.value_in(&table.engine_full);
+    table.has(Mark::Numbering) || own.is_some_and(|own| own == "1" || own == "true")
+}

@@ -1,0 +1,121 @@
+//! Y-12: the tables that the copy reads. In a backfill these are the sources of the views, and the target's kept partitions.
+
+use super::pair::{Pair, sync_all};
+use super::site::Site;
+use super::survey::check_kept;
+use super::{Run, Step, Stop};
+use crate::observation::rebuild::{Ends, Look, LookAsk, Part, Server, Table};
+use crate::rebuild::backfill::{prefix, prefix_of, query};
+use crate::rebuild::changes::void_all;
+use crate::rebuild::chunk::committed;
+use crate::record::rebuild::{Backfilling, Rebuild, Route, Stage};
+use crate::types::canonical::{Canonical, Digest};
+use crate::types::code::ErrorCode;
+use crate::types::identity::Names;
+use crate::types::rule::Rule;
+use std::collections::BTreeSet;
+
+pub(super) fn ask(names: &Names, routes: &[Route]) -> LookAsk {
+    LookAsk {
+        others: routes.iter().map(|it| it.view.clone()).collect(),
+        sources: routes.iter().map(|it| it.source.clone()).collect(),
+        ..LookAsk::of(names)
+    }
+}
+
+/// A look in which the target has the parts that are to be copied.
+pub(super) async fn look(site: &impl Site, record: &Rebuild) -> Step<Look> {
+    as_copied(record, site.look(&ask(&record.names, record.routes())).await)
+}
+
+pub(super) fn as_copied(record: &Rebuild, mut look: Look) -> Step<Look> {
+    let Some(backfill) = &record.backfill else { return Ok(look) };
+    // A server that is silent, or has no tables yet, is waited for.
+    Pair::all(&record.names, &look)?;
+    if design(&backfill.routes, &look) != backfill.design {
+        return Err(changed());
+    }
+    let target = LookAsk::of(&record.names).target;
+    for server in &mut look.servers {
+        if let Some(at) = server.tables.iter().position(|it| it.name == target) {
+            server.tables[at] = together(backfill, server, &server.tables[at]);
+        }
+    }
+    Ok(look)
+}
+
+/// For each group, where the views' sources end once its copier has every committed row.
+pub(super) async fn ends(site: &impl Site, record: &Rebuild, copiers: &[Pair<'_>]) -> Step<Vec<Ends>> {
+    sync_all(site, record, copiers).await?;
+    let look = look(site, record).await?;
+    let of_sources = |pair: &Pair<'_>| {
+        committed(pair.tables.old, &Ends::new())
+            .into_iter()
+            .filter(|(id, _)| !prefix_of(id).is_empty())
+            .collect()
+    };
+    Ok(Pair::copiers(record, &look)?.iter().map(of_sources).collect())
+}
+
+pub(super) fn changed() -> Stop {
+    let message = "a view or its source changed during the backfill; the target is as it was, so start again with a new candidate";
+    Stop::Fail(Rule::Y12.blocks(ErrorCode::IdentityDrift, message))
+}
+
+pub(super) fn design(routes: &[Route], look: &Look) -> Digest {
+    let of = |route: &Route, server: &Server| {
+        let source = server.named(&route.source)?;
+        let query = query::text_of(&server.named(&route.view)?.create_query)?;
+        Some(format!("{} {} {query}", source.definition(), server.group_of(source)))
+    };
+    let each =
+        routes.iter().flat_map(|route| BTreeSet::from_iter(look.servers.iter().map(|it| of(route, it))));
+    each.fold(Canonical::new("backfill/v1"), |all, it| all.text(&it.unwrap_or_default())).digest()
+}
+
+/// The target and the source of each view, with the prefixes of their partitions.
+pub(super) fn on<'a>(routes: &[Route], server: &'a Server, target: &'a Table) -> Vec<(String, &'a Table)> {
+    let sources =
+        routes.iter().enumerate().filter_map(|(at, it)| Some((prefix(at), server.named(&it.source)?)));
+    [(String::new(), target)].into_iter().chain(sources).collect()
+}
+
+pub(super) fn prefixed(prefix: &str, ends: &Ends) -> Ends {
+    ends.iter().map(|(id, end)| (format!("{prefix}{id}"), *end)).collect()
+}
+
+pub(super) fn together(backfill: &Backfilling, server: &Server, target: &Table) -> Table {
+    let mut all = Table { parts: Vec::new(), ..target.clone() };
+    for (prefix, table) in on(&backfill.routes, server, target) {
+        let renamed = |part: &Part| Part { partition: format!("{prefix}{}", part.partition), ..part.clone() };
+        all.parts.extend(table.parts.iter().map(renamed));
+        all.ends.extend(prefixed(&prefix, &table.ends));
+        all.mutations.extend(prefixed(&prefix, &table.mutations));
+        all.mutating |= table.mutating;
+        all.has_patches |= table.may_have_patches();
+    }
+    let is_copied = |id: &String| !prefix_of(id).is_empty() || backfill.kept.contains(id);
+    all.parts.retain(|part| is_copied(&part.partition));
+    all.parts.sort_by(|one, other| one.partition.cmp(&other.partition));
+    all.ends.retain(|id, _| is_copied(id));
+    all
+}
+
+/// Y-13: a partition that is kept from now on loses its recomputed rows. For one that no longer is, every source is read again.
+pub(super) async fn follow_kept_partitions<S: Site>(run: &mut Run<'_, S>) -> Step<()> {
+    let record = &mut run.record;
+    let both = record.backfill.as_mut().zip(run.request.backfill.as_ref());
+    let Some((backfill, wanted)) = both.filter(|(it, wanted)| it.kept != **wanted) else { return Ok(()) };
+    let added = wanted - &backfill.kept;
+    check_kept(&added, &Pair::all(&record.names, &run.site.look(&LookAsk::of(&record.names)).await)?)?;
+    if !backfill.kept.is_subset(wanted) {
+        void_all(&mut record.groups);
+    }
+    for group in &mut record.groups {
+        group.proved.get_or_insert_default().void.extend(added.clone());
+    }
+    backfill.kept.clone_from(wanted);
+    record.corrections += 1;
+    record.stage = Stage::Copying;
+    Ok(())
+}

@@ -1,0 +1,178 @@
+//! Y-12: finds the views of a backfill, and what refuses them.
+
+use super::{NOT_DETERMINISTIC, listed};
+use crate::admission::activity::{ActivityAnswer, Inlets};
+use crate::driver::rebuild::Request;
+use crate::driver::rebuild::failure::{is_transient, refused as failed};
+use crate::driver::rebuild::pair::Pair;
+use crate::driver::rebuild::site::{Description, Effort, Keys, Question, Site};
+use crate::observation::rebuild::{Server, Table};
+use crate::rebuild::Risk;
+use crate::rebuild::backfill::{Backfill, View, check_text, query, refused};
+use crate::rebuild::changes::Partitions;
+use crate::rebuild::chunk::{Chunk, Ranges};
+use crate::rebuild::method::Method;
+use crate::record::rebuild::Route;
+use crate::sql::parse::TableName;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+use crate::types::server_error::server_error;
+use std::collections::BTreeSet;
+
+/// The pause copies a remainder for each.
+const VIEWS_MAX: usize = 16;
+const SYNTAX_ERROR: u32 = 62;
+
+/// The views that write to the target.
+pub(super) fn routes(
+    request: &Request,
+    inlets: &Inlets,
+    activity: &ActivityAnswer,
+) -> Result<Vec<Route>, Finding> {
+    let forwarders = Vec::from_iter(activity.members.iter().flat_map(|it| &it.forwarders));
+    let stores = |table: &TableName| forwarders.iter().all(|it| it.name != *table);
+    let mut routes = BTreeSet::new();
+    for view in
+        forwarders.iter().filter(|it| it.clause.starts_with("CREATE MATERIALIZED VIEW")).map(|it| &it.name)
+    {
+        if !inlets.reached_from(view, stores).iter().any(|it| inlets.is_end(it)) {
+            continue;
+        }
+        request.check_access("backfill", view)?;
+        if !inlets.after(view).any(|it| inlets.is_end(it)) {
+            return Err(refused(
+                view,
+                "it writes through a Distributed or Buffer table; let it write to the local table",
+            ));
+        }
+        let mut triggers = activity.members.iter().flat_map(|it| &it.triggers);
+        let (source, _) = triggers.find(|(_, fired)| fired == view).ok_or_else(|| {
+            refused(view, "no insert fires it; a refreshable view needs SYSTEM REFRESH VIEW instead")
+        })?;
+        request.check_access("backfill", source)?;
+        routes.insert(Route { view: view.clone(), source: source.clone() });
+    }
+    let message = match routes.len() {
+        0 => "backfill: no materialized view writes to the target; first create one with TO, on every server"
+            .to_owned(),
+        1..=VIEWS_MAX => return Ok(routes.into_iter().collect()),
+        views => format!(
+            "backfill: {views} views write to the target, and the limit is {VIEWS_MAX}; combine some of them"
+        ),
+    };
+    Err(Rule::Y12.blocks(ErrorCode::TargetInvalid, message))
+}
+
+/// Adds the views to the method.
+pub(super) async fn extend(
+    site: &impl Site,
+    request: &Request,
+    routes: &[Route],
+    pairs: &[Pair<'_>],
+    described: &Description,
+    method: &mut Method,
+) -> Result<(), Finding> {
+    let server = pairs[0].server;
+    let mut views = Vec::new();
+    for (route, structure) in routes.iter().zip(&described.others) {
+        let (text, source) = everywhere(route, pairs)?;
+        check_text(route, text, &method.mapping.old.name)?;
+        let output =
+            site.output(&server.uuid, text).await.map_err(|code| unusable(&route.view, server, code))?;
+        views.push(View { route, text, source, structure, output });
+    }
+    let backfill = Backfill {
+        kept: &request.backfill.clone().unwrap_or_default(),
+        aggregates: &described.aggregates,
+        deduplicates: request.accepted.contains(&Risk::Deduplication),
+    };
+    backfill.extend(method, &views)
+}
+
+pub(super) fn warning(inlets: &Inlets) -> Option<String> {
+    listed("views that read the table are not fired, so these may need a backfill next", &inlets.fed_by_end())
+}
+
+/// The query and the source, if all servers agree in them.
+fn everywhere<'a>(route: &Route, pairs: &[Pair<'a>]) -> Result<(&'a str, &'a Table), Finding> {
+    let Route { view, source: name } = route;
+    let on = |server: &'a Server| {
+        let text = server.named(view).and_then(|it| query::text_of(&it.create_query));
+        let missing = format!("it or its source is missing on {}; create both on every server", server.label);
+        text.zip(server.named(name)).ok_or_else(|| refused(view, missing))
+    };
+    let (text, source) = on(pairs[0].server)?;
+    if source.engine.trim_start_matches("Replicated") != "MergeTree" {
+        let why = format!(
+            "its source {} is a {} table, which does not keep the inserted rows; let the view read a plain MergeTree",
+            name.table, source.engine
+        );
+        return Err(refused(view, why));
+    }
+    let mut groups = BTreeSet::new();
+    for pair in pairs {
+        let (own_text, own) = on(pair.server)?;
+        if own_text != text || own.definition() != source.definition() {
+            let why = format!(
+                "it or its source differs on {}; run the same ALTER on every server",
+                pair.server.label
+            );
+            return Err(refused(view, why));
+        }
+        groups.insert((pair.group().old, pair.server.group_of(own)));
+    }
+    let (of_target, of_source): (BTreeSet<_>, BTreeSet<_>) = groups.iter().cloned().unzip();
+    if of_target.len() != groups.len() || of_source.len() != groups.len() {
+        return Err(refused(view, "its source must replicate between the same servers as the target"));
+    }
+    Ok((text, source))
+}
+
+/// A mistyped id would keep nothing.
+pub(in crate::driver::rebuild) fn check_kept(kept: &Partitions, pairs: &[Pair<'_>]) -> Result<(), Finding> {
+    let unknown = kept.iter().find(|id| pairs.iter().all(|it| it.tables.old.parts_of(id).is_empty()));
+    unknown.map_or(Ok(()), |id| {
+        let message = format!("backfill.keepPartitions: the target has no partition {id}; give the partition_id from system.parts");
+        Err(Rule::Y13.blocks(ErrorCode::SpecInvalid, message))
+    })
+}
+
+/// Each view's query must run over a chunk, and give a row the same result at any time.
+pub(super) async fn try_views(site: &impl Site, method: &Method, server: &Server) -> Result<(), Finding> {
+    for (own, feed) in method.views.iter().filter_map(|it| Some((it, it.feed.as_ref()?))) {
+        let ask = |question: Question| site.ask(own, &server.uuid, question, Effort::default());
+        for function in &feed.functions {
+            match ask(Question::Call(function.clone())).await {
+                Err(NOT_DETERMINISTIC) => {
+                    let why = format!(
+                        "it or a default of the target calls {function}(), which gives old rows another value today; take that value from a column of the source"
+                    );
+                    return Err(refused(&feed.view, why));
+                }
+                // A keyword, or a function with a syntax of its own.
+                Ok(_) | Err(SYNTAX_ERROR) => {}
+                Err(code) => return Err(unusable(&feed.view, server, code)),
+            }
+        }
+        ask(Question::Source(Chunk::default())).await.map_err(|code| unusable(&feed.view, server, code))?;
+    }
+    if method.history.is_some() {
+        let question = Question::Lost { ranges: Ranges::new(), keys: Keys::OfNewRows, now_seconds: 0 };
+        let answer = site.ask(method, &server.uuid, question, Effort::default()).await;
+        answer.map_err(|code| failed("the comparison with the target", &server.label, code))?;
+    }
+    Ok(())
+}
+
+fn unusable(view: &TableName, server: &Server, code: u32) -> Finding {
+    if is_transient(code) {
+        return failed("a query", &server.label, code);
+    }
+    let why = format!(
+        "its query fails on {} with {}; the rebuildUser needs SELECT or dictGet on all that it reads, and it may use no PREWHERE or virtual column",
+        server.label,
+        server_error(code)
+    );
+    refused(view, why)
+}

@@ -1,0 +1,94 @@
+//! Y-14: reads where the rows of a rebalance belong, and what refuses it.
+
+use super::{NOT_DETERMINISTIC, listed};
+use crate::admission::activity::{ActivityAnswer, Inlets};
+use crate::admission::distribution::LayoutAsk;
+use crate::admission::inventory;
+use crate::driver::examination::admission_ask;
+use crate::driver::ports::Catalog;
+use crate::driver::rebuild::Request;
+use crate::driver::rebuild::failure::refused as failed;
+use crate::driver::rebuild::pair::Pair;
+use crate::driver::rebuild::site::{Description, Effort, Question, Site};
+use crate::observation::rebuild::Server;
+use crate::observation::unread::read_failures;
+use crate::rebuild::Risk;
+use crate::rebuild::method::Method;
+use crate::rebuild::rebalance::{Neighbours, Sharding, refused};
+use crate::record::rebuild::Rebalancing;
+use crate::sql::parse::TableName;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+
+const MIXED_READS: &str = "the shards switch at different moments, and a Distributed query in between counts moved rows twice or not at all";
+
+/// Adds the sharding to the method, and each server's share to the description.
+pub(super) async fn extend(
+    site: &impl Site,
+    request: &Request,
+    distributed: &TableName,
+    copiers: &[Pair<'_>],
+    described: &mut Description,
+    method: &mut Method,
+) -> Result<Rebalancing, Finding> {
+    let names = &request.names;
+    request.check_access("rebalance.distributed", distributed)?;
+    // The publication's admission judges internal_replication.
+    let inventory = inventory(&names.cluster, true, &site.catalog().members(&admission_ask(names)).await)?;
+    let ask = LayoutAsk {
+        cluster: names.cluster.clone(),
+        database: distributed.database.clone(),
+        distributed: distributed.table.clone(),
+        candidate: names.candidate.clone(),
+    };
+    let layouts = site.catalog().layouts(&ask).await;
+    read_failures(&layouts.failures).map_or(Ok(()), Err)?;
+    let sharding = Sharding::of(distributed, &method.mapping.old.name, &inventory, &layouts)?;
+    if let Some(why) = sharding.objection(method, &described.others.pop().unwrap_or_default(), copiers.len())
+    {
+        return Err(refused(distributed, why));
+    }
+    if !request.accepted.contains(&Risk::MixedReads) {
+        let message = format!("rebalance: {MIXED_READS}; add MixedReads to spec.accept");
+        return Err(Rule::Y14.blocks(ErrorCode::DependentsPresent, message));
+    }
+    sharding.share_out(&mut described.storage, &Vec::from_iter(copiers.iter().map(|it| &it.server.uuid)));
+    let design = sharding.digest(&copiers.iter().map(|it| (it.group().old, &it.server.uuid)).collect());
+    sharding.extend(method, request.accepted.contains(&Risk::Deduplication));
+    Ok(Rebalancing { design, unswitched_ms: 0, switched_ms: None })
+}
+
+pub(super) fn warnings(sharding: &Sharding, inlets: &Inlets, activity: &ActivityAnswer) -> Vec<String> {
+    let Neighbours { misrouting, alike } = sharding.neighbours(inlets, activity);
+    let all = [
+        Some(MIXED_READS.to_owned()),
+        listed("inserts through these tables still follow another sharding key", &misrouting),
+        listed("local joins with these tables are wrong until you rebalance them too", &alike),
+        listed(
+            "views feed these tables, whose rows stay on their shards until a backfill",
+            &inlets.fed_by_end(),
+        ),
+    ];
+    all.into_iter().flatten().collect()
+}
+
+/// The key must be deterministic, and the `rebuildUser` must reach the other shards.
+pub(super) async fn try_sharding(
+    site: &impl Site,
+    distributed: &TableName,
+    method: &Method,
+    server: &Server,
+) -> Result<(), Finding> {
+    let key = method.sharding.as_ref().and_then(|it| it.key.clone());
+    for question in key.map(Question::Trial).into_iter().chain([Question::Shards]) {
+        site.ask(method, &server.uuid, question, Effort::default()).await.map_err(|code| match code {
+            NOT_DETERMINISTIC => refused(
+                distributed,
+                "has a sharding key that is neither deterministic nor rand(); choose another key",
+            ),
+            _ => failed("a query over all shards", &server.label, code),
+        })?;
+    }
+    Ok(())
+}

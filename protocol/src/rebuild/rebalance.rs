@@ -1,0 +1,200 @@
+//! Y-14: a rebalance sends each row to the shard that a Distributed table selects.
+
+use super::expression::{objection, reads};
+use super::identity::Scan;
+use super::method::{Method, Unit};
+use super::side::{Family, Side, Structure};
+use super::storage::Storage;
+use crate::admission::activity::{ActivityAnswer, Inlets};
+use crate::admission::distribution::{Layout, LayoutAnswer};
+use crate::observation::inventory::Inventory;
+use crate::observation::rebuild::Both;
+use crate::rebuild::chunk::scaled;
+use crate::sql::distributed::Distributed;
+use crate::sql::parentheses::without_redundant;
+use crate::sql::parse::{TableName, Token, render};
+use crate::types::canonical::{Canonical, Digest};
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::ServerUuid;
+use crate::types::rule::Rule;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+/// Where rows belong.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Sharding {
+    pub cluster: String,
+    /// None for a random key. A hash of the row takes its place, so that the proof can tell each row's shard.
+    pub key: Option<String>,
+    /// In the order of the shards.
+    weights: Vec<u64>,
+    /// Each server's place in `weights`.
+    shards: BTreeMap<ServerUuid, usize>,
+}
+
+pub(crate) fn refused(distributed: &TableName, why: impl std::fmt::Display) -> Finding {
+    let message = format!("rebalance.distributed: {}.{} {why}", distributed.database, distributed.table);
+    Rule::Y14.blocks(ErrorCode::TargetInvalid, message)
+}
+
+impl Sharding {
+    /// A writer may use any server, so all must select the same shard.
+    pub(crate) fn of(
+        distributed: &TableName,
+        target: &TableName,
+        inventory: &Inventory,
+        layouts: &LayoutAnswer,
+    ) -> Result<Self, Finding> {
+        let mut found = BTreeSet::new();
+        let mut shards = BTreeMap::new();
+        for member in &inventory.members {
+            let layout = layouts.members.get(&member.server_uuid).cloned().unwrap_or_default();
+            let key = key_on(&layout, distributed, target, &inventory.cluster).map_err(|why| {
+                let remedy = "name a Distributed table over the target that every server has";
+                refused(distributed, format!("{why} on {}; {remedy}", inventory.name_of(member)))
+            })?;
+            found.insert((key, Vec::from_iter(layout.weights.values().copied().map(u64::from))));
+            shards.insert(member.server_uuid.clone(), layout.weights.range(..member.shard).count());
+        }
+        let (key, weights) = found.pop_first().filter(|_| found.is_empty()).ok_or_else(|| {
+            refused(distributed, "has different sharding keys or weights on the servers; make them equal")
+        })?;
+        if weights.len() < 2 || weights.iter().all(|it| *it == 0) {
+            return Err(refused(
+                distributed,
+                "has only one shard, or none with a weight; add the shard first",
+            ));
+        }
+        Ok(Self { cluster: inventory.cluster.clone(), key, weights, shards })
+    }
+
+    pub fn total_weight(&self) -> u64 {
+        self.weights.iter().sum()
+    }
+
+    /// A row belongs to this server if its key leaves one of these remainders.
+    pub fn remainders(&self, server: &ServerUuid) -> Range<u64> {
+        let before = |shard: usize| self.weights.iter().take(shard).sum();
+        self.shards.get(server).map_or(0..0, |shard| before(*shard)..before(shard + 1))
+    }
+
+    /// `copiers` has a server of each replica group, under the group's name. Replicas may come and go.
+    pub(crate) fn digest(&self, copiers: &BTreeMap<String, &ServerUuid>) -> Digest {
+        let start = Canonical::new("rebalance/v1").text(self.key.as_deref().unwrap_or_default());
+        let each = copiers.values().map(|server| self.remainders(server));
+        each.fold(start, |all, own| all.number(own.start).number(own.end)).digest()
+    }
+
+    /// Gives each server its shard's share of what the `copiers` store together.
+    pub(crate) fn share_out(&self, storage: &mut BTreeMap<ServerUuid, Storage>, copiers: &[&ServerUuid]) {
+        let sources = Vec::from_iter(copiers.iter().filter_map(|it| storage.get(it).cloned()));
+        for (server, own) in storage {
+            let Range { start, end } = self.remainders(server);
+            let share = |bytes: u64| scaled(bytes, end - start, self.total_weight());
+            own.target_bytes = share(sources.iter().map(|it| it.target_bytes).sum());
+            for volume in &mut own.volumes {
+                let alike = sources.iter().flat_map(|it| &it.volumes).filter(|it| it.name == volume.name);
+                volume.used.old = share(alike.map(|it| it.used.old).sum());
+            }
+        }
+    }
+
+    /// Why these tables cannot be rebalanced. `forwarded` describes the Distributed table.
+    pub(crate) fn objection(&self, method: &Method, forwarded: &Structure, groups: usize) -> Option<String> {
+        let mapping = &method.mapping;
+        if groups != self.weights.len() {
+            return Some(
+                "is over a table that is not replicated shard by shard; give each shard its own Keeper path"
+                    .into(),
+            );
+        }
+        let key = self.key.as_deref().unwrap_or("0");
+        if let Some(why) = objection(key, &forwarded.columns) {
+            return Some(format!("has an unusable sharding key: {why}; choose another key"));
+        }
+        for column in reads(key, &forwarded.columns) {
+            let copied =
+                mapping.inserted(&column.name).filter(|it| it.is_unchanged() && it.column.is_stored());
+            if copied.is_none_or(|it| it.column.data_type != column.data_type) {
+                return Some(format!(
+                    "shards by {}, and another type or value hashes differently; store it alike in all three tables",
+                    column.name
+                ));
+            }
+        }
+        let keeps_keys_together = |it: &Side| self.key.is_some() && it.follows_from(key, &it.sorting_key);
+        let why = match (mapping.old.family, mapping.new.version()) {
+            (Family::Plain, _) if !mapping.new.merges_rows() => return None,
+            (Family::Replacing, Some(_)) if !method.scans.is_empty() || method.unit == Unit::Partition => {
+                "is over a table whose keys or version would change too; do that in a separate rebuild"
+            }
+            (Family::Replacing, Some(_)) if keeps_keys_together(&mapping.new) => return None,
+            (Family::Replacing, Some(_)) => {
+                "can send the rows of one key to different shards, where they never replace each other; shard by columns of the sorting key"
+            }
+            _ => {
+                "is over an engine that cannot be rebalanced: both tables must be MergeTree, or ReplacingMergeTree with a version; fill a rollup with a backfill"
+            }
+        };
+        Some(why.to_owned())
+    }
+
+    /// Y-11 across shards: the shard is part of a row's old identity.
+    pub(crate) fn extend(self, method: &mut Method, deduplicates: bool) {
+        let mapping = &method.mapping;
+        if let Some(version) = mapping.new.version().map(|it| mapping.on_old(it)) {
+            let identity = Both { old: vec!["_shard_num".to_owned()], new: mapping.old.identity() };
+            method.scans.push(if deduplicates {
+                Scan::Tied { identity, version }
+            } else {
+                Scan::Joined { identity }
+            });
+        }
+        method.sharding = Some(self);
+    }
+
+    /// The Distributed tables that send the target's rows elsewhere, and the other tables that are sharded alike.
+    pub(crate) fn neighbours(&self, inlets: &Inlets, activity: &ActivityAnswer) -> Neighbours {
+        let mut all = Neighbours::default();
+        for forwarder in activity.members.iter().flat_map(|it| &it.forwarders) {
+            let Some(Distributed { local, key: Some(key), .. }) = Distributed::of_engine(&forwarder.clause)
+            else {
+                continue;
+            };
+            let is_alike = deterministic(&key) == self.key;
+            if inlets.is_end(&local) && !is_alike {
+                all.misrouting.insert(forwarder.name.clone());
+            } else if !inlets.is_end(&local) && is_alike && self.key.is_some() {
+                all.alike.insert(local);
+            }
+        }
+        all
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Neighbours {
+    pub(crate) misrouting: BTreeSet<TableName>,
+    pub(crate) alike: BTreeSet<TableName>,
+}
+
+fn key_on(
+    layout: &Layout,
+    name: &TableName,
+    target: &TableName,
+    cluster: &str,
+) -> Result<Option<String>, String> {
+    let (_, create) = layout.tables.get(&name.table).ok_or("is missing")?;
+    Ok(deterministic(&Distributed::key_over(create, target, cluster, &layout.macros)?))
+}
+
+/// None for a random key.
+fn deterministic(key: &[Token]) -> Option<String> {
+    let key = without_redundant(key);
+    let is_random =
+        |it: &Token| ["rand", "rand32", "rand64", "generateUUIDv4"].iter().any(|name| it.is_word(name));
+    // With a number, as in `rand() % 2`, it may be meant to reach only some shards.
+    let has_number = key.iter().any(|it| matches!(it, Token::Number(_)));
+    (has_number || !key.iter().any(is_random)).then(|| render(&key))
+}

@@ -1,0 +1,94 @@
+//! Y-13: the SQL that finds the partitions in which a backfill would lose history.
+
+use super::blocks::{LAST_BLOCK, bounds, partitions, through};
+use super::keys::{Rows, list};
+use super::rows::has_expired;
+use crate::clickhouse::sql::{literals, table};
+use publication_protocol::unstable::rebuild::{Both, History, Keys, Method, Ranges, Total};
+use std::ops::Range;
+
+/// A row that expires this soon may be gone from one of the tables.
+const EXPIRY_MARGIN_SECONDS: u64 = 3_600;
+/// A source row that expires this soon may have outlived other rows of its key. A TTL on a Date moves once a day.
+const EXPIRING_SECONDS: u64 = 86_400;
+
+pub(super) fn lost(
+    method: &Method,
+    history: &History,
+    ranges: &Ranges,
+    keys: Keys,
+    now_seconds: u64,
+) -> String {
+    let tables = Both { old: &method.mapping.old.name, new: &method.mapping.new.name }.map(table);
+    let key = Both {
+        old: list(history.key.iter().map(|it| &it.old)),
+        new: list(history.key.iter().map(|it| &it.new)),
+    };
+    let Range { start, end } = bounds(ranges);
+    let is_settled = format!("{} AND {LAST_BLOCK} < {end}", partitions(ranges));
+    let rows = Rows {
+        method,
+        keys,
+        new_rows: format!("{} WHERE {is_settled} AND {LAST_BLOCK} >= {start}", tables.old),
+    };
+    let old = format!(
+        "SELECT tuple({}) AS __key, 'old' AS __side, CAST(max(_partition_id), 'String') AS __from, min({is_settled}) AS __is_settled{} \
+         FROM {} WHERE _partition_id NOT IN ({}) AND NOT {} AND {} AND {} GROUP BY __key",
+        key.old,
+        totals(history, |it| &it.value.old),
+        tables.old,
+        literals(history.kept.iter().map(String::as_str).chain([""])),
+        has_expired(&history.expiry, now_seconds + EXPIRY_MARGIN_SECONDS),
+        partitions(ranges),
+        rows.has_key(&key.old, &key.old),
+    );
+    let other = |side: &str, own_key: &str, totals: String, from: String| {
+        format!(
+            "SELECT tuple({own_key}) AS __key, '{side}' AS __side, '' AS __from, 1 AS __is_settled{totals} FROM {from} AND {} GROUP BY __key",
+            rows.has_key(own_key, &key.old)
+        )
+    };
+    let new = other("new", &key.new, totals(history, |it| &it.value.new), format!("{} WHERE 1", tables.new));
+    let mut sides = vec![old, new];
+    for view in method.views.iter().filter(|_| keys != Keys::OfNewRows) {
+        let Some(feed) = view.feed.as_ref().filter(|it| !it.expiry.is_empty()) else { continue };
+        let own_key = Vec::from_iter(history.key.iter().map(|it| view.mapping.on_old(&it.new)));
+        let expiring = format!(
+            "{} WHERE {}",
+            table(&view.mapping.old.name),
+            has_expired(&feed.expiry, now_seconds + EXPIRING_SECONDS)
+        );
+        sides.push(other(
+            "expiring",
+            &list(own_key.iter()),
+            totals(history, |_| "0"),
+            through(feed, &expiring),
+        ));
+    }
+    format!(
+        "SELECT __partition, count() AS __rows, toUInt64(0) AS __hash FROM (SELECT max(__from) AS __partition FROM ({}) GROUP BY __key \
+         HAVING __partition != '' AND (max(__side = 'expiring') OR min(__is_settled) AND ({}))) GROUP BY __partition LIMIT 3000",
+        sides.join(" UNION ALL "),
+        has_lost(history),
+    )
+}
+
+fn totals(history: &History, value: fn(&Total) -> &str) -> String {
+    let each = history.totals.iter().enumerate();
+    Vec::from_iter(each.map(|(at, it)| format!(", toFloat64(ifNull({}, 0)) AS __total{at}", value(it))))
+        .concat()
+}
+
+/// Over the sides of one key.
+fn has_lost(history: &History) -> String {
+    let mut has_values = vec![(!history.drops_zeros).to_string()];
+    let mut faults = Vec::new();
+    for (at, Total { error, .. }) in history.totals.iter().enumerate() {
+        let Both { old, new } =
+            Both { old: "old", new: "new" }.map(|side| format!("sumIf(__total{at}, __side = '{side}')"));
+        has_values.push(format!("{old} != 0"));
+        faults.push(format!("{new} < {old} - abs({old}) * {error} / 1e6"));
+    }
+    faults.push(format!("NOT max(__side = 'new') AND ({})", has_values.join(" OR ")));
+    faults.join(" OR ")
+}
