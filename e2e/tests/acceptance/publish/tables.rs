@@ -287,7 +287,6 @@ pub async fn evolves_and_rolls_back(s: &mut Stage) -> Result<()> {
     let status: Value = serde_json::from_slice(&output.stdout).context("the status")?;
     let ending = json!([output.status.code(), status["outcome"], status["error"]["code"]]);
     expect("a failed check", &ending, &json!([4, "Blocked", "CHECK_FAILED"]))?;
-    desk.run(s, &["--query", wide, "--evolve", "--approval", "Required"], 1, "needs an approval").await?;
     on_every_replica(s, CONTENT, OLD).await?;
 
     let shown =
@@ -302,10 +301,9 @@ pub async fn evolves_and_rolls_back(s: &mut Stage) -> Result<()> {
     on_every_replica(s, CONTENT, "1000 1.25 1950-01-02 [1000] x UInt16 Date32").await?;
     no_candidate(s).await?;
 
-    // After the statement that the refusal prints, the publication waits for its approval.
+    // As in 0.1.2, the publication gets as far as its approval.
     let wider = wide.replace("1000 AS n", "100000 AS n");
     let gated = ["--query", &wider, "--evolve", "--approval", "Required", "--deadline", "15s"];
-    let refusal = desk.run(s, &gated, 1, "needs an approval").await?;
-    sql(s, &[refusal.lines().find(|line| line.contains("ALTER TABLE")).context("a statement")?]).await?;
-    desk.run(s, &gated, 1, "APPROVAL_REQUIRED").await.map(drop)
+    let said = desk.run(s, &gated, 1, "APPROVAL_REQUIRED").await?;
+    expect(&said, &said.contains("has to change before the approval"), &true)
 }
