@@ -31,7 +31,7 @@ pub mod rebuild {
     pub use crate::observation::rebuild::{Both, Ends, Look, LookAsk, Mutation, Part, Server, Table};
     pub use crate::rebuild::Risk;
     pub use crate::rebuild::backfill::Feed;
-    pub use crate::rebuild::backfill::history::{History, Total};
+    pub use crate::rebuild::backfill::history::{History, Loss, Total};
     pub use crate::rebuild::chunk::{Chunk, Ranges, Slice};
     pub use crate::rebuild::identity::{Scan, Value};
     pub use crate::rebuild::mapping::{Inserted, Mapping, Source};

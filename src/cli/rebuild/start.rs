@@ -132,7 +132,9 @@ async fn design(
     let (args, shown) = (scene.args, scene.table.name());
     let target = scene.read(session, &scene.table.target).await?;
     if target.is_missing() {
-        return Err(Stop::Refused(format!("{shown} does not exist, or your user has no grant on it")));
+        return Err(Stop::Refused(format!(
+            "{shown} does not exist, or your user has no grant on it. If it is a materialized view, name its TO table instead"
+        )));
     }
     if !target.lacking().is_empty() {
         let lacking = target.lacking().join(", ");

@@ -83,7 +83,9 @@ impl Submission<'_> {
             }
             // The operator asks for an approval only when the Distributed tables fit, so the ALTER cannot wait for it.
             if answer.findings().any(|it| it.rule == Rule::R4.id()) {
-                note(&format!("warning: {tables} has to change before the approval, and stays changed without one."));
+                note(&format!(
+                    "warning: {tables} has to change before the approval, and stays changed without one."
+                ));
                 return Ok(());
             }
             // The checks run only when every replica has fetched the candidate.

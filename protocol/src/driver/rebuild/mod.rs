@@ -80,6 +80,10 @@ pub struct Request {
 }
 
 impl Request {
+    fn guards_history(&self) -> bool {
+        self.backfill.is_some() && !self.accepted.contains(&Risk::LostHistory)
+    }
+
     fn check_access(&self, field: &str, TableName { database, table }: &TableName) -> Result<(), Finding> {
         if self.databases.iter().any(|scope| scope.covers(database)) {
             return Ok(());

@@ -1,6 +1,6 @@
 //! The way of a rebuild from its record to its pause. [`Steps::advance`] lists the steps.
 
-use super::copy::{Comparison, Copier, Round};
+use super::copy::{Copier, Round};
 use super::drain::send_queued_inserts;
 use super::pair::Pair;
 use super::pause::{self, waits};
@@ -56,7 +56,7 @@ impl Steps {
         wait_while_suspended(run)?;
         sources::follow_kept_partitions(run).await?;
         self.catch_up(run, &method).await?;
-        if Comparison::is_wanted(run) && !self.copier.history.verdict(run)? {
+        if run.request.guards_history() && !self.copier.history.verdict(run)? {
             let survey = current_survey(run).await?;
             self.drain_and_catch_up(run, &survey).await?;
         }
@@ -118,7 +118,7 @@ impl Steps {
     ) -> Step<Rehearsal> {
         let pairs = Pair::copiers(&run.record, &survey.look)?;
         let drain_ms = time_the_drain(run, &survey.background(|_| true)).await?;
-        let causes = if Comparison::is_wanted(run) {
+        let causes = if run.request.guards_history() {
             sources::ends(run.site, &run.record, &pairs).await?
         } else {
             Vec::new()

@@ -2,10 +2,10 @@
 //! merges finish what the query's aggregates have begun.
 
 use super::query::{Select, called, inside, is_query, name, outer};
-use crate::rebuild::expression::bare;
+use crate::rebuild::expression::{bare, reads};
 use crate::rebuild::side::{Column, Family, Side};
 use crate::sql::data_type::Type;
-use crate::sql::parse::{Token, parenthesised, split_list};
+use crate::sql::parse::{Token, parenthesised, render, split_list};
 use std::collections::BTreeSet;
 
 /// In lower case, as all names of functions here.
@@ -28,7 +28,7 @@ const COMBINATORS: [&str; 13] = [
 const NEUTRAL_COMBINATORS: [&str; 5] = ["simplestate", "state", "if", "ornull", "array"];
 /// Their results do not depend on the order of the rows, unless they add floats.
 const REPEATABLE: [&str; 6] = ["count", "sum", "min", "max", "uniq", "uniqexact"];
-const CONVERSIONS: [&str; 5] = ["cast", "toint", "touint", "tofloat", "todecimal"];
+const CONVERSIONS: [&str; 6] = ["assumenotnull", "cast", "toint", "touint", "tofloat", "todecimal"];
 /// An alias may name itself, and then means the source's column.
 const ALIASES_DEEP: usize = 4;
 
@@ -77,9 +77,12 @@ impl<'a> Grouping<'a> {
         };
         let call = Call::of(expression);
         let function = call.as_ref().map_or("", |it| &it.function);
-        let fits = if table.has_in_keys(column) {
-            false
-        } else if table.family == Family::Replacing {
+        if table.has_in_keys(column) {
+            return Some(
+                "is an aggregate in the table's keys, where merges do not finish it; take it out of the keys",
+            );
+        }
+        let fits = if table.family == Family::Replacing {
             function == "any" || call.as_ref().is_some_and(|it| self.follows_version(table, it))
         } else if !table.combines(column) {
             function == "any"
@@ -104,6 +107,15 @@ impl<'a> Grouping<'a> {
             let is_listed = Call::of(expression).is_some_and(|it| REPEATABLE.contains(&it.function.as_str()));
             is_listed && !output.data_type.contains("Float")
         })
+    }
+
+    /// Whether the query cuts a sum of the source's fractions to a whole number.
+    pub(super) fn rounds(&self, output: &Column, source: &Side) -> bool {
+        let has_fractions = |it: &Column| it.data_type.contains("Float") || it.data_type.contains("Decimal");
+        let converted =
+            self.aggregate_of(output).filter(|it| Call::of(it).is_some_and(|call| call.converts()));
+        !has_fractions(output)
+            && converted.is_some_and(|it| reads(&render(it), &source.columns).into_iter().any(has_fractions))
     }
 
     fn aggregate_of(&self, column: &Column) -> Option<&'a [Token]> {
@@ -149,9 +161,11 @@ impl<'a> Grouping<'a> {
             [Token::Number(_), Token::Symbol('*'), rest @ ..]
             | [rest @ .., Token::Symbol('*' | '/'), Token::Number(_)] => is_additive(rest),
             [Token::Symbol('('), ..] => inside(tokens).is_some_and(is_additive),
-            _ => Call::of(tokens).is_some_and(|Call { function, arguments }| {
-                let converts = CONVERSIONS.iter().any(|it| function.starts_with(it));
-                let is_exact = converts && !arguments[0].contains(&Token::Symbol('/'));
+            _ => Call::of(tokens).is_some_and(|call| {
+                let Call { function, arguments } = &call;
+                let is_or_zero = ["ifnull", "coalesce"].contains(&function.as_str())
+                    && matches!(arguments[1..], [[Token::Number(zero)]] if zero == "0");
+                let is_exact = is_or_zero || (call.converts() && !arguments[0].contains(&Token::Symbol('/')));
                 ["count", "sum"].contains(&function.as_str()) || (is_exact && is_additive(arguments[0]))
             }),
         }
@@ -169,6 +183,10 @@ impl<'a> Grouping<'a> {
 }
 
 impl<'a> Call<'a> {
+    fn converts(&self) -> bool {
+        CONVERSIONS.iter().any(|it| self.function.starts_with(it))
+    }
+
     fn of(tokens: &'a [Token]) -> Option<Self> {
         Some(Self { function: plain(called(tokens)?), arguments: split_list(inside(&tokens[1..])?) })
     }

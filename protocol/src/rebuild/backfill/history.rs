@@ -15,10 +15,25 @@ const FLOAT32_ERROR: u32 = 1_000;
 const FLOAT64_ERROR: u32 = 1;
 const ESTIMATE_ERROR: u32 = 20_000;
 
+/// Why a key loses history. An answer has its place in `ALL` instead of a hash.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
+pub enum Loss {
+    #[strum(serialize = "the source has begun to expire")]
+    Expiring,
+    #[strum(serialize = "keys would vanish")]
+    Missing,
+    #[strum(serialize = "totals would shrink")]
+    Shrunk,
+}
+
+impl Loss {
+    pub const ALL: [Self; 3] = [Self::Expiring, Self::Missing, Self::Shrunk];
+}
+
 /// How the target is compared with the candidate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct History {
-    /// The target's keys, as far as the candidate has their columns.
+    /// The target's keys, as far as the candidate keeps them apart.
     pub key: Vec<Value>,
     pub totals: Vec<Total>,
     /// A merge removes a row whose sums are all 0.
@@ -40,6 +55,7 @@ impl History {
     pub(super) fn of(mapping: &Mapping, kept: &Partitions) -> Self {
         let Mapping { old, new, .. } = mapping;
         let in_both = |old: String| Some(Value { new: mapping.on_new(&old)?, old });
+        let survives_merges = |it: &Value| !new.merges_rows() || new.follows_from(&it.new, &new.identity());
         let mut totals = Vec::from_iter(new.columns.iter().filter_map(|it| total(mapping, it)));
         if !new.merges_rows() {
             totals
@@ -48,7 +64,7 @@ impl History {
         let on_old =
             |it: &Expiry| Expiry { at: mapping.on_old(&it.at), condition: mapping.on_old(&it.condition) };
         Self {
-            key: old.identity().into_iter().filter_map(in_both).collect(),
+            key: old.identity().into_iter().filter_map(in_both).filter(survives_merges).collect(),
             drops_zeros: new.family == Family::Summing && !totals.is_empty(),
             totals,
             expiry: new.expiry.iter().map(on_old).chain(old.expiry.clone()).collect(),
@@ -63,7 +79,9 @@ fn total(mapping: &Mapping, column: &Column) -> Option<Total> {
     if !is_version && !new.combines(column) {
         return None;
     }
-    let merged = |it: &Column| merged(it, if is_version { "max" } else { "sum" });
+    let function = Type::parse(&column.data_type).aggregate;
+    let merged =
+        |it: &Column| merged(it, function.as_deref().unwrap_or(if is_version { "max" } else { "sum" }));
     let value = Value { old: merged(origin)?, new: merged(column)? };
     let has = |text: &str| column.data_type.contains(text) || origin.data_type.contains(text);
     let errors =

@@ -14,6 +14,7 @@ use super::method::{Method, Unit, check_engines};
 use super::side::{Column, Expiry, Family, Side, Structure};
 use crate::observation::rebuild::Table;
 use crate::record::rebuild::Route;
+use crate::sql::data_type::{Kind, Type};
 use crate::sql::parse::{TableName, tokenize};
 use crate::sql::quoting::{identifier, literal};
 use crate::types::code::ErrorCode;
@@ -98,6 +99,8 @@ impl Backfill<'_> {
         let names = Vec::from_iter(views.iter().map(|it| it.route.view.table.as_str())).join(", ");
         method.warnings =
             vec![format!("the table's present values are replaced by what these views give: {names}")];
+        method.warnings.extend(method.views.iter().flat_map(|it| it.warnings.clone()).take(1));
+        method.warnings.extend(arbitrary(&method.mapping.new));
         if views.iter().any(|it| looks_up(it.text)) {
             method.warnings.push(
                 "a JOIN, a subquery or a dictionary gives today's values, also for old rows".to_owned(),
@@ -142,6 +145,11 @@ impl Backfill<'_> {
         let computed = reads(view.text, &source.columns).into_iter().filter(|it| !it.is_ordinary());
         let computed = Vec::from_iter(computed.cloned());
         let expiry = source.expiry.clone();
+        let rounded =
+            view.output.iter().find(|output| grouping.as_ref().is_some_and(|it| it.rounds(output, &source)));
+        let warnings = Vec::from_iter(rounded.map(|Column { name, .. }| {
+            format!("a view cuts the fraction off each insert's sum in {name}, and the backfill off larger sums, so it can give more")
+        }));
         let mapping = Mapping {
             inserted: inserted(&view.output, new, grouping.as_ref())?,
             old: Side { columns: view.output.clone(), ..source },
@@ -168,7 +176,7 @@ impl Backfill<'_> {
             let key = new.identity().iter().map(|it| value(it)).collect();
             scans.push(Scan::Unordered { key, version: value(new.version().map_or("0", |it| it)) });
         }
-        Ok(Method { scans, feed: Some(feed), ..Method::new(mapping, Unit::Block) })
+        Ok(Method { scans, warnings, feed: Some(feed), ..Method::new(mapping, Unit::Block) })
     }
 
     fn is_recomputed(&self, mapping: &Mapping) -> String {
@@ -183,7 +191,7 @@ impl Backfill<'_> {
 /// A view fills the columns that have the names of its results.
 fn inserted(output: &[Column], new: &Side, grouping: Option<&Grouping<'_>>) -> Result<Vec<Inserted>, String> {
     if grouping.is_some() && !new.merges_rows() {
-        return Err("it groups the rows of each insert, and a MergeTree does not merge the groups; choose an engine that does (--engine)".into());
+        return Err("it groups the rows of each insert, and a MergeTree does not merge the groups; make it a SummingMergeTree or an AggregatingMergeTree with --engine or --definition".into());
     }
     let mut all = Vec::new();
     for column in new.columns.iter().filter(|it| !it.is_alias()) {
@@ -201,6 +209,18 @@ fn inserted(output: &[Column], new: &Side, grouping: Option<&Grouping<'_>>) -> R
                 "servers differ in whether a view fills the EPHEMERAL column {name}; select the stored columns"
             ));
         }
+        let mut unfilled = new
+            .columns
+            .iter()
+            .filter(|it| it.is_stored() && output.iter().all(|given| given.name != it.name));
+        if has_another_zone(given, column)
+            && unfilled.any(|it| reads(&it.default, &new.columns).contains(&column))
+        {
+            return Err(format!(
+                "a default of the table reads {name}, which the view gives in another time zone, and only the view's own inserts would follow that; CAST it to {} in the view",
+                column.data_type
+            ));
+        }
         if let Some(why) = grouping.and_then(|it| it.objection(new, column, given)) {
             return Err(format!(
                 "its result depends on how rows are split into inserts: column {name} {why}"
@@ -213,6 +233,22 @@ fn inserted(output: &[Column], new: &Side, grouping: Option<&Grouping<'_>>) -> R
         return Err("it fills no column; name its results with AS".into());
     }
     Ok(all)
+}
+
+fn has_another_zone(one: &Column, other: &Column) -> bool {
+    let [one, other] = [one, other].map(|it| Type::parse(&it.data_type));
+    one.kind() == Kind::DateTime && one.name == other.name && one.zone() != other.zone()
+}
+
+/// A warning about the columns in which a merge keeps the value of any of its rows.
+fn arbitrary(table: &Side) -> Option<String> {
+    let is_arbitrary = |it: &&Column| {
+        it.is_stored() && !table.combines(it) && !table.follows_from(&identifier(&it.name), &table.identity())
+    };
+    let names =
+        Vec::from_iter(table.columns.iter().filter(is_arbitrary).map(|it| it.name.as_str())).join(", ");
+    let combines = matches!(table.family, Family::Summing | Family::Aggregating);
+    (combines && !names.is_empty()).then(|| format!("merges keep any one value of a key's rows in these columns, so the backfill may keep another: {names}"))
 }
 
 /// Whether a query reads more than its source.

@@ -4,7 +4,7 @@ use super::blocks::{LAST_BLOCK, bounds, partitions, through};
 use super::keys::{Rows, list};
 use super::rows::has_expired;
 use crate::clickhouse::sql::{literals, table};
-use publication_protocol::unstable::rebuild::{Both, History, Keys, Method, Ranges, Total};
+use publication_protocol::unstable::rebuild::{Both, History, Keys, Loss, Method, Ranges, Total};
 use std::ops::Range;
 
 /// A row that expires this soon may be gone from one of the tables.
@@ -66,10 +66,10 @@ pub(super) fn lost(
         ));
     }
     format!(
-        "SELECT __partition, count() AS __rows, toUInt64(0) AS __hash FROM (SELECT max(__from) AS __partition FROM ({}) GROUP BY __key \
-         HAVING __partition != '' AND (max(__side = 'expiring') OR min(__is_settled) AND ({}))) GROUP BY __partition LIMIT 3000",
+        "SELECT __partition, count() AS __rows, toUInt64(__loss - 1) AS __hash FROM (SELECT max(__from) AS __partition, indexOf([{}], 1) AS __loss \
+         FROM ({}) GROUP BY __key HAVING __partition != '' AND __loss > 0) GROUP BY __partition, __loss LIMIT 9000",
+        Loss::ALL.map(|loss| has_lost(history, loss)).join(", "),
         sides.join(" UNION ALL "),
-        has_lost(history),
     )
 }
 
@@ -80,15 +80,20 @@ fn totals(history: &History, value: fn(&Total) -> &str) -> String {
 }
 
 /// Over the sides of one key.
-fn has_lost(history: &History) -> String {
+fn has_lost(history: &History, loss: Loss) -> String {
     let mut has_values = vec![(!history.drops_zeros).to_string()];
-    let mut faults = Vec::new();
+    let mut shrunk = vec!["0".to_owned()];
     for (at, Total { error, .. }) in history.totals.iter().enumerate() {
         let Both { old, new } =
             Both { old: "old", new: "new" }.map(|side| format!("sumIf(__total{at}, __side = '{side}')"));
         has_values.push(format!("{old} != 0"));
-        faults.push(format!("{new} < {old} - abs({old}) * {error} / 1e6"));
+        shrunk.push(format!("{new} < {old} - abs({old}) * {error} / 1e6"));
     }
-    faults.push(format!("NOT max(__side = 'new') AND ({})", has_values.join(" OR ")));
-    faults.join(" OR ")
+    match loss {
+        Loss::Expiring => "max(__side = 'expiring')".to_owned(),
+        Loss::Missing => {
+            format!("min(__is_settled) AND NOT max(__side = 'new') AND ({})", has_values.join(" OR "))
+        }
+        Loss::Shrunk => format!("min(__is_settled) AND ({})", shrunk.join(" OR ")),
+    }
 }

@@ -72,6 +72,12 @@ async fn play(trial: &Trial<'_>, rollup: &Rollup, loss: &str, answer: Answer) ->
     }
     let status = trial.outcome().await?;
     stops_with(&status, "Blocked", "LostHistory")?;
+    let cause = match loss {
+        DROP_JANUARY => "vanish",
+        EXPIRE_JANUARY => "expire",
+        _ => "shrink",
+    };
+    stops_with(&status, "Blocked", cause)?;
     let listed = status["error"]["message"].as_str().and_then(|it| it.rsplit(' ').next());
     expect("the partitions", &listed, &Some(if rollup.name == LATEST.name { "all" } else { "202601" }))?;
     if answer == Answer::Accept {

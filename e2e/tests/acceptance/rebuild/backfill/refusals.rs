@@ -37,6 +37,10 @@ fn all() -> Vec<(&'static str, Refusal)> {
     ];
     let stamped =
         Table { columns: "day Date, site UInt32, views UInt64, added DateTime DEFAULT now()", ..DAILY.table };
+    let zoned = Table {
+        columns: "at DateTime('Asia/Tokyo'), site UInt32, day Date DEFAULT toDate(at)",
+        ..DAILY.table
+    };
     let mut hidden = view(ROWS, "row policy");
     hidden.statements.push("CREATE ROW POLICY half ON {table}_raw USING id % 2 TO rebuilder".to_owned());
     vec![
@@ -55,6 +59,11 @@ fn all() -> Vec<(&'static str, Refusal)> {
         ("forwarded", Refusal { statements: through.into(), ..view("", "write to the local table") }),
         ("elsewhere", Refusal { statements: elsewhere.into(), ..view("", "has no access") }),
         ("hidden", hidden),
+        ("zoned", Refusal { table: zoned, ..view("SELECT at, site FROM {table}_raw", "another time zone") }),
+        (
+            "aggregated_key",
+            view("SELECT min(date) AS day, site FROM {table}_raw GROUP BY site", "out of the keys"),
+        ),
         ("unknown_partition", Refusal { kept: &["2026-01"], ..view(ROWS, "has no partition 2026-01") }),
         ("twice", view(&format!("{ROWS} WHERE id IN (SELECT max(id) FROM {{table}}_raw)"), "twice")),
         (

@@ -90,7 +90,7 @@ pub const TAGGED: Rollup = Rollup {
     ..DAILY
 };
 
-pub const ROLLUPS: [Rollup; 11] = [
+pub const ROLLUPS: [Rollup; 12] = [
     DAILY,
     STATES,
     LATEST,
@@ -136,8 +136,23 @@ pub const ROLLUPS: [Rollup; 11] = [
         name: "subqueries",
         queries: &[
             "WITH large AS (SELECT * FROM (SELECT at, site, bytes FROM {table}_raw) WHERE bytes > 100) \
-                    SELECT toDate(at) AS day, site, count() AS views, sum(bytes) * 8 AS traffic FROM large GROUP BY day, site",
+                    SELECT toDate(at) AS day, site, count() AS views, ifNull(sum(nullIf(bytes, 500)), 0) * 8 AS traffic FROM large GROUP BY day, site",
         ],
+        ..DAILY
+    },
+    Rollup {
+        name: "extremes_out_of_the_key",
+        table: Table {
+            columns: "visitor UInt64, first DateTime('UTC'), last DateTime('UTC')",
+            engine: "MergeTree",
+            keys: "ORDER BY (visitor, first)",
+        },
+        redesigned: Some(Table {
+            columns: "visitor UInt64, first SimpleAggregateFunction(min, DateTime('UTC')), last SimpleAggregateFunction(max, DateTime('UTC'))",
+            engine: "AggregatingMergeTree",
+            keys: "ORDER BY visitor",
+        }),
+        queries: &["SELECT visitor, min(at) AS first, max(at) AS last FROM {table}_raw GROUP BY visitor"],
         ..DAILY
     },
     Rollup {

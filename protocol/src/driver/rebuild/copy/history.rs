@@ -9,13 +9,14 @@ use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::site::{Question, Site};
 use crate::driver::rebuild::{Run, Step};
 use crate::observation::rebuild::Ends;
-use crate::rebuild::Risk;
+use crate::rebuild::backfill::history::Loss;
 use crate::rebuild::changes::Partitions;
 use crate::rebuild::chunk::{Ranges, Size};
 use crate::rebuild::method::Method;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
+use std::collections::BTreeSet;
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct Comparison {
@@ -24,13 +25,10 @@ pub(in crate::driver::rebuild) struct Comparison {
     /// For each group: the target's parts below these blocks are judged.
     judged: Vec<Ends>,
     lost: Partitions,
+    causes: BTreeSet<String>,
 }
 
 impl Comparison {
-    pub(in crate::driver::rebuild) fn is_wanted<S>(run: &Run<'_, S>) -> bool {
-        run.record.backfill.is_some() && !run.request.accepted.contains(&Risk::LostHistory)
-    }
-
     /// False if the bulk has not been compared yet.
     pub(in crate::driver::rebuild) fn verdict<S>(&self, run: &Run<'_, S>) -> Result<bool, Finding> {
         let is_current = self.corrections == run.record.corrections && !self.judged.is_empty();
@@ -38,7 +36,8 @@ impl Comparison {
             return Ok(is_current);
         }
         let message = format!(
-            "backfill: keys would vanish, totals would shrink, or the source has begun to expire, in these partitions of the target: {}",
+            "backfill: {} in these partitions of the target: {}",
+            Vec::from_iter(self.causes.iter().map(String::as_str)).join(" and "),
             Vec::from_iter(self.lost.iter().map(String::as_str)).join(",")
         );
         Err(Rule::Y13.blocks(ErrorCode::RowCountMismatch, message).remedied(
@@ -87,6 +86,9 @@ impl Comparison {
                             run.site.now().boot_ms - begun_ms,
                         )
                     })?;
+                self.causes.extend(
+                    found.iter().filter_map(|it| Loss::ALL.get(it.hash as usize)).map(Loss::to_string),
+                );
                 self.lost.extend(found.into_iter().map(|it| it.partition));
             }
         }

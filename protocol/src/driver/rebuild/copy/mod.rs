@@ -11,8 +11,6 @@ mod pace;
 mod snapshot;
 mod transfer;
 
-pub(super) use history::Comparison;
-
 use super::pair::Pair;
 use super::site::Site;
 use super::{Run, Step, sources};
@@ -23,6 +21,7 @@ use crate::rebuild::tails::Tails;
 use crate::record::rebuild::{Group, Stage};
 use cleanup::Cleaner;
 use count::Counter;
+use history::Comparison;
 use merges::Merges;
 use numbering::Numbering;
 use pace::Pace;
@@ -98,7 +97,7 @@ impl Copier {
         pairs: &[Pair<'_>],
         ends: Vec<Ends>,
     ) -> Step<()> {
-        if !Comparison::is_wanted(run) {
+        if !run.request.guards_history() {
             return Ok(());
         }
         self.history.compare(run, method, pairs, ends, &mut self.pace).await

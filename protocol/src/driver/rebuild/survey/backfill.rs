@@ -157,12 +157,25 @@ pub(super) async fn try_views(site: &impl Site, method: &Method, server: &Server
         }
         ask(Question::Source(Chunk::default())).await.map_err(|code| unusable(&feed.view, server, code))?;
     }
-    if method.history.is_some() {
-        let question = Question::Lost { ranges: Ranges::new(), keys: Keys::OfNewRows, now_seconds: 0 };
-        let answer = site.ask(method, &server.uuid, question, Effort::default()).await;
-        answer.map_err(|code| failed("the comparison with the target", &server.label, code))?;
-    }
     Ok(())
+}
+
+/// Y-13: over no rows, so that the backfill does not learn after its copy that this cannot run.
+pub(super) async fn try_comparison(
+    site: &impl Site,
+    method: &Method,
+    server: &Server,
+) -> Result<(), Finding> {
+    let question = Question::Lost { ranges: Ranges::new(), keys: Keys::OfNewRows, now_seconds: 0 };
+    let Err(code) = site.ask(method, &server.uuid, question, Effort::default()).await else { return Ok(()) };
+    if is_transient(code) {
+        return Err(failed("a query", &server.label, code));
+    }
+    let message = format!(
+        "backfill: the candidate cannot be compared with the target ({}); keep the types of its keys and totals, or add LostHistory to spec.accept",
+        server_error(code)
+    );
+    Err(Rule::Y13.blocks(ErrorCode::RowCountMismatch, message))
 }
 
 fn unusable(view: &TableName, server: &Server, code: u32) -> Finding {

@@ -201,6 +201,9 @@ pub(super) async fn first_survey(
     }
     for Pair { server, .. } in &pairs {
         backfill::try_views(site, &found.method, server).await?;
+        if request.guards_history() {
+            backfill::try_comparison(site, &found.method, server).await?;
+        }
         if let Some(distributed) = &request.rebalance {
             rebalance::try_sharding(site, distributed, &found.method, server).await?;
         }
