@@ -21,7 +21,7 @@
   {%- if partitions %}{% do spec.update(partitions=partitions) %}{% endif -%}
   {% do publication.publication_drop(helpers) %}
 
-  {#- Each refusal names one table that is in the way. -#}
+  {#- After each refusal, one table that is in the way is dropped. -#}
   {%- set dropped = [] -%}
   {%- for attempt in range(1, graph.nodes | length + 3) -%}
     {%- set answer = publication.publication_request(spec, attempt, ['APPROVAL_REQUIRED'] if dropped else []) -%}
@@ -35,7 +35,7 @@
         target ~ ' may still go live: its request is withdrawn, but has not ended. ' ~ answer.why
         ~ (' The next run creates ' ~ dropped | join(', ', attribute='relation') ~ ' again.' if dropped)) %}
     {%- endif -%}
-    {%- set obstacle = way != 'partitions' and publication.publication_obstacle(answer, target) -%}
+    {%- set obstacle = way != 'partitions' and publication.publication_obstacle(answer.code, target, candidate) -%}
     {%- if not obstacle -%}
       {%- for table in dropped | reverse %}{% do run_query(table.definition) %}{% endfor -%}
       {#- A Merge pattern that this user cannot see may be reading it. -#}
@@ -88,33 +88,62 @@
   {{ return(ids) }}
 {% endmacro %}
 
-{#- The view or Distributed table for which the operator refused, if this run creates it again anyway: one that would lose a column,
-    or one that has the target's name. Returns its relation and the statement that restores it. -#}
-{% macro publication_obstacle(answer, target) %}
-  {%- set named = [] -%}
-  {%- if answer.code == 'TARGET_INVALID' -%}
-    {% do named.append(target) %}
-  {%- elif answer.code == 'DEPENDENTS_PRESENT' -%}
-    {%- for node in graph.nodes.values() if node.resource_type == 'model' -%}
-      {%- set kind, own = node.config.materialized, node.unique_id == model.unique_id -%}
-      {#- The adapter leaves a view of a distributed_incremental model's query behind, which nothing reads. -#}
-      {%- set names = ([node.alias] if own or (kind == 'view' and node.unique_id in selected_resources) else [])
-        + ([node.alias ~ '__dbt_view_tmp'] if kind == 'distributed_incremental' else []) -%}
-      {%- for name in names if ' ' ~ node.schema ~ '.' ~ name ~ ' reads ' ~ target.identifier ~ ' and would break' in answer.message
-        and (own or model.unique_id in publication.publication_ancestors(node)) -%}
-        {% do named.append(target.incorporate(path={'schema': node.schema, 'identifier': name})) %}
-      {%- endfor -%}
+{#- A view or Distributed table that explains the refusal, if this run creates it again anyway: one that has the target's name, or
+    one that uses what the candidate changes. Returns its relation and the statement that restores it. -#}
+{% macro publication_obstacle(code, target, candidate) %}
+  {%- if code == 'TARGET_INVALID' %}{{ return(publication.publication_restorable(target)) }}{% endif -%}
+  {%- if code != 'DEPENDENTS_PRESENT' %}{{ return(none) }}{% endif -%}
+  {%- set readers = [] -%}
+  {%- for node in graph.nodes.values() if node.resource_type == 'model' -%}
+    {%- set kind, own = node.config.materialized, node.unique_id == model.unique_id -%}
+    {#- The adapter leaves a view of a distributed_incremental model's query behind, which nothing reads. -#}
+    {%- set names = ([node.alias] if own or (kind == 'view' and node.unique_id in selected_resources) else [])
+      + ([node.alias ~ '__dbt_view_tmp'] if kind == 'distributed_incremental' else []) -%}
+    {%- for name in names if own or model.unique_id in publication.publication_ancestors(node) -%}
+      {%- set table = publication.publication_restorable(target.incorporate(path={'schema': node.schema, 'identifier': name})) -%}
+      {%- if table and publication.publication_has_word(table.body, target.identifier) %}{% do readers.append(table) %}{% endif -%}
     {%- endfor -%}
-  {%- endif -%}
-  {%- for relation in named -%}
-    {%- for row in run_query(
-      "select create_table_query from system.tables where engine in ('View', 'Distributed') and position(create_table_query, '[HIDDEN]') = 0"
-      ~ ' and database = ' ~ publication.publication_literal(relation.schema)
-      ~ ' and name = ' ~ publication.publication_literal(relation.identifier)).rows -%}
-      {%- set name = '(?:`(?:[^`\\\\]|\\\\.)*`|[^ .`]+)' -%}
-      {%- set end = modules.re.match('CREATE \\w+ ' ~ name ~ '\\.' ~ name, row[0]).end() -%}
-      {{ return({'relation': relation, 'definition': row[0][:end] ~ ' ' ~ on_cluster_clause(relation) ~ row[0][end:]}) }}
+  {%- endfor -%}
+  {%- for word in publication.publication_changes(target, candidate) -%}
+    {%- for table in readers if publication.publication_has_word(table.body, word) %}{{ return(table) }}{% endfor -%}
+  {%- endfor -%}
+  {{ return(none) }}
+{% endmacro %}
+
+{#- The words by which a query uses what the candidate changes. Those that surely break it come first. -#}
+{% macro publication_changes(target, candidate) %}
+  {%- set literal, sides = publication.publication_literal, [] -%}
+  {%- for table in [target, candidate] -%}
+    {%- set which = ' where database = ' ~ literal(table.schema) ~ ' and table = ' ~ literal(table.identifier) -%}
+    {%- for engine, sampling in run_query('select engine, sampling_key from system.tables' ~ which).rows -%}
+      {%- set columns = run_query('select name, type, default_kind from system.columns' ~ which ~ ' order by position').rows -%}
+      {% do sides.append({'engine': engine, 'sampling': sampling, 'columns': columns | map('list') | list}) %}
     {%- endfor -%}
+  {%- endfor -%}
+  {%- if sides | length < 2 %}{{ return([]) }}{% endif -%}
+  {%- set old, new = sides -%}
+  {%- set changed = old.columns | reject('in', new.columns) | map('first') | list -%}
+  {%- set dropped = changed | reject('in', new.columns | map('first') | list) | list -%}
+  {%- set words = [] -%}
+  {#- A query may name the field of a Nested apart from its column. -#}
+  {%- for name in dropped + changed %}{% do words.append(name.split('.') | last) %}{% endfor -%}
+  {{ return(words + (['FINAL'] if old.engine != new.engine else []) + (['SAMPLE'] if old.sampling != new.sampling else [])
+    + (['*', 'COLUMNS'] if old.columns != new.columns else [])) }}
+{% endmacro %}
+
+{% macro publication_has_word(text, word) %}
+  {{ return(modules.re.search('(?<!\\w)' ~ modules.re.escape(word) ~ '(?!\\w)', text) is not none) }}
+{% endmacro %}
+
+{#- None unless it is a view or Distributed table whose whole definition is shown. `body` is what follows its name there. -#}
+{% macro publication_restorable(relation) %}
+  {%- for row in run_query(
+    "select create_table_query from system.tables where engine in ('View', 'Distributed') and position(create_table_query, '[HIDDEN]') = 0"
+    ~ ' and database = ' ~ publication.publication_literal(relation.schema)
+    ~ ' and name = ' ~ publication.publication_literal(relation.identifier)).rows -%}
+    {%- set name = '(?:`(?:[^`\\\\]|\\\\.)*`|[^ .`]+)' -%}
+    {%- set end = modules.re.match('CREATE \\w+ ' ~ name ~ '\\.' ~ name, row[0]).end() -%}
+    {{ return({'relation': relation, 'body': row[0][end:], 'definition': row[0][:end] ~ ' ' ~ on_cluster_clause(relation) ~ row[0][end:]}) }}
   {%- endfor -%}
   {{ return(none) }}
 {% endmacro %}

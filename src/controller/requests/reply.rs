@@ -1,7 +1,7 @@
 //! W-4: what a row says. `Failed` promises that this request leaves every table as it was, so whatever is not known is `Blocked`.
 
 use super::object::Requested;
-use crate::api::{ClusterPublicationStatus, ConditionType, Outcome, Word};
+use crate::api::{CheckStatus, ClusterPublicationStatus, ConditionType, Outcome, Word};
 use crate::clickhouse::requests::Reply;
 use kube::ResourceExt;
 use publication_protocol::code::ErrorCode;
@@ -59,16 +59,9 @@ pub(super) fn of_object(object: &Requested) -> Reply {
             let admitted = condition(ConditionType::Admitted);
             let warned = admitted.filter(|it| it.reason == Word::AdmittedWithWarnings.as_str());
             let checks = tables.flat_map(|table| table.checks.iter().chain(&table.references));
-            let checks = checks.filter(|check| check.result == "Warned").map(|check| {
-                format!("{}: {}", check.name, check.message.as_deref().unwrap_or(&check.result))
-            });
-            // The condition usually has these too, but it may be cut, or show only one table of a set.
-            let unlisted = checks.filter(|check| !warned.is_some_and(|it| it.message.contains(check)));
-            let mut warnings: Vec<String> = unlisted.map(|check| format!("check {check}")).collect();
-            warnings.extend(warned.map(|it| it.message.clone()));
-            if !warnings.is_empty() {
-                message =
-                    format!("{message}; warning: {}", printable(&warnings.join("; "), MESSAGE_BYTES_MAX));
+            let checks: Vec<_> = checks.filter(|check| check.result == "Warned").collect();
+            if let Some(warning) = warning(warned.map(|it| it.message.as_str()), &checks) {
+                message = format!("{message}; warning: {warning}");
             }
             SUCCEEDED
         }
@@ -92,6 +85,22 @@ pub(super) fn of_object(object: &Requested) -> Reply {
         }
     };
     Reply { outcome, code, message, object: name }
+}
+
+/// The admission's warnings include those of the checks. They may be cut, or be of only one table of a set, so the checks are named too.
+fn warning(of_admission: Option<&str>, checks: &[&CheckStatus]) -> Option<String> {
+    let list = |show: fn(&CheckStatus) -> String, separator: &str| {
+        let shown: Vec<String> = checks.iter().copied().map(show).collect();
+        printable(&shown.join(separator), MESSAGE_BYTES_MAX)
+    };
+    let of_admission = of_admission.map(|text| printable(text, MESSAGE_BYTES_MAX));
+    if checks.is_empty() {
+        return of_admission;
+    }
+    Some(match of_admission {
+        Some(text) => format!("{text} (checks that warned: {})", list(|it| it.name.clone(), ", ")),
+        None => list(|it| format!("check {}: {}", it.name, it.message.as_ref().unwrap_or(&it.result)), "; "),
+    })
 }
 
 /// W-3: the row has another spec than its id's object. The first client reads the same row, so it is not `Failed` while the

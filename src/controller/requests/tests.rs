@@ -51,7 +51,7 @@ fn a_failed_object_whose_table_may_be_new_is_not_a_failed_request() {
 }
 
 #[test]
-fn a_reply_has_each_warning_once() {
+fn a_reply_names_each_check_that_warned() {
     let checks = ["key", "grows"].map(|name| json!({"name": name, "result": "Warned", "message": "1 row"}));
     let admitted = json!({
         "type": "Admitted", "status": "True", "reason": "AdmittedWithWarnings", "message": "check key: 1 row",
@@ -59,7 +59,7 @@ fn a_reply_has_each_warning_once() {
     });
     let status = json!({"outcome": "Succeeded", "checks": checks, "conditions": [admitted]});
     let message = reply::of_object(&publication("p", "orders", &status)).message;
-    assert!(message.ends_with("; warning: check grows: 1 row; check key: 1 row"), "{message}");
+    assert!(message.ends_with("; warning: check key: 1 row (checks that warned: key, grows)"), "{message}");
 }
 
 // proves: W-2
