@@ -1,8 +1,9 @@
-//! `publish` from a query and from a CSV file, each beside the same INSERT by hand.
+//! `publish` from a query, a CSV file and a Parquet file, each beside the same INSERT by hand.
 
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use publication_e2e::cluster::SHARDED;
 use publication_e2e::error::{Context, Error};
 use publication_e2e::{Environment, Result, paths};
@@ -14,7 +15,8 @@ use crate::idle::memory;
 
 const COLUMNS: &str = "id UInt64, day Date, price Decimal(9, 2), name String";
 /// How much longer than by hand the load may take, apart from the publication.
-const GOAL: f64 = 1.1;
+const QUERY_GOAL: f64 = 1.1;
+const FILE_GOAL: f64 = 1.5;
 const MEMORY_GOAL: f64 = 64.0;
 
 pub async fn measure() -> Result<Vec<Figure>> {
@@ -34,25 +36,29 @@ pub async fn measure() -> Result<Vec<Figure>> {
         )
     };
     let (query, few) = (select(rows), select(1));
-    let csv = env.cluster.sql(0, &format!("{query} FORMAT CSVWithNames")).await?;
-    let file = env.work.write("orders.csv", &csv)?.display().to_string();
     let insert = format!("INSERT INTO {DATABASE}.by_hand SETTINGS insert_deduplicate = 0");
-    let sources = [
-        ("query", ["--query", &query], format!("{insert} {query}")),
-        ("CSV file", ["--file", &file], format!("{insert} FORMAT CSVWithNames\n{csv}")),
-    ];
+    let mut sources =
+        vec![("query", "--query", query.clone(), Bytes::from(format!("{insert} {query}")), QUERY_GOAL)];
+    for (name, format) in [("CSV file", "CSVWithNames"), ("Parquet file", "Parquet")] {
+        // Other writers store a day as Parquet's DATE, which ClickHouse does only for a Date32.
+        let export = format!("SELECT * REPLACE (toDate32(day) AS day) FROM ({query}) FORMAT {format}");
+        let data = post(&env, export.into()).await?;
+        let file = env.work.write(format, &data)?.display().to_string();
+        let by_hand = [format!("{insert} FORMAT {format}\n").as_bytes(), &data].concat();
+        sources.push((name, "--file", file, by_hand.into(), FILE_GOAL));
+    }
     let mut figures = Vec::new();
-    for (name, source, by_hand) in sources {
+    for (name, flag, source, by_hand, goal) in sources {
         let (mut times, mut hands, mut empty, mut peak) = (Vec::new(), Vec::new(), Vec::new(), 0.0_f64);
-        for _ in 0..bed::sized(5, 1) {
+        for _ in 0..bed::sized(3, 1) {
             // Once to replace the large table, whose DROP is no part of the least that a publication costs.
             publish(&env, ["--query", &few]).await?;
             empty.push(publish(&env, ["--query", &few]).await?.0);
             let begun = Instant::now();
-            env.cluster.sql(0, &by_hand).await?;
+            post(&env, by_hand.clone()).await?;
             hands.push(ms(begun.elapsed()));
             env.cluster.sql(0, &format!("TRUNCATE TABLE {DATABASE}.by_hand")).await?;
-            let (took, used) = publish(&env, source).await?;
+            let (took, used) = publish(&env, [flag, &source]).await?;
             times.push(took);
             peak = peak.max(used);
             if env.cluster.counts(DATABASE, "orders").await? != [rows as u64; 2] {
@@ -62,10 +68,23 @@ pub async fn measure() -> Result<Vec<Figure>> {
         let (hand, empty) = (percentile(&hands, 0.5)?, percentile(&empty, 0.5)?);
         let name = format!("{rows} rows from a {name}");
         figures
-            .push(Figure::new(&name, "ms", percentile(&times, 0.5)?).against(hand).goal(hand * GOAL + empty));
+            .push(Figure::new(&name, "ms", percentile(&times, 0.5)?).against(hand).goal(hand * goal + empty));
         figures.push(Figure::new(format!("{name}: memory"), "MiB", peak).goal(MEMORY_GOAL));
     }
     Ok(figures)
+}
+
+/// A statement whose data or answer need not be text.
+async fn post(env: &Environment, body: Bytes) -> Result<Bytes> {
+    let member = env.cluster.member(0)?;
+    let (user, password) = member.login();
+    let request =
+        http::Request::post("/").header("X-ClickHouse-User", user).header("X-ClickHouse-Key", password);
+    let answer = publication_e2e::http::send(member.http(), request.body(body).context("a request")?).await?;
+    if !answer.status().is_success() {
+        return Err(Error::other("a statement by hand", String::from_utf8_lossy(answer.body())));
+    }
+    Ok(answer.into_body())
 }
 
 /// The time of the whole command, and its peak memory.

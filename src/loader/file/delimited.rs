@@ -1,5 +1,6 @@
 //! CSV and TSV: finds the delimiter and the header, and passes on only rows that have the header's shape.
 
+use super::block::Block;
 use super::fields::Fields;
 use super::lines::{Lines, ROW_BYTES_MAX};
 use super::upload::{Rows, Step};
@@ -25,7 +26,7 @@ enum State {
     Escape,
 }
 
-/// One row, split as ClickHouse will split it. CSV libraries accept broken quotes, and so would misread the row.
+/// One row, split as ClickHouse would split it. CSV libraries accept broken quotes, and so would misread the row.
 struct Row {
     delimiter: u8,
     /// None for tabs while nothing says whether quotes or backslashes are special.
@@ -75,10 +76,11 @@ impl Row {
     }
 
     fn fields(&self) -> impl Iterator<Item = &[u8]> {
-        let starts = [0].into_iter().chain(self.ends.iter().map(|end| end + 1));
-        starts
-            .zip(self.ends.iter().copied().chain([self.text.len()]))
-            .map(|(start, end)| &self.text[start..end])
+        let mut start = 0;
+        (0..self.ends.len() + 1).map(move |at| {
+            let end = self.ends.get(at).copied().unwrap_or(self.text.len());
+            &self.text[std::mem::replace(&mut start, end + 1)..end]
+        })
     }
 
     fn names(&self) -> Vec<String> {
@@ -100,6 +102,8 @@ struct Table {
     header: Vec<u8>,
     names: Vec<String>,
     fields: Fields,
+    /// None for TSV, whose escapes the server resolves.
+    block: Option<Block>,
     /// The columns that the header leaves without a name, unless they are ignored.
     unnamed: Vec<usize>,
 }
@@ -142,14 +146,9 @@ pub(super) fn layout(mut lines: Lines, file: &File, header: &mut Header) -> Resu
     }
     let has_tabs = row.delimiter == b'\t';
     let written = Fields::new(&fields, file, !has_tabs);
+    let block = is_csv.then(|| Block::new(&fields, !has_tabs));
     Ok(Layout {
-        format: if is_csv { "CSV" } else { "TabSeparated" },
-        settings: vec![
-            ("format_csv_delimiter", char::from(row.delimiter).to_string()),
-            ("input_format_csv_allow_whitespace_or_tab_as_delimiter", u8::from(has_tabs).to_string()),
-            // Between tabs, the server would drop only the spaces after a value.
-            ("input_format_csv_trim_whitespaces", u8::from(!has_tabs).to_string()),
-        ],
+        format: if is_csv { "Native" } else { "TabSeparated" },
         fields,
         may_group_digits: row.delimiter != b',' && row.escapes != Some(true),
         rows: Box::new(Table {
@@ -159,6 +158,7 @@ pub(super) fn layout(mut lines: Lines, file: &File, header: &mut Header) -> Resu
             unnamed: (0..names.len()).filter(|at| names[*at].is_empty() && !header.ignores("")).collect(),
             names,
             fields: written,
+            block,
         }),
     })
 }
@@ -222,6 +222,7 @@ impl Rows for Table {
     fn next(&mut self, out: &mut Vec<u8>) -> Result<Step> {
         let Self { lines, row, .. } = self;
         if !lines.advance()? {
+            self.block.iter_mut().for_each(|block| block.flush(out));
             return Ok(Step::End);
         }
         let line = lines.number;
@@ -284,12 +285,19 @@ impl Rows for Table {
                 at + 1
             )));
         }
-        write!(out, "{line}").map_err(unreadable)?;
-        for (at, field) in row.fields().enumerate() {
-            out.push(row.delimiter);
-            self.fields.write(line, at, field, out);
+        if let Some(block) = &mut self.block {
+            for (at, field) in row.fields().enumerate() {
+                block.push(at, &self.fields.read(line, at, field));
+            }
+            block.end_row(line, out);
+        } else {
+            write!(out, "{line}").map_err(unreadable)?;
+            for (at, field) in row.fields().enumerate() {
+                out.push(row.delimiter);
+                out.extend_from_slice(&self.fields.read(line, at, field));
+            }
+            out.push(b'\n');
         }
-        out.push(b'\n');
         Ok(Step::Row)
     }
 }

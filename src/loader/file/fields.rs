@@ -1,8 +1,9 @@
-//! What quotes mean for a field of CSV or TSV: without them, a word may stand for NULL, and ClickHouse drops spaces.
+//! What quotes mean for a field of CSV or TSV: without them, a word may stand for NULL, and spaces are dropped.
 
 use super::{Field, File};
 use publication_protocol::quoting::identifier;
 use publication_protocol::unstable::data_type::{Kind, Type};
+use std::borrow::Cow;
 
 /// As MySQL and R write a missing value.
 const NULL_WORDS: [&[u8]; 2] = [b"NULL", b"NA"];
@@ -39,25 +40,25 @@ impl Fields {
         Self { texts, nulls: file.nulls.clone(), is_trimmed, keeps_spaces: file.keeps_spaces }
     }
 
-    /// Appends the field at this position as the server gets it.
-    pub(super) fn write(&mut self, line: u64, at: usize, field: &[u8], out: &mut Vec<u8>) {
+    /// The field at this position, after `--null` and `--keep-spaces`.
+    pub(super) fn read<'a>(&mut self, line: u64, at: usize, field: &'a [u8]) -> Cow<'a, [u8]> {
         let bare = if self.is_trimmed { field.trim_ascii() } else { field };
         let quoted = bare.strip_prefix(b"\"").and_then(|rest| rest.strip_suffix(b"\""));
         let is_null = |value: &[u8]| self.nulls.iter().any(|word| word.as_bytes() == value);
         let Some(text) = &mut self.texts[at] else {
-            return out.extend_from_slice(if is_null(quoted.unwrap_or(bare)) { b"\\N" } else { field });
+            return Cow::Borrowed(if is_null(quoted.unwrap_or(bare)) { b"\\N" } else { field });
         };
         if quoted.is_none() && bare.len() != field.len() {
             if self.keeps_spaces {
                 let doubled = String::from_utf8_lossy(field).replace('"', "\"\"");
-                return out.extend_from_slice(format!("\"{doubled}\"").as_bytes());
+                return Cow::Owned(format!("\"{doubled}\"").into_bytes());
             }
             text.spaces.get_or_insert(line);
         }
         if text.is_nullable && self.nulls.is_empty() && NULL_WORDS.contains(&bare) {
             text.null_word.get_or_insert(line);
         }
-        out.extend_from_slice(if is_null(bare) { b"\\N" } else { field });
+        Cow::Borrowed(if is_null(bare) { b"\\N" } else { field })
     }
 
     pub(super) fn warnings(&self) -> Vec<String> {

@@ -36,7 +36,7 @@ pub(super) fn layout(lines: Lines, header: &mut Header) -> Result<Layout> {
     let is_needed = |field: &Field| field.column.as_ref().is_some_and(|column| !may_be_absent(column));
     let keys = fields.iter().map(|field| (field.name.clone(), is_needed(field))).collect();
     let rows = Box::new(Objects { lines, is_first: true, keys });
-    Ok(Layout { format: "JSONEachRow", settings: Vec::new(), fields, may_group_digits: false, rows })
+    Ok(Layout { format: "JSONEachRow", fields, may_group_digits: false, rows })
 }
 
 fn keys(lines: &Lines) -> Result<BTreeMap<String, IgnoredAny>> {

@@ -1,8 +1,9 @@
 //! A file as the source of a load. It becomes a query over `input()`, so it is loaded as any query is.
 //!
-//! The client finds where each row begins and ends, and numbers it by its line. ClickHouse parses the rows, and tests each
-//! value before it stores it.
+//! The client finds where each row begins and ends, and numbers it by its line. ClickHouse parses the values, and tests each
+//! before it stores it.
 
+mod block;
 mod delimited;
 mod fields;
 mod header;
@@ -50,7 +51,6 @@ pub(crate) struct File {
 struct Layout {
     /// ClickHouse's name for it.
     format: &'static str,
-    settings: Vec<(&'static str, String)>,
     fields: Vec<Field>,
     /// Its writer may use a decimal comma, and then 1.234 is more than a thousand.
     may_group_digits: bool,

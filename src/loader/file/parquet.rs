@@ -49,7 +49,7 @@ impl Parquet {
             }
         }
         let rows = Box::new(self.data);
-        Ok(Layout { format: "Parquet", settings: Vec::new(), fields, may_group_digits: false, rows })
+        Ok(Layout { format: "Parquet", fields, may_group_digits: false, rows })
     }
 }
 

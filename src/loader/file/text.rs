@@ -9,6 +9,8 @@ const TRUE: &str = "'true', 't', 'yes', 'y', '1'";
 const FALSE: &str = "'false', 'f', 'no', 'n', '0'";
 const OFFSET: &str = "(Z|[+-][01][0-9](:?[0-5][0-9])?)";
 const YEAR_LAST: &str = r"^([0-9]{1,2})[-/.]([0-9]{1,2})[-/.]([0-9]{4})\b";
+/// The parameter of a lambda that gets a text which has failed the quick test.
+const UNUSUAL: &str = "_unusual";
 
 /// How a file writes its values. The default is how ClickHouse prints them.
 #[derive(Clone, Copy, Default)]
@@ -28,14 +30,20 @@ impl Spelling {
         let prints_as = |text: &str| format!("ifNull(toString({}) = {text}, 0)", cast(text));
         // Most values print back as they are written. Only the others need regular expressions.
         let quick = prints_as(text);
+        // The server computes an expression for every row if two branches share it. Inside a lambda it shares nothing.
         let or_else = |value: &str, good: &str| {
-            (format!("if({quick}, {}, {value})", cast(text)), format!("{quick} OR ({good})"))
+            let slowly = |body: &str| format!("arrayMap({UNUSUAL} -> {body}, [{text}])[1]");
+            (
+                format!("if({quick}, {}, {})", cast(text), slowly(value)),
+                format!("{quick} OR {}", slowly(good)),
+            )
         };
         let or_tidied = |tidy: &str| or_else(&cast(tidy), &prints_as(tidy));
-        let number = match self.decimal_comma {
+        let with_point = |text: &str| match self.decimal_comma {
             Some(true) => format!("translate({text}, ',.', '.,')"),
             _ => text.to_owned(),
         };
+        let number = with_point(text);
         let ((value, good), wrong) = match to.kind() {
             _ if to.name == "Bool" => {
                 let is = |words: &str| format!("lower({text}) IN ({words})");
@@ -43,7 +51,7 @@ impl Spelling {
                 ((value, is(&format!("{TRUE}, {FALSE}"))), "is not true or false".to_owned())
             }
             Integer => {
-                let digits = replace(&number, "^(?:[+]|(-))?0*([0-9]+)(?:[.]00?)?$", r"\1\2");
+                let digits = replace(&with_point(UNUSUAL), "^(?:[+]|(-))?0*([0-9]+)(?:[.]00?)?$", r"\1\2");
                 (or_tidied(&digits), "is not a whole number in the range of that type".to_owned())
             }
             Float => {
@@ -75,18 +83,18 @@ impl Spelling {
                 )
             }
             Date => (
-                or_tidied(&replace(&self.year_first(text), "[ T]00:00(:00([.]0+)?)?$", "")),
+                or_tidied(&replace(&self.year_first(UNUSUAL), "[ T]00:00(:00([.]0+)?)?$", "")),
                 "is not a date such as 2026-12-31 in the range of that type".to_owned(),
             ),
             DateTime => {
                 let (value, good) =
-                    moment(&replace(&replace(&self.year_first(text), " UTC$", "Z"), " ([+-])", r"\1"), to);
+                    moment(&replace(&replace(&self.year_first(UNUSUAL), " UTC$", "Z"), " ([+-])", r"\1"), to);
                 let wrong =
                     "is not a time such as 2026-12-31 23:59:59 that exists, and that this type can hold";
                 (or_else(&value, &good), wrong.to_owned())
             }
             IPv4 => ((cast(text), quick.clone()), "is not an IPv4 address".to_owned()),
-            _ if to.name == "UUID" => (or_tidied(&format!("lower({text})")), "is not a UUID".to_owned()),
+            _ if to.name == "UUID" => (or_tidied(&format!("lower({UNUSUAL})")), "is not a UUID".to_owned()),
             _ if to.name == "IPv6" => {
                 ((cast(text), format!("isNotNull({})", cast(text))), "is not an IPv6 address".to_owned())
             }

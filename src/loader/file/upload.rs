@@ -19,14 +19,7 @@ const STRICT: &[(&str, &str)] = &[
     ("input_format_allow_errors_ratio", "0"),
     ("input_format_null_as_default", "0"),
     ("input_format_skip_unknown_fields", "0"),
-    ("format_csv_allow_single_quotes", "0"),
-    ("format_csv_allow_double_quotes", "1"),
-    ("format_csv_null_representation", "\\N"),
-    ("input_format_csv_detect_header", "0"),
-    ("input_format_csv_empty_as_default", "1"),
-    ("input_format_csv_skip_first_lines", "0"),
-    ("input_format_csv_trim_whitespaces", "1"),
-    ("input_format_csv_use_default_on_bad_values", "0"),
+    ("input_format_native_decode_types_in_binary_format", "0"),
     ("format_tsv_null_representation", "\\N"),
     ("input_format_tsv_detect_header", "0"),
     ("input_format_tsv_empty_as_default", "0"),
@@ -43,7 +36,7 @@ const STRICT: &[(&str, &str)] = &[
 
 /// What follows the header of a file.
 pub(super) trait Rows: Send {
-    /// Appends the next piece as the server gets it.
+    /// Reads the next piece, and appends what is ready for the server.
     fn next(&mut self, out: &mut Vec<u8>) -> Result<Step>;
 
     /// About the rows so far.
@@ -80,11 +73,10 @@ pub(crate) struct Upload {
 impl Upload {
     pub(super) fn new(
         layout: Layout,
-        mut settings: Vec<(String, String)>,
+        settings: Vec<(String, String)>,
         complaints: Vec<String>,
         meter: Arc<Meter>,
     ) -> Self {
-        settings.extend(layout.settings.into_iter().map(|(name, value)| (name.to_owned(), value)));
         let rows = Mutex::new(Some(layout.rows));
         Self { format: layout.format, settings, rows, complaints, meter, sent: OnceLock::new() }
     }

@@ -77,7 +77,7 @@ impl Test {
 
 impl Field {
     /// The type that ClickHouse reads it as.
-    fn input(&self) -> String {
+    pub(super) fn input(&self) -> String {
         let to = self.column.as_ref().map(|column| Type::parse(&column.r#type));
         match (&self.kind, to) {
             (Kind::Typed(stated), _) => stated.clone(),
@@ -259,7 +259,7 @@ fn typed(field: &str, from: &Type, to: &str) -> Option<Reading> {
     match (from.kind(), stored.kind()) {
         (DateTime, _) => Some(time(field, from, to)),
         _ if from.text == stored.text || from.name == "Bool" => None,
-        (Integer, Integer) => None,
+        (Integer, Integer) | (Date, Date) => None,
         (Float, Float) if from.name == "Float64" => None,
         (Float, Integer) => {
             // A large float is printed with zeros for its last digits.

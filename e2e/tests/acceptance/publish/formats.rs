@@ -13,6 +13,7 @@ pub const CASES: &[Case] = &[
     case("publish_file_formats_agree", 2, |s| Box::pin(formats_agree(s))),
     case("publish_file_from_other_parquet_writers", 2, |s| Box::pin(other_writers(s))),
     case("publish_file_advice_works", 2, |s| Box::pin(advice(s))),
+    case("publish_file_splits_csv_as_clickhouse_does", 2, |s| Box::pin(splitting(s))),
 ];
 
 /// A column's type, typed values that it can hold, and some that it cannot. `id` counts the rows.
@@ -79,6 +80,53 @@ async fn formats_agree(s: &mut Stage) -> Result<()> {
         }
     }
     expect("failures", &Vec::from_iter(failures.iter().map(ToString::to_string)), &Vec::new())
+}
+
+/// The client takes the quotes and spaces off a field. The server's own parser says what is right.
+async fn splitting(s: &mut Stage) -> Result<()> {
+    const COLUMNS: &str = "id UInt32, maybe Nullable(String), text String";
+    let long = "é".repeat(10_000);
+    let values = [
+        "",
+        "a",
+        "\\N",
+        "\\Nx",
+        "NULL",
+        "'a'",
+        "a\"b",
+        "a\\",
+        "\u{c}",
+        "\"\"",
+        "\"\\N\"",
+        "\"\"\"\"",
+        "\" a\"\"\r\n,\t\"",
+        &long,
+    ];
+    let bench = Bench::new(s, COLUMNS, "SELECT 0, '', ''").await?;
+    for (delimiter, pads) in [(",", ["", " ", "\t "]), ("\t", ["", " ", "  "])] {
+        let has_tabs = delimiter == "\t";
+        let mut fields = Vec::new();
+        for value in values {
+            let pads = if has_tabs && value.starts_with('"') { &pads[..1] } else { &pads };
+            fields.extend(
+                pads.iter().flat_map(|left| pads.iter().map(move |right| format!("{left}{value}{right}"))),
+            );
+        }
+        let mut csv = ["id", "maybe", "text\n"].join(delimiter);
+        // Enough for several blocks.
+        for (id, field) in fields.iter().cycle().take(1_000).enumerate() {
+            csv += &format!("{id}{delimiter}{field}{delimiter}{}\n", field.replace("\\N", "N"));
+        }
+        let insert = format!(
+            "INSERT INTO {}.expected SETTINGS format_csv_delimiter = '{delimiter}', input_format_csv_trim_whitespaces = {}, \
+             input_format_csv_allow_whitespace_or_tab_as_delimiter = {has_tabs} FORMAT CSVWithNames\n{csv}",
+            s.database, !has_tabs
+        );
+        s.env.cluster.sql(0, &format!("TRUNCATE TABLE {}.expected", s.database)).await?;
+        s.env.cluster.sql(0, &insert).await?;
+        bench.loads("a.csv", csv, &[]).await?;
+    }
+    Ok(())
 }
 
 async fn other_writers(s: &mut Stage) -> Result<()> {
