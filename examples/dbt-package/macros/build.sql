@@ -21,7 +21,7 @@
   {% do publication.publication_refuse_names(target, candidate) %}
   {% do publication.publication_refuse_config(target, way) %}
   {%- if way == 'snapshot' -%}
-    {% do publication.publication_wait_for_parents(model, run_query('select toUInt32(now())').rows[0][0]) %}
+    {% do publication.publication_wait_for_parents(model) %}
     {#- The adapter builds the whole new table, and swaps it in through this macro. -#}
     {% do context.update(exchange_tables_atomic=publication.publication_exchange) %}
     {% do context.update(create_columns=publication.publication_widen_snapshot, snapshot_merge_sql=publication.publication_merge_snapshot) %}
@@ -33,7 +33,7 @@
   {%- set distributed = kind.startswith('distributed_') -%}
   {{ run_hooks(pre_hooks, inside_transaction=false) }}
   {{ run_hooks(pre_hooks, inside_transaction=true) }}
-  {% do publication.publication_wait_for_parents(model, run_query('select toUInt32(now())').rows[0][0]) %}
+  {% do publication.publication_wait_for_parents(model) %}
   {%- set whole = publication.publication_fill(candidate, target, way) -%}
   {% do publication.publication_publish(candidate, whole, target, way) %}
 

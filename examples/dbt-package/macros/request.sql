@@ -55,13 +55,16 @@
   {%- set patience = publication.publication_seconds('publication_answer_seconds', 60) -%}
   {%- set start = modules.datetime.datetime.now().timestamp() -%}
   {%- set answer = {'outcome': '', 'code': '', 'message': '', 'object': '', 'answered': 0} -%}
-  {%- set seen = namespace(answered=0, code=0, logged='') -%}
+  {#- No publication ends sooner than the first pause. -#}
+  {%- set seen = namespace(answered=0, code=0, logged='', pause=0.25 if stop else 0) -%}
   {#- The longest range that Jinja allows lasts for more than three days. -#}
   {%- for _ in range(100000) -%}
-    {%- set elapsed = modules.datetime.datetime.now().timestamp() - start -%}
-    {%- for row in run_query(
-      'select outcome, code, message, object, toUInt32(answered) as answered from ' ~ table
+    {#- The server runs the subquery first, so one query pauses and then reads. -#}
+    {%- set rows = run_query(
+      'select outcome, code, message, object, toUInt32(answered) as answered, (select sleep(' ~ seen.pause ~ ')) as paused from ' ~ table
       ~ ' where id = ' ~ publication.publication_literal(id)).rows -%}
+    {%- set elapsed = modules.datetime.datetime.now().timestamp() - start -%}
+    {%- for row in rows -%}
       {%- if row.answered != answer.answered %}{% set seen.answered = elapsed %}{% endif -%}
       {%- if row.code != answer.code %}{% set seen.code = elapsed %}{% endif -%}
       {% do answer.update(row.dict()) %}
@@ -82,7 +85,7 @@
       {%- set seen.logged = answer.code -%}
       {% do log(model.name ~ ' waits for its publication. ' ~ answer.why, info=true) %}
     {%- endif -%}
-    {% do run_query('select sleep(' ~ ([0.1, elapsed / 10, 3] | sort)[1] | round(2) ~ ')') %}
+    {%- set seen.pause = ([0.04, elapsed / 20, 3] | sort)[1] | round(2) -%}
   {%- endfor -%}
   {{ return(answer) }}
 {% endmacro %}
@@ -97,7 +100,8 @@
     'select name from system.tables where database = ' ~ publication.publication_literal(target.schema)
     ~ ' and startsWith(name, ' ~ name ~ ') and (match(' ~ rest ~ ", '^(__pub_dbt[0-9a-f]{12}(_all|_view|)|(__snapshot_wide|__snapshot_upsert)+)$')"
     ~ ' or match(' ~ rest ~ ", '^__part_dbt[0-9a-f]{12}(_all|)$') and metadata_modification_time < now() - interval 1 day) order by name").rows -%}
-  {#- Without leftovers, this still shows a wrong name or a missing grant before the load. -#}
+  {#- Until a model is published, the next query also shows a wrong name or a missing grant before the load. -#}
+  {%- if not left and publication.publication_finished() %}{{ return('') }}{% endif -%}
   {%- set theirs = ["id = ''"] -%}
   {%- for row in left -%}
     {% do theirs.append('startsWith(id, ' ~ publication.publication_literal(publication.publication_request_prefix(target.schema, row[0])) ~ ')') %}

@@ -37,7 +37,7 @@
   {% if sharded %}
     {% do own.publication_create_distributed(whole, candidate, built.created) %}
   {% endif %}
-  {% do own.publication_wait_for_parents(model, run_query('select toUInt32(now())').rows[0][0]) %}
+  {% do own.publication_wait_for_parents(model) %}
   {% do own.publication_load(whole, sql) %}
   {% if sharded and config.get('engine', '').startswith('Replicated') %}
     {#- The count and the tests may read any replica of a shard. -#}
@@ -335,8 +335,9 @@
 {% endmacro %}
 
 {#- The model reads this server's replica of each table, which may not have fetched the inserts made before `since` yet. -#}
-{% macro publication_wait_for_parents(node, since) %}
+{% macro publication_wait_for_parents(node, since=none) %}
   {%- set own = context.get('publication', context) -%}
+  {%- set since = since or (node.depends_on.nodes and run_query('select toUInt32(now())').rows[0][0]) -%}
   {%- for id in node.depends_on.nodes -%}
     {%- set parent = graph.sources.get(id) or graph.nodes[id] -%}
     {%- set name = parent.get('identifier') or parent.alias -%}
@@ -406,10 +407,10 @@
 {#- `spec.rows`. The operator runs a plain count(), which goes down later if merges remove rows. -#}
 {% macro publication_rows(candidate, whole, allow_empty) %}
   {%- set own = context.get('publication', context) -%}
-  {%- set engine, definition = run_query(
-    'select engine, engine_full from system.tables where database = ' ~ own.publication_literal(candidate.schema)
+  {%- set engine, definition, count = run_query(
+    'select engine, engine_full, (select count() from ' ~ whole ~ ') as counted from system.tables where database = ' ~ own.publication_literal(candidate.schema)
     ~ ' and name = ' ~ own.publication_literal(candidate.identifier)).rows[0] -%}
-  {%- set most = run_query('select count() from ' ~ whole).columns[0][0] | int -%}
+  {%- set most = count | int -%}
 
   {%- if engine in ['MergeTree', 'ReplicatedMergeTree'] and ' TTL ' not in definition -%}
     {%- set least = most -%}

@@ -11,7 +11,7 @@ use crate::figures::{Figure, percentile};
 
 const PROJECT: &str = "e2e/benches/operator/dbt/project";
 /// What publishing may add to a model.
-const GOAL_SECONDS: f64 = 1.0;
+const GOAL_SECONDS: f64 = 0.8;
 
 pub async fn measure() -> Result<Vec<Figure>> {
     let mut env = Environment::start(Options { name: "bench-dbt".into(), ..Options::default() }).await?;
