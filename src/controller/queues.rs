@@ -1,7 +1,8 @@
-//! N-8: what this process knows of each cluster's DDL queue.
+//! What the passes on one cluster share: what is known of its DDL queue (N-8), and the reads that wait for their turn.
 
 use crate::api::PublicationCluster;
 use crate::clickhouse::KeeperQueue;
+use crate::clickhouse::shared_reads::SharedReads;
 use kube::ResourceExt;
 use kube::runtime::reflector::ObjectRef;
 use parking_lot::Mutex;
@@ -10,24 +11,30 @@ use std::sync::Arc;
 
 /// UID and generation: another spec may name other servers.
 type Spec = (Option<String>, Option<i64>);
-type ByCluster = HashMap<ObjectRef<PublicationCluster>, (Spec, Arc<KeeperQueue>)>;
+type ByCluster = HashMap<ObjectRef<PublicationCluster>, (Spec, OfCluster)>;
+
+#[derive(Default, Clone)]
+pub(crate) struct OfCluster {
+    pub(crate) ddl: Arc<KeeperQueue>,
+    pub(crate) reads: Arc<SharedReads>,
+}
 
 #[derive(Default)]
 pub(crate) struct Queues(Mutex<ByCluster>);
 
 impl Queues {
-    /// The queue of this cluster, with its present spec.
-    pub(crate) fn of(&self, cluster: &PublicationCluster) -> Arc<KeeperQueue> {
+    /// Those of this cluster, with its present spec.
+    pub(crate) fn of(&self, cluster: &PublicationCluster) -> OfCluster {
         let spec = (cluster.uid(), cluster.metadata.generation);
         let mut all = self.0.lock();
         let known = all.entry(ObjectRef::from_obj(cluster)).or_default();
         if known.0.0 == spec.0 && known.0.1 > spec.1 {
             // A pass that began under an older spec must not discard what is known under the present one.
-            return Arc::default();
+            return OfCluster::default();
         }
         if known.0 != spec {
-            *known = (spec, Arc::default());
+            *known = (spec, OfCluster::default());
         }
-        Arc::clone(&known.1)
+        known.1.clone()
     }
 }

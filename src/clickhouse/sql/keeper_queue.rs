@@ -4,6 +4,7 @@
 
 use super::{SERVER, Sql, literal, literals};
 use publication_protocol::identity::TOKEN_PREFIX;
+use std::ops::Range;
 
 /// Where the server's queue may be: its own setting, which only newer versions show, and the Altinity operator's path.
 pub(in crate::clickhouse) fn queue_paths() -> Sql {
@@ -18,57 +19,85 @@ pub(in crate::clickhouse) fn queue_paths() -> Sql {
 
 /// Every entry, without its text or results. It costs one Keeper request for each.
 pub(in crate::clickhouse) fn queue_listing(queue: &str) -> Sql {
-    Sql(nodes(&changed(queue), "0", &format!("path = {}", literal(queue))))
+    Sql(format!("{} UNION ALL {}", nodes("0", &format!("path = {}", literal(queue))), changes_first(queue)))
 }
 
-/// The entries of these decades (numbers divided by ten) with their results, and the text of those with these tokens: one row
-/// for each decade, and only the first says when the queue changed.
-///
-/// Only LIKE makes a server fetch some children of a node, and it needs the setting. A server that recognises no condition on
-/// `path` would walk all of Keeper under that setting, so IN names the paths as well.
+/// The entries of these decades (numbers divided by ten) with their results, and the text of those with these tokens.
 pub(in crate::clickhouse) fn queue_window(queue: &str, decades: &[u64], tokens: &[&str]) -> Sql {
-    let wanted = format!("{} IN ({})", token(), literals(tokens.iter().copied()));
-    let branches = decades.iter().enumerate().map(|(at, decade)| {
-        let prefix = format!("{queue}/query-{decade:09}");
-        let results = (0..10).map(|digit| format!("{prefix}{digit}/finished"));
-        let paths: Vec<String> = [prefix.clone()].into_iter().chain(results).collect();
-        let pattern = prefix.replace('\\', r"\\").replace('_', r"\_").replace('%', r"\%") + "%";
-        let which = format!(
-            "path LIKE {} AND path IN ({})",
-            literal(&pattern),
-            literals(paths.iter().map(String::as_str))
-        );
-        let changed = if at == 0 { changed(queue) } else { "0".to_owned() };
-        format!("({} SETTINGS allow_unrestricted_reads_from_keeper = 1)", nodes(&changed, &wanted, &which))
-    });
+    let each =
+        decades.iter().map(|decade| below(queue, &format!("{decade:09}"), decade * 10..decade * 10 + 10));
+    entries(each, tokens, changes_first(queue))
+}
+
+/// The same of single entries. The queue's changes are read beside them, which is cheaper. An entry that is created meanwhile
+/// can only make the read look incomplete.
+pub(in crate::clickhouse) fn queue_entries(queue: &str, numbers: &[u64], tokens: &[&str]) -> Sql {
+    let changes = format!("({} {})", changes("pzxid", "cversion"), from_queue_node(queue));
+    entries(numbers.iter().map(|number| below_entry(queue, *number)), tokens, changes)
+}
+
+/// The nodes of one entry: whether each has this token, and whether it is a host's result of success.
+pub(in crate::clickhouse) fn queue_successes(queue: &str, number: u64, token: &str) -> Sql {
+    Sql(format!(
+        "SELECT {SERVER}, position(value, {}) > 0 AS has_token, value = '0\\n' AS is_success FROM system.zookeeper WHERE {}",
+        literal(token),
+        below_entry(queue, number)
+    ))
+}
+
+fn entries(conditions: impl Iterator<Item = String>, tokens: &[&str], changes: String) -> Sql {
+    let wanted = format!("has([{}], token)", literals(tokens.iter().copied()));
+    let branches = conditions.map(|which| nodes(&wanted, &which)).chain([changes]);
     Sql(branches.collect::<Vec<_>>().join(" UNION ALL "))
 }
 
-/// An entry's statement is escaped, so only its real settings start a line with that word.
-fn token() -> String {
-    let setting = format!(r"\nsettings: (?:[^\n]*, )?log_comment = '({TOKEN_PREFIX}:[^'\n]*)'");
-    format!("extract(value, {})", literal(&setting))
+fn below_entry(queue: &str, number: u64) -> String {
+    below(queue, &format!("{number:010}"), number..number + 1)
 }
 
-/// A scalar subquery, so the server reads it before the nodes.
-fn changed(queue: &str) -> String {
-    let (parent, name) = queue.rsplit_once('/').unwrap_or_default();
+/// The condition for the entries whose numbers begin with these digits.
+///
+/// Only LIKE makes a server fetch some children of a node, and it needs the setting. A server that recognises no condition on
+/// `path` would walk all of Keeper under that setting, so IN names the paths as well.
+fn below(queue: &str, digits: &str, numbers: Range<u64>) -> String {
+    let prefix = format!("{queue}/query-{digits}");
+    let pattern = prefix.replace('\\', r"\\").replace('_', r"\_").replace('%', r"\%") + "%";
+    let results = numbers.map(|number| format!("{queue}/query-{number:010}/finished"));
+    let paths: Vec<String> = [prefix].into_iter().chain(results).collect();
     format!(
-        "ifNull((SELECT max(pzxid) FROM system.zookeeper WHERE path = {} AND name = {}), 0)",
-        literal(if parent.is_empty() { "/" } else { parent }),
-        literal(name),
+        "path LIKE {} AND path IN ({}) SETTINGS allow_unrestricted_reads_from_keeper = 1",
+        literal(&pattern),
+        literals(paths.iter().map(String::as_str))
     )
 }
 
-fn nodes(changed: &str, wanted: &str, which: &str) -> String {
+/// A scalar subquery, so the server reads it before the nodes.
+fn changes_first(queue: &str) -> String {
+    let row = changes("ifNull(queue.1, 0)", "ifNull(queue.2, 0)");
+    format!("(WITH (SELECT (max(pzxid), max(cversion)) {}) AS queue {row})", from_queue_node(queue))
+}
+
+/// The row without a path: the transaction of the queue's last change, and the number of its changes.
+fn changes(last: &str, count: &str) -> String {
     format!(
-        "SELECT {SERVER}, toInt64({changed}) AS changed, \
-         groupArrayIf((name, toInt64(czxid), toUInt32(ctime), toInt64(numChildren), {}, if({wanted}, value, '')), \
-         NOT endsWith(path, '/finished')) AS entries, \
-         groupArrayIf((splitByChar('/', path)[-2], name, extract(value, {}), toUInt8(position(value, {}) < length(value))), \
-         endsWith(path, '/finished')) AS results FROM system.zookeeper WHERE {which}",
-        token(),
+        "SELECT {SERVER}, '' AS no_path, '' AS no_name, {last}, 0 AS no_time, {count}, 0 AS no_bytes, '' AS token, '' AS text"
+    )
+}
+
+fn from_queue_node(queue: &str) -> String {
+    let (parent, name) = queue.rsplit_once('/').unwrap_or_default();
+    let parent = if parent.is_empty() { "/" } else { parent };
+    format!("FROM system.zookeeper WHERE path = {} AND name = {}", literal(parent), literal(name))
+}
+
+fn nodes(wanted: &str, which: &str) -> String {
+    // An entry's statement is escaped, so only its real settings start a line with that word.
+    let token = format!(r"\nsettings: (?:[^\n]*, )?log_comment = '({TOKEN_PREFIX}:[^'\n]*)'");
+    format!(
+        "(SELECT {SERVER}, path, name, czxid AS created, toUInt32(ctime) AS created_s, numChildren AS children, \
+         dataLength AS bytes, extract(value, {}) AS token, if({wanted}, value, extract(value, {})) AS text \
+         FROM system.zookeeper WHERE {which})",
+        literal(&token),
         literal(r"^(\d+)\n"),
-        literal("\n"),
     )
 }

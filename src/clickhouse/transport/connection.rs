@@ -4,6 +4,7 @@ use super::tls::{TlsError, TlsMaterial, client_config};
 use super::wire::Gate;
 use super::{Endpoint, Headers, OneShot, Timeouts, Transport};
 use crate::clickhouse::rows::{Attributed, Read};
+use crate::clickhouse::shared_reads::SharedReads;
 use crate::clickhouse::sql::Sql;
 use crate::clickhouse::{rows, sql};
 use base64::Engine as _;
@@ -15,7 +16,7 @@ use publication_protocol::ports::ReadFailure;
 use publication_protocol::refusal::ErrorResponse;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 /// What a connection is made from: a Secret, a CA, a PublicationCluster.
@@ -64,12 +65,13 @@ pub enum ConnectionError {
 
 /// Cheap to build: made anew for each pass, so that rotated secrets take effect.
 pub struct Connection {
-    transport: Transport,
+    pub(in crate::clickhouse) transport: Transport,
     endpoints: Vec<Endpoint>,
     cluster: String,
     control_database: String,
     servers: Mutex<BTreeMap<String, ServerUuid>>,
     internal_replication_off: bool,
+    pub(in crate::clickhouse) shared: Arc<SharedReads>,
 }
 
 impl fmt::Debug for Connection {
@@ -112,6 +114,7 @@ impl Connection {
             control_database,
             servers: Mutex::new(known_servers),
             internal_replication_off: false,
+            shared: Arc::default(),
         })
     }
 
@@ -132,6 +135,11 @@ impl Connection {
     pub(crate) fn reusing_connections(mut self) -> Self {
         self.transport.reuse_connections();
         self
+    }
+
+    /// Shares reads with the other connections that were made from the same spec.
+    pub(crate) fn sharing(self, shared: Arc<SharedReads>) -> Self {
+        Self { shared, ..self }
     }
 
     /// One for each member, in the order of the spec.
@@ -228,7 +236,7 @@ impl Connection {
         deadline: Duration,
         gate: Option<Gate>,
     ) -> (OneShot, Option<ErrorResponse>) {
-        self.transport.one_shot(endpoint, sql, settings, deadline, gate).await
+        self.transport.one_shot(endpoint, sql, settings, deadline, gate, std::future::pending()).await
     }
 
     /// Who answers at an endpoint.
@@ -257,7 +265,11 @@ impl Connection {
     }
 
     /// B-2: an endpoint reaches one server, always the same, and no two endpoints the same one.
-    fn reached(&self, endpoint: &Endpoint, server: &ServerUuid) -> Result<(), ReadFailure> {
+    pub(in crate::clickhouse) fn reached(
+        &self,
+        endpoint: &Endpoint,
+        server: &ServerUuid,
+    ) -> Result<(), ReadFailure> {
         let mut servers = self.servers.lock().unwrap_or_else(PoisonError::into_inner);
         if servers.get(endpoint.label()).is_some_and(|known| known != server) {
             return Err(ReadFailure::WrongServer);

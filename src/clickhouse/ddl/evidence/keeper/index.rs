@@ -7,10 +7,13 @@
 use super::nodes::{Entry, Nodes};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A read covers at least so many numbers after the newest entry of the index. This many are mostly in the same decade.
-pub(super) const NEAR: u64 = 3;
-/// The same, always up to the next decade.
-pub(super) const FAR: u64 = 10;
+/// How far a read goes beyond the newest entry of the index.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reach {
+    NextEntry,
+    NextDecade,
+}
+
 /// Only a new listing forgets the entries that servers have deleted.
 const TOKENS_MAX: usize = 4096;
 
@@ -32,6 +35,8 @@ pub(super) struct Index {
     newest: Mark,
     /// [`Nodes::changed`] at a time when no entry was newer than `newest`.
     changed: i64,
+    /// [`Nodes::changes`] at that time.
+    changes: i64,
     /// The operator's entries up to `newest`, by number.
     tokens: BTreeMap<u64, String>,
     added: usize,
@@ -40,31 +45,37 @@ pub(super) struct Index {
 impl Index {
     /// From a listing of the whole queue. `None` if it is empty or has a node that is no entry.
     pub(super) fn of(listing: &Nodes) -> Option<Self> {
-        let marks: Vec<Mark> = listing.entries().map(Mark::of).collect::<Option<_>>()?;
-        let ours = marks.iter().zip(listing.entries()).filter(|(_, entry)| !entry.token.is_empty());
+        let marks: Vec<Mark> = listing.entries.iter().map(Mark::of).collect::<Option<_>>()?;
+        let ours = marks.iter().zip(&listing.entries).filter(|(_, entry)| !entry.token.is_empty());
         Some(Self {
             newest: *marks.iter().max_by_key(|mark| mark.number)?,
             changed: listing.changed,
+            changes: listing.changes,
             tokens: ours.map(|(mark, entry)| (mark.number, entry.token.clone())).collect(),
             added: 0,
         })
     }
 
-    /// What to read for these tokens: their known entries, the newest entry and those that follow it.
-    pub(super) fn decades(&self, tokens: &[&str], ahead: u64) -> Vec<u64> {
-        let known = self.tokens.iter().filter(|(_, token)| tokens.contains(&token.as_str()));
-        let numbers =
-            known.map(|(number, _)| *number).chain([self.newest.number, self.newest.number + ahead]);
-        numbers.map(|number| number / 10).collect::<BTreeSet<_>>().into_iter().collect()
+    /// The number that the next entry gets.
+    pub(super) fn next_number(&self) -> u64 {
+        self.newest.number + 1
     }
 
-    /// The index after a read of [`Self::decades`]. `None` unless that read proves that it missed no entry.
-    pub(super) fn after(&self, window: &Nodes, ahead: u64) -> Option<Self> {
-        let found = |number: u64| window.entries().find(|entry| entry.number() == Some(number));
+    /// What to read for these tokens, as numbers or as decades: their known entries, the newest entry and what follows it.
+    pub(super) fn to_read(&self, tokens: &[&str], reach: Reach) -> Vec<u64> {
+        let step = if reach == Reach::NextDecade { 10 } else { 1 };
+        let known = self.tokens.iter().filter(|(_, token)| tokens.contains(&token.as_str()));
+        let numbers = known.map(|(number, _)| *number).chain([self.newest.number, self.newest.number + step]);
+        numbers.map(|number| number / step).collect::<BTreeSet<_>>().into_iter().collect()
+    }
+
+    /// The index after a read of [`Self::to_read`]. `None` unless that read proves that it missed no entry.
+    pub(super) fn after(&self, window: &Nodes, reach: Reach) -> Option<Self> {
+        let found = |number: u64| window.entries.iter().find(|entry| entry.number() == Some(number));
         if Mark::of(found(self.newest.number)?)? != self.newest || window.changed < self.changed {
             return None;
         }
-        let mut next = Self { changed: window.changed, ..self.clone() };
+        let mut next = Self { changed: window.changed, changes: window.changes, ..self.clone() };
         while let Some(entry) = found(next.newest.number + 1) {
             next.newest = Mark::of(entry)?;
             if !entry.token.is_empty() {
@@ -76,7 +87,12 @@ impl Index {
         let whole = (self.newest.created..=next.newest.created).contains(&window.changed)
             || (window.changed == self.changed && window.changed >= self.newest.created);
         // One transaction can create several entries, so the read must also show that the next number has none.
-        let ends = (next.newest.number + 1) / 10 <= (self.newest.number + ahead) / 10;
+        let ends = match reach {
+            Reach::NextEntry => {
+                u64::try_from(window.changes - self.changes) == Ok(next.newest.number - self.newest.number)
+            }
+            Reach::NextDecade => next.next_number() / 10 <= self.newest.number / 10 + 1,
+        };
         (whole && ends && next.added <= TOKENS_MAX).then_some(next)
     }
 }

@@ -9,14 +9,15 @@ mod nodes;
 mod tests;
 
 use super::{Entries, EvidenceReader};
-use crate::clickhouse::rows::NameRow;
+use crate::clickhouse::rows::{NameRow, rows};
+use crate::clickhouse::shared_reads::Rounds;
 use crate::clickhouse::sql::{self, Sql};
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
-use index::{FAR, Index, NEAR};
-use nodes::Nodes;
+use index::{Index, Reach};
+use nodes::{NodeRow, Nodes};
 use parking_lot::{Mutex, MutexGuard};
-use publication_protocol::identity::CorrelationToken;
+use publication_protocol::identity::{CorrelationToken, ServerUuid};
 use publication_protocol::ports::{ReadFailure, Silence};
 use publication_protocol::queue::QueueRow;
 use std::collections::BTreeSet;
@@ -26,6 +27,13 @@ use std::time::{Duration, Instant};
 
 /// How long the system table is used after a probe has failed.
 const PROBE_AGAIN: Duration = Duration::from_secs(600);
+/// The pauses before each look at a running statement. After them the server's own answer is about as soon.
+const LOOK_PAUSES_MS: [u64; 5] = [12, 2, 5, 25, 25];
+
+rows! {
+    /// [`sql::queue_successes`]
+    SuccessRow of "system.zookeeper" { has_token: u8, is_success: u8 }
+}
 
 /// Why DDL evidence comes from the system table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,8 +51,7 @@ pub enum Unproven {
 #[derive(Default)]
 pub struct KeeperQueue {
     known: Mutex<Known>,
-    /// Held during a listing: publications that need one at the same time share it.
-    listing: tokio::sync::Mutex<()>,
+    reads: Rounds<Option<Window>>,
 }
 
 #[derive(Default)]
@@ -53,6 +60,15 @@ struct Known {
     path: Option<String>,
     index: Option<Arc<Index>>,
     probed: Option<Instant>,
+    /// The statements that this process has sent since the last read began. It only chooses which read to try first.
+    unread: usize,
+}
+
+/// Every entry that can have one of some tokens.
+#[derive(Clone)]
+struct Window {
+    server: ServerUuid,
+    nodes: Arc<Nodes>,
 }
 
 /// What a read of Keeper gave.
@@ -123,63 +139,97 @@ impl KeeperQueue {
         Ok(rows)
     }
 
+    /// Notes that a statement is about to be sent. Returns the number that its entry gets, unless another is known to compete for it.
+    pub(in crate::clickhouse) fn expect_entry(&self) -> Option<u64> {
+        let mut known = self.known();
+        known.unread += 1;
+        known.index.as_ref().filter(|_| known.unread == 1).map(|index| index.next_number())
+    }
+
+    /// Whether this entry has the token, and soon succeeds on every replica. That ends a wait, and is no evidence.
+    pub(in crate::clickhouse) async fn succeeds_soon(
+        &self,
+        connection: &Connection,
+        endpoint: &Endpoint,
+        number: u64,
+        token: &CorrelationToken,
+    ) -> bool {
+        let Some(path) = self.known().path.clone() else { return false };
+        let query = sql::queue_successes(&path, number, token.as_str());
+        for pause in LOOK_PAUSES_MS {
+            tokio::time::sleep(Duration::from_millis(pause)).await;
+            let Ok(nodes) = connection.read_any::<SuccessRow>(endpoint, &query).await else { break };
+            if !nodes.is_empty() && nodes.iter().all(|node| node.has_token == 0) {
+                break;
+            }
+            if nodes.iter().filter(|node| node.is_success != 0).count() == connection.endpoints().len() {
+                return true;
+            }
+        }
+        false
+    }
+
     async fn read(&self, at: &At<'_>, path: &str, tokens: &[CorrelationToken]) -> Result<Found, ReadFailure> {
-        let wanted: Vec<&str> = tokens.iter().map(CorrelationToken::as_str).collect();
         let sent: Vec<&str> =
             tokens.iter().filter(|t| !t.is_unused()).map(CorrelationToken::as_str).collect();
-        let judged = |window: Nodes| match window.rows(at.cluster, &wanted) {
+        let kind = format!("{} {path}", at.endpoint.label());
+        let window = self.reads.read(kind, &sent, |sent| self.cheapest_window(at, path, sent)).await?;
+        let Some(window) = window else { return Ok(Found::Nothing) };
+        at.reader.connection.reached(at.endpoint, &window.server)?;
+        Ok(match window.nodes.rows(at.cluster, &sent) {
             Some(rows) if sent.iter().all(|token| rows.iter().any(|row| row.token == *token)) => {
                 Found::Rows(rows)
             }
             Some(_) => Found::Missing,
             None => Found::Nothing,
-        };
-        let outdated = self.known().index.clone();
-        // After a statement, the index is as new as the read before it. N-7 has had no such read.
-        let distances: &[u64] = if sent.is_empty() { &[FAR] } else { &[NEAR, FAR] };
-        for ahead in distances {
-            if let Some(index) = &outdated
-                && let Some(window) = self.window(at, path, index, &wanted, *ahead).await?
-            {
-                return Ok(judged(window));
-            }
-        }
-        let listing = tokio::time::timeout(at.reader.connection.timeouts().read, self.listing.lock()).await;
-        let listing = listing.map_err(|_| ReadFailure::NoAnswer(Silence::TimedOut))?;
-        let newer = self
-            .known()
-            .index
-            .clone()
-            .filter(|now| outdated.as_ref().is_none_or(|old| !Arc::ptr_eq(old, now)));
-        let index = match newer {
-            Some(index) => index,
-            None => {
-                let index = at.index(path).await?;
-                self.known().index.clone_from(&index);
-                match index {
-                    // N-7 only asks whether the queue can be read.
-                    Some(_) if sent.is_empty() => return Ok(Found::Rows(Vec::new())),
-                    Some(index) => index,
-                    None => return Ok(Found::Nothing),
-                }
-            }
-        };
-        drop(listing);
-        Ok(self.window(at, path, &index, &wanted, FAR).await?.map_or(Found::Nothing, judged))
+        })
     }
 
-    /// Reads every entry that can have one of the tokens, or returns `None` if the index is too old to tell.
+    /// Reads ever more of the queue, until a read proves that it missed no entry.
+    async fn cheapest_window(
+        &self,
+        at: &At<'_>,
+        path: &str,
+        tokens: Vec<String>,
+    ) -> Result<Option<Window>, ReadFailure> {
+        let tokens: Vec<&str> = tokens.iter().map(String::as_str).collect();
+        let unread = std::mem::take(&mut self.known().unread);
+        let index = self.known().index.clone();
+        // After a statement, the index is as new as the read before it. N-7 has had no such read, and has no token.
+        let is_alone = tokens.len() == 1 && unread <= 1;
+        let reaches: &[Reach] =
+            if is_alone { &[Reach::NextEntry, Reach::NextDecade] } else { &[Reach::NextDecade] };
+        for reach in reaches {
+            if let Some(index) = &index
+                && let Some(window) = self.window(at, path, index, &tokens, *reach).await?
+            {
+                return Ok(Some(window));
+            }
+        }
+        let listing = at.read(&sql::queue_listing(path)).await?;
+        let index = Index::of(&listing.nodes).map(Arc::new);
+        self.known().index.clone_from(&index);
+        match index {
+            // N-7 only asks whether the queue can be read.
+            Some(_) if tokens.is_empty() => Ok(Some(listing)),
+            Some(index) => self.window(at, path, &index, &tokens, Reach::NextDecade).await,
+            None => Ok(None),
+        }
+    }
+
+    /// `None` if the index is too old for this reach.
     async fn window(
         &self,
         at: &At<'_>,
         path: &str,
         index: &Index,
         tokens: &[&str],
-        ahead: u64,
-    ) -> Result<Option<Nodes>, ReadFailure> {
-        let window = at.nodes(&sql::queue_window(path, &index.decades(tokens, ahead), tokens)).await?;
+        reach: Reach,
+    ) -> Result<Option<Window>, ReadFailure> {
+        let query = if reach == Reach::NextEntry { sql::queue_entries } else { sql::queue_window };
+        let window = at.read(&query(path, &index.to_read(tokens, reach), tokens)).await?;
         // Concurrent reads may store theirs in any order: each index is checked again by the read that uses it.
-        Ok(index.after(&window, ahead).map(|next| {
+        Ok(index.after(&window.nodes, reach).map(|next| {
             self.known().index = Some(Arc::new(next));
             window
         }))
@@ -197,9 +247,11 @@ impl KeeperQueue {
         let paths = at.reader.connection.read::<NameRow>(at.endpoint, &sql::queue_paths()).await;
         for row in paths.map_err(Unproven::Unread)?.1 {
             let path = row.name.trim_end_matches('/');
-            let Some(index) = at.index(path).await.map_err(Unproven::Unread)? else { continue };
-            let window = self.window(at, path, &index, &[token], FAR).await.map_err(Unproven::Unread)?;
-            let read = window.and_then(|window| window.rows(at.cluster, &[token]));
+            let listing = at.read(&sql::queue_listing(path)).await.map_err(Unproven::Unread)?;
+            let Some(index) = Index::of(&listing.nodes) else { continue };
+            let window =
+                self.window(at, path, &index, &[token], Reach::NextDecade).await.map_err(Unproven::Unread)?;
+            let read = window.and_then(|window| window.nodes.rows(at.cluster, &[token]));
             if read.is_some_and(|read| read.iter().collect::<BTreeSet<_>>() == shown) {
                 self.known().path = Some(path.to_owned());
                 return Ok(path.to_owned());
@@ -221,13 +273,9 @@ pub(super) struct At<'a> {
 }
 
 impl At<'_> {
-    async fn index(&self, path: &str) -> Result<Option<Arc<Index>>, ReadFailure> {
-        Ok(Index::of(&self.nodes(&sql::queue_listing(path)).await?).map(Arc::new))
-    }
-
-    async fn nodes(&self, query: &Sql) -> Result<Nodes, ReadFailure> {
+    async fn read(&self, query: &Sql) -> Result<Window, ReadFailure> {
         self.reader.count_scan();
-        let (_, rows) = self.reader.connection.read::<Nodes>(self.endpoint, query).await?;
-        rows.into_iter().reduce(Nodes::with).ok_or(ReadFailure::Malformed)
+        let (server, rows) = self.reader.connection.read::<NodeRow>(self.endpoint, query).await?;
+        Ok(Window { server, nodes: Arc::new(Nodes::of(rows)) })
     }
 }

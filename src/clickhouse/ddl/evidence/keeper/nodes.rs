@@ -1,39 +1,40 @@
 //! The queue's nodes in Keeper, and the rows that `system.distributed_ddl_queue` shows for them.
 
-use crate::clickhouse::nested::Nested;
-use crate::clickhouse::rows::{Attributed, Read};
-use clickhouse::Row;
+use crate::clickhouse::rows::rows;
 use publication_protocol::queue::{ExceptionText, QueueRow};
 use publication_protocol::sqltext::parse_statement;
-use serde::Deserialize;
 
-/// The answer to [`crate::clickhouse::sql::queue_listing`] or [`crate::clickhouse::sql::queue_window`].
-#[derive(Row, Deserialize)]
-pub(super) struct Nodes {
-    pub(super) server: String,
-    /// The Keeper transaction that last created or deleted an entry. It is read before the entries.
-    pub(super) changed: i64,
-    pub(super) entries: Vec<Nested<Entry>>,
-    pub(super) results: Vec<Nested<HostResult>>,
-}
-
-impl Read for Nodes {
-    const OF: &'static str = "system.zookeeper";
-}
-
-impl Attributed for Nodes {
-    fn server(&self) -> &str {
-        &self.server
+rows! {
+    /// [`crate::clickhouse::sql::queue_window`] and its like. `text` is a wanted entry's text, or a result's code.
+    pub(super) NodeRow of "system.zookeeper" {
+        path: String,
+        name: String,
+        created: i64,
+        created_s: u32,
+        children: i32,
+        bytes: i32,
+        token: String,
+        text: String,
     }
 }
 
-#[derive(Row, Deserialize)]
+/// What one read has found.
+#[derive(Default)]
+pub(super) struct Nodes {
+    /// The Keeper transaction that last created or deleted an entry.
+    pub(super) changed: i64,
+    /// How many entries had been created or deleted by then.
+    pub(super) changes: i64,
+    pub(super) entries: Vec<Entry>,
+    pub(super) results: Vec<HostResult>,
+}
+
 pub(super) struct Entry {
     pub(super) name: String,
     /// The Keeper transaction that created it.
     pub(super) created: i64,
     pub(super) created_s: u32,
-    pub(super) children: i64,
+    pub(super) children: i32,
     /// Empty unless it is one of the operator's.
     pub(super) token: String,
     /// Empty unless its token was asked for.
@@ -41,12 +42,11 @@ pub(super) struct Entry {
 }
 
 /// The node `<entry>/finished/<host>`.
-#[derive(Row, Deserialize)]
 pub(super) struct HostResult {
     pub(super) entry: String,
     pub(super) host: String,
     pub(super) code: String,
-    pub(super) has_message: u8,
+    pub(super) has_message: bool,
 }
 
 impl Entry {
@@ -58,22 +58,33 @@ impl Entry {
 }
 
 impl Nodes {
-    /// Two rows of one answer.
-    pub(super) fn with(mut self, other: Self) -> Self {
-        self.changed = self.changed.max(other.changed);
-        self.entries.extend(other.entries);
-        self.results.extend(other.results);
-        self
-    }
-
-    pub(super) fn entries(&self) -> impl Iterator<Item = &Entry> {
-        self.entries.iter().map(|Nested(entry)| entry)
+    pub(super) fn of(rows: Vec<NodeRow>) -> Self {
+        let mut nodes = Self::default();
+        for NodeRow { path, name, created, created_s, children, bytes, token, text, .. } in rows {
+            if path.is_empty() {
+                nodes.changed = created;
+                nodes.changes = children.into();
+            } else if let Some((_, entry)) = path.strip_suffix("/finished").and_then(|it| it.rsplit_once('/'))
+            {
+                // The code has a line of its own.
+                let has_message = usize::try_from(bytes) != Ok(text.len() + 1);
+                nodes.results.push(HostResult {
+                    entry: entry.to_owned(),
+                    host: name,
+                    code: text,
+                    has_message,
+                });
+            } else {
+                nodes.entries.push(Entry { name, created, created_s, children, token, text });
+            }
+        }
+        nodes
     }
 
     /// The rows of the entries with these tokens. `None` if anything about one of them is unusual: the system table must then
     /// say what it is, so that both sources always give the same evidence (J-1).
     pub(super) fn rows(&self, cluster: &str, tokens: &[&str]) -> Option<Vec<QueueRow>> {
-        let wanted = self.entries().filter(|entry| tokens.contains(&entry.token.as_str()));
+        let wanted = self.entries.iter().filter(|entry| tokens.contains(&entry.token.as_str()));
         Some(wanted.map(|entry| self.rows_of(entry, cluster)).collect::<Option<Vec<_>>>()?.concat())
     }
 
@@ -82,8 +93,8 @@ impl Nodes {
         let query = unescape(field("query: ")?)?;
         let hosts = field("hosts: ")?.strip_prefix("['")?.strip_suffix("']")?;
         let hosts: Vec<&str> = hosts.split("','").collect();
-        let results = self.results.iter().map(|Nested(result)| result);
-        let results: Vec<&HostResult> = results.filter(|result| result.entry == entry.name).collect();
+        let results: Vec<&HostResult> =
+            self.results.iter().filter(|result| result.entry == entry.name).collect();
         // Without its children `active` and `finished`, an entry is being created or removed.
         let usual = entry.children >= 2
             && parse_statement(&query)?.cluster == cluster
@@ -97,7 +108,7 @@ impl Nodes {
                     None => ("Inactive", None, ExceptionText::Null),
                     Some(result) => {
                         let text =
-                            if result.has_message == 0 { ExceptionText::Empty } else { ExceptionText::Some };
+                            if result.has_message { ExceptionText::Some } else { ExceptionText::Empty };
                         ("Finished", Some(i64::from(result.code.parse::<u16>().ok()?)), text)
                     }
                 };

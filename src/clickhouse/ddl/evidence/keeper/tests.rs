@@ -1,6 +1,6 @@
-use super::index::{FAR, Index, NEAR};
+use super::index::Index;
+use super::index::Reach::{NextDecade, NextEntry};
 use super::nodes::{Entry, HostResult, Nodes};
-use crate::clickhouse::nested::Nested;
 use publication_protocol::queue::{HostResult as Judged, host_result};
 
 const TEXT: &str = "version: 5\nquery: EXCHANGE TABLES d.`it\\'s` AND d.u ON CLUSTER main\n\
@@ -19,12 +19,7 @@ fn entry(number: i64, token: &str) -> Entry {
 }
 
 fn nodes(changed: i64, entries: impl IntoIterator<Item = Entry>) -> Nodes {
-    Nodes {
-        server: String::new(),
-        changed,
-        entries: entries.into_iter().map(Nested).collect(),
-        results: Vec::new(),
-    }
+    Nodes { changes: 0, changed, entries: entries.into_iter().collect(), results: Vec::new() }
 }
 
 fn foreign(numbers: impl IntoIterator<Item = i64>) -> impl Iterator<Item = Entry> {
@@ -39,9 +34,9 @@ fn index() -> Index {
 // proves: N-8, D-3
 #[test]
 fn a_read_covers_every_known_entry_of_the_token_and_the_newest() {
-    assert_eq!(index().decades(&["ours"], FAR), [0, 4, 12, 13]);
+    assert_eq!(index().to_read(&["ours"], NextDecade), [0, 4, 12, 13]);
     let window = nodes(1380, foreign(125..=137).chain([entry(138, "ours")]));
-    assert_eq!(index().after(&window, FAR).unwrap().decades(&["ours"], FAR), [0, 4, 13, 14]);
+    assert_eq!(index().after(&window, NextDecade).unwrap().to_read(&["ours"], NextDecade), [0, 4, 13, 14]);
     assert!(Index::of(&nodes(1, [])).is_none());
     assert!(Index::of(&nodes(10, [Entry { name: "query--000000001".into(), ..entry(1, "") }])).is_none());
 }
@@ -49,7 +44,7 @@ fn a_read_covers_every_known_entry_of_the_token_and_the_newest() {
 // proves: N-8, D-3
 #[test]
 fn a_read_that_may_have_missed_an_entry_is_not_used() {
-    let used = |changed, entries: Vec<Entry>| index().after(&nodes(changed, entries), FAR).is_some();
+    let used = |changed, entries: Vec<Entry>| index().after(&nodes(changed, entries), NextDecade).is_some();
     assert!(used(1250, foreign([125]).collect()), "nothing has changed");
     assert!(used(1260, foreign(125..=127).collect()), "one more was created during the read");
     assert!(!used(1400, foreign(125..=139).collect()), "there is an entry beyond the window");
@@ -63,21 +58,31 @@ fn a_read_that_may_have_missed_an_entry_is_not_used() {
     );
     assert!(!used(1251, vec![Entry { created: 1251, ..entry(125, "") }]), "the same, within a second");
     assert!(!used(0, foreign(125..=126).collect()), "this Keeper does not track changes");
-    assert_eq!(index().decades(&[], NEAR), [12]);
-    assert!(index().after(&nodes(1280, foreign(125..=128)), NEAR).is_some());
-    assert!(index().after(&nodes(1290, foreign(125..=129)), NEAR).is_none(), "the next decade was not read");
     let after_deletion = Index::of(&nodes(1255, foreign([125]))).unwrap();
-    assert!(after_deletion.after(&nodes(1255, foreign([125])), FAR).is_some());
+    assert!(after_deletion.after(&nodes(1255, foreign([125])), NextDecade).is_some());
     assert!(
-        after_deletion.after(&nodes(1250, foreign([125])), FAR).is_none(),
+        after_deletion.after(&nodes(1250, foreign([125])), NextDecade).is_none(),
         "a restore undid the deletion"
     );
+}
+
+// proves: N-8, D-3
+#[test]
+fn a_read_of_the_next_entry_is_not_used_if_there_may_be_a_second() {
+    assert_eq!(index().to_read(&["ours"], NextEntry), [3, 47, 125, 126]);
+    let used = |changed, changes| {
+        index().after(&Nodes { changes, ..nodes(changed, foreign(125..=126)) }, NextEntry).is_some()
+    };
+    assert!(used(1260, 1));
+    assert!(!used(1270, 2), "a later entry");
+    assert!(!used(1260, 2), "another entry of the same transaction");
+    assert!(!used(1260, 0), "this Keeper does not count changes");
 }
 
 fn judged(entry: Entry, results: &[(&str, &str, u8)]) -> Option<Vec<Judged>> {
     let result = |(host, code, has_message): &(&str, &str, u8)| {
         let (host, code) = ((*host).to_owned(), (*code).to_owned());
-        Nested(HostResult { entry: entry.name.clone(), host, code, has_message: *has_message })
+        HostResult { entry: entry.name.clone(), host, code, has_message: *has_message != 0 }
     };
     let results = results.iter().map(result).collect();
     let rows = Nodes { results, ..nodes(0, [entry]) }.rows("main", &["ours"])?;
