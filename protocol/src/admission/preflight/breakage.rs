@@ -1,6 +1,6 @@
 //! N-5, P-4: whether a dependent of the target works as before with the candidate in its place.
 
-use super::columns::{Column, Readable, columns_of, holds};
+use super::columns::{Column, Readable, columns_of, gains_aggregate, holds};
 use super::usage::{Selection, Usage, names_in};
 use super::{Definition, MemberFacts};
 use crate::sql::parse::tokenize;
@@ -70,7 +70,7 @@ impl<'a> Swap<'a> {
             old.readable != Readable::ByName
                 && usage.declared.iter().any(|its| its.name == old.name)
                 && new.is_none_or(|new| {
-                    new.readable == Readable::ByName || !fits(old, new, |kept| holds(new, kept), usage)
+                    new.readable == Readable::ByName || !fits(old, new, |kept| holds(new, kept) || gains_aggregate(old, new), usage)
                 })
         })
     }

@@ -34,6 +34,12 @@ pub(super) fn holds(wide: &Column, narrow: &Column) -> bool {
     wide.values.holds(&narrow.values)
 }
 
+/// Whether a plain column has only become a SimpleAggregateFunction of its type, which takes the same inserts.
+pub(super) fn gains_aggregate(old: &Column, new: &Column) -> bool {
+    let (old, new) = (&old.values, &new.values);
+    old.aggregate.is_none() && new.aggregate.is_some() && old.text == new.text && old.nullable == new.nullable
+}
+
 /// Whether a column's name is quoted depends on the user's profile, but one that is a keyword always is.
 pub(super) fn column(element: &[Token]) -> Option<Column> {
     let (name, rest) = match element {
