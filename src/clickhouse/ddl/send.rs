@@ -136,7 +136,7 @@ impl DistributedDdl {
             {
                 return;
             }
-            std::future::pending().await
+            std::future::pending::<()>().await;
         };
         self.connection
             .transport

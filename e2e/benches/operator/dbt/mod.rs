@@ -22,7 +22,7 @@ pub async fn measure() -> Result<Vec<Figure>> {
         Project::plain(&env, "shop_plain", PROJECT).await?,
         Project::packaged(&env, "shop_packaged", PROJECT).await?,
     ];
-    let (models, rounds) = (sized(50, 4), sized(3, 1));
+    let (models, rounds) = (sized(50, 4), 1);
     for project in &projects {
         env.cluster.create_database(&project.name).await?;
         for model in 0..models {
