@@ -29,40 +29,15 @@ impl Authority {
         Self { connection }
     }
 
-    /// The record and the control table's definition, read together with the records of other publications.
-    async fn read_shared(
-        &self,
-        endpoint: &Endpoint,
-        key: &str,
-    ) -> Result<(ServerUuid, Vec<SlotRow>), ReadFailure> {
-        let connection = &*self.connection;
-        let read = |keys: Vec<String>| {
-            let query = sql::slot_and_facade(
-                connection.control_database(),
-                &Vec::from_iter(keys.iter().map(String::as_str)),
-            );
-            async move {
-                let (server, rows) = connection.read::<SlotRow>(endpoint, &query).await?;
-                let is_asked = rows.iter().all(|row| is_for_all(row) || keys.contains(&row.target_key));
-                if is_asked { Ok((server, rows)) } else { Err(ReadFailure::Malformed) }
-            }
-        };
-        let (server, mut rows) =
-            connection.shared.records.read(endpoint.label().to_owned(), &[key], read).await?;
-        connection.reached(endpoint, &server)?;
-        rows.retain(|row| is_for_all(row) || row.target_key == key);
-        Ok((server, rows))
-    }
-
-    /// `short` reads a part of [`sql::slot`]. If it gives no row, nothing says who answered, and the whole is read.
+    /// `short` is a part of [`sql::slot`]. If it gives no row, nothing says who answered, and the whole is read.
     async fn slot(
         &self,
         endpoint: &Endpoint,
         key: &str,
-        short: impl Future<Output = Result<(ServerUuid, Vec<SlotRow>), ReadFailure>>,
+        short: fn(&str, &str) -> sql::Sql,
     ) -> Result<(ServerUuid, Seen), ReadFailure> {
         let database = self.connection.control_database();
-        let (server, rows) = match short.await {
+        let (server, rows) = match self.connection.read::<SlotRow>(endpoint, &short(database, key)).await {
             Err(ReadFailure::Malformed) => self.connection.read(endpoint, &sql::slot(database, key)).await?,
             found => found?,
         };
@@ -79,10 +54,8 @@ struct Seen {
 impl ControlTable for Authority {
     async fn read_all(&self, key: &str) -> AuthorityRead {
         let endpoints = self.connection.endpoints();
-        let answers = join_all(
-            endpoints.iter().map(|endpoint| self.slot(endpoint, key, self.read_shared(endpoint, key))),
-        )
-        .await;
+        let answers =
+            join_all(endpoints.iter().map(|endpoint| self.slot(endpoint, key, sql::slot_and_facade))).await;
         let mut read = AuthorityRead::default();
         for (endpoint, answer) in endpoints.iter().zip(answers) {
             match answer {
@@ -98,12 +71,7 @@ impl ControlTable for Authority {
 
     async fn read_exact(&self, server: &ServerUuid, key: &str) -> Option<(ServerUuid, Option<VersionedRow>)> {
         let endpoint = self.connection.endpoint_of(server).await?;
-        // C-3: never shared, because it must show which server a new connection reaches.
-        let query = sql::slot_and_binding(self.connection.control_database(), &[key]);
-        self.slot(endpoint, key, self.connection.read(endpoint, &query))
-            .await
-            .ok()
-            .map(|(server, seen)| (server, seen.row))
+        self.slot(endpoint, key, sql::slot_and_binding).await.ok().map(|(server, seen)| (server, seen.row))
     }
 
     async fn mutate(&self, server: &ServerUuid, mutation: &Mutation) -> MutationAnswer {
@@ -142,11 +110,6 @@ fn query_id() -> Option<String> {
     let mut bytes = [0_u8; 16];
     rand::rngs::OsRng.try_fill_bytes(&mut bytes).ok()?;
     Some(format!("chpub1-cas-{:032x}", u128::from_be_bytes(bytes)))
-}
-
-/// Whether the row is about the control table, and not one target's record.
-fn is_for_all(row: &SlotRow) -> bool {
-    row.found != 1 || row.target_key == BINDING_KEY
 }
 
 /// At most one row of each key and of each other kind.

@@ -2,7 +2,7 @@
 //!
 //! A [`Connection`] is built for each pass. Reads are bounded; mutations and distributed statements go over the
 //! one-shot transport (C-4). Nothing here decides or keeps a server's text. Only reads are ever sent again: when a server
-//! was running too many queries, had closed an idle connection, or failed a read that publications shared.
+//! was running too many queries, or had closed an idle connection.
 
 mod authority;
 pub(crate) mod catalog;
@@ -15,7 +15,6 @@ pub(crate) mod records;
 pub(crate) mod requests;
 pub mod rows;
 pub mod scratch;
-pub(crate) mod shared_reads;
 pub mod sql;
 mod stack;
 pub(crate) mod transport;

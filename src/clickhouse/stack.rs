@@ -24,7 +24,6 @@ rows! {
 }
 
 /// What one server answered to each read.
-#[derive(Clone)]
 pub(super) struct Stack {
     pub(super) server: ServerUuid,
     pub(super) version: String,
@@ -52,23 +51,6 @@ impl Stack {
                 rows.extend(row.as_json.split('\n').map(str::to_owned));
             }
         }
-        Ok(stack)
-    }
-
-    /// [`Self::read`] together with other publications, so the answer may have rows of other names too.
-    pub(super) async fn read_shared(
-        connection: &Connection,
-        endpoint: &Endpoint,
-        names: &[&str],
-        reads: impl Fn(&[&str]) -> Vec<Inner>,
-    ) -> Result<Self, ReadFailure> {
-        let kind = format!("{} {}", endpoint.label(), sql::stacked(&reads(&[])).text());
-        let read = |names: Vec<String>| {
-            let reads = reads(&Vec::from_iter(names.iter().map(String::as_str)));
-            async move { Self::read(connection, endpoint, &reads).await }
-        };
-        let stack = connection.shared.stacks.read(kind, names, read).await?;
-        connection.reached(endpoint, &stack.server)?;
         Ok(stack)
     }
 

@@ -1,8 +1,7 @@
-//! What the passes on one cluster share: what is known of its DDL queue (N-8), and the reads that wait for their turn.
+//! N-8: what this process knows of each cluster's DDL queue.
 
 use crate::api::PublicationCluster;
 use crate::clickhouse::KeeperQueue;
-use crate::clickhouse::shared_reads::SharedReads;
 use kube::ResourceExt;
 use kube::runtime::reflector::ObjectRef;
 use parking_lot::Mutex;
@@ -11,30 +10,24 @@ use std::sync::Arc;
 
 /// UID and generation: another spec may name other servers.
 type Spec = (Option<String>, Option<i64>);
-type ByCluster = HashMap<ObjectRef<PublicationCluster>, (Spec, OfCluster)>;
-
-#[derive(Default, Clone)]
-pub(crate) struct OfCluster {
-    pub(crate) ddl: Arc<KeeperQueue>,
-    pub(crate) reads: Arc<SharedReads>,
-}
+type ByCluster = HashMap<ObjectRef<PublicationCluster>, (Spec, Arc<KeeperQueue>)>;
 
 #[derive(Default)]
 pub(crate) struct Queues(Mutex<ByCluster>);
 
 impl Queues {
-    /// Those of this cluster, with its present spec.
-    pub(crate) fn of(&self, cluster: &PublicationCluster) -> OfCluster {
+    /// The queue of this cluster, with its present spec.
+    pub(crate) fn of(&self, cluster: &PublicationCluster) -> Arc<KeeperQueue> {
         let spec = (cluster.uid(), cluster.metadata.generation);
         let mut all = self.0.lock();
         let known = all.entry(ObjectRef::from_obj(cluster)).or_default();
         if known.0.0 == spec.0 && known.0.1 > spec.1 {
             // A pass that began under an older spec must not discard what is known under the present one.
-            return OfCluster::default();
+            return Arc::default();
         }
         if known.0 != spec {
-            *known = (spec, OfCluster::default());
+            *known = (spec, Arc::default());
         }
-        known.1.clone()
+        Arc::clone(&known.1)
     }
 }

@@ -22,7 +22,7 @@ pub(in crate::clickhouse) async fn read(connection: &Connection) -> ActivityAnsw
 
 async fn one(connection: &Connection, endpoint: &Endpoint) -> Result<MemberActivity, ReadFailure> {
     let reads = [sql::permissions(), sql::queries(), sql::queued(), sql::forwarders()];
-    let mut stack = Stack::read_shared(connection, endpoint, &[], |_| reads.to_vec()).await?;
+    let mut stack = Stack::read(connection, endpoint, &reads).await?;
     let mut its = MemberActivity::idle(stack.server.clone());
     let values = stack.rows::<Vec<String>>()?.pop().ok_or(ReadFailure::Malformed)?;
     its.settings = DDL_SETTINGS.iter().map(|(name, _)| (*name).to_owned()).zip(values).collect();
@@ -48,7 +48,7 @@ async fn one(connection: &Connection, endpoint: &Endpoint) -> Result<MemberActiv
         }
         // It always has a row, which says who answers.
         reads.push(sql::permissions());
-        let mut stack = Stack::read_shared(connection, endpoint, &[], |_| reads.clone()).await?;
+        let mut stack = Stack::read(connection, endpoint, &reads).await?;
         its.holding = stack.rows()?.into_iter().map(named).collect();
         if has_views {
             for (database, table, views) in stack.rows::<(_, _, Vec<Name>)>()? {

@@ -37,16 +37,13 @@ pub(super) async fn look(
     let (database, names, health_of) = (ask.database.as_str(), names(ask), ask.health_of.as_deref());
     // Only the health costs Keeper requests.
     let replicas = if health_of.is_some() { sql::replication_and_health } else { sql::replication };
-    let reads = |names: &[&str]| {
-        let mut reads =
-            vec![sql::cluster_rows(&ask.cluster), sql::tables(database, names), replicas(database, names)];
-        if depth == Depth::Whole {
-            reads.push(sql::database_engine(database));
-            reads.extend(health_of.map(|_| sql::unfinished_mutations_of_each(database, names)));
-        }
-        reads
-    };
-    let mut stack = Stack::read_shared(connection, endpoint, &names, reads).await?;
+    let mut reads =
+        vec![sql::cluster_rows(&ask.cluster), sql::tables(database, &names), replicas(database, &names)];
+    if depth == Depth::Whole {
+        reads.push(sql::database_engine(database));
+        reads.extend(health_of.map(|name| sql::unfinished_mutations(database, name)));
+    }
+    let mut stack = Stack::read(connection, endpoint, &reads).await?;
     let (views, tables) = (stack.rows()?, stack.rows()?);
     let (replication, health) = match health_of {
         None => (stack.rows()?, Vec::new()),
@@ -58,10 +55,7 @@ pub(super) async fn look(
             (rows.into_iter().map(|row| row.0).collect(), health)
         }
     };
-    let databases = stack.rows()?;
-    let mutations = stack.rows::<(String, String, String)>()?.into_iter();
-    let mutations = mutations.filter(|(.., table)| Some(table.as_str()) == health_of);
-    let mutations = mutations.map(|(server, id, _)| (server, id)).collect();
+    let (databases, mutations) = (stack.rows()?, stack.rows()?);
     let Stack { server, version, .. } = stack;
     let look = LookRow {
         server: server.to_string(),

@@ -371,15 +371,6 @@ pub fn unfinished_mutations(database: &str, name: &str) -> Inner {
     ))
 }
 
-/// The same of several tables, each row with its table.
-pub(super) fn unfinished_mutations_of_each(database: &str, names: &[&str]) -> Inner {
-    Inner(format!(
-        "SELECT {SERVER}, mutation_id, table FROM system.mutations WHERE database = {} AND table IN ({}) AND is_done = 0",
-        literal(database),
-        literals(names.iter().copied())
-    ))
-}
-
 /// B-8: it runs on the member, inside the view.
 pub fn count(database: &str, name: &str) -> Inner {
     Inner(format!(
@@ -392,14 +383,14 @@ pub fn count(database: &str, name: &str) -> Inner {
 /// The slot, behind a row that is always there and says who answers: an absent key must be told from no answer. Beside
 /// it, in the same answer, what shows whose facade it is: its binding row and its definition (B-5).
 pub fn slot(control_database: &str, key: &str) -> Sql {
-    Sql(format!("{} UNION ALL {}", no_record(0, "''"), slot_and_facade(control_database, &[key]).0))
+    Sql(format!("{} UNION ALL {}", no_record(0, "''"), slot_and_facade(control_database, key).0))
 }
 
-/// [`slot`] without its first row, for any number of keys.
-pub(super) fn slot_and_facade(control_database: &str, keys: &[&str]) -> Sql {
+/// [`slot`] without its first row.
+pub(super) fn slot_and_facade(control_database: &str, key: &str) -> Sql {
     Sql(format!(
         "{} UNION ALL {} FROM system.tables WHERE database = {} AND name = {}",
-        slot_and_binding(control_database, keys).0,
+        slot_and_binding(control_database, key).0,
         no_record(2, "create_table_query"),
         literal(control_database),
         literal(FACADE_TABLE),
@@ -407,8 +398,8 @@ pub(super) fn slot_and_facade(control_database: &str, keys: &[&str]) -> Sql {
 }
 
 /// The rows of [`slot`] that are in Keeper.
-pub(super) fn slot_and_binding(control_database: &str, keys: &[&str]) -> Sql {
-    records(control_database, &Vec::from_iter(BTreeSet::from_iter([keys, &[BINDING_KEY]].concat()))).here()
+pub(super) fn slot_and_binding(control_database: &str, key: &str) -> Sql {
+    records(control_database, &Vec::from_iter(BTreeSet::from([key, BINDING_KEY]))).here()
 }
 
 fn no_record(found: u8, payload: &str) -> String {

@@ -4,7 +4,6 @@ use super::tls::{TlsError, TlsMaterial, client_config};
 use super::wire::Gate;
 use super::{Endpoint, Headers, OneShot, Timeouts, Transport};
 use crate::clickhouse::rows::{Attributed, Read};
-use crate::clickhouse::shared_reads::SharedReads;
 use crate::clickhouse::sql::Sql;
 use crate::clickhouse::{rows, sql};
 use base64::Engine as _;
@@ -16,7 +15,7 @@ use publication_protocol::ports::ReadFailure;
 use publication_protocol::refusal::ErrorResponse;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 /// What a connection is made from: a Secret, a CA, a PublicationCluster.
@@ -71,7 +70,6 @@ pub struct Connection {
     control_database: String,
     servers: Mutex<BTreeMap<String, ServerUuid>>,
     internal_replication_off: bool,
-    pub(in crate::clickhouse) shared: Arc<SharedReads>,
 }
 
 impl fmt::Debug for Connection {
@@ -114,7 +112,6 @@ impl Connection {
             control_database,
             servers: Mutex::new(known_servers),
             internal_replication_off: false,
-            shared: Arc::default(),
         })
     }
 
@@ -135,11 +132,6 @@ impl Connection {
     pub(crate) fn reusing_connections(mut self) -> Self {
         self.transport.reuse_connections();
         self
-    }
-
-    /// Shares reads with the other connections that were made from the same spec.
-    pub(crate) fn sharing(self, shared: Arc<SharedReads>) -> Self {
-        Self { shared, ..self }
     }
 
     /// One for each member, in the order of the spec.
@@ -265,11 +257,7 @@ impl Connection {
     }
 
     /// B-2: an endpoint reaches one server, always the same, and no two endpoints the same one.
-    pub(in crate::clickhouse) fn reached(
-        &self,
-        endpoint: &Endpoint,
-        server: &ServerUuid,
-    ) -> Result<(), ReadFailure> {
+    fn reached(&self, endpoint: &Endpoint, server: &ServerUuid) -> Result<(), ReadFailure> {
         let mut servers = self.servers.lock().unwrap_or_else(PoisonError::into_inner);
         if servers.get(endpoint.label()).is_some_and(|known| known != server) {
             return Err(ReadFailure::WrongServer);

@@ -59,7 +59,7 @@ pub(super) async fn bootstrap(
     control.judge(|_| if report.write_verified { Cas::Verified } else { Cas::Unknown });
     shared.metrics.scanned(port.ddl.scans());
     ctx.remembered.update(&cluster.uid, |remembered| remembered.bootstrap = report.memory);
-    let queue = shared.queues.of(cluster.object).ddl;
+    let queue = shared.queues.of(cluster.object);
     if report.finding.is_none() && queue.needs_probe() {
         match queue.probe(&port.connection).await {
             Ok(path) => tracing::info!(path, "DDL evidence is read through system.zookeeper"),

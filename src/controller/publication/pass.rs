@@ -76,7 +76,7 @@ async fn attempt(
     if let Some(queued) = remembered.tracker.still_queued(&input.state, &operation.intent, now()) {
         return Ok(queued);
     }
-    let connection = connection(ctx, operation).await?;
+    let connection = Arc::new(connect(&ctx.shared.client, &operation.cluster).await?.reusing_connections());
     let mut request = request(input, operation);
     if input.object.additions().rebuild.is_some() {
         let Intent { root, owner, names, .. } = &operation.intent;
@@ -87,11 +87,6 @@ async fn attempt(
     settle(input, ctx, &connection, &mut conclusion).await;
     start_checks(input, ctx, operation, connection, &conclusion);
     Ok(conclusion)
-}
-
-pub(super) async fn connection(ctx: &Context, operation: &Operation) -> Result<Arc<Connection>, Finding> {
-    let reads = ctx.shared.queues.of(&operation.cluster).reads;
-    Ok(Arc::new(connect(&ctx.shared.client, &operation.cluster).await?.reusing_connections().sharing(reads)))
 }
 
 /// N-9.
@@ -148,7 +143,7 @@ async fn drive(
     remembered: &mut Remembered,
 ) -> Conclusion {
     let metrics = &ctx.shared.metrics;
-    let queue = ctx.shared.queues.of(&operation.cluster).ddl;
+    let queue = ctx.shared.queues.of(&operation.cluster);
     let ddl = DistributedDdl::new(Arc::clone(&connection), Arc::new(now)).through(queue);
     let control = Metered::new(Authority::new(Arc::clone(&connection)), metrics);
     let ports = Ports {

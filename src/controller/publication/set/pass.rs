@@ -2,11 +2,10 @@
 
 use super::{SetInput, status};
 use crate::clickhouse::{Authority, DistributedDdl, MemberCatalog};
+use crate::cluster_access::credentials::connect;
 use crate::controller::publication::Context;
 use crate::controller::publication::owners::is_gone;
-use crate::controller::publication::pass::{
-    account_for, connection, hold, last_write, request, settle, start_checks,
-};
+use crate::controller::publication::pass::{account_for, hold, last_write, request, settle, start_checks};
 use crate::controller::publication::resolve::{Operation, Resolved};
 use crate::environment::{System, kube_now, now};
 use crate::kubernetes::writes::apply_status_over;
@@ -64,8 +63,8 @@ async fn attempt(
     let operations = operations(set, resolved)?;
     // `operations` refuses a set without tables.
     let (first, metrics) = (operations[0], &ctx.shared.metrics);
-    let connection = connection(ctx, first).await?;
-    let queue = ctx.shared.queues.of(&first.cluster).ddl;
+    let connection = Arc::new(connect(&ctx.shared.client, &first.cluster).await?.reusing_connections());
+    let queue = ctx.shared.queues.of(&first.cluster);
     let ddl = DistributedDdl::new(Arc::clone(&connection), Arc::new(now)).through(queue);
     let control = Metered::new(Authority::new(Arc::clone(&connection)), metrics);
     let ports = Ports {

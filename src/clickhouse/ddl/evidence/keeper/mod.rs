@@ -10,14 +10,13 @@ mod tests;
 
 use super::{Entries, EvidenceReader};
 use crate::clickhouse::rows::{NameRow, rows};
-use crate::clickhouse::shared_reads::Rounds;
 use crate::clickhouse::sql::{self, Sql};
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use index::{Index, Reach};
 use nodes::{NodeRow, Nodes};
 use parking_lot::{Mutex, MutexGuard};
-use publication_protocol::identity::{CorrelationToken, ServerUuid};
+use publication_protocol::identity::CorrelationToken;
 use publication_protocol::ports::{ReadFailure, Silence};
 use publication_protocol::queue::QueueRow;
 use std::collections::BTreeSet;
@@ -51,7 +50,8 @@ pub enum Unproven {
 #[derive(Default)]
 pub struct KeeperQueue {
     known: Mutex<Known>,
-    reads: Rounds<Option<Window>>,
+    /// Held during a listing: publications that need one at the same time share it.
+    listing: tokio::sync::Mutex<()>,
 }
 
 #[derive(Default)]
@@ -62,13 +62,6 @@ struct Known {
     probed: Option<Instant>,
     /// The statements that this process has sent since the last read began. It only chooses which read to try first.
     unread: usize,
-}
-
-/// Every entry that can have one of some tokens.
-#[derive(Clone)]
-struct Window {
-    server: ServerUuid,
-    nodes: Arc<Nodes>,
 }
 
 /// What a read of Keeper gave.
@@ -170,54 +163,54 @@ impl KeeperQueue {
     }
 
     async fn read(&self, at: &At<'_>, path: &str, tokens: &[CorrelationToken]) -> Result<Found, ReadFailure> {
+        let wanted: Vec<&str> = tokens.iter().map(CorrelationToken::as_str).collect();
         let sent: Vec<&str> =
             tokens.iter().filter(|t| !t.is_unused()).map(CorrelationToken::as_str).collect();
-        let kind = format!("{} {path}", at.endpoint.label());
-        let window = self.reads.read(kind, &sent, |sent| self.cheapest_window(at, path, sent)).await?;
-        let Some(window) = window else { return Ok(Found::Nothing) };
-        at.reader.connection.reached(at.endpoint, &window.server)?;
-        Ok(match window.nodes.rows(at.cluster, &sent) {
+        let judged = |window: Nodes| match window.rows(at.cluster, &wanted) {
             Some(rows) if sent.iter().all(|token| rows.iter().any(|row| row.token == *token)) => {
                 Found::Rows(rows)
             }
             Some(_) => Found::Missing,
             None => Found::Nothing,
-        })
-    }
-
-    /// Reads ever more of the queue, until a read proves that it missed no entry.
-    async fn cheapest_window(
-        &self,
-        at: &At<'_>,
-        path: &str,
-        tokens: Vec<String>,
-    ) -> Result<Option<Window>, ReadFailure> {
-        let tokens: Vec<&str> = tokens.iter().map(String::as_str).collect();
+        };
         let unread = std::mem::take(&mut self.known().unread);
-        let index = self.known().index.clone();
-        // After a statement, the index is as new as the read before it. N-7 has had no such read, and has no token.
-        let is_alone = tokens.len() == 1 && unread <= 1;
+        let outdated = self.known().index.clone();
+        // After a statement, the index is as new as the read before it. N-7 has had no such read.
+        let is_alone = !sent.is_empty() && unread <= 1;
         let reaches: &[Reach] =
             if is_alone { &[Reach::NextEntry, Reach::NextDecade] } else { &[Reach::NextDecade] };
         for reach in reaches {
-            if let Some(index) = &index
-                && let Some(window) = self.window(at, path, index, &tokens, *reach).await?
+            if let Some(index) = &outdated
+                && let Some(window) = self.window(at, path, index, &wanted, *reach).await?
             {
-                return Ok(Some(window));
+                return Ok(judged(window));
             }
         }
-        let listing = at.read(&sql::queue_listing(path)).await?;
-        let index = Index::of(&listing.nodes).map(Arc::new);
-        self.known().index.clone_from(&index);
-        match index {
-            // N-7 only asks whether the queue can be read.
-            Some(_) if tokens.is_empty() => Ok(Some(listing)),
-            Some(index) => self.window(at, path, &index, &tokens, Reach::NextDecade).await,
-            None => Ok(None),
-        }
+        let listing = tokio::time::timeout(at.reader.connection.timeouts().read, self.listing.lock()).await;
+        let listing = listing.map_err(|_| ReadFailure::NoAnswer(Silence::TimedOut))?;
+        let newer = self
+            .known()
+            .index
+            .clone()
+            .filter(|now| outdated.as_ref().is_none_or(|old| !Arc::ptr_eq(old, now)));
+        let index = match newer {
+            Some(index) => index,
+            None => {
+                let index = at.index(path).await?;
+                self.known().index.clone_from(&index);
+                match index {
+                    // N-7 only asks whether the queue can be read.
+                    Some(_) if sent.is_empty() => return Ok(Found::Rows(Vec::new())),
+                    Some(index) => index,
+                    None => return Ok(Found::Nothing),
+                }
+            }
+        };
+        drop(listing);
+        Ok(self.window(at, path, &index, &wanted, Reach::NextDecade).await?.map_or(Found::Nothing, judged))
     }
 
-    /// `None` if the index is too old for this reach.
+    /// Reads every entry that can have one of the tokens, or returns `None` if the index is too old to tell.
     async fn window(
         &self,
         at: &At<'_>,
@@ -225,11 +218,11 @@ impl KeeperQueue {
         index: &Index,
         tokens: &[&str],
         reach: Reach,
-    ) -> Result<Option<Window>, ReadFailure> {
+    ) -> Result<Option<Nodes>, ReadFailure> {
         let query = if reach == Reach::NextEntry { sql::queue_entries } else { sql::queue_window };
-        let window = at.read(&query(path, &index.to_read(tokens, reach), tokens)).await?;
+        let window = at.nodes(&query(path, &index.to_read(tokens, reach), tokens)).await?;
         // Concurrent reads may store theirs in any order: each index is checked again by the read that uses it.
-        Ok(index.after(&window.nodes, reach).map(|next| {
+        Ok(index.after(&window, reach).map(|next| {
             self.known().index = Some(Arc::new(next));
             window
         }))
@@ -247,11 +240,10 @@ impl KeeperQueue {
         let paths = at.reader.connection.read::<NameRow>(at.endpoint, &sql::queue_paths()).await;
         for row in paths.map_err(Unproven::Unread)?.1 {
             let path = row.name.trim_end_matches('/');
-            let listing = at.read(&sql::queue_listing(path)).await.map_err(Unproven::Unread)?;
-            let Some(index) = Index::of(&listing.nodes) else { continue };
+            let Some(index) = at.index(path).await.map_err(Unproven::Unread)? else { continue };
             let window =
                 self.window(at, path, &index, &[token], Reach::NextDecade).await.map_err(Unproven::Unread)?;
-            let read = window.and_then(|window| window.nodes.rows(at.cluster, &[token]));
+            let read = window.and_then(|window| window.rows(at.cluster, &[token]));
             if read.is_some_and(|read| read.iter().collect::<BTreeSet<_>>() == shown) {
                 self.known().path = Some(path.to_owned());
                 return Ok(path.to_owned());
@@ -273,9 +265,13 @@ pub(super) struct At<'a> {
 }
 
 impl At<'_> {
-    async fn read(&self, query: &Sql) -> Result<Window, ReadFailure> {
+    async fn index(&self, path: &str) -> Result<Option<Arc<Index>>, ReadFailure> {
+        Ok(Index::of(&self.nodes(&sql::queue_listing(path)).await?).map(Arc::new))
+    }
+
+    async fn nodes(&self, query: &Sql) -> Result<Nodes, ReadFailure> {
         self.reader.count_scan();
-        let (server, rows) = self.reader.connection.read::<NodeRow>(self.endpoint, query).await?;
-        Ok(Window { server, nodes: Arc::new(Nodes::of(rows)) })
+        let (_, rows) = self.reader.connection.read::<NodeRow>(self.endpoint, query).await?;
+        Ok(Nodes::of(rows))
     }
 }
