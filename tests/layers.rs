@@ -139,7 +139,6 @@ fn clickhouse_folders_import_only_earlier_ones() {
         "conversion",
         "sql",
         "rows",
-        "nested",
         "facade",
         "transport",
         "stack",

@@ -33,8 +33,6 @@ pub fn dispatches(records: &[Record], kind: Option<StatementKind>) -> Vec<&Recor
 
 /// In every read of the DDL queue through `system.zookeeper`, and in no other statement.
 pub const QUEUE_IN_KEEPER: &str = "AS text FROM system.zookeeper";
-/// In every look at a statement whose request is still open.
-pub const EARLY_LOOK: &str = "AS is_success FROM system.zookeeper";
 /// In every read of the DDL queue's system table.
 pub const QUEUE_TABLE: &str = "FROM system.distributed_ddl_queue";
 

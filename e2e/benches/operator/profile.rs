@@ -7,10 +7,9 @@ use publication_e2e::{Environment, Result};
 use crate::figures::Figure;
 
 /// A query is of the first kind whose pattern it matches.
-const KINDS: [(&str, &str); 10] = [
+const KINDS: [(&str, &str); 9] = [
     ("statements", "^(EXCHANGE|RENAME|DROP)"),
     ("record writes", "^(INSERT|ALTER)"),
-    ("looks during a statement", "is_success"),
     ("DDL queue", "system.zookeeper|system.distributed_ddl_queue"),
     ("preflight", "system.grants"),
     ("writers", "system.processes"),

@@ -75,7 +75,7 @@ pub(super) async fn carry(
             rule.held().await;
             Ok(answered(&entry, forward(upstream, request, &entry).await?))
         }
-        Fault::HoldAnswer | Fault::SlowAnswer => {
+        Fault::HoldAnswer => {
             let answer = forward(upstream, request, &entry).await?;
             rule.reach();
             rule.held().await;
@@ -143,7 +143,7 @@ fn withheld(entry: &Entry, answer: &Response<Bytes>) {
     entry.outcome(Outcome::Withheld { status: answer.status().as_u16() });
 }
 
-pub(super) fn replaced(code: u16) -> Answer {
+fn replaced(code: u16) -> Answer {
     let status = StatusCode::from_u16(code).context("status of a rule")?;
     let mut answer = Response::new(Answering::whole(Bytes::from_static(b"from the fault proxy\n")));
     *answer.status_mut() = status;

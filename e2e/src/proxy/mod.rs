@@ -34,7 +34,6 @@ pub use statement::{Statement, StatementKind};
 pub use tls::{ClientIdentity, Tls};
 
 use crate::error::{Context, Result};
-use crate::evidence::EARLY_LOOK;
 use crate::poll::{Seen, eventually};
 use crate::ports;
 
@@ -276,9 +275,6 @@ async fn handle(request: Request<Incoming>, number: u64, shared: Arc<Shared>) ->
     };
     // A copy: a rule that strikes must not keep others from being added.
     let rules = lock(&shared.rules).clone();
-    if statement.text.contains(EARLY_LOOK) && rules.iter().any(Installed::hides_results) {
-        return forward::replaced(503);
-    }
     let struck = rules.into_iter().find_map(|rule| rule.strike(&statement).map(|fault| (rule, fault)));
     let entry = lock(&shared.log).add(Record {
         sequence: SEQUENCE.fetch_add(1, Ordering::SeqCst),

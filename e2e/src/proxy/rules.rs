@@ -21,8 +21,6 @@ pub enum Fault {
     HoldRequest,
     /// Forwarded at once; the answer waits until the rule is released.
     HoldAnswer,
-    /// The same, but the operator may see the result in Keeper meanwhile, which any other fault prevents.
-    SlowAnswer,
     /// Forwarded; the head promises the whole body, half of it comes.
     TruncateBody,
     /// Forwarded again until the server takes it a second time, as a retrying proxy would; that answer goes back.
@@ -138,11 +136,6 @@ impl Installed {
         }
         self.struck.send_modify(|n| *n += 1);
         Some(self.rule.fault.clone())
-    }
-
-    /// Whether the test expects the operator to wait for its answers.
-    pub(super) fn hides_results(&self) -> bool {
-        !self.removed.load(Ordering::SeqCst) && self.rule.fault != Fault::SlowAnswer
     }
 
     pub(super) fn reach(&self) {

@@ -291,13 +291,6 @@ impl DispatchPermit {
         self.lifts_drop_limit
     }
 
-    /// D-2: whether the sender waits for the response even if every replica has finished. Until then a proxy may repeat the
-    /// request. A second EXCHANGE swaps back, while a second cleanup statement finds no table.
-    #[doc(hidden)]
-    pub fn needs_response(&self) -> bool {
-        !matches!(self.action, Action::Retire | Action::Drop)
-    }
-
     /// What it allows.
     pub fn action(&self) -> Action {
         self.action

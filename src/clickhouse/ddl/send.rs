@@ -42,12 +42,11 @@ impl DistributedDdl {
             Err(late) => return (SendOutcome::NotSent(late), None),
             Ok(in_time) => in_time.not_sent(),
         };
-        let entry = self.keeper.as_ref().and_then(|queue| queue.expect_entry());
-        // The statements of a `Replicated` database have no cluster, and are not in the queue.
-        let watched = entry.filter(|_| !permit.needs_response() && !permit.statement().cluster.is_empty());
+        if let Some(queue) = &self.keeper {
+            queue.expect_entry();
+        }
         let gate = PermitGate::new(permit, Arc::clone(&self.clock));
-        let (sent, response) =
-            self.submit(endpoint, &statement, &token, Some(gate.ask()), lifted, watched).await;
+        let (sent, response) = self.submit(endpoint, &statement, &token, Some(gate.ask()), lifted).await;
         let held = gate.take();
         let outcome = match (sent.calls, sent.answer, held) {
             (1, Answer::Exception(_), Held::Redeemed(redeemed)) => {
@@ -96,7 +95,7 @@ impl DistributedDdl {
         let Some(endpoint) = self.connection.endpoint_of(server).await else {
             return BootstrapOutcome::NotSent;
         };
-        let (sent, _) = self.submit(endpoint, statement, token, None, None, None).await;
+        let (sent, _) = self.submit(endpoint, statement, token, None, None).await;
         match (sent.calls, sent.answer) {
             (1, Answer::Done { .. }) => BootstrapOutcome::Answered(None),
             (1, Answer::Exception(error)) => BootstrapOutcome::Answered(Some(error.code)),
@@ -117,7 +116,6 @@ impl DistributedDdl {
         limit.filter(|_| pinned.is_ok_and(|rows| rows.is_empty()))
     }
 
-    /// The server sleeps 50 ms or more between its looks at the replicas, so the entry `watched` shows a success sooner.
     async fn submit(
         &self,
         endpoint: &Endpoint,
@@ -125,22 +123,10 @@ impl DistributedDdl {
         token: &CorrelationToken,
         gate: Option<Gate>,
         lifted: Option<&'static str>,
-        watched: Option<u64>,
     ) -> (OneShot, Option<ErrorResponse>) {
         let timeouts = self.connection.timeouts();
         let mut settings = settings::distributed(token, timeouts.ddl_wait);
         settings.extend(lifted.map(|limit| (limit, "0".to_owned())));
-        let succeeded = async {
-            if let (Some(queue), Some(entry)) = (&self.keeper, watched)
-                && queue.succeeds_soon(&self.connection, endpoint, entry, token).await
-            {
-                return;
-            }
-            std::future::pending::<()>().await;
-        };
-        self.connection
-            .transport
-            .one_shot(endpoint, statement, settings, timeouts.ddl_send, gate, succeeded)
-            .await
+        self.connection.one_shot(endpoint, statement, settings, timeouts.ddl_send, gate).await
     }
 }

@@ -36,15 +36,6 @@ pub(in crate::clickhouse) fn queue_entries(queue: &str, numbers: &[u64], tokens:
     entries(numbers.iter().map(|number| below_entry(queue, *number)), tokens, changes)
 }
 
-/// The nodes of one entry: whether each has this token, and whether it is a host's result of success.
-pub(in crate::clickhouse) fn queue_successes(queue: &str, number: u64, token: &str) -> Sql {
-    Sql(format!(
-        "SELECT {SERVER}, position(value, {}) > 0 AS has_token, value = '0\\n' AS is_success FROM system.zookeeper WHERE {}",
-        literal(token),
-        below_entry(queue, number)
-    ))
-}
-
 fn entries(conditions: impl Iterator<Item = String>, tokens: &[&str], changes: String) -> Sql {
     let wanted = format!("has([{}], token)", literals(tokens.iter().copied()));
     let branches = conditions.map(|which| nodes(&wanted, &which)).chain([changes]);

@@ -35,7 +35,7 @@ pub(super) mod survey;
 
 pub(super) use copies::copies;
 pub(super) use distribution::{layout, misplaced_rows};
-pub(super) use keeper_queue::{queue_entries, queue_listing, queue_paths, queue_successes, queue_window};
+pub(super) use keeper_queue::{queue_entries, queue_listing, queue_paths, queue_window};
 pub(super) use preflight::{
     all_paths, definitions_in, grants_on_any_version, policies_and_filters, server_limits, session_limits,
     show_grants, uses_and_definitions,

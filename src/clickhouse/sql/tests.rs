@@ -172,7 +172,6 @@ fn merged_reads() {
         queue_listing("/ddl"),
         queue_window("/it's/100%_ddl", &[12, 13], &["chpub1:a"]),
         queue_entries("/ddl", &[129, 130], &["chpub1:a"]),
-        queue_successes("/ddl", 130, "chpub1:a"),
     ];
     insta::assert_snapshot!(reads.map(|read| read.0).join("\n"));
 }

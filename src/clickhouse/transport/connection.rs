@@ -64,7 +64,7 @@ pub enum ConnectionError {
 
 /// Cheap to build: made anew for each pass, so that rotated secrets take effect.
 pub struct Connection {
-    pub(in crate::clickhouse) transport: Transport,
+    transport: Transport,
     endpoints: Vec<Endpoint>,
     cluster: String,
     control_database: String,
@@ -228,7 +228,7 @@ impl Connection {
         deadline: Duration,
         gate: Option<Gate>,
     ) -> (OneShot, Option<ErrorResponse>) {
-        self.transport.one_shot(endpoint, sql, settings, deadline, gate, std::future::pending()).await
+        self.transport.one_shot(endpoint, sql, settings, deadline, gate).await
     }
 
     /// Who answers at an endpoint.

@@ -26,7 +26,6 @@ use super::sql::Sql;
 use clickhouse::error::Error as ClientError;
 use clickhouse::{Client, RowOwned, RowRead};
 use error::{ServerError, error_response, read_failure};
-use futures::future::{Either, select};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -37,7 +36,6 @@ use publication_protocol::ports::{ReadFailure, Silence};
 use publication_protocol::refusal::ErrorResponse;
 use silence::{silence, without_exception};
 use std::fmt;
-use std::pin::pin;
 use std::time::Duration;
 use tracing::instrument::WithSubscriber;
 use tracing::subscriber::NoSubscriber;
@@ -233,7 +231,6 @@ impl Transport {
     }
 
     /// C-4: one connection, one request, whole body, within `deadline`. After the return no byte leaves any more.
-    /// If `succeeded` ends first, it counts as the answer.
     pub(super) async fn one_shot(
         &self,
         endpoint: &Endpoint,
@@ -241,7 +238,6 @@ impl Transport {
         settings: Vec<(&str, String)>,
         deadline: Duration,
         gate: Option<Gate>,
-        succeeded: impl Future<Output = ()>,
     ) -> (OneShot, Option<ErrorResponse>) {
         // B-2, C-3: the read that follows must show which server a new connection to this endpoint reaches.
         if let Some(idle) = &self.idle {
@@ -252,18 +248,8 @@ impl Transport {
             settings.into_iter().fold(self.client(endpoint, &wire, false), |client, (name, value)| {
                 client.with_setting(name, value)
             });
-        let request = Box::pin(tokio::time::timeout(deadline, quietly(whole_body(client, sql.clone()))));
-        let succeeded = pin!(succeeded);
-        let ended = select(request, succeeded).await;
+        let result = tokio::time::timeout(deadline, quietly(whole_body(&client, sql))).await;
         let traffic = wire.seal();
-        let result = match ended {
-            Either::Left((result, _)) => result,
-            Either::Right(((), request)) => {
-                // The server would log a closed connection as an error.
-                tokio::spawn(request);
-                Ok(Ok(Vec::new()))
-            }
-        };
         let response = match (&result, traffic.opening) {
             // After status 200 the statement had started.
             (Ok(Err(ClientError::BadResponse(text))), Opening::Http(400..)) => error_response(text),
@@ -296,7 +282,7 @@ async fn all_rows<T: RowOwned + RowRead>(client: &Client, sql: &Sql) -> Result<V
     Ok(rows)
 }
 
-async fn whole_body(client: Client, sql: Sql) -> Result<Vec<u8>, ClientError> {
+async fn whole_body(client: &Client, sql: &Sql) -> Result<Vec<u8>, ClientError> {
     let mut cursor = client.query_raw(sql.text()).fetch_bytes("TabSeparated")?;
     let mut body = Vec::new();
     while let Some(chunk) = cursor.next().await? {

@@ -7,10 +7,10 @@ use crate::shapes::TWO_BY_TWO;
 use crate::stage::{SOON, SPACE, Stage, expect};
 use crate::swap::basics::was_late;
 use publication_e2e::error::Context;
-use publication_e2e::evidence::{EARLY_LOOK, QUEUE_IN_KEEPER, QUEUE_TABLE, check_one_shot, most_clauses};
+use publication_e2e::evidence::{QUEUE_IN_KEEPER, QUEUE_TABLE, check_one_shot, most_clauses};
 use publication_e2e::keeper::DDL_QUEUE;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
-use publication_e2e::proxy::{Fault, FaultProxy, Record, Rule, StatementKind};
+use publication_e2e::proxy::{Fault, FaultProxy, Record, StatementKind};
 use publication_e2e::{Error, Result};
 use std::collections::BTreeSet;
 
@@ -19,12 +19,11 @@ pub const CASES: &[Case] = &[
     case("speed_round_trips_do_not_grow_with_members", TWO_BY_TWO, |s| Box::pin(four_members(s))),
     case("speed_doubtful_evidence_in_keeper", 2, |s| Box::pin(doubts_in_keeper(s))),
     case("speed_second_entry_right_behind_the_first", 2, |s| Box::pin(second_entry(s))),
-    case("speed_only_the_swap_waits_for_its_answer", 2, |s| Box::pin(slow_answers(s))),
     case("speed_without_the_right_to_read_keeper", 2, |s| Box::pin(without_the_right(s))),
 ];
 
 /// A server's work is in its SELECT clauses, however they are spread over queries.
-const CLAUSES_MAX: usize = 75;
+const CLAUSES_MAX: usize = 70;
 const KEEPER_REQUESTS_MAX: u64 = 4_000;
 const ROUND_TRIPS_MAX: usize = 37;
 /// A busy machine answers a statement late, and once a minute each server walks its whole queue to delete old entries. Neither
@@ -222,7 +221,7 @@ async fn doubts_in_keeper(s: &mut Stage) -> Result<()> {
 async fn second_entry(s: &mut Stage) -> Result<()> {
     s.prove_keeper().await?;
     s.tables(true, 5).await?;
-    let answer = s.env.rule(s.fault(Fault::SlowAnswer, StatementKind::Exchange))?;
+    let answer = s.env.rule(s.fault(Fault::HoldAnswer, StatementKind::Exchange))?;
     s.env.publish(&s.publication(5)).await?;
     answer.reached(1, SOON).await?;
     let entries = s.own_entries().await?;
@@ -238,31 +237,6 @@ async fn second_entry(s: &mut Stage) -> Result<()> {
     s.nudge().await?;
     s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
     s.published(5).await
-}
-
-/// The operator looks only a few times, so each look is held until its statement has run.
-// proves: D-2, C-4
-async fn slow_answers(s: &mut Stage) -> Result<()> {
-    s.prove_keeper().await?;
-    s.tables(true, 5).await?;
-    s.env.proxies.iter().for_each(FaultProxy::clear_log);
-    let mut steps = Vec::new();
-    for (kind, action) in [(StatementKind::Rename, ":retire:"), (StatementKind::Drop, ":drop:")] {
-        let look = s.env.rule(Rule::new(Fault::SlowAnswer).containing(EARLY_LOOK).containing(action))?;
-        steps.push((s.env.rule(s.fault(Fault::SlowAnswer, kind))?, look));
-    }
-    s.env.publish(&s.publication(5)).await?;
-    for (statement, look) in &steps {
-        statement.reached(1, SOON).await?;
-        look.release();
-    }
-    s.env.wait_outcome(SPACE, &s.name(), "Succeeded", SOON).await?;
-    s.published(5).await?;
-    s.expect_executed(1, 1, 1).await?;
-    let mut records = s.env.records();
-    check_one_shot(&records)?;
-    records.retain(|record| record.statement.text.contains(":publish:"));
-    expect("looks during the EXCHANGE", &reads(&records, EARLY_LOOK), &0)
 }
 
 async fn doctor_says(s: &Stage, part: &str) -> Result<()> {

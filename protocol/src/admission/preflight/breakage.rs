@@ -70,7 +70,8 @@ impl<'a> Swap<'a> {
             old.readable != Readable::ByName
                 && usage.declared.iter().any(|its| its.name == old.name)
                 && new.is_none_or(|new| {
-                    new.readable == Readable::ByName || !fits(old, new, |kept| holds(new, kept) || gains_aggregate(old, new), usage)
+                    new.readable == Readable::ByName
+                        || !fits(old, new, |kept| holds(new, kept) || gains_aggregate(old, new), usage)
                 })
         })
     }

@@ -57,7 +57,7 @@ impl Index {
     }
 
     /// The number that the next entry gets.
-    pub(super) fn next_number(&self) -> u64 {
+    fn next_number(&self) -> u64 {
         self.newest.number + 1
     }
 

@@ -9,7 +9,7 @@ mod nodes;
 mod tests;
 
 use super::{Entries, EvidenceReader};
-use crate::clickhouse::rows::{NameRow, rows};
+use crate::clickhouse::rows::NameRow;
 use crate::clickhouse::sql::{self, Sql};
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
@@ -26,13 +26,6 @@ use std::time::{Duration, Instant};
 
 /// How long the system table is used after a probe has failed.
 const PROBE_AGAIN: Duration = Duration::from_secs(600);
-/// The pauses before each look at a running statement. After them the server's own answer is about as soon.
-const LOOK_PAUSES_MS: [u64; 5] = [12, 2, 5, 25, 25];
-
-rows! {
-    /// [`sql::queue_successes`]
-    SuccessRow of "system.zookeeper" { has_token: u8, is_success: u8 }
-}
 
 /// Why DDL evidence comes from the system table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -132,34 +125,9 @@ impl KeeperQueue {
         Ok(rows)
     }
 
-    /// Notes that a statement is about to be sent. Returns the number that its entry gets, unless another is known to compete for it.
-    pub(in crate::clickhouse) fn expect_entry(&self) -> Option<u64> {
-        let mut known = self.known();
-        known.unread += 1;
-        known.index.as_ref().filter(|_| known.unread == 1).map(|index| index.next_number())
-    }
-
-    /// Whether this entry has the token, and soon succeeds on every replica. That ends a wait, and is no evidence.
-    pub(in crate::clickhouse) async fn succeeds_soon(
-        &self,
-        connection: &Connection,
-        endpoint: &Endpoint,
-        number: u64,
-        token: &CorrelationToken,
-    ) -> bool {
-        let Some(path) = self.known().path.clone() else { return false };
-        let query = sql::queue_successes(&path, number, token.as_str());
-        for pause in LOOK_PAUSES_MS {
-            tokio::time::sleep(Duration::from_millis(pause)).await;
-            let Ok(nodes) = connection.read_any::<SuccessRow>(endpoint, &query).await else { break };
-            if !nodes.is_empty() && nodes.iter().all(|node| node.has_token == 0) {
-                break;
-            }
-            if nodes.iter().filter(|node| node.is_success != 0).count() == connection.endpoints().len() {
-                return true;
-            }
-        }
-        false
+    /// Notes that a statement is about to be sent.
+    pub(in crate::clickhouse) fn expect_entry(&self) {
+        self.known().unread += 1;
     }
 
     async fn read(&self, at: &At<'_>, path: &str, tokens: &[CorrelationToken]) -> Result<Found, ReadFailure> {
