@@ -88,7 +88,7 @@ enum Command {
     /// Restore the table that the last publication replaced, and wait for the outcome. Copies no data.
     #[command(after_help = submit::EXIT_CODES)]
     Rollback(Box<history::rollback::Args>),
-    /// Give a table that takes inserts another sorting key, partition key, engine or columns.
+    /// Change the keys, engine or columns of a table that takes inserts, backfill it, or rebalance it.
     #[command(after_help = rebuild::EXIT_CODES)]
     Rebuild(Box<rebuild::Args>),
     /// Check whether a publication would be admitted, and show the statements that would run. Read-only.
