@@ -10,6 +10,7 @@ use crate::api::{ChangeStatus, ClusterPublication, Outcome};
 use crate::cli::audit::{AuditView, change_rows};
 use crate::cli::output::{CLEAR_LINE, columns, for_people, put, screen};
 use kube::ResourceExt;
+use publication_protocol::code::ErrorCode;
 use std::time::{Duration, Instant};
 
 /// Most waits are over sooner, and are not worth lines that stay on the screen.
@@ -44,10 +45,12 @@ impl<K: Followed> Viewer<K> for Brief<K> {
         if wait != self.wait.0 {
             self.wait = (wait, Some(Instant::now() + EXPLAIN_AFTER));
         }
-        let due = self.wait.1.take_if(|at| *at <= Instant::now());
+        let is_checking = self.wait.0.as_deref() == Some(ErrorCode::ChecksRunning.as_str());
+        let due = self.wait.1.take_if(|at| !is_checking && *at <= Instant::now());
         let explained = due.map(|_| screen(&(error_part(view) + &stuck_part(view)))).unwrap_or_default();
         let doing = match (&self.wait.0, &view.replicas_committed) {
             _ if silent => "the API server is not responding".to_owned(),
+            _ if is_checking => "running the checks".to_owned(),
             (Some(wait), _) => format!("waiting ({wait})"),
             (None, Some(count)) => format!("published on {count} replicas"),
             (None, None) => "waiting for the operator".to_owned(),
