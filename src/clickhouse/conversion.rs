@@ -101,9 +101,9 @@ fn changes(old: &str, from: &Type, to: &Type) -> Vec<String> {
             let comparable =
                 if to.kind() == Float { format!("isFinite({number}) AND ") } else { String::new() };
             // Decimal places are less than 1, and Float64 itself is exact to far more than nine digits.
-            Some(format!(
-                "{comparable}ifNull(abs({number} - toFloat64({new})) < 1 + 1e-9 * abs({number}), 1) = 0"
-            ))
+            let is_narrow = to.kind() == Float && to.name != "Float64";
+            let limit = if is_narrow { "1".to_owned() } else { format!("1 + 1e-9 * abs({number})") };
+            Some(format!("{comparable}ifNull(abs({number} - toFloat64({new})) < {limit}, 1) = 0"))
         }
         _ => None,
     };

@@ -58,9 +58,16 @@ impl Spelling {
                 let value = self::cast(&number, "Float64");
                 let word = matches(text, "(?i)^[+-]?(nan|inf|infinity)$");
                 let stored = cast(&value);
-                // A long whole number is an id or a count, which must not become its neighbour.
+                let exact_below: u64 = match to.name.as_str() {
+                    "BFloat16" => 1 << 8,
+                    "Float32" => 1 << 24,
+                    _ => 1 << 53,
+                };
+                // A long number without an exponent is an id, a count or an amount, which must not become its neighbour.
+                let whole = format!("extract({number}, '^([+-]?[0-9]+)(?:[.][0-9]*)?$')");
                 let is_rounded = format!(
-                    "length({text}) > 7 AND position({text}, '.') = 0 AND toString({stored}) != {text} AND ifNull(toInt128OrNull({text}) != accurateCastOrNull({stored}, 'Int128'), 0)"
+                    "ifNull(abs({value}) >= {exact_below}, 0) AND arrayExists({UNUSUAL} -> ifNull(toString({stored}) != {UNUSUAL} \
+                     AND toInt128OrNull({UNUSUAL}) != accurateCastOrNull({stored}, 'Int128'), 0), [{whole}])"
                 );
                 let good = format!("(ifNull(isFinite({stored}), 0) AND NOT ({is_rounded})) OR {word}");
                 ((value, good), "is not a number that this type can hold".to_owned())
