@@ -51,7 +51,7 @@ impl Sharding {
         for member in &inventory.members {
             let layout = layouts.members.get(&member.server_uuid).cloned().unwrap_or_default();
             let key = key_on(&layout, distributed, target, &inventory.cluster).map_err(|why| {
-                let remedy = "name a Distributed table over the target that every server has";
+                let remedy = "every server needs a Distributed table with a sharding key over the target";
                 refused(distributed, format!("{why} on {}; {remedy}", inventory.name_of(member)))
             })?;
             found.insert((key, Vec::from_iter(layout.weights.values().copied().map(u64::from))));
@@ -118,12 +118,13 @@ impl Sharding {
                 mapping.inserted(&column.name).filter(|it| it.is_unchanged() && it.column.is_stored());
             if copied.is_none_or(|it| it.column.data_type != column.data_type) {
                 return Some(format!(
-                    "shards by {}, and another type or value hashes differently; store it alike in all three tables",
+                    "shards by {}, and another type or value hashes differently; give it the same type in the Distributed and the local tables, where it must not be an ALIAS",
                     column.name
                 ));
             }
         }
-        let keeps_keys_together = |it: &Side| self.key.is_some() && it.follows_from(key, &it.sorting_key);
+        let keeps_keys_together =
+            |it: &Side| self.key.is_some() && it.follows_from(key, &with_hashed_columns(it));
         let why = match (mapping.old.family, mapping.new.version()) {
             (Family::Plain, _) if !mapping.new.merges_rows() => return None,
             (Family::Replacing, Some(_)) if !method.scans.is_empty() || method.unit == Unit::Partition => {
@@ -145,6 +146,10 @@ impl Sharding {
         let mapping = &method.mapping;
         if let Some(version) = mapping.new.version().map(|it| mapping.on_old(it)) {
             let identity = Both { old: vec!["_shard_num".to_owned()], new: mapping.old.identity() };
+            if !deduplicates {
+                let warning = "the rebalance fails if an update has gone to another shard than its row, unless you accept Deduplication";
+                method.warnings.push(warning.to_owned());
+            }
             method.scans.push(if deduplicates {
                 Scan::Tied { identity, version }
             } else {
@@ -177,6 +182,17 @@ impl Sharding {
 pub(crate) struct Neighbours {
     pub(crate) misrouting: BTreeSet<TableName>,
     pub(crate) alike: BTreeSet<TableName>,
+}
+
+/// The sorting key, and the columns of which it has a wide hash. Rows whose hashes collide were never meant to replace each other.
+fn with_hashed_columns(table: &Side) -> Vec<String> {
+    const HASHES: [&str; 7] =
+        ["cityHash64", "farmHash64", "intHash64", "murmurHash3_64", "sipHash64", "sipHash128", "xxHash64"];
+    let hashed = table.sorting_key.iter().filter_map(|element| {
+        let (function, argument) = element.strip_suffix(')')?.split_once('(')?;
+        HASHES.contains(&function.trim()).then(|| argument.trim().to_owned())
+    });
+    hashed.chain(table.sorting_key.iter().cloned()).collect()
 }
 
 fn key_on(

@@ -199,7 +199,9 @@ pub(super) fn problem(status: &TableRebuildStatus) -> String {
     let named = options.iter().filter(|(field, _)| message.contains(field) || remedy.contains(field));
     let options: String =
         named.map(|(field, option)| format!("\nThe option for spec.{field} is {option}.")).collect();
-    format!("{message} ({}){remedy}{options}", error.code)
+    // The server's error may have the same name.
+    let code = format!(" ({})", error.code);
+    format!("{}{code}{remedy}{options}", message.trim_end_matches(&code))
 }
 
 fn step(scene: &Scene<'_>, status: &TableRebuildStatus) -> String {

@@ -199,7 +199,12 @@ fn compare(scene: &Scene<'_>, old: &Target, new: &Target) -> Result<Vec<String>,
     let (args, mut difference) = (scene.args, old.difference(new)?);
     difference.extend(args.set.iter().map(|(column, value)| format!("copied rows get {column} = {value}")));
     if difference.is_empty() && !args.backfill && !args.rebalance {
-        return Err(Stop::Refused(format!("{} has this definition already", old.shown())));
+        let remedy = if args.undo {
+            ". To undo a backfill or a rebalance, restore the view, the sharding key or the weights, and run it again"
+        } else {
+            ""
+        };
+        return Err(Stop::Refused(format!("{} has this definition already{remedy}", old.shown())));
     }
     let lost = old.columns_lost_in(new);
     // An EPHEMERAL column may pass its values on, which the operator judges.

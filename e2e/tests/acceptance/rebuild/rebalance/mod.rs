@@ -61,7 +61,7 @@ const BY_ID: Key = Key {
     meanwhile: "OPTIMIZE TABLE {table} FINAL",
     left: "1",
 };
-const KEYS: [Key; 6] = [
+const KEYS: [Key; 7] = [
     Key { name: "negative_32", key: "account", ..BY_ID },
     Key { name: "random", key: RANDOM, ..BY_ID },
     Key { name: "replacing", table: VERSIONED, ..BY_ID },
@@ -70,6 +70,13 @@ const KEYS: [Key; 6] = [
         name: "deleted",
         meanwhile: "DELETE FROM {table} WHERE id % 4 = 0 AND version = 1",
         left: "id % 4 != 0",
+        ..BY_ID
+    },
+    // As in PostHog's events.
+    Key {
+        name: "hash_in_the_sorting_key",
+        key: "sipHash64(id)",
+        table: Table { keys: "ORDER BY (account, toDate(at), cityHash64(id))", ..VERSIONED },
         ..BY_ID
     },
     Key { name: "computed", key: "toYYYYMMDD(day)", ..BY_ID },
