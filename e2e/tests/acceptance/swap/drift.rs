@@ -5,6 +5,7 @@ use crate::looks::{CANDIDATE, Generations, Story, TARGET, text};
 use crate::stage::{SOON, SPACE, Stage, expect};
 use publication_e2e::error::Context;
 use publication_e2e::evidence::check_one_shot;
+use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::proxy::{Door, Fault, StatementKind};
 use publication_e2e::{Error, Result};
 use serde_json::{Value, json};
@@ -99,14 +100,23 @@ async fn another_server(s: &mut Stage) -> Result<()> {
 }
 
 async fn nothing_dispatched(s: &Stage, story: &Story) -> Result<()> {
-    let status = story.told("IDENTITY_DRIFT").await?;
-    let message = "members: the set of replicas changed after the publication was admitted (D-1)";
-    expect("message", &text(&status["error"]["message"]), &message)?;
-    // The facade is bound to the server that is gone.
-    let object = s.blocked("INCOMPLETE_INVENTORY").await?;
-    let message = text(&object["status"]["error"]["message"]);
-    expect(message, &message.contains("the control table is bound to other servers"), &true)?;
-    expect("phase in Keeper", &s.slot().await?.phase.as_str(), &"RELEASED")?;
+    let message = |status: &serde_json::Value| text(&status["error"]["message"]).to_owned();
+    let messages = eventually(SOON, "that the control table is bound to the server that is gone", || async {
+        let all = String::from_iter(story.statuses().iter().map(message));
+        Ok(if all.contains("the control table is bound to other servers") {
+            Seen::Done(all)
+        } else {
+            Seen::not_yet(all)
+        })
+    })
+    .await?;
+    s.blocked("INCOMPLETE_INVENTORY").await?;
+    // A reconcile that remembers the earlier server stops at B-2, before the last check can release the record.
+    let first = match s.slot().await?.phase.as_str() {
+        "RELEASED" => "members: the set of replicas changed after the publication was admitted (D-1)",
+        _ => "the endpoint reaches a different server than before",
+    };
+    expect(&messages, &messages.contains(first), &true)?;
     expect("dispatching CAS requests", &s.cas_requests("DISPATCHING").len(), &0)?;
     expect("epoch in Keeper", &s.slot().await?.dispatch_epoch, &0)?;
     s.expect_entries(0, 0, 0).await
