@@ -8,6 +8,8 @@ use super::inserts::unfilled;
 use super::mapping::Mapping;
 use super::rebalance::Sharding;
 use super::side::{Column, Expiry, Family, Side, Structure};
+use super::writers::Profile;
+use crate::admission::preflight::versions::line;
 use crate::observation::rebuild::{Both, Table};
 use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
@@ -53,6 +55,8 @@ pub struct Method {
     pub history: Option<History>,
     /// Y-14.
     pub sharding: Option<Sharding>,
+    /// Some server cannot read offsets while it hides the rows of a lightweight DELETE, so a query of offsets skips those itself.
+    pub skips_deleted_rows: bool,
 }
 
 impl Method {
@@ -68,7 +72,13 @@ impl Method {
             feed: None,
             history: None,
             sharding: None,
+            skips_deleted_rows: false,
         }
+    }
+
+    pub(crate) fn adapt_to(&mut self, servers: &[Profile]) {
+        self.skips_deleted_rows = servers.iter().any(|it| line(&it.version) < Some((25, 8)));
+        self.views.iter_mut().for_each(|view| view.adapt_to(servers));
     }
 
     pub(crate) fn of(

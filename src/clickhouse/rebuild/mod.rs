@@ -390,6 +390,9 @@ impl Site for Servers<'_> {
         let endpoint = self.connection.endpoint_of(server).await.ok_or(0_u32)?;
         let more: &[_] = if matches!(question, Question::Trial(_) | Question::Call(_)) {
             &pinned::DETERMINISTIC
+        } else if method.skips_deleted_rows {
+            // It allows a SETTINGS clause, and still no write.
+            &[("readonly", "2")]
         } else {
             &[]
         };

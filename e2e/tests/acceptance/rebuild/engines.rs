@@ -1,6 +1,6 @@
 //! Y-5: engines whose merges change rows. A twin of the target gets the same inserts, and is never rebuilt.
 
-use super::trial::{Table, Trial, has_outcome, stops_with};
+use super::trial::{Table, Trial, has_outcome, play_all, stops_with};
 use crate::stage::Stage;
 use publication_e2e::Result;
 use serde_json::json;
@@ -259,4 +259,58 @@ pub async fn later_row(s: &mut Stage) -> Result<()> {
     trial.start_with_only(json!({})).await?;
     has_outcome(&trial.outcome().await?, &["Succeeded"])?;
     trial.has_rows("SELECT * FROM {table} FINAL WHERE amount = 1", UPDATED).await
+}
+
+/// Slices, ordered copies and scans read offsets. The deleted rows would not fit, or would tie with the others.
+// proves: Y-2, Y-11
+pub async fn lightweight_deletes(s: &mut Stage) -> Result<()> {
+    const KEPT: &str = "SELECT number AS id, 1 AS version, toString(id % 200) AS amount FROM numbers(500)";
+    const PLAIN: Table = Table {
+        columns: "id UInt64, version UInt64, amount String",
+        engine: "MergeTree",
+        keys: "ORDER BY (id, amount)",
+    };
+    const REPLACING: Table = Table { engine: "ReplacingMergeTree", ..PLAIN };
+    const VERSIONED: Table = Table { engine: "ReplacingMergeTree(version)", ..PLAIN };
+    s.allow_rebuilds(|_| {}).await?;
+    let narrow = Table { columns: "id UInt64, version UInt64, amount UInt8", ..PLAIN };
+    let inputs = [
+        ("sliced", (PLAIN, narrow, 400)),
+        ("ordered", (REPLACING, VERSIONED, 5_000)),
+        ("scanned", (PLAIN, Table { keys: "ORDER BY id", ..VERSIONED }, 5_000)),
+    ];
+    play_all(
+        s,
+        inputs.into_iter().map(|(name, it)| (name.to_owned(), it)),
+        async |trial, (old, new, chunk_rows)| {
+            trial.create(old, new).await?;
+            trial
+                .sql(&format!(
+                    "INSERT INTO {{table}} SELECT id, version, arrayJoin([amount, 'none']) FROM ({KEPT})"
+                ))
+                .await?;
+            trial.sql("DELETE FROM {table} WHERE amount = 'none'").await?;
+            trial
+                .start_with_only(
+                    json!({"maxChunkRows": chunk_rows, "accept": ["Deduplication", "ChangedColumns"]}),
+                )
+                .await?;
+            has_outcome(&trial.outcome().await?, &["Succeeded"])?;
+            trial.has_rows("SELECT id, version, toString(amount) FROM {table}", KEPT).await
+        },
+    )
+    .await?;
+
+    let trial = Trial::new(s, "joined");
+    trial.create(PLAIN, PLAIN).await?;
+    for (suffix, divisor) in [("_raw", 2), ("_known", 3)] {
+        trial.create_beside(suffix, PLAIN).await?;
+        trial.sql(&format!("INSERT INTO {{table}}{suffix} {KEPT}")).await?;
+        trial.sql(&format!("DELETE FROM {{table}}{suffix} WHERE id % {divisor} = 0")).await?;
+    }
+    let query = "SELECT id, version, amount FROM {table}_raw AS raw JOIN {table}_known AS known USING id";
+    trial.sql(&format!("CREATE MATERIALIZED VIEW {{table}}_view TO {{table}} AS {query}")).await?;
+    trial.start_with_only(json!({"maxChunkRows": 200, "backfill": {}})).await?;
+    has_outcome(&trial.outcome().await?, &["Succeeded"])?;
+    trial.has_rows("SELECT * FROM {table}", &format!("{KEPT} WHERE id % 2 != 0 AND id % 3 != 0")).await
 }

@@ -10,6 +10,8 @@ pub(super) const FIRST_BLOCK: &str = "toUInt64(extract(_part, '_([0-9]+)'))";
 pub(super) const LAST_BLOCK: &str = "toUInt64(extract(_part, '_[0-9]+_([0-9]+)'))";
 /// The partition and both of these.
 pub(super) const BLOCKS: &str = "extract(_part, '^[^_]+_[0-9]+_[0-9]+')";
+/// A query that ends in this must test `_row_exists` in every table that it reads.
+pub(super) const WITH_DELETED_ROWS: &str = " SETTINGS apply_deleted_mask = 0";
 
 /// Y-8: the query that people run for the rows from these blocks on.
 pub(crate) fn late_rows(old: &TableName, first_blocks: &Ends) -> String {
@@ -23,6 +25,21 @@ pub(crate) fn late_rows(old: &TableName, first_blocks: &Ends) -> String {
     )
 }
 
+/// Like [`rows_of`], also for a slice or an order by offsets. It ends the query, after `clauses`.
+pub(super) fn chunk_of(method: &Method, chunk: &Chunk, clauses: &str) -> String {
+    let reads_offsets = chunk.slice.is_some() || method.is_ordered();
+    if !(reads_offsets && method.skips_deleted_rows) {
+        return rows_of(method, chunk) + clauses;
+    }
+    // PREWHERE, so that no conversion fails on a deleted row.
+    let rows =
+        format!("{} PREWHERE _row_exists {}", table(&method.mapping.old.name), selection(method, chunk));
+    match &method.feed {
+        Some(feed) => through(feed, &(rows + WITH_DELETED_ROWS)) + clauses,
+        None => rows + clauses + WITH_DELETED_ROWS,
+    }
+}
+
 /// What follows FROM for these rows of the target, or for what a view makes of them. It ends in a condition.
 pub(super) fn rows_of(method: &Method, chunk: &Chunk) -> String {
     let rows = stored_rows(method, chunk);
@@ -34,21 +51,21 @@ pub(super) fn through(feed: &Feed, rows: &str) -> String {
     format!("({}) WHERE {}", feed.query.over(&format!("SELECT {columns} FROM {rows}")), feed.is_recomputed)
 }
 
-pub(super) fn stored_rows(method: &Method, Chunk { ranges, slice }: &Chunk) -> String {
+pub(super) fn stored_rows(method: &Method, chunk: &Chunk) -> String {
+    format!("{} {}", table(&method.mapping.old.name), selection(method, chunk))
+}
+
+fn selection(method: &Method, Chunk { ranges, slice }: &Chunk) -> String {
     let prefix = method.feed.as_ref().map_or("", |feed| &feed.prefix);
     let own =
         ranges.iter().filter_map(|(id, range)| Some((id.strip_prefix(prefix)?.to_owned(), range.clone())));
     let ranges = &Ranges::from_iter(own);
     let old = &method.mapping.old;
-    let name = table(&old.name);
     let mut rows = match method.unit {
-        Unit::Block => format!("{name} WHERE {}", within(ranges)),
+        Unit::Block => format!("WHERE {}", within(ranges)),
         Unit::Part => {
             let Range { start, end } = bounds(ranges);
-            format!(
-                "{name} WHERE {} AND {FIRST_BLOCK} >= {start} AND {LAST_BLOCK} < {end}",
-                partitions(ranges)
-            )
+            format!("WHERE {} AND {FIRST_BLOCK} >= {start} AND {LAST_BLOCK} < {end}", partitions(ranges))
         }
         Unit::Partition => {
             // FINAL passes a partition of one merged part through as it is.
@@ -56,7 +73,7 @@ pub(super) fn stored_rows(method: &Method, Chunk { ranges, slice }: &Chunk) -> S
             let uncancelled =
                 old.sign().filter(|_| old.family == Family::Collapsing).map(|sign| format!("{sign} = 1"));
             format!(
-                "{name} FINAL WHERE {} AND {}",
+                "FINAL WHERE {} AND {}",
                 partitions(ranges),
                 alive.or(uncancelled).as_deref().unwrap_or("1")
             )

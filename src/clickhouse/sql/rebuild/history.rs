@@ -29,6 +29,7 @@ pub(super) fn lost(
     let rows = Rows {
         method,
         keys,
+        undeleted: "",
         new_rows: format!("{} WHERE {is_settled} AND {LAST_BLOCK} >= {start}", tables.old),
     };
     let old = format!(

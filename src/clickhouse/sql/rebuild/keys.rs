@@ -1,20 +1,23 @@
 //! Y-11: the SQL of the scans. Each groups rows by a key, and within that into *variants*, and looks for one group with a fault.
 
-use super::blocks::{FIRST_BLOCK, LAST_BLOCK, rows_of, stored_rows};
+use super::blocks::{FIRST_BLOCK, LAST_BLOCK, WITH_DELETED_ROWS, rows_of, stored_rows};
 use super::rows::{FOUND, new_hash, old_hash, on_shards};
 use crate::clickhouse::sql::table;
 use publication_protocol::unstable::rebuild::{Both, Chunk, Ends, Keys, Method, Ranges, Scan, Unit, Value};
 
 pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &Ends, keys: Keys) -> String {
     let chunk = Chunk { ranges: ranges.clone(), slice: None };
-    let rows = Rows { method, keys, new_rows: rows_of(method, &chunk) };
-    let place = if method.unit == Unit::Partition {
-        "0".to_owned()
+    let reads_offsets = method.unit != Unit::Partition
+        && matches!(scan, Scan::Tied { .. } | Scan::Uncancelled { .. } | Scan::Reordered { .. });
+    let place = if reads_offsets { format!("({FIRST_BLOCK}, _part_offset)") } else { "0".to_owned() };
+    let (undeleted, settings) = if reads_offsets && method.skips_deleted_rows {
+        (" AND _row_exists", WITH_DELETED_ROWS)
     } else {
-        format!("({FIRST_BLOCK}, _part_offset)")
+        ("", "")
     };
+    let rows = Rows { method, keys, undeleted, new_rows: rows_of(method, &chunk) + undeleted };
     let nothing = Value { old: "0".to_owned(), new: "0".to_owned() };
-    match scan {
+    let query = match scan {
         Scan::Renumbered => format!(
             "SELECT {FOUND} FROM {} AND {} AND _block_number NOT BETWEEN {FIRST_BLOCK} AND {LAST_BLOCK} LIMIT 1",
             stored_rows(method, &chunk),
@@ -78,7 +81,8 @@ pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &Ends, k
                 "argMax(__value.4, (__value.1, __value.3)) != argMax(__value.4, (__value.2, __value.3))";
             faulty(&rows.with_candidate(key, &[], &value), differs, "max(__variant)")
         }
-    }
+    };
+    query + settings
 }
 
 /// Over tuples of a version, a place and a hash: the highest and the lowest hash of the highest version differ.
@@ -98,6 +102,8 @@ fn faulty(rows: &str, variant: &str, fault: &str) -> String {
 pub(super) struct Rows<'a> {
     pub(super) method: &'a Method,
     pub(super) keys: Keys,
+    /// Follows the condition of each table, if the server does not hide deleted rows.
+    pub(super) undeleted: &'static str,
     /// The uncopied rows of the target.
     pub(super) new_rows: String,
 }
@@ -118,7 +124,7 @@ impl Rows<'_> {
             &identity.new,
             &identity.old,
             value,
-            &format!("{all} AND {}", self.has_key(&identity.new, &identity.new)),
+            &format!("{all}{} AND {}", self.undeleted, self.has_key(&identity.new, &identity.new)),
         )
     }
 
@@ -131,8 +137,12 @@ impl Rows<'_> {
         let (key, by) = (lists(key), lists(by));
         let share =
             if self.keys == Keys::OfNewRows { "1".to_owned() } else { self.has_key(&key.old, &key.old) };
-        let copied =
-            format!("{} WHERE {}", table(&self.method.mapping.new.name), self.has_key(&key.new, &key.old));
+        let copied = format!(
+            "{} WHERE {}{}",
+            table(&self.method.mapping.new.name),
+            self.has_key(&key.new, &key.old),
+            self.undeleted
+        );
         let old = select(&key.old, &by.old, &value.old, &format!("{} AND {share}", self.new_rows));
         format!("{old} UNION ALL {}", select(&key.new, &by.new, &value.new, &copied))
     }

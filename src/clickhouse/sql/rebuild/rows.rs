@@ -1,6 +1,6 @@
 //! Y-1, Y-2, Y-5: the SQL that copies, deletes and compares a rebuild's rows. No value leaves the server.
 
-use super::blocks::{BLOCKS, FIRST_BLOCK, rows_of, within};
+use super::blocks::{BLOCKS, FIRST_BLOCK, chunk_of, within};
 use super::{history, keys};
 use crate::clickhouse::conversion::Conversion;
 use crate::clickhouse::sql::distribution::remainder;
@@ -39,11 +39,10 @@ pub(in crate::clickhouse) fn copy(method: &Method, chunk: &Chunk, until_seconds:
     let order = [method.new_sorting_key(), vec![format!("{FIRST_BLOCK}, _part_offset")]].concat().join(", ");
     let order = if method.is_ordered() { format!(" ORDER BY {order}") } else { String::new() };
     Sql(format!(
-        "INSERT INTO {} ({names}) SELECT {} FROM {} AND {}{order}",
+        "INSERT INTO {} ({names}) SELECT {} FROM {}",
         destination(method),
         Vec::from_iter(inserted.iter().map(Inserted::value)).join(", "),
-        rows_of(method, chunk),
-        guards.join(" AND "),
+        chunk_of(method, chunk, &format!(" AND {}{order}", guards.join(" AND "))),
     ))
 }
 
@@ -129,7 +128,7 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
         format!("SELECT '' AS __partition, count() AS __rows, sum({hash}) AS __hash FROM {rows}")
     };
     Sql(match question {
-        Question::Source(chunk) => checksum(&old_hash(method), &rows_of(method, chunk)),
+        Question::Source(chunk) => checksum(&old_hash(method), &chunk_of(method, chunk, "")),
         Question::Landed(ranges) => {
             checksum(&landed_hash(method, server), &format!("{candidate} WHERE {}", within(ranges)))
         }
@@ -149,7 +148,7 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
         Question::Miscounted { ranges, alive_at_seconds } => miscounted(method, ranges, *alive_at_seconds),
         Question::Scan { scan, ranges, ends, keys } => keys::scan(method, scan, ranges, ends, *keys),
         Question::Values { expression, chunk } => {
-            checksum(&format!("byteSize(tuple({expression}))"), &rows_of(method, chunk))
+            checksum(&format!("byteSize(tuple({expression}))"), &chunk_of(method, chunk, ""))
         }
         // The query cache judges a function by its name, and the server never resolves an unused alias.
         Question::Call(function) => format!("WITH {}() AS __unused SELECT {FOUND}", identifier(function)),

@@ -122,6 +122,7 @@ pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View)
             Some(rebalance::extend(site, request, distributed, &copiers, &mut described, &mut method).await?);
         warnings.extend(method.sharding.iter().flat_map(|it| rebalance::warnings(it, &inlets, &activity)));
     }
+    method.adapt_to(&described.profiles);
     view.warnings = [method.warnings.clone(), warnings].concat();
     check_partitions(&copied, rebalance.is_some())?;
     described.storage.values().try_for_each(Storage::check_room)?;
