@@ -3,6 +3,8 @@
 use std::time::Instant;
 
 use publication_e2e::error::Context;
+use publication_e2e::kubernetes::Kind;
+use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::{Environment, Result};
 use serde_json::json;
@@ -10,7 +12,7 @@ use serde_json::json;
 use super::live::{WITHIN, drop_tables, rebuild, start_writers};
 use super::shape::Shape;
 use super::{SOURCE, load_source, long, start};
-use crate::bed::DATABASE;
+use crate::bed::{DATABASE, examined};
 use crate::figures::{Figure, ms};
 
 const ROLLUP: &str = "(hour DateTime, cohort UInt8, hits UInt64) \
@@ -25,6 +27,11 @@ fn query(condition: &str) -> String {
 
 pub async fn measure() -> Result<Vec<Figure>> {
     let env = &start("backfill", vec![2]).await?;
+    let mut cluster = env.publication_cluster();
+    let present = env.control_plane.object(Kind::Cluster, PLATFORM, CLUSTER_OBJECT).await?;
+    cluster["spec"] = present.unwrap_or_default()["spec"].take();
+    cluster["spec"]["accept"]["dependents"] = json!(["MaterializedView"]);
+    examined(env, &cluster).await?;
     let mut figures = Vec::new();
     for rows in Shape::MergeTree.sizes()? {
         let name = |what: &str| format!("backfill, {}M: {what}", rows as f64 / 1e6);
