@@ -139,7 +139,7 @@ spec:
                       maxLength: 512
                       type: string
                     state:
-                      description: The schema has the description of the type.
+                      description: Whether the table is unused, kept or dropped.
                       enum:
                       - Unused
                       - Kept

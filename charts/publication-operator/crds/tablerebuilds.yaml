@@ -62,7 +62,7 @@ spec:
                 maxItems: 6
                 type: array
               backfill:
-                description: The schema has the description of the type.
+                description: Fills the candidate from the materialized views that write to the target, instead of from the target's rows.
                 properties:
                   keepPartitions:
                     description: Partitions of the target that are copied as they are and get no recomputed rows, each by its `partition_id` in `system.parts`.
@@ -225,7 +225,7 @@ spec:
                 minimum: 1.0
                 type: integer
               rebalance:
-                description: The schema has the description of the type.
+                description: Sends each row to the shard that a Distributed table selects. It needs `MixedReads` in `accept`.
                 properties:
                   database:
                     description: Its database. Defaults to that of the target.

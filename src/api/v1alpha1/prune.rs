@@ -99,7 +99,7 @@ pub(crate) struct PrunedTable {
     /// Time since it was created or altered, or got its newest part.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub age_seconds: Option<i64>,
-    /// The schema has the description of the type.
+    /// Whether the table is unused, kept or dropped.
     pub state: PruneState,
     /// Why it is kept, or what is unfinished.
     #[serde(default, skip_serializing_if = "Option::is_none")]

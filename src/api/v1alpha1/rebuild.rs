@@ -78,10 +78,10 @@ pub(crate) struct TableRebuildSpec {
     #[schemars(extend("maxProperties" = 256, "additionalProperties" = {"type": "string", "minLength": 1, "maxLength": 4096}))]
     #[x_kube(validation = rules::immutable("columns", "create a new TableRebuild"))]
     pub columns: BTreeMap<String, String>,
-    /// The schema has the description of the type.
+    /// Fills the candidate from the materialized views that write to the target, instead of from the target's rows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backfill: Option<Backfill>,
-    /// The schema has the description of the type.
+    /// Sends each row to the shard that a Distributed table selects. It needs `MixedReads` in `accept`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = rules::immutable("rebalance", "create a new TableRebuild"))]
     pub rebalance: Option<Rebalance>,
@@ -120,7 +120,6 @@ pub(crate) struct TableRebuildSpec {
     pub retain: Option<Retain>,
 }
 
-/// Fills the candidate from the materialized views that write to the target, instead of from the target's rows.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Backfill {
@@ -130,7 +129,6 @@ pub(crate) struct Backfill {
     pub keep_partitions: Vec<String>,
 }
 
-/// Sends each row to the shard that a Distributed table selects. It needs `MixedReads` in `accept`.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct Rebalance {
     /// A Distributed table over the target, which every server has.
