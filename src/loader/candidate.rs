@@ -1,6 +1,7 @@
 //! Creates, loads, counts and drops one candidate.
 
 use super::definition::{setting_to_allow, settings_of_a_copy, with_table_setting};
+use super::order::Sorting;
 use super::session::{only_on, text};
 use super::target::{Replica, columns, groups, replicas};
 use super::{Error, Query, Result, Route, Session, Target, Upload};
@@ -162,7 +163,7 @@ impl<'a> Candidate<'a> {
         };
         let newer = self.session.names(DEDUPLICATION).await?;
         let newer = newer.iter().map(|name| (name.as_str(), "disable"));
-        let is_ordered = self.target.engine.name.trim_start_matches("Replicated") != "MergeTree";
+        let is_ordered = self.target.merges_rows();
         // With a parallel INSERT each shard may keep the rows that it read, whatever the sharding key says.
         let settings = |parallel| {
             let all = LOAD
@@ -176,12 +177,16 @@ impl<'a> Candidate<'a> {
         let names = query.columns.iter().map(|name| identifier(name)).collect::<Vec<_>>().join(", ");
         // A query's sources were checked on one server. A file can be sent only once, and any server that is counted may take it.
         let may_load = |server: &&str| query.upload.is_some() || *server == self.target.definition.server;
-        let select = query.select(&only_on(self.target.servers().filter(may_load)));
+        let condition = only_on(self.target.servers().filter(may_load));
+        let (select, mut limits) = match Sorting::of(self.session, self.target, self.name, query).await? {
+            Some(sorting) => (sorting.select(query, &self.target.columns, &condition), sorting.settings),
+            None => (query.select(&condition), Vec::new()),
+        };
         // Settings before the SELECT override those that end it.
         let insert = format!("INSERT INTO {into} ({names}) SETTINGS {} {select}", settings("0"));
         let bytes = source_bytes_max.map(|bytes| bytes.to_string());
-        let limit = bytes.as_deref().map(|bytes| ("max_bytes_to_read", bytes));
-        self.insert(&insert, query.upload.as_ref(), self.name, limit.as_slice(), with_values).await?;
+        limits.extend(bytes.as_deref().map(|bytes| ("max_bytes_to_read", bytes)));
+        self.insert(&insert, query.upload.as_ref(), self.name, &limits, with_values).await?;
 
         let (Some(staging), Route::Sharded { cluster, .. }) = (staging, self.route) else { return Ok(()) };
         // Every replica now has its shard's rows in an unreplicated table, and one replica of each shard copies them. The

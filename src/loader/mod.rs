@@ -7,6 +7,7 @@ mod design;
 mod distributed;
 mod evolution;
 mod file;
+mod order;
 mod parameters;
 mod query;
 mod redesign;

@@ -107,6 +107,10 @@ pub(super) struct Layout {
 }
 
 impl Target {
+    pub(super) fn merges_rows(&self) -> bool {
+        self.engine.name.trim_start_matches("Replicated") != "MergeTree"
+    }
+
     /// Reads the target, and checks that every replica can take a table like it. `cluster` may be absent in a Replicated
     /// database. A missing target has no columns until it is given a design.
     pub(crate) async fn read(

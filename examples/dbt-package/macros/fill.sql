@@ -17,7 +17,7 @@
   {%- set columns = publication.publication_copy_target(candidate, target) if way == 'partitions' else none -%}
   {%- if kind == 'publication' %}{% do publication.publication_refuse_hidden_columns(candidate, publication.publication_options()) %}{% endif -%}
   {%- if routed %}{% do run_query(create_distributed_table(whole, candidate)) %}{% endif -%}
-  {%- if way != 'merged' %}{% do publication.publication_load(whole, query, columns) %}{% endif -%}
+  {%- if way != 'merged' %}{% do publication.publication_load(whole, query, columns, candidate) %}{% endif -%}
   {%- if routed and config.get('engine', '').startswith('Replicated') -%}
     {#- The count and the tests may read any replica of a shard. -#}
     {% do run_query('system sync replica on cluster ' ~ adapter.get_clickhouse_cluster_name() ~ ' ' ~ candidate) %}

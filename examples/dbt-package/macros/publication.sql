@@ -38,7 +38,7 @@
     {% do own.publication_create_distributed(whole, candidate, built.created) %}
   {% endif %}
   {% do own.publication_wait_for_parents(model) %}
-  {% do own.publication_load(whole, sql) %}
+  {% do own.publication_load(whole, sql, local=candidate) %}
   {% if sharded and config.get('engine', '').startswith('Replicated') %}
     {#- The count and the tests may read any replica of a shard. -#}
     {% do run_query('system sync replica on cluster ' ~ adapter.get_clickhouse_cluster_name() ~ ' ' ~ candidate) %}
@@ -382,17 +382,26 @@
 
 {#- A replicated table drops an inserted block that equals an earlier one, even within one INSERT. A parallel INSERT would leave
     each row on the shard that read it. The settings go before the SELECT, because the model may end in a SETTINGS clause. -#}
-{% macro publication_load(candidate, sql, columns=none) %}
+{% macro publication_load(candidate, sql, columns=none, local=none) %}
   {%- set columns = columns or adapter.get_columns_in_relation(candidate) | map(attribute='quoted') | join(', ') -%}
+  {%- set merges = not modules.re.match('\\s*(Replicated)?MergeTree', config.get('engine', 'MergeTree')) -%}
+  {%- set sorted = merges and local and context.get('publication', context).publication_sorted(local, sql, columns) -%}
+  {%- set own_settings = adapter.get_model_query_settings(model) -%}
   {#- Where the server has these settings, they override insert_deduplicate. -#}
-  {%- set newer = run_query("select name from system.settings where name in ('deduplicate_insert', 'deduplicate_insert_select')") -%}
+  {%- set optional = {'deduplicate_insert': "'disable'", 'deduplicate_insert_select': "'disable'"} -%}
+  {%- if sorted and 'external_sort' not in sql ~ own_settings -%}
+    {% do optional.update(max_bytes_before_external_sort=2 ** 28, max_bytes_ratio_before_external_sort=0, prefer_external_sort_block_bytes=2 ** 20) %}
+  {%- endif -%}
+  {%- set known = run_query('select name from system.settings where name in ' ~ optional | list) -%}
   {% call statement('main') %}
     insert into {{ candidate }} ({{ columns }})
     settings insert_deduplicate = 0, distributed_foreground_insert = 1, parallel_distributed_insert_select = 0
     {#- Of two rows with one key the later part wins, so parts must be written in the order of the rows. -#}
-    {%- if not modules.re.match('\\s*(Replicated)?MergeTree', config.get('engine', 'MergeTree')) %}, max_insert_threads = 1{% endif %}
-    {%- for row in newer.rows %}, {{ row[0] }} = 'disable'{% endfor %}
-    {% if config.get('contract').enforced %}
+    {%- if merges %}, max_insert_threads = 1{% endif %}
+    {%- for row in known.rows %}, {{ row[0] }} = {{ optional[row[0]] }}{% endfor %}
+    {% if sorted %}
+      {{ sorted }}
+    {% elif config.get('contract').enforced %}
       {#- A contract may list the columns in another order. #}
       select {{ columns }} from (
         {{ sql }}
@@ -400,8 +409,28 @@
     {% else %}
       {{ sql }}
     {% endif %}
-    {{ adapter.get_model_query_settings(model) }}
+    {{ own_settings }}
   {% endcall %}
+{% endmacro %}
+
+{#- An INSERT that sorts a block by several columns can swap two rows of one key. It leaves a sorted block alone, so an ordered
+    query is sorted by the table's keys. Returns none if that is not needed. -#}
+{% macro publication_sorted(table, sql, columns) %}
+  {%- set re, literal = modules.re, context.get('publication', context).publication_literal -%}
+  {%- set text = "'(?:[^'\\\\]|\\\\.)*'" -%}
+  {%- set code = re.sub('(?s)(' ~ text ~ '|`[^`]*`|"[^"]*")|(?:--|#[ !])[^\\n]*|/\\*.*?\\*/', '\\1 ', sql) -%}
+  {%- if not re.search('(?i)\\border\\s+by\\b', code) %}{{ return(none) }}{% endif -%}
+  {%- set partition, key = run_query('select partition_key, sorting_key from system.tables where database = '
+    ~ literal(table.schema) ~ ' and name = ' ~ literal(table.identifier)).rows[0] -%}
+  {%- if ',' not in (key or '') %}{{ return(none) }}{% endif -%}
+  {#- Inside the parentheses, a final SETTINGS clause would not reach the INSERT. -#}
+  {%- set settings = re.findall('(?i)\\bsettings\\s+\\w+\\s*=(?:' ~ text ~ "|(?!\\bselect\\b)[^()'])*$", code) | join -%}
+  {%- if re.search('\\b(limit|offset)\\s*=', settings ~ adapter.get_model_query_settings(model)) -%}
+    {% do exceptions.raise_compiler_error(
+      'The setting limit or offset would select other rows of ' ~ model.name ~ ' in a load. Use LIMIT or OFFSET instead.') %}
+  {%- endif -%}
+  {{ return('select ' ~ (columns if config.get('contract').enforced else '*') ~ ' from (\n' ~ sql ~ '\n) order by '
+    ~ ('tuple(' ~ partition ~ '), ' if partition) ~ key ~ ', rowNumberInAllBlocks() ' ~ settings) }}
 {% endmacro %}
 
 {#- `spec.rows`. The operator runs a plain count(), which goes down later if merges remove rows. -#}

@@ -7,6 +7,7 @@ mod file;
 mod formats;
 mod generated;
 mod meaning;
+mod order;
 mod schedule;
 mod tables;
 mod writes;
@@ -61,6 +62,8 @@ const CASES: &[Case] = &[
     case("publish_table_on_one_server", ONE_SERVER, |s| Box::pin(tables::on_one_server(s))),
     case("publish_refuses_to_change_a_value", 2, |s| Box::pin(meaning::conversions(s))),
     case("publish_keeps_order_and_digits", 2, |s| Box::pin(meaning::order_and_digits(s))),
+    case("publish_keeps_the_later_row", 2, |s| Box::pin(order::later_row(s))),
+    case("publish_keeps_the_later_row_on_shards", TWO_BY_TWO, |s| Box::pin(order::later_row(s))),
     case("publish_keeps_materialized_columns", 2, |s| Box::pin(meaning::materialized(s))),
     case("publish_notices_changes_during_the_load", 2, |s| Box::pin(meaning::changes_meanwhile(s))),
     case("publish_refuses_to_copy_a_target_with_hidden_rows", 2, |s| Box::pin(meaning::hidden_rows(s))),

@@ -42,11 +42,15 @@ pub async fn common_habits_build_or_fail_with_a_way_out() -> Result<()> {
     let project = Project::packaged(&env, DATABASE, "e2e/tests/recipes/waiting/habits").await?;
     let run = build(&project, 1, "--exclude stg_hr__retired_staff").await?;
     assert!(run.succeeded, "{}", run.output);
-    let merged = [("SELECT count() FROM optimized", "2"), ("SELECT DISTINCT turn FROM latest FINAL", "37")];
+    let merged = [
+        ("SELECT count() FROM optimized", "2"),
+        ("SELECT DISTINCT turn FROM latest FINAL", "37"),
+        ("SELECT sum(updated) FROM latest_by_account FINAL", "168"),
+    ];
     assert_rows(&env, &run, &merged).await?;
 
     create_readers(&env, ["^events_", "^logs", r"^hits_\\w+$"]).await?;
-    let run = build(&project, 2, "--exclude optimized latest").await?;
+    let run = build(&project, 2, "--exclude optimized latest latest_by_account").await?;
     for (model, advice) in [
         ("events_web", "'^(events_web|another_table)$'"),
         ("logs_app", "all_logs reads every table"),
@@ -80,7 +84,7 @@ pub async fn common_habits_build_or_fail_with_a_way_out() -> Result<()> {
     env.cluster
         .sql(0, &format!("ALTER TABLE {DATABASE}.narrowed DROP COLUMN middle SETTINGS alter_sync = 2"))
         .await?;
-    let run = build(&project, 3, "--exclude optimized latest widened indexed").await?;
+    let run = build(&project, 3, "--exclude optimized latest latest_by_account widened indexed").await?;
     assert!(run.succeeded, "{}", run.output);
     assert_rows(&env, &run, &[(READERS, "3 3 3"), ("SELECT run FROM fixed_path ORDER BY run", "1 3")])
         .await?;
