@@ -127,6 +127,22 @@ impl<'a> Inflow<'a> {
         Some(Rule::Y9.blocks(ErrorCode::DependentsPresent, message))
     }
 
+    /// Y-13: no view gives the rows of such a client, and the comparison misses those that the added history outweighs.
+    pub(crate) fn past_the_views(&self, writers: &[Writer]) -> Option<Finding> {
+        let (user, TableName { database, table }) = writers.iter().find_map(|Writer { query, .. }| {
+            let into = self.inlets.entered_by(query)?;
+            let reached = self.inlets.reached_from(into, |it| it != into && self.is(it, "MaterializedView"));
+            (!query.user.is_empty() && reached.iter().any(|it| self.inlets.is_end(it)))
+                .then_some((&query.user, into))
+        })?;
+        let message = format!(
+            "backfill: {user} has inserted into {database}.{table} directly, and no view gives those rows"
+        );
+        Some(Rule::Y13.blocks(ErrorCode::RowCountMismatch, message).remedied(
+            "To keep them, list their partitions in spec.backfill.keepPartitions. To drop them, add LostHistory to spec.accept.",
+        ))
+    }
+
     pub(crate) fn has_buffer(&self) -> bool {
         self.tables.iter().any(|it| it.engine == "Buffer")
     }

@@ -35,7 +35,7 @@ pub async fn measure() -> Result<Vec<Figure>> {
     let mut figures = Vec::new();
     for rows in Shape::MergeTree.sizes()? {
         let name = |what: &str| format!("backfill, {}M: {what}", rows as f64 / 1e6);
-        let (rollup, source) = (format!("hourly_{rows}"), format!("{DATABASE}.{SOURCE}"));
+        let (rollup, source) = (format!("by_hand_{rows}"), format!("{DATABASE}.{SOURCE}"));
         load_source(env, Shape::MergeTree, rows).await?;
 
         let writers = start_writers(env, &source, &[]).await?;
@@ -53,6 +53,7 @@ pub async fn measure() -> Result<Vec<Figure>> {
         writers.stop().await?;
         figures.extend(judge(env, &rollup, &name("cut-off")).await?);
 
+        let rollup = format!("hourly_{rows}");
         create(env, &rollup, "1").await?;
         let writers = start_writers(env, &source, &[]).await?;
         let (time, status) = rebuild(env, &rollup, json!({"backfill": {}})).await?;

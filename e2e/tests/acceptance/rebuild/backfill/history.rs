@@ -12,6 +12,9 @@ const THIN_JANUARY: &str = "ALTER TABLE {table}_raw DELETE WHERE toMonth(at) = 1
 /// No merge has removed a row yet, but the next one will.
 const EXPIRE_JANUARY: &str = "ALTER TABLE {table}_raw MODIFY TTL at + INTERVAL 1 DAY WHERE toMonth(at) = 1 SETTINGS materialize_ttl_after_modify = 0";
 const CORRECT_JANUARY: &str = "INSERT INTO {table} VALUES ('2026-01-30', 1, 1, 0)";
+/// No total shrinks, because the backfill adds more to this key.
+const OUTWEIGHED: &str =
+    "INSERT INTO {table} SELECT day, site, 1, 1 FROM {table} WHERE day = '2026-02-03' LIMIT 1";
 
 #[derive(Clone, Copy, PartialEq)]
 enum Answer {
@@ -30,6 +33,7 @@ pub async fn lost(s: &mut Stage) -> Result<()> {
         ("thinned_states", (&STATES, THIN_JANUARY, Answer::Keep)),
         ("thinned_rows", (&TAGGED, THIN_JANUARY, Answer::Keep)),
         ("expiring", (&DAILY, EXPIRE_JANUARY, Answer::Keep)),
+        ("outweighed", (&DAILY, OUTWEIGHED, Answer::Accept)),
         ("late_correction", (&DAILY, CORRECT_JANUARY, Answer::KeepLate)),
         (
             "newer_version",
@@ -75,11 +79,14 @@ async fn play(trial: &Trial<'_>, rollup: &Rollup, loss: &str, answer: Answer) ->
     let cause = match loss {
         DROP_JANUARY => "vanish",
         EXPIRE_JANUARY => "expire",
+        OUTWEIGHED => "directly",
         _ => "shrink",
     };
     stops_with(&status, "Blocked", cause)?;
     let listed = status["error"]["message"].as_str().and_then(|it| it.rsplit(' ').next());
-    expect("the partitions", &listed, &Some(if rollup.name == LATEST.name { "all" } else { "202601" }))?;
+    if loss != OUTWEIGHED {
+        expect("the partitions", &listed, &Some(if rollup.name == LATEST.name { "all" } else { "202601" }))?;
+    }
     if answer == Answer::Accept {
         trial.sql("TRUNCATE TABLE {table}_wanted").await?;
         trial.sql(&format!("INSERT INTO {{table}}_wanted {}", rollup.queries[0])).await?;

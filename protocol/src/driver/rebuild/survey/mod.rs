@@ -137,6 +137,10 @@ pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View)
         .or(unaccepted(&clients, &request.accepted))
         .or(unpausable.clone().filter(|_| !request.manual));
     against.map_or(Ok(()), Err)?;
+    // Not before the copy, because the comparison can name the partitions.
+    let replaces_all = request.guards_history() && backfill.as_ref().is_some_and(|it| it.kept.is_empty());
+    let unpausable =
+        unpausable.or(writers.filter(|_| replaces_all).and_then(|it| inflow.past_the_views(&it)));
     Ok(Survey {
         method,
         feeders,
