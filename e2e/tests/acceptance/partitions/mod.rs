@@ -177,6 +177,8 @@ async fn bad_input(s: &mut Stage) -> Result<()> {
     s.env.publish(&usual(s, 4)).await?;
     until_error(s, &s.name(), "ACCESS_DENIED", "GRANT ALTER DELETE, SYSTEM SYNC REPLICA ON").await?;
     s.env.control_plane.forget_publications().await?;
+    // A reconcile that outlives the object would take the Keeper record after the grant.
+    s.quiet().await?;
     grant(s).await?;
 
     let listing = |fields: Value| s.publication(4).candidate(SOURCE).with(fields);

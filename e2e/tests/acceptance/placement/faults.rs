@@ -65,6 +65,8 @@ pub async fn operator_killed(s: &mut Stage) -> Result<()> {
 
 // proves: V-2, V-3
 pub async fn server_killed(s: &mut Stage) -> Result<()> {
+    const FETCHES: &str = "SELECT type, new_part_name, num_tries, postpone_reason, last_exception FROM system.replication_queue \
+                           ORDER BY create_time LIMIT 5 FORMAT Values";
     s.cold_table().await?;
     let load = Load::start(s);
     // Three copies become one, the pin moves at each step, the source of a new replica dies, and one copy becomes three.
@@ -79,8 +81,13 @@ pub async fn server_killed(s: &mut Stage) -> Result<()> {
         s.env.kill_member(victim).await?;
         rule.release();
         s.env.restart_member(victim).await?;
-        let placed = s.placed_on(&holders(nth, steps.len())).await;
-        placed.map_err(|error| Error::other(format!("member {victim} killed at {kind:?} {name}"), error))?;
+        if let Err(error) = s.placed_on(&holders(nth, steps.len())).await {
+            let fetches = s.env.cluster.sql(victim, FETCHES).await?;
+            return Err(Error::other(
+                format!("member {victim} killed at {kind:?} {name}, with {fetches}"),
+                error,
+            ));
+        }
     }
     load.judge(s, &[0, 1, 2]).await
 }
