@@ -233,14 +233,30 @@ pub async fn dropped_part(s: &mut Stage, engine: &str, [before, after]: [&str; 2
 /// The same after the proof and before the pause, while the operator does not look.
 // proves: Y-3
 pub async fn part_detached_after_the_proof(s: &mut Stage) -> Result<()> {
-    let middle = three_parts(s, "Replacing", "SELECT 1").await?;
+    detach_after_the_proof(s, "Replacing", "SELECT 1").await?;
+    s.everywhere_gives("SELECT count(), countIf(id = 14) FROM {db}.events FINAL", "20\t0").await
+}
+
+/// The corrected part has as many rows, and the block numbers of copied ones.
+// proves: Y-3
+pub async fn part_replaced_after_the_proof(s: &mut Stage) -> Result<()> {
+    s.merge_tree("corrected", EVENTS, "", "ORDER BY id SETTINGS enable_block_number_column = 1").await?;
+    s.on_first("INSERT INTO {db}.corrected SELECT number, 2, 1 FROM numbers(10, 10)").await?;
+    s.on_first("OPTIMIZE TABLE {db}.corrected FINAL").await?;
+    detach_after_the_proof(s, "", "ALTER TABLE {db}.events ATTACH PARTITION tuple() FROM {db}.corrected")
+        .await?;
+    s.everywhere_gives("SELECT count(), countIf(user_id = 2) FROM {db}.events", "30\t10").await
+}
+
+async fn detach_after_the_proof(s: &mut Stage, engine: &str, then: &str) -> Result<()> {
+    let middle = three_parts(s, engine, "SELECT 1").await?;
     s.rebuild(json!({"cutover": "Manual"})).await?;
     s.rebuild_says("", "set spec.cutover to Automatic").await?;
     s.change_rebuild(json!({"suspend": true})).await?;
     s.rebuild_says("", "the rebuild is suspended").await?;
     s.on_first(&format!("alter table `{{db}}`.events detach /* bad load */ part '{middle}'")).await?;
+    s.on_first(then).await?;
     s.on_first("OPTIMIZE TABLE {db}.events FINAL").await?;
     s.change_rebuild(json!({"suspend": false, "cutover": "Automatic"})).await?;
-    s.rebuild_is("outcome", "Succeeded").await?;
-    s.everywhere_gives("SELECT count(), countIf(id = 14) FROM {db}.events FINAL", "20\t0").await
+    s.rebuild_is("outcome", "Succeeded").await.map(drop)
 }

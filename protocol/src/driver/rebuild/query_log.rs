@@ -61,8 +61,6 @@ impl HiddenChanges {
             };
             match verb.as_str() {
                 "KILL MUTATION" => all.doubts_inferred = true,
-                // The row counts show the rest.
-                _ if record.counted => continue,
                 _ if alters_a_source => {
                     all.of_sources += count;
                     continue;
