@@ -40,7 +40,12 @@ pub async fn later_row(s: &mut Stage) -> Result<()> {
                 .await?;
         }
     }
-    desk.run(s, &["--query", &format!("{ROWS} SETTINGS offset = 1")], 1, "Use LIMIT or OFFSET")
-        .await
-        .map(drop)
+    desk.run(s, &["--query", &format!("{ROWS} SETTINGS offset = 1")], 1, "Use LIMIT or OFFSET").await?;
+
+    desk.target = "created".to_owned();
+    let design = ["--engine", "ReplacingMergeTree", "--order-by", "account, id"];
+    let sharding = if s.env.cluster.members.len() > 2 { &["--sharding-key", "id"][..] } else { &[] };
+    desk.run(s, &[&["--query", ROWS][..], &design, sharding].concat(), 0, "Succeeded").await?;
+    let all = format!("SELECT count(), sum(updated) FROM cluster(main, {}.created) FINAL", s.database);
+    on_every_replica(s, &all, "50000 168").await
 }
