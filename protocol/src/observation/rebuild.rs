@@ -316,8 +316,10 @@ impl Table {
 
     /// The definition with its settings and comments, apart from the settings that a rebuild gives a target.
     pub(crate) fn design(&self) -> Digest {
-        let is_own = |(name, _): &(String, String)| {
-            [Mark::Pause, Mark::Numbering].iter().all(|mark| mark.setting() != name)
+        let is_own = |(name, value): &(String, String)| {
+            // An ALTER for the candidate finds the old table if it arrives after the EXCHANGE.
+            let is_held = name == Mark::Hold.setting() && value == Mark::Hold.value();
+            !is_held && [Mark::Pause, Mark::Numbering].iter().all(|mark| mark.setting() != name)
         };
         let start = Canonical::new("rebuild-design/v1").bytes(self.definition().bytes());
         let add = |all: Canonical, (name, value): (String, String)| all.text(&name).text(&value);

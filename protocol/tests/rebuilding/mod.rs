@@ -8,7 +8,7 @@ mod site;
 mod table;
 
 use crate::support::proof::number;
-use publication_protocol::unstable::rebuild::Stage;
+use publication_protocol::unstable::rebuild::{Mark, Stage};
 
 // proves: Y-2, Y-3, Y-4, Y-6, Y-7, Y-8
 #[test]
@@ -32,5 +32,22 @@ fn a_dropped_part_is_noticed_although_a_merge_hides_it() {
 // proves: Y-8
 #[test]
 fn a_comment_during_the_pause_fails_the_audit() {
-    assert!(run::comment_the_target().contains("failed audit"));
+    let met = run::alter_the_target(Stage::Paused, |table| table.comment = " COMMENT 'late'");
+    assert!(met.contains("failed audit"));
+}
+
+// proves: Y-8
+#[test]
+fn a_part_that_is_replaced_in_the_pause_fails_the_audit() {
+    assert!(run::replace_a_part().contains("failed audit"));
+}
+
+/// After the EXCHANGE, an ALTER that was sent to the candidate finds the old table under that name.
+// proves: Y-8
+#[test]
+fn a_late_hold_on_merges_passes_the_audit() {
+    let met = run::alter_the_target(Stage::Lifting, |table| {
+        table.replicas[1].settings.insert(Mark::Hold, Mark::Hold.value().to_owned());
+    });
+    assert!(met.contains("switched"));
 }

@@ -4,7 +4,7 @@
 use super::operator::{Objects, Operator, key};
 use super::servers::{FEEDER, Servers};
 use super::site::Ports;
-use super::table::{PARTITIONS, REPLICAS};
+use super::table::{CORRECTED, PARTITIONS, REPLICAS, Table};
 use crate::support::build::{NEW, OLD, TARGET};
 use crate::support::ports::Worker;
 use crate::support::proof::on_every_core;
@@ -179,9 +179,9 @@ impl Run {
     /// One row, or its whole part.
     fn delete(&mut self, at: usize) {
         let is_drop = self.rng.random_ratio(1, 3);
-        // Only the audit may see a part that is dropped right after the last count.
-        let is_late =
-            self.is_in(&[Stage::Sealed, Stage::Lifting]) || (is_drop && self.is_in(&[Stage::Paused]));
+        // The audit doubts every part that is dropped after the last read of the query log.
+        let is_late = self.is_in(&[Stage::Sealed, Stage::Lifting])
+            || (is_drop && self.is_in(&[Stage::Proved, Stage::Paused]));
         let rng = &mut self.rng;
         let ids = self.ports.with(|world, servers| {
             let is_old = world.members[at].up && world.members[at].tables[TARGET] == OLD;
@@ -242,8 +242,10 @@ impl Run {
             for at in 0..REPLICAS {
                 while servers.table(table).replicas[at].work() {}
                 let mut found = servers.tables[&world.members[at].tables[TARGET]].replicas[at].ids(None);
-                found.retain(|id| ending != "failed audit" || !self.deleted.contains(id));
-                let wanted = Vec::from_iter(&servers.acknowledged - &self.deleted);
+                let mut wanted = Vec::from_iter(&servers.acknowledged - &self.deleted);
+                for ids in [&mut found, &mut wanted].into_iter().filter(|_| ending == "failed audit") {
+                    ids.retain(|id| !self.deleted.contains(&(id % CORRECTED)));
+                }
                 if world.members[at].tables[TARGET] != table || found != wanted {
                     return Err(format!("{ending}, and replica {at} has {found:?} instead of {wanted:?}"));
                 }
@@ -333,12 +335,36 @@ pub fn hide_a_dropped_part(stage: Stage) -> BTreeSet<&'static str> {
     (0..16).filter_map(play).flatten().collect()
 }
 
-/// Gives the target a comment during the pause that ends in the switch. Gives what the run has met.
-pub fn comment_the_target() -> BTreeSet<&'static str> {
+/// As the pause begins, replaces a part by one with as many rows, and merges its partition. Gives what the runs have met.
+pub fn replace_a_part() -> BTreeSet<&'static str> {
+    let play = |seed: u64| {
+        let mut run = Run::new(seed);
+        run.objects = Objects::new(20_000, None);
+        (0..STEPS).find(|_| run.step().unwrap() || run.is_in(&[Stage::Paused])).unwrap();
+        run.deleted = BTreeSet::from_iter(run.ports.with(|_, servers| {
+            let table = servers.table(OLD);
+            let own = table.committed.parts.iter().filter(|part| part.partition == 0 && part.blocks.0 > 0);
+            let dropped = table.drop_part(own.min_by_key(|part| part.blocks)?.rows[0].0);
+            let attached = Vec::from_iter(dropped.iter().map(|id| id + CORRECTED));
+            let block = table.allocate(0);
+            table.commit(0, (0, block), &attached, true);
+            (0..block).for_each(|_| table.merge(0, 0));
+            (0..REPLICAS).for_each(|at| while table.replicas[at].work() {});
+            servers.acknowledged.extend(attached);
+            Some(dropped)
+        })?);
+        run.changed_late = true;
+        Some(run.calm().unwrap_or_else(|why| panic!("seed {seed}: {why}")))
+    };
+    (0..16).filter_map(play).flatten().collect()
+}
+
+/// Alters the old table in this stage of the pause that ends in the switch. Gives what the run has met.
+pub fn alter_the_target(stage: Stage, alter: fn(&mut Table)) -> BTreeSet<&'static str> {
     let mut run = Run::new(0);
     run.objects.max_pause_ms = 20_000;
-    (0..STEPS).find(|_| run.step().unwrap() || run.is_in(&[Stage::Paused])).unwrap();
-    run.ports.with(|_, servers| servers.table(OLD).comment = " COMMENT 'late'");
+    (0..STEPS).find(|_| run.step().unwrap() || run.is_in(&[stage])).unwrap();
+    run.ports.with(|_, servers| alter(servers.table(OLD)));
     run.changed_late = true;
     (0..STEPS).find(|_| run.step().unwrap() || run.is_in(&[Stage::Lifting])).unwrap();
     run.calm().unwrap()

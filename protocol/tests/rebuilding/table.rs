@@ -7,6 +7,8 @@ pub const REPLICAS: usize = 2;
 pub const PARTITIONS: usize = 2;
 /// These rows keep another table's block number, as those of an attached part do.
 const ATTACHED: [u64; 4] = [14, 17, 20, 23];
+/// So does a row that replaces another. Its id is higher by this much.
+pub const CORRECTED: u64 = 1_000_000;
 
 #[derive(Debug, Clone)]
 pub struct Part {
@@ -160,8 +162,8 @@ impl Table {
 
     /// The replica that has written the part shows it at once. Only a client attaches parts.
     pub fn commit(&mut self, at: usize, (partition, block): (usize, u64), ids: &[u64], by_client: bool) {
-        let rows =
-            ids.iter().map(|id| (*id, if by_client && ATTACHED.contains(id) { 0 } else { block })).collect();
+        let is_attached = |id: &u64| by_client && (ATTACHED.contains(id) || *id >= CORRECTED);
+        let rows = ids.iter().map(|id| (*id, if is_attached(id) { 0 } else { block })).collect();
         let part = Part { partition, blocks: (block, block), mutation: 0, rows };
         self.uncommitted.remove(&(partition, block));
         self.log(&Entry::Get(part.clone()));

@@ -27,10 +27,8 @@ pub(super) async fn audit<S: Site>(run: &mut Run<'_, S>, before: &Look) -> Step<
     let old_table = parts_of.first().cloned().unwrap_or_else(|| "the old table, which is gone,".to_owned());
     let look = run.site.look(&LookAsk { parts_of, ..LookAsk::of(&record.names) }).await;
     read_failures(&look.failures).map_or(Ok(()), Err)?;
-    let has_lost_a_part = !record.counted && {
-        query_log::flush(run.site).await?;
-        HiddenChanges::read(run.site, record).await?.count != record.hidden_changes
-    };
+    query_log::flush(run.site).await?;
+    let has_lost_a_part = HiddenChanges::read(run.site, record).await?.fail_the_audit(record);
     let tables = old(&look);
     let was_altered = tables.iter().any(|(_, table)| !record.designs.contains(&table.design()));
     let mut late_rows = (has_lost_a_part || was_altered).then_some(0);

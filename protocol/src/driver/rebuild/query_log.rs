@@ -93,6 +93,12 @@ impl HiddenChanges {
         doubted.map(|(id, _)| id.clone()).collect()
     }
 
+    /// Y-8. Where the rows were counted, a change can only hide behind a dropped part.
+    pub(super) fn fail_the_audit(&self, record: &Rebuild) -> bool {
+        let may_have_dropped = self.doubts_all || !self.partitions.is_empty();
+        self.count != record.hidden_changes && (may_have_dropped || !record.counted)
+    }
+
     pub(super) fn mark_as_followed(&self, record: &mut Rebuild) {
         record.hidden_changes = self.count;
         if let Some(backfill) = &mut record.backfill {
