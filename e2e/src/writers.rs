@@ -15,6 +15,7 @@ use crate::poll::{Seen, eventually};
 pub const EVENTS: &str = "id UInt64, user_id UInt32, at DateTime";
 /// Rows that were there before the writers have lower ids.
 pub const FIRST_ID: u64 = 1 << 40;
+const IDS_PER_START: u64 = 1_000_000;
 /// The errors that the guide tells writers to retry.
 const REFUSED: [i32; 2] = [252, 741];
 const WITHIN: Duration = Duration::from_secs(180);
@@ -78,7 +79,9 @@ impl Writers {
             stop: Arc::default(),
             written: Arc::default(),
         };
-        let ids = Arc::new(AtomicU64::new(FIRST_ID));
+        // No two starts share an id: a table would skip the equal insert, while its views count it again.
+        static NEXT_RANGE: AtomicU64 = AtomicU64::new(FIRST_ID);
+        let ids = Arc::new(AtomicU64::new(NEXT_RANGE.fetch_add(IDS_PER_START, Ordering::SeqCst)));
         for Writer { client, table, settings } in writers {
             let (ids, stop, written) =
                 (Arc::clone(&ids), Arc::clone(&running.stop), Arc::clone(&running.written));
