@@ -88,6 +88,13 @@ fn reads_elsewhere(tokens: &[Token]) -> bool {
 mod tests {
     use super::*;
 
+    #[test]
+    fn a_bare_column_is_told_from_an_expression() {
+        for (text, column) in [("a", Some("a")), ("`a + b`", Some("a + b")), ("a + b", None), ("'a'", None)] {
+            assert_eq!(bare(text).as_deref(), column, "{text}");
+        }
+    }
+
     // proves: Y-1
     #[test]
     fn only_one_expression_over_the_row_passes() {

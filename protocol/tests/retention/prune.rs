@@ -74,6 +74,27 @@ fn a_leftover_is_renamed_and_dropped_and_the_record_keeps_what_it_had() {
 
 // proves: R-8
 #[test]
+fn the_result_is_known_after_another_operation_has_taken_the_record() {
+    for is_taken in [false, true] {
+        let (world, operation) = retaining();
+        put(&world, LEFT, LEFT_ID);
+        let worker = Worker::new(&world);
+        let pruner = pruner(&worker, &worker);
+        let prunable = block_on(pruner.examine(&leftover(LEFT, LEFT_ID), &[])).unwrap();
+        assert_eq!(block_on(pruner.has_dropped(&prunable)), None);
+        if is_taken {
+            block_on(pruner.take(&prunable)).unwrap();
+            assert_eq!(block_on(pruner.has_dropped(&prunable)), None);
+            assert_eq!(keep_up(&world, &[]).end, End::Succeeded);
+            assert_eq!(block_on(pruner.has_dropped(&prunable)), Some(true));
+        }
+        assert_eq!(run(&world, &intent(BACK), &restoring(operation)).end, End::Succeeded);
+        assert_eq!(block_on(pruner.has_dropped(&prunable)), Some(is_taken));
+    }
+}
+
+// proves: R-8
+#[test]
 fn a_target_needs_no_record_and_one_in_format_1_will_do() {
     for published in [false, true] {
         let world = world();

@@ -229,6 +229,19 @@ mod tests {
 
     // proves: Y-12
     #[test]
+    fn a_named_subquery_over_the_source_is_read_once() {
+        let source = TableName { database: "d".into(), table: "t".into() };
+        let depth = |rest: &str| {
+            let tokens =
+                crate::sql::parse::tokenize(&format!("WITH e AS (SELECT v FROM d.t) {rest}")).unwrap();
+            Select::chain(&tokens, &source).map(|chain| chain.len())
+        };
+        assert_eq!(depth("SELECT e.v, u.e FROM e INNER JOIN d.u ON e.v = u.e"), Ok(2));
+        assert_eq!(depth("SELECT v FROM e WHERE v IN (SELECT v + 1 FROM e)"), Err(READS_TWICE.to_owned()));
+    }
+
+    // proves: Y-12
+    #[test]
     fn only_the_source_is_replaced() {
         let source = TableName { database: "d".into(), table: "t".into() };
         for (view, wanted) in [
