@@ -117,8 +117,11 @@ impl<'a> Reporter<'a> {
                 }
                 // What the last pass has found stays in the status until this one gets further.
                 let has_error = self.shown().is_some_and(|it| it.error.is_some());
-                let is_news = |stage: Stage| {
-                    !(has_error && matches!(stage, Stage::Pending | Stage::Proved | Stage::Lifting))
+                let is_news = |stage: Stage| match stage {
+                    // The final status never changes, so it waits for the pass's last figures.
+                    Stage::Ended => false,
+                    Stage::Pending | Stage::Proved | Stage::Lifting => !has_error,
+                    _ => true,
                 };
                 if since > begun && view.record.as_ref().is_some_and(|it| is_news(it.stage)) {
                     let _ = self.show(&view, &Report::Again(0, None)).await;

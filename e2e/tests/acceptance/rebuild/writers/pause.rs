@@ -166,6 +166,7 @@ pub async fn queued_insert(s: &mut Stage) -> Result<()> {
     let exchange = s.env.rule(on(s, Fault::HoldRequest, StatementKind::Exchange, ""))?;
     s.rebuild(json!({})).await?;
     exchange.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
+    let counting = s.env.rule(Rule::new(Fault::HoldRequest).containing("exception_code = 741"))?;
     let waited = "SETTINGS async_insert = 1, async_insert_use_adaptive_busy_timeout = 0, async_insert_busy_timeout_ms = 100000 VALUES";
     let queued = INSERT.replace("VALUES", waited);
     let (answer, switched) = tokio::join!(s.on_first(&queued), async {
@@ -181,6 +182,13 @@ pub async fn queued_insert(s: &mut Stage) -> Result<()> {
     // 24.8 finds the old table by its UUID, and that is still paused.
     expect("the error", &code(&answer), &Some(if s.lane == Lane::V24_8 { 252 } else { 741 }))?;
     s.on_first(INSERT).await?;
+    // The log is slow. The operator reports its progress meanwhile, each time after a read of the tables.
+    counting.reached(1, LONG).await?;
+    let reading =
+        s.env.rule(Rule::new(Fault::HoldRequest).containing("engine_full").containing(&s.database).nth(3))?;
+    reading.reached(1, LONG).await?;
+    reading.release();
+    counting.release();
     let status = s.rebuild_is("outcome", "Succeeded").await?;
     expect("refused inserts", &status["refusedInserts"], &json!({"harness": 1}))?;
     s.everywhere_gives("SELECT count() FROM {db}.events", &(ROWS + 1).to_string()).await
