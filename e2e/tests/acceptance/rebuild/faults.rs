@@ -187,23 +187,23 @@ pub async fn late_alter(s: &mut Stage, (kind, text): (StatementKind, &str), chan
     s.env.control_plane.delete(Kind::Rebuild, SPACE, &s.database).await
 }
 
-/// A merge that removes the rows of an earlier DELETE does not fail the audit.
+/// The old table has deleted rows, and gets a statement that must not fail the audit.
 // proves: Y-8
-pub async fn merge_during_the_switch(s: &mut Stage) -> Result<()> {
+pub async fn harmless_during_the_switch(s: &mut Stage, statement: &str) -> Result<()> {
     s.allow_rebuilds(|_| {}).await?;
     s.events().await?;
     s.on_first("DELETE FROM {db}.events WHERE id % 2 = 1").await?;
     let exchange = s.env.rule(on(s, Fault::HoldRequest, StatementKind::Exchange, ""))?;
     s.rebuild(json!({})).await?;
     exchange.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
-    s.on_first("OPTIMIZE TABLE {db}.events FINAL").await?;
+    s.on_first(statement).await?;
     exchange.release();
     s.rebuild_is("outcome", "Succeeded").await?;
     s.everywhere_gives("SELECT count() FROM {db}.events", &(ROWS / 2).to_string()).await
 }
 
 /// `events` with three parts of ten rows, which only OPTIMIZE merges. Gives the name of the second.
-async fn three_parts(s: &mut Stage, engine: &str, then: &str) -> Result<String> {
+pub async fn three_parts(s: &mut Stage, engine: &str, then: &str) -> Result<String> {
     s.allow_rebuilds(|_| {}).await?;
     let unmerged = "ORDER BY id SETTINGS max_bytes_to_merge_at_max_space_in_pool = 1";
     s.merge_tree("events", EVENTS, engine, unmerged).await?;
@@ -237,14 +237,39 @@ pub async fn part_detached_after_the_proof(s: &mut Stage) -> Result<()> {
     s.everywhere_gives("SELECT count(), countIf(id = 14) FROM {db}.events FINAL", "20\t0").await
 }
 
-/// The corrected part has as many rows, and the block numbers of copied ones.
-// proves: Y-3
-pub async fn part_replaced_after_the_proof(s: &mut Stage) -> Result<()> {
+/// A part with as many rows as the second, and the block numbers of copied ones. Gives the statement that attaches it.
+async fn corrected_part(s: &Stage) -> Result<&'static str> {
     s.merge_tree("corrected", EVENTS, "", "ORDER BY id SETTINGS enable_block_number_column = 1").await?;
     s.on_first("INSERT INTO {db}.corrected SELECT number, 2, 1 FROM numbers(10, 10)").await?;
     s.on_first("OPTIMIZE TABLE {db}.corrected FINAL").await?;
-    detach_after_the_proof(s, "", "ALTER TABLE {db}.events ATTACH PARTITION tuple() FROM {db}.corrected")
-        .await?;
+    Ok("ALTER TABLE {db}.events ATTACH PARTITION tuple() FROM {db}.corrected")
+}
+
+/// Starts a rebuild. These statements and a merge come between its rehearsal and its pause.
+pub async fn hide_before_the_pause(s: &Stage, spec: Value, statements: [&str; 2]) -> Result<()> {
+    let pause = s.env.rule(on(s, Fault::HoldRequest, StatementKind::Update, PAUSED))?;
+    s.rebuild(spec).await?;
+    pause.reached(1, LONG).await.map_err(|error| s.env.explain(&error))?;
+    for statement in statements.into_iter().chain(["OPTIMIZE TABLE {db}.events FINAL"]) {
+        s.on_first(statement).await?;
+    }
+    pause.release();
+    Ok(())
+}
+
+// proves: Y-8
+pub async fn part_replaced_before_the_pause(s: &mut Stage) -> Result<()> {
+    let attach = corrected_part(s).await?;
+    let detach = format!("ALTER TABLE {{db}}.events DETACH PART '{}'", three_parts(s, "", "SELECT 1").await?);
+    hide_before_the_pause(s, json!({}), [&detach, attach]).await?;
+    s.rebuild_says("Failed", "lost a part").await?;
+    s.env.control_plane.delete(Kind::Rebuild, SPACE, &s.database).await
+}
+
+// proves: Y-3
+pub async fn part_replaced_after_the_proof(s: &mut Stage) -> Result<()> {
+    let attach = corrected_part(s).await?;
+    detach_after_the_proof(s, "", attach).await?;
     s.everywhere_gives("SELECT count(), countIf(user_id = 2) FROM {db}.events", "30\t10").await
 }
 

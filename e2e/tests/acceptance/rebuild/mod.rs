@@ -73,7 +73,16 @@ const CASES: &[Case] = &[
         Box::pin(faults::late_alter(s, (StatementKind::Exchange, ""), "COMMENT COLUMN id 'pii'"))
     }),
     case("rebuild_after_a_part_was_detached", 2, |s| Box::pin(faults::part_detached_after_the_proof(s))),
-    case("rebuild_audit_after_a_merge", ONE_SERVER, |s| Box::pin(faults::merge_during_the_switch(s))),
+    case("rebuild_audit_after_a_merge", ONE_SERVER, |s| {
+        Box::pin(faults::harmless_during_the_switch(s, "OPTIMIZE TABLE {db}.events FINAL"))
+    }),
+    case("rebuild_audit_after_a_late_mark", ONE_SERVER, |s| {
+        let mark = "ALTER TABLE {db}.events MODIFY SETTING max_bytes_to_merge_at_max_space_in_pool = '0'";
+        Box::pin(faults::harmless_during_the_switch(s, mark))
+    }),
+    case("rebuild_audit_of_a_replaced_part", ONE_SERVER, |s| {
+        Box::pin(faults::part_replaced_before_the_pause(s))
+    }),
     case("rebuild_operator_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, None))),
     case("rebuild_copier_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, Some(0)))),
     case("rebuild_replica_killed_at_every_step", 2, |s| Box::pin(faults::killed_at_every_step(s, Some(1)))),
