@@ -7,7 +7,7 @@ use super::pair::{Pair, sync, sync_all, uncommitted};
 use super::site::Site;
 use super::survey::Survey;
 use super::together::within;
-use super::{POLL_MS, Run, Step, settings, sources};
+use super::{POLL_MS, Run, Step, query_log, settings, sources};
 use crate::admission::rebuild::unchanged;
 use crate::observation::rebuild::{Look, LookAsk, Server, Table};
 use crate::observation::unread::read_failures;
@@ -115,6 +115,8 @@ pub(super) async fn switch<S: Site>(
         site.sleep(POLL_MS).await;
         complete(run, copier, survey, (&everywhere, &groups)).await?;
     }
+    *doing = "reading the query logs";
+    query_log::check_sources(site, &run.record).await?;
     run.record.stage = Stage::Sealed;
     note_unswitched(run, site.now().wall_ms);
     run.save().await?;

@@ -1,6 +1,7 @@
 //! Y-3, Y-9: what only the servers' query logs show.
 
 use super::failure::done;
+use super::pause::waits;
 use super::site::{Logged, Site};
 use crate::admission::activity::{Inlets, altered};
 use crate::observation::rebuild::LookAsk;
@@ -32,12 +33,24 @@ pub(super) async fn refused_inserts(
     Ok(by_user)
 }
 
+/// Y-12: it fails if the copy has not followed all that the logs show. The audit cannot do this for a backfill, whose
+/// sources may change again once they have been read.
+pub(super) async fn check_sources(site: &impl Site, record: &Rebuild) -> Result<(), Finding> {
+    let Some(backfill) = &record.backfill else { return Ok(()) };
+    flush(site).await?;
+    let hidden = HiddenChanges::read(site, record).await?;
+    if hidden.of_sources != backfill.hidden_changes || hidden.count != record.hidden_changes {
+        return Err(waits("a part was attached or dropped, or a mutation killed, after the proof"));
+    }
+    Ok(())
+}
+
 /// The statements since the rebuild's start whose effect a merge or a later mutation can hide from `system.parts`.
 #[derive(Debug, Default)]
 pub(super) struct HiddenChanges {
     /// Their rows in the logs. It grows with each new one.
     pub(super) count: u64,
-    /// The same for the sources of a backfill, which the audit does not cover.
+    /// The same for the sources of a backfill.
     of_sources: u64,
     /// Where the target has lost a part.
     partitions: Partitions,

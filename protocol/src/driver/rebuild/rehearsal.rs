@@ -6,7 +6,7 @@ use super::pair::{Pair, sync_all};
 use super::pause::waits;
 use super::site::{Background, Site};
 use super::together::within;
-use super::{Run, Step, sources};
+use super::{Run, Step, query_log, sources};
 use crate::admission::preflight::PreflightAsk;
 use crate::admission::unhealthy;
 use crate::driver::examination::admission_ask;
@@ -23,18 +23,20 @@ pub(super) struct Rehearsal {
     pub(super) drain_ms: u64,
     pub(super) round_ms: u64,
     pub(super) seal_ms: u64,
+    pub(super) log_ms: u64,
 }
 
 impl Rehearsal {
     /// The work may take twice as long in the pause. The cycle of a Kafka consumer does not.
     pub(super) fn fits(self, max_pause_ms: u64) -> Result<(), Finding> {
-        let needed_ms = self.drain_ms + 2 * (self.round_ms + self.seal_ms);
+        let needed_ms = self.drain_ms + 2 * (self.round_ms + self.seal_ms + self.log_ms);
         if needed_ms <= max_pause_ms {
             return Ok(());
         }
         let (_, slowest) = (self.drain_ms, "waiting for running inserts")
             .max((2 * self.round_ms, "copying and checking the newest rows"))
-            .max((2 * self.seal_ms, "waiting for the replicas"));
+            .max((2 * self.seal_ms, "waiting for the replicas"))
+            .max((2 * self.log_ms, "reading the query logs"));
         let message = format!(
             "the switch needs a pause of {} s, mostly for {slowest}; if that lasts, raise maxPauseSeconds",
             needed_ms.div_ceil(1_000)
@@ -54,6 +56,12 @@ pub(super) async fn time_the_drain<S: Site>(run: &Run<'_, S>, background: &Backg
         .await
         .ok_or_else(|| waits(too_long))??;
     Ok(site.now().boot_ms - begun_ms)
+}
+
+pub(super) async fn time_the_logs<S: Site>(run: &Run<'_, S>) -> Step<u64> {
+    let begun_ms = run.site.now().boot_ms;
+    query_log::check_sources(run.site, &run.record).await?;
+    Ok(run.site.now().boot_ms - begun_ms)
 }
 
 /// Syncs all replicas, counts the rows, and reads what the publication's admission reads.

@@ -5,7 +5,7 @@ use super::drain::send_queued_inserts;
 use super::pair::Pair;
 use super::pause::{self, waits};
 use super::query_log::HiddenChanges;
-use super::rehearsal::{Rehearsal, time_the_drain, time_the_seal};
+use super::rehearsal::{Rehearsal, time_the_drain, time_the_logs, time_the_seal};
 use super::site::Site;
 use super::survey::{Survey, survey};
 use super::together::within;
@@ -107,6 +107,7 @@ impl Steps {
     async fn rehearse<S: Site>(&mut self, run: &mut Run<'_, S>, survey: &Survey) -> Step<()> {
         let mut rehearsal = self.drain_and_catch_up(run, survey).await?;
         rehearsal.seal_ms = time_the_seal(run, &mut self.copier, &survey.method).await?;
+        rehearsal.log_ms = time_the_logs(run).await?;
         Ok(rehearsal.fits(run.request.max_pause_ms)?)
     }
 
@@ -143,7 +144,8 @@ impl Steps {
         let begun_ms = run.site.now().boot_ms;
         let ends = pairs.iter().map(|pair| pair.tables.old.ends.clone()).collect();
         self.copier.compare_history(run, &survey.method, &pairs, ends).await?;
-        Ok(Rehearsal { drain_ms, round_ms: round_ms + run.site.now().boot_ms - begun_ms, seal_ms: 0 })
+        let round_ms = round_ms + run.site.now().boot_ms - begun_ms;
+        Ok(Rehearsal { drain_ms, round_ms, ..Rehearsal::default() })
     }
 
     /// One round, and its time. It passes if that has caught up, and was short enough for a pause to hold another.

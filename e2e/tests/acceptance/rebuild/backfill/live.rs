@@ -1,6 +1,6 @@
-//! A backfill of `totals` while clients insert into `events`.
+//! A backfill of `totals` while clients change `events`.
 
-use crate::rebuild::faults::{kill_at, steps_of};
+use crate::rebuild::faults::{hide_before_the_pause, kill_at, steps_of, three_parts};
 use crate::stage::{SOON, Stage};
 use publication_e2e::poll::{Seen, eventually};
 use publication_e2e::writers::Writers;
@@ -12,6 +12,10 @@ const QUERY: &str = "SELECT toDate(at) AS day, count() AS hits, sum(id) AS ids F
 async fn prepare(s: &mut Stage) -> Result<()> {
     s.allow_rebuilds(|_| {}).await?;
     s.events().await?;
+    create_totals(s).await
+}
+
+async fn create_totals(s: &Stage) -> Result<()> {
     for table in ["totals", "totals__pub_new"] {
         s.merge_tree(
             table,
@@ -53,6 +57,19 @@ pub async fn under_writers(s: &mut Stage) -> Result<()> {
     s.rebuild_command(&["totals", "--backfill"], 0, &[&next, "has the rows of its views"]).await?;
     s.everywhere_gives("SELECT sum(hits) < 20000 FROM {db}.grand", "1").await?;
     judge(s, writers).await
+}
+
+/// The part comes back with a new block number, so its rows look like a new insert.
+// proves: Y-12
+pub async fn reattached_part(s: &mut Stage) -> Result<()> {
+    let part = three_parts(s, "", "SELECT 1").await?;
+    create_totals(s).await?;
+    let [detach, attach] =
+        ["DETACH", "ATTACH"].map(|verb| format!("ALTER TABLE {{db}}.events {verb} PART '{part}'"));
+    let spec = json!({"target": "totals", "candidate": "totals__pub_new", "backfill": {}});
+    hide_before_the_pause(s, spec, [&detach, &attach]).await?;
+    s.rebuild_is("outcome", "Succeeded").await?;
+    s.everywhere_gives("SELECT * FROM {db}.totals FINAL", &s.on_first(QUERY).await?).await
 }
 
 // proves: Y-12

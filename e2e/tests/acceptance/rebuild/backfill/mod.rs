@@ -27,6 +27,7 @@ pub const CASES: &[Case] = &[
     case("backfill_matches_the_views", 2, |s| Box::pin(matches_the_views(s))),
     case("backfill_beside_another_of_its_source", ONE_SERVER, |s| Box::pin(history::shared_source(s))),
     case("backfill_that_would_lose_history", ONE_SERVER, |s| Box::pin(history::lost(s))),
+    case("backfill_follows_a_reattached_part", ONE_SERVER, |s| Box::pin(live::reattached_part(s))),
     case("backfill_refusals", ONE_SERVER, |s| Box::pin(refusals::at_the_start(s))),
     case("backfill_failures", ONE_SERVER, |s| Box::pin(refusals::during_the_copy(s))),
     case("backfill_operator_killed_at_every_step", 2, |s| Box::pin(live::killed_at_every_step(s, None))),
