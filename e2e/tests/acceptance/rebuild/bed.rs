@@ -24,7 +24,9 @@ pub const SERVER_DOWN: &[Option<i32>] = &[None, Some(242)];
 
 const ASYNCHRONOUS: &[(&str, &str)] = &[("async_insert", "1"), ("wait_for_async_insert", "1")];
 pub const QUEUED: &[(&str, &str)] = &[("prefer_localhost_replica", "0")];
-const RESENT: &[(&str, &str)] = &[QUEUED[0], ("deduplicate_blocks_in_dependent_materialized_views", "1")];
+/// The test servers refuse an asynchronous insert that deduplicates in views.
+const RESENT: &[(&str, &str)] =
+    &[QUEUED[0], ("deduplicate_blocks_in_dependent_materialized_views", "1"), ("async_insert", "0")];
 
 impl Stage {
     /// Gives the present database a `rebuildUser`, with the grants that `grants` prints.
