@@ -32,6 +32,7 @@ pub mod rebuild {
     pub use crate::rebuild::Risk;
     pub use crate::rebuild::backfill::Feed;
     pub use crate::rebuild::backfill::history::{History, Loss, Total};
+    pub use crate::rebuild::backfill::losses::{Past, PastMutation};
     pub use crate::rebuild::chunk::{Chunk, Ranges, Slice};
     pub use crate::rebuild::identity::{Scan, Value};
     pub use crate::rebuild::mapping::{Inserted, Mapping, Source};

@@ -61,6 +61,18 @@ pub struct Look {
     pub failures: Vec<(String, ReadFailure)>,
 }
 
+impl Look {
+    /// Whether the table has none of these UUIDs on any replica of some group. Its Keeper path survives a DROP and a CREATE, and a
+    /// single new replica only fetches the rows of the others.
+    pub(crate) fn was_recreated(&self, name: &TableName, uuids: &BTreeSet<String>) -> bool {
+        let mut is_known: BTreeMap<String, bool> = BTreeMap::new();
+        for (server, table) in self.servers.iter().filter_map(|it| Some((it, it.named(name)?))) {
+            *is_known.entry(server.group_of(table)).or_default() |= uuids.contains(&table.uuid);
+        }
+        is_known.values().any(|is_known| !is_known)
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Server {
     pub uuid: ServerUuid,
@@ -104,6 +116,8 @@ pub struct Table {
     /// It rises with each mutation or patch that no rebuild has sent.
     pub foreign_mutation: u64,
     pub has_patches: bool,
+    /// One of the partitions from which a user has detached parts.
+    pub detached_partition: Option<String>,
     /// Active parts with rows, ordered by partition and block.
     pub parts: Vec<Part>,
     /// The block after each partition's last part, be that empty.
@@ -126,6 +140,9 @@ pub struct Part {
     pub expires_seconds: u64,
     /// A lightweight DELETE hides some of its rows.
     pub is_masked: bool,
+    pub is_merged: bool,
+    /// When an insert, a merge or a mutation wrote it.
+    pub written_seconds: u64,
 }
 
 /// While a part keeps these numbers, each of its rows keeps its offset.
@@ -158,6 +175,7 @@ impl Part {
 pub struct Mutation {
     pub command: String,
     /// It applies below these blocks. A table that is not replicated has one for all partitions, under an empty id.
+    /// Newer servers leave out the partitions whose rows cannot match.
     pub blocks: Ends,
 }
 
@@ -200,6 +218,7 @@ impl Table {
             mutating: false,
             foreign_mutation: 0,
             has_patches: false,
+            detached_partition: None,
             parts: Vec::new(),
             ends: Ends::new(),
             mutations: BTreeMap::new(),

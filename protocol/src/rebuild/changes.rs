@@ -9,6 +9,7 @@ use super::method::{Method, Unit};
 use crate::observation::rebuild::{Both, Ends, Mutation, Part, Table};
 use crate::record::rebuild::{Checkpoint, Group, Proved, Watermark};
 use crate::sql::marks::settings;
+use crate::sql::quoting::literal;
 use std::collections::BTreeSet;
 
 /// The default of `finished_mutations_to_keep`.
@@ -138,6 +139,19 @@ pub(crate) fn changed(group: &Group, old: &Table, before: Option<&Table>, now_se
     group.copied.iter().filter(has_changed).map(|(id, _)| id.clone()).collect()
 }
 
+/// The mutations that these partitions have got since their rows were copied.
+pub(crate) fn mutations_since<'a>(
+    group: &Group,
+    partitions: &Partitions,
+    all: &'a [Mutation],
+) -> Vec<&'a Mutation> {
+    all.iter().filter(|it| partitions.iter().any(|id| is_new_in(group, it, id))).collect()
+}
+
+fn is_new_in(group: &Group, mutation: &Mutation, id: &str) -> bool {
+    mutation.block(id) > Some(group.watermark(id).mutation)
+}
+
 /// DELETEs of the target that the candidate can repeat.
 #[derive(Debug)]
 pub(crate) struct Replay {
@@ -160,34 +174,48 @@ impl Replay {
         if method.sharding.is_some() || !method.views.is_empty() {
             return None;
         }
-        let is_new_in = |it: &Mutation, id: &String| it.block(id) > Some(group.watermark(id).mutation);
-        let new = Vec::from_iter(finished.iter().filter(|it| changed.iter().any(|id| is_new_in(it, id))));
+        let new = mutations_since(group, changed, finished);
         let kept =
             settings(&old.engine_full).get("finished_mutations_to_keep").and_then(|it| it.parse().ok());
         if new.is_empty() || new.len() >= kept.unwrap_or(MUTATIONS_KEPT) || old.may_have_patches() {
             return None;
         }
         // It would also delete the rows that were inserted after it.
-        let is_overtaken =
-            |it: &&Mutation| group.copied.iter().any(|(id, done)| it.block(id).unwrap_or(0) < done.end);
+        let is_overtaken = |it: &&Mutation| {
+            group.copied.iter().any(|(id, done)| it.block(id).is_some_and(|block| block < done.end))
+        };
         if new.iter().any(is_overtaken) {
             return None;
         }
         let conditions = new.iter().map(|it| Some(format!("({})", it.deletes()?)));
         let on_old = conditions.collect::<Option<Vec<_>>>()?.join(" OR ");
         let on_new = method.mapping.on_new(&on_old)?;
-        let condition = Both { old: on_old, new: on_new };
+        if !deletes_alike(method, &Both { old: on_old.clone(), new: on_new }) {
+            return None;
+        }
+        let each = new.iter().map(|it| in_its_partitions(group, method, it));
+        let condition = Both { old: on_old, new: each.collect::<Option<Vec<_>>>()?.join(" OR ") };
         let is_explained = |id: &&String| {
             let end = group.watermark(id).end;
             // A dropped partition looks like one that a DELETE has emptied, and so does a last part that later rows have cancelled.
             let remaining = if method.unit == Unit::Block { 0..end } else { end.saturating_sub(1)..end };
             let is_last =
-                |it: &&Mutation| is_new_in(it, id) && it.block(id) >= old.mutations.get(*id).copied();
+                |it: &&Mutation| is_new_in(group, it, id) && it.block(id) >= old.mutations.get(*id).copied();
             new.iter().any(is_last) && (end == 0 || !old.parts_in(id, &remaining).is_empty())
         };
         let explained = changed.iter().filter(is_explained).cloned().collect();
-        deletes_alike(method, &condition).then_some(Self { condition, explained })
+        Some(Self { condition, explained })
     }
+}
+
+/// The condition of a DELETE over the candidate's columns. In a partition where the DELETE has no block, rows that match are newer.
+fn in_its_partitions(group: &Group, method: &Method, delete: &Mutation) -> Option<String> {
+    let condition = method.mapping.on_new(&format!("({})", delete.deletes()?))?;
+    if group.copied.iter().all(|(id, done)| done.end == 0 || delete.block(id).is_some()) {
+        return Some(condition);
+    }
+    let ids = Vec::from_iter(delete.blocks.keys().map(|id| literal(id))).join(", ");
+    Some(format!("({condition} AND {} IN ({ids}))", method.old_partition.as_ref()?))
 }
 
 /// The two tables are at different points of their merges, so a condition must hold for all rows of an identity or for none.

@@ -9,7 +9,7 @@ const SET_TESTS: [&str; 8] =
     ["in", "notIn", "globalIn", "globalNotIn", "nullIn", "notNullIn", "globalNullIn", "globalNotNullIn"];
 
 /// Every word that is not the name of a function. Keywords and the parameters of lambdas are among them.
-pub(super) fn names(expression: &str) -> Vec<String> {
+pub(crate) fn names(expression: &str) -> Vec<String> {
     let tokens = tokenize(expression).unwrap_or_default();
     let name = |(at, token): (usize, &Token)| match token {
         Token::Word(name) | Token::Quoted(name) if tokens.get(at + 1) != Some(&Token::Symbol('(')) => {

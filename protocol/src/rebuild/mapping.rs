@@ -109,6 +109,12 @@ impl Mapping {
         self.on_old_within(expression, &self.new.columns)
     }
 
+    /// Every value that the candidate stores for a row of the target, defaults included.
+    pub fn stored_values(&self) -> Vec<String> {
+        let stored = self.new.columns.iter().filter(|it| it.is_stored());
+        stored.map(|it| self.on_old(&identifier(&it.name))).collect()
+    }
+
     fn on_old_within(&self, expression: &str, columns: &[Column]) -> String {
         let value = |column: &Column| match self.inserted(&column.name) {
             Some(inserted) => inserted.value(),

@@ -14,8 +14,9 @@ use crate::observation::rebuild::{Both, Table};
 use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::identity::ServerUuid;
 use crate::types::rule::Rule;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What the copy can tell apart in the target. If copied and uncopied rows meet in one unit, its partition is copied again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,6 +58,8 @@ pub struct Method {
     pub sharding: Option<Sharding>,
     /// Some server cannot read offsets while it hides the rows of a lightweight DELETE, so a query of offsets skips those itself.
     pub skips_deleted_rows: bool,
+    /// The copy turns these off. A server refuses a setting that it does not know, so each has its own list.
+    pub deduplication_settings: BTreeMap<ServerUuid, BTreeSet<String>>,
 }
 
 impl Method {
@@ -73,12 +76,18 @@ impl Method {
             history: None,
             sharding: None,
             skips_deleted_rows: false,
+            deduplication_settings: BTreeMap::new(),
         }
     }
 
-    pub(crate) fn adapt_to(&mut self, servers: &[Profile]) {
+    pub(crate) fn adapt_to(
+        &mut self,
+        servers: &[Profile],
+        deduplication_settings: &BTreeMap<ServerUuid, BTreeSet<String>>,
+    ) {
+        self.deduplication_settings.clone_from(deduplication_settings);
         self.skips_deleted_rows = servers.iter().any(|it| line(&it.version) < Some((25, 8)));
-        self.views.iter_mut().for_each(|view| view.adapt_to(servers));
+        self.views.iter_mut().for_each(|view| view.adapt_to(servers, deduplication_settings));
     }
 
     pub(crate) fn of(

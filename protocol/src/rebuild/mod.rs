@@ -4,7 +4,7 @@
 pub(crate) mod backfill;
 pub(crate) mod changes;
 pub(crate) mod chunk;
-mod expression;
+pub(crate) mod expression;
 pub(crate) mod identity;
 mod inserts;
 mod kafka;

@@ -91,6 +91,11 @@ impl Side {
         if table.keeper_path.as_ref().is_some_and(|path| !path.starts_with('/')) {
             return Err(refused("it uses an auxiliary Keeper, whose uncommitted blocks cannot be read"));
         }
+        if table.engine_full.is_empty() || table.create_query.is_empty() || structure.columns.is_empty() {
+            return Err(refused(
+                "the server hides its definition; grant SHOW COLUMNS on it to the operator's user",
+            ));
+        }
         let changes =
             "changes values over time, so no two tables can be compared; remove that TTL for the rebuild";
         let has = |tokens: &[Token], word: &str| tokens.contains(&Token::Word(word.into()));
@@ -98,6 +103,11 @@ impl Side {
             return Err(refused(&format!("a column's TTL {changes}")));
         }
         let engine = tokenize(&table.engine_full).unwrap_or_default();
+        if engine.windows(2).any(|it| it[0].is_word("UNIQUE") && it[1].is_word("KEY")) {
+            return Err(refused(
+                "it has a UNIQUE KEY, with which the copy can neither follow nor delete rows; stop the writers and use publish",
+            ));
+        }
         let rules = engine.iter().position(|it| *it == Token::Word("TTL".into())).map(|at| &engine[at + 1..]);
         let rules = rules.and_then(|rest| rest.split(|it| it.is_word("SETTINGS")).next()).unwrap_or_default();
         if has(rules, "GROUP") {
@@ -124,7 +134,7 @@ impl Side {
         })
     }
 
-    pub(super) fn column(&self, name: &str) -> Option<&Column> {
+    pub(crate) fn column(&self, name: &str) -> Option<&Column> {
         self.columns.iter().find(|it| it.name == name)
     }
 

@@ -1,14 +1,18 @@
 //! Y-2: whether a server has room for the copy, and can drop the old table later.
 
+use crate::admission::preflight::versions::line;
 use crate::observation::rebuild::Both;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 
+const MUTATES_PLAIN_REWRITABLE_FROM: (u32, u32) = (26, 11);
+
 /// Of one server. Bytes are those on disk.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Storage {
     pub server: String,
+    pub version: String,
     /// Of the candidate's storage policy, in their order.
     pub volumes: Vec<Volume>,
     pub target_bytes: u64,
@@ -21,15 +25,31 @@ pub struct Volume {
     pub name: String,
     pub free: u64,
     pub used: Both<u64>,
+    /// One of its disks has the metadata type `plain_rewritable`.
+    pub is_plain_rewritable: bool,
 }
 
 impl Storage {
+    /// After any interruption, the copy deletes its unproved rows with a mutation.
+    pub(crate) fn check_mutations(&self) -> Result<(), Finding> {
+        if line(&self.version) >= Some(MUTATES_PLAIN_REWRITABLE_FROM)
+            || !self.volumes.iter().any(|it| it.is_plain_rewritable)
+        {
+            return Ok(());
+        }
+        let message = format!(
+            "candidate: it is on a plain_rewritable disk of {}, where ClickHouse before 26.11 cannot run the copy's DELETE; use another disk, or upgrade",
+            self.server
+        );
+        Err(Rule::Y2.blocks(ErrorCode::CandidateInvalid, message))
+    }
+
     /// Each volume needs room for what the target has on it, and the first also for what the target has on other disks.
     pub(crate) fn check_room(&self) -> Result<(), Finding> {
         let mut elsewhere = self.target_bytes.saturating_sub(self.volumes.iter().map(|it| it.used.old).sum());
         let uncopied =
             with_margin(self.target_bytes).saturating_sub(self.volumes.iter().map(|it| it.used.new).sum());
-        for Volume { name, free, used } in &self.volumes {
+        for Volume { name, free, used, .. } in &self.volumes {
             let share = with_margin(used.old + std::mem::take(&mut elsewhere));
             let needed = share.saturating_sub(used.new).min(uncopied);
             if needed > *free {

@@ -231,6 +231,7 @@ impl Servers {
                     .collect()
             }
             Question::Trial(_) => Vec::new(),
+            Question::Call(function) if function == "now" => return Err(704),
             _ => {
                 panic!("two plain tables need no {question:?}")
             }

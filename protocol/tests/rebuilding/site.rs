@@ -19,9 +19,9 @@ use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
     Background, Both, Change, Column, Description, Effort, Logged, Look, LookAsk, Method, Mutation, Order,
-    Part, Question, Server, Site, Statement, Structure, Table, Tally, View, Writer, Writes,
+    Part, Past, Question, Server, Site, Statement, Structure, Table, Tally, View, Writer, Writes,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 /// Section K leaves out an ALTER that arrives later than this after its permit has expired.
@@ -266,8 +266,16 @@ impl Site for Ports {
         found.ok_or_else(|| read_failure("h1", ReadFailure::Unavailable))
     }
 
-    async fn writers(&self, _: &[TableName]) -> Result<Option<Vec<Writer>>, Finding> {
+    async fn writers(&self, _: &[TableName]) -> Result<Option<Vec<(Writer, String)>>, Finding> {
         Ok(Some(Vec::new()))
+    }
+
+    async fn past(&self, _: &ServerUuid, view: &TableName, _: &Table, _: &Table) -> Result<Past, Finding> {
+        panic!("only a backfill reads the past of {view:?}")
+    }
+
+    async fn paused_tables(&self) -> Result<BTreeSet<TableName>, Finding> {
+        Ok(BTreeSet::new())
     }
 
     async fn has_backlog(&self) -> Result<bool, Finding> {

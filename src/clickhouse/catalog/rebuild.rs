@@ -9,7 +9,7 @@ use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{Look, LookAsk, Part, Server, Table};
 use std::time::Duration;
 
-type PartRow = (String, String, String, u64, u64, u64, u64, u64, u64, u64, u8);
+type PartRow = (String, String, String, u64, u64, u64, u64, u64, u64, u64, u8, u64, u64);
 
 const HURRIED: Duration = Duration::from_secs(3);
 
@@ -32,6 +32,7 @@ async fn one(connection: &Connection, endpoint: &Endpoint, ask: &LookAsk) -> Res
     let paths: Vec<(String, String, String)> = stack.rows()?;
     let parts: Vec<PartRow> = stack.rows()?;
     let mutations: Vec<(String, String, u8, u64)> = stack.rows()?;
+    let detached: Vec<(String, String, String)> = stack.rows()?;
     let table = |(database, name, uuid, engine, engine_full, create_query): (String, String, _, _, _, _)| {
         let is_own = |of: &String, table: &String| *of == database && *table == name;
         let mutations = mutations.iter().find(|(of, table, ..)| is_own(of, table));
@@ -44,6 +45,10 @@ async fn one(connection: &Connection, endpoint: &Endpoint, ask: &LookAsk) -> Res
             in_replicated_database: replicated.iter().any(|it| it.0 == database),
             mutating: mutations.is_some_and(|(.., all_done, _)| *all_done == 0),
             foreign_mutation: mutations.map_or(0, |(.., foreign)| *foreign),
+            detached_partition: detached
+                .iter()
+                .find(|(of, table, _)| is_own(of, table))
+                .map(|(.., id)| id.clone()),
             ..Table::named(TableName { database: database.clone(), table: name.clone() })
         };
         for (
@@ -58,6 +63,8 @@ async fn one(connection: &Connection, endpoint: &Endpoint, ask: &LookAsk) -> Res
             checksum,
             expires_seconds,
             masked,
+            level,
+            written_seconds,
         ) in parts.iter().filter(|(of, table, ..)| is_own(of, table)).cloned()
         {
             table.add_part(
@@ -70,6 +77,8 @@ async fn one(connection: &Connection, endpoint: &Endpoint, ask: &LookAsk) -> Res
                     checksum,
                     expires_seconds,
                     is_masked: masked != 0,
+                    is_merged: level > 0,
+                    written_seconds,
                 },
                 version,
             );

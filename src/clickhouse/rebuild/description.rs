@@ -7,7 +7,7 @@ use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
     Both, Column, Description, Profile, Storage, Structure, Volume,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Leaves the row policies in the stack.
 pub(super) fn of(
@@ -21,13 +21,15 @@ pub(super) fn of(
     let both = Both { old: &both.old, new: &both.new };
     let storage = storage(stack, both.map(|it| &it.table), endpoint)?;
     let ignores_view_errors = stack.rows::<(u8,)>()? != [(0,)];
+    let deduplication_settings = stack.rows()?.into_iter().map(|(name,)| name).collect();
     Ok(Description {
         profiles: vec![Profile { version: stack.version.clone(), ignores_view_errors }],
         structures: both.map(structure),
         others: others.iter().map(structure).collect(),
         aggregates: stack.rows()?.into_iter().map(|(name,)| name).collect(),
         storage: [(stack.server.clone(), storage)].into(),
-        hides_rows: false,
+        filtered: BTreeSet::new(),
+        deduplication_settings: [(stack.server.clone(), deduplication_settings)].into(),
     })
 }
 
@@ -53,7 +55,8 @@ fn structures(stack: &mut Stack) -> Result<BTreeMap<TableName, Structure>, ReadF
 
 fn storage(stack: &mut Stack, tables: Both<&String>, endpoint: &Endpoint) -> Result<Storage, ReadFailure> {
     let used: Vec<(String, String, u64)> = stack.rows()?;
-    let free: BTreeMap<String, u64> = stack.rows::<(_, _)>()?.into_iter().collect();
+    let all_disks: Vec<(String, u64, String)> = stack.rows()?;
+    let free = BTreeMap::from_iter(all_disks.iter().map(|(name, free, _)| (name.clone(), *free)));
     let mut volumes: Vec<(u64, String, Vec<String>)> = stack.rows()?;
     volumes.sort();
     let (drop_bytes_max,) = stack.rows()?.pop().unwrap_or_default();
@@ -65,9 +68,13 @@ fn storage(stack: &mut Stack, tables: Both<&String>, endpoint: &Endpoint) -> Res
         // Object storage reports the largest number.
         free: disks.iter().filter_map(|disk| free.get(disk).copied()).fold(0, u64::saturating_add),
         used: tables.map(|table| used_on(table, &disks)),
+        is_plain_rewritable: all_disks
+            .iter()
+            .any(|(disk, _, kind)| disks.contains(disk) && kind == "PlainRewritable"),
     };
     Ok(Storage {
         server: endpoint.label().to_owned(),
+        version: stack.version.clone(),
         volumes: volumes.into_iter().map(volume).collect(),
         target_bytes: used_on(tables.old, &Vec::from_iter(free.keys().cloned())),
         drop_bytes_max,

@@ -27,12 +27,12 @@ use publication_protocol::identity::{Names, Random, ServerUuid};
 use publication_protocol::ports::{Catalog, ControlTable, Ddl, Environment, ReadFailure, Silence};
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
-    Background, Both, Change, Column, Description, Effort, Logged, Method, Mutation, Order, QUERY_PREFIX,
-    Question, Site, Statement, Tally, View, Writer, Writes,
+    Background, Both, Change, Column, Description, Effort, Logged, Method, Mutation, Order, Past,
+    PastMutation, QUERY_PREFIX, Question, Site, Statement, Table, Tally, View, Writer, Writes,
 };
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -42,6 +42,9 @@ const LONG: Duration = Duration::from_secs(7 * 86_400);
 const ALTER_WAIT: Duration = Duration::from_secs(10);
 /// The server itself gives up after this time.
 const FLUSH_WAIT: Duration = Duration::from_secs(180);
+
+const BAD_ARGUMENTS: u32 = 36;
+const SYNTAX_ERROR: u32 = 62;
 
 /// The servers of one pass.
 pub(crate) struct Servers<'a> {
@@ -56,6 +59,8 @@ pub(crate) struct Servers<'a> {
     pub(crate) shows_the_pause: &'a (dyn Fn() -> bool + Sync),
     pub(crate) is_interrupted: &'a (dyn Fn() -> bool + Sync),
 }
+
+type WriterRow = (String, String, String, String, u8, u8, u8, u8, String);
 
 #[derive(Row, Deserialize)]
 struct TallyRow {
@@ -160,7 +165,9 @@ impl Servers<'_> {
         let both = Both { old: &names.target, new: &names.candidate }
             .map(|it| TableName { database: names.database.clone(), table: it.clone() });
         let all = [&[both.old.clone(), both.new.clone()], others].concat();
-        let mut stack = Stack::read(&self.connection, endpoint, &sql::describe(names, &all)).await?;
+        let mut stack =
+            Stack::read(&self.connection, endpoint, &sql::describe(names, &all, &pinned::DEDUPLICATION))
+                .await?;
         let mut found = description::of(&mut stack, &both, others, endpoint)?;
         let policies: Vec<(String, String)> = stack.rows()?;
         for name in all.iter().filter(|it| **it != both.new) {
@@ -173,39 +180,43 @@ impl Servers<'_> {
                 hides_rows = hides_rows
                     && !self.tallies(endpoint, &query, Effort::default(), &unmasked).await?.is_empty();
             }
-            found.hides_rows |= hides_rows;
+            found.filtered.extend(hides_rows.then(|| name.clone()));
         }
         Ok(found)
     }
 
-    /// The rows of each server. None if it has no query log.
+    /// None if the server has no query log.
+    async fn logged_at<T: DeserializeOwned>(
+        &self,
+        endpoint: &Endpoint,
+        read: Inner,
+    ) -> Result<Option<Vec<T>>, Finding> {
+        if self.rows::<(String,)>(endpoint, sql::has_query_log()).await?.1.is_empty() {
+            return Ok(None);
+        }
+        Ok(Some(self.rows(endpoint, read).await?.1))
+    }
+
+    /// The same for each server.
     async fn logged<T: DeserializeOwned>(
         &self,
         read: impl Fn() -> Inner,
     ) -> Result<Vec<Option<Vec<T>>>, Finding> {
-        let at = |(endpoint, read)| async move {
-            if self.rows::<(String,)>(endpoint, sql::has_query_log()).await?.1.is_empty() {
-                return Ok(None);
-            }
-            Ok(Some(self.rows(endpoint, read).await?.1))
-        };
-        let reads = Vec::from_iter(self.connection.endpoints().iter().map(|endpoint| (endpoint, read())));
-        try_join_all(reads.into_iter().map(at)).await
+        let reads = self.connection.endpoints().iter().map(|endpoint| self.logged_at(endpoint, read()));
+        try_join_all(Vec::from_iter(reads)).await
     }
 
     async fn send_one(&self, order: &Order) -> LocalOutcome {
         let (user, timeouts) = (self.user.as_ref(), self.connection.timeouts());
-        let on = |name: &'static str, on: bool| (name, u8::from(on).to_string());
         let mut all = settings::read(LONG, timeouts.ddl_wait);
         all.push(("query_id", order.query_id.clone()));
         let (connection, statement, limit) = match &order.statement {
             Statement::Set { table, mark, value } => {
-                // In a `Replicated` database, a replica that is down must not delay the others.
-                all = vec![("query_id", order.query_id.clone()), on("distributed_ddl_task_timeout", false)];
+                all = [vec![("query_id", order.query_id.clone())], pinned::altering()].concat();
                 (Some(self.connection.as_ref()), sql::set(table, *mark, value.as_deref()), ALTER_WAIT)
             }
             Statement::Rows { method, change: Change::Copy { chunk, effort }, until_seconds } => {
-                all.extend(pinned::copying(method, *effort, &order.query_id));
+                all.extend(pinned::copying(method, *effort, &order.server));
                 (user, rows::copy(method, chunk, *until_seconds), LONG)
             }
             Statement::Rows { method, change: Change::Delete(deletion), until_seconds } => {
@@ -215,7 +226,7 @@ impl Servers<'_> {
             Statement::Flush(table) => (user, sql::flush(table), FLUSH_WAIT),
             // Unlike KILL QUERY, taking over the query's id needs no grant.
             Statement::Kill(query_id) => {
-                all = vec![("query_id", query_id.clone()), on("replace_running_query", true)];
+                all = vec![("query_id", query_id.clone()), ("replace_running_query", "1".to_owned())];
                 (user, super::sql::identity().here(), ALTER_WAIT)
             }
         };
@@ -271,7 +282,8 @@ impl Site for Servers<'_> {
         let together = |mut first: Description, other: Description| {
             first.profiles.extend(other.profiles);
             first.storage.extend(other.storage);
-            first.hides_rows |= other.hides_rows;
+            first.filtered.extend(other.filtered);
+            first.deduplication_settings.extend(other.deduplication_settings);
             first
         };
         Ok(all.into_iter().reduce(together).unwrap_or_default())
@@ -279,9 +291,16 @@ impl Site for Servers<'_> {
 
     async fn flush_logs(&self) -> Vec<(String, LocalOutcome)> {
         join_all(self.connection.endpoints().iter().map(|endpoint| async move {
-            let sent =
-                self.connection.one_shot(endpoint, &sql::flush_logs(), Vec::new(), FLUSH_WAIT, None).await;
-            (endpoint.label().to_owned(), super::ddl::local::outcome(&sent.0))
+            let flush = |statement: Sql| async move {
+                let sent = self.connection.one_shot(endpoint, &statement, Vec::new(), FLUSH_WAIT, None).await;
+                super::ddl::local::outcome(&sent.0)
+            };
+            let outcome = match flush(sql::flush_query_log()).await {
+                // 24.8 cannot flush a single log, and a server refuses one that it does not write.
+                LocalOutcome::Failed(SYNTAX_ERROR | BAD_ARGUMENTS) => flush(sql::flush_all_logs()).await,
+                outcome => outcome,
+            };
+            (endpoint.label().to_owned(), outcome)
         }))
         .await
     }
@@ -315,23 +334,46 @@ impl Site for Servers<'_> {
         Ok(rows.into_iter().map(mutation).collect())
     }
 
-    async fn writers(&self, tables: &[TableName]) -> Result<Option<Vec<Writer>>, Finding> {
-        let writer = |(user, database, head, function, unwaited, ignores, queues, strict): (
-            _,
-            _,
-            _,
-            _,
-            u8,
-            u8,
-            u8,
-            u8,
-        )| Writer {
-            query: RunningQuery { id: String::new(), user, database, head, function },
-            unwaited: unwaited != 0,
-            ignores_view_errors: ignores != 0,
-            queues_all_shards: queues != 0,
-            refuses_unknown_fields: strict != 0,
-        };
+    async fn past(
+        &self,
+        server: &ServerUuid,
+        view: &TableName,
+        source: &Table,
+        target: &Table,
+    ) -> Result<Past, Finding> {
+        let endpoint = self.endpoint(server).await?;
+        let mut stack = self.stack(endpoint, &sql::past::reads(view, source, target)).await?;
+        let mut past = past_of(&mut stack).map_err(|failure| read_failure(endpoint.label(), failure))?;
+        if target.keeper_path.is_none() {
+            let logged = self.logged_at(endpoint, sql::past::logged_creation(&target.name)).await?;
+            (past.target_seconds,) = logged.and_then(|mut rows| rows.pop()).unwrap_or_default();
+        }
+        Ok(past)
+    }
+
+    async fn paused_tables(&self) -> Result<BTreeSet<TableName>, Finding> {
+        let reads =
+            self.connection.endpoints().iter().map(|endpoint| self.rows(endpoint, sql::paused_tables()));
+        let each = try_join_all(Vec::from_iter(reads)).await?.into_iter().flat_map(|(_, rows)| rows);
+        Ok(each.map(|(database, table)| TableName { database, table }).collect())
+    }
+
+    async fn writers(&self, tables: &[TableName]) -> Result<Option<Vec<(Writer, String)>>, Finding> {
+        let recent = self.logged::<(String,)>(sql::logs_queries).await?;
+        if recent.iter().any(|rows| rows.as_ref().is_none_or(Vec::is_empty)) {
+            return Ok(None);
+        }
+        let writer =
+            |(user, database, head, function, unwaited, ignores, queues, strict, zone): WriterRow| {
+                let writer = Writer {
+                    query: RunningQuery { id: String::new(), user, database, head, function },
+                    unwaited: unwaited != 0,
+                    ignores_view_errors: ignores != 0,
+                    queues_all_shards: queues != 0,
+                    refuses_unknown_fields: strict != 0,
+                };
+                (writer, zone)
+            };
         let each: Option<Vec<_>> = self.logged(|| sql::writers(tables)).await?.into_iter().collect();
         Ok(each.map(|all| all.into_iter().flatten().map(writer).collect()))
     }
@@ -388,15 +430,17 @@ impl Site for Servers<'_> {
         effort: Effort,
     ) -> Result<Vec<Tally>, u32> {
         let endpoint = self.connection.endpoint_of(server).await.ok_or(0_u32)?;
-        let more: &[_] = if matches!(question, Question::Trial(_) | Question::Call(_)) {
-            &pinned::DETERMINISTIC
-        } else if method.skips_deleted_rows {
-            // It allows a SETTINGS clause, and still no write.
-            &[("readonly", "2")]
-        } else {
-            &[]
+        let mut more = match &question {
+            Question::Trial(_) | Question::Call(_) => pinned::DETERMINISTIC.to_vec(),
+            // With one thread, aggregates get their rows in the same order each time.
+            Question::InZone { zone, .. } => vec![("session_timezone", zone.as_str()), ("max_threads", "1")],
+            _ => Vec::new(),
         };
-        self.tallies(endpoint, &rows::ask(method, server, &question), effort, more).await.map_err(code)
+        if method.skips_deleted_rows && !matches!(question, Question::Trial(_) | Question::Call(_)) {
+            // It allows a SETTINGS clause, and still no write.
+            more.push(("readonly", "2"));
+        }
+        self.tallies(endpoint, &rows::ask(method, server, &question), effort, &more).await.map_err(code)
     }
 
     async fn count(&self, server: &ServerUuid, table: &TableName) -> Result<u64, u32> {
@@ -424,6 +468,19 @@ impl Site for Servers<'_> {
     fn is_interrupted(&self) -> bool {
         (self.is_interrupted)()
     }
+}
+
+fn past_of(stack: &mut Stack) -> Result<Past, ReadFailure> {
+    let (view_seconds,) = stack.rows()?.pop().unwrap_or_default();
+    let mutation = |(seconds, deletes, blocks): (u64, u8, Vec<u64>)| PastMutation {
+        seconds,
+        deletes: deletes != 0,
+        blocks,
+    };
+    let mutations = stack.rows()?.into_iter().map(mutation).collect();
+    let (target_seconds, target_zxid) = stack.rows()?.pop().unwrap_or_default();
+    let partitions = stack.rows::<(String, u64)>()?.into_iter().collect();
+    Ok(Past { view_seconds, target_seconds, target_zxid, mutations, partitions })
 }
 
 /// The server's error code, or 0.

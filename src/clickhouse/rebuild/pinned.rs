@@ -1,6 +1,7 @@
 //! Y-2: the settings of a rebuild's statements. Neither their result nor their memory depends on the profile or on the server's cores.
 
 use crate::clickhouse::transport::heartbeat;
+use publication_protocol::identity::ServerUuid;
 use publication_protocol::unstable::rebuild::{Effort, Method};
 
 type Settings = Vec<(&'static str, String)>;
@@ -20,6 +21,9 @@ pub(super) const DETERMINISTIC: [(&str, &str); 5] = [
     ("query_cache_min_query_duration", "86400000"),
     ("query_cache_nondeterministic_function_handling", "throw"),
 ];
+
+/// On the servers that have them, these override `insert_deduplicate`.
+pub(super) const DEDUPLICATION: [&str; 2] = ["deduplicate_insert", "deduplicate_insert_select"];
 
 fn numbers(all: &[(&'static str, u64)]) -> Settings {
     all.iter().map(|(name, value)| (*name, value.to_string())).collect()
@@ -54,7 +58,7 @@ pub(super) fn reading(effort: Effort) -> Settings {
     all
 }
 
-pub(super) fn copying(method: &Method, effort: Effort, query_id: &str) -> Settings {
+pub(super) fn copying(method: &Method, effort: Effort, server: &ServerUuid) -> Settings {
     let mut all = reading(effort);
     all.extend(numbers(&[
         ("max_insert_threads", if method.is_ordered() { 1 } else { halved(INSERT_THREADS, effort) }),
@@ -81,9 +85,21 @@ pub(super) fn copying(method: &Method, effort: Effort, query_id: &str) -> Settin
             ("async_insert", 0),
         ]));
     }
-    // `deduplicate_insert_select` overrides `insert_deduplicate`, and older servers refuse it. No two statements share this token.
-    all.push(("insert_deduplication_token", query_id.to_owned()));
+    let is_known =
+        |name: &&str| method.deduplication_settings.get(server).is_some_and(|its| its.contains(*name));
+    all.extend(DEDUPLICATION.into_iter().filter(is_known).map(|name| (name, "disable".to_owned())));
     all
+}
+
+pub(super) fn altering() -> Settings {
+    numbers(&[
+        // In a `Replicated` database, a replica that is down must not delay the others.
+        ("distributed_ddl_task_timeout", 0),
+        // An ALTER checks the whole definition again, and its author may have needed these.
+        ("allow_suspicious_ttl_expressions", 1),
+        ("allow_suspicious_primary_key", 1),
+        ("allow_suspicious_indices", 1),
+    ])
 }
 
 pub(super) fn deleting() -> Settings {

@@ -31,6 +31,8 @@ pub(super) async fn audit<S: Site>(run: &mut Run<'_, S>, before: &Look) -> Step<
     let has_lost_a_part = HiddenChanges::read(run.site, record).await?.fail_the_audit(record);
     let tables = old(&look);
     let was_altered = tables.iter().any(|(_, table)| !record.designs.contains(&table.design()));
+    let has_lost_a_part =
+        has_lost_a_part || tables.iter().any(|(_, table)| table.detached_partition.is_some());
     let mut late_rows = (has_lost_a_part || was_altered).then_some(0);
     let mut late_blocks = BTreeMap::new();
     for group in &record.groups {

@@ -7,7 +7,7 @@ use crate::rebuild::chunk::Chunk;
 use crate::rebuild::mapping::{Inserted, Source, invalid_expression};
 use crate::rebuild::method::Method;
 use crate::types::code::ErrorCode;
-use crate::types::finding::Finding;
+use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
 use crate::types::server_error::server_error;
 
@@ -17,8 +17,15 @@ const ROW_ERRORS: &[u32] = &[
     6, 26, 27, 36, 38, 41, 43, 48, 53, 69, 70, 72, 117, 130, 131, 153, 349, 376, 395, 407, 467, 469, 675,
     676, 691,
 ];
-/// No answer, or the error of a server that is busy or stopping.
-const TRANSIENT: &[u32] = &[0, 159, 202, 209, 210, 236, 241, 242, 394, 439, 999];
+/// No answer, or the error of a server that is busy, starting or stopping, or has lost Keeper or another server.
+const TRANSIENT: &[u32] = &[
+    0, 32, 159, 198, 201, 202, 209, 210, 216, 225, 236, 241, 242, 279, 319, 341, 394, 439, 473, 517, 519,
+    529, 571, 667, 692, 722, 999, 1000,
+];
+/// The table was renamed, exchanged or dropped just now. The next look shows what became of it.
+const MOVED: &[u32] = &[60, 81, 218, 741];
+
+pub(super) const SEE_THE_LOG: &str = "The server's message is in system.query_log, under a query_id that begins with chpub1-rebuild-. The rebuild continues when the cause is fixed.";
 
 pub(super) fn is_about_a_row(code: u32) -> bool {
     code >= MISFIT || ROW_ERRORS.contains(&code)
@@ -40,7 +47,21 @@ pub(super) fn done(what: &str, server: &str, outcome: LocalOutcome) -> Result<()
     result_of(outcome).map_err(|code| refused(what, server, code))
 }
 
+/// An error that the same statement would get again blocks the rebuild.
 pub(super) fn refused(what: &str, server: &str, code: u32) -> Finding {
+    match retried(what, server, code) {
+        why if why.severity == Severity::Block || is_transient(code) || MOVED.contains(&code) => why,
+        _ => Rule::Y2
+            .blocks(
+                ErrorCode::CapabilityMissing,
+                format!("{what} failed on {server} with {}", server_error(code)),
+            )
+            .remedied(SEE_THE_LOG),
+    }
+}
+
+/// Only a missing right blocks it.
+pub(super) fn retried(what: &str, server: &str, code: u32) -> Finding {
     let said = format!("{what} failed on {server} with {}", server_error(code));
     match code {
         0 => Rule::B2
@@ -49,7 +70,7 @@ pub(super) fn refused(what: &str, server: &str, code: u32) -> Finding {
             "The profiles of the rebuildUser and of the operator's user must allow changing settings.",
         ),
         497 | 516 => Rule::Y1.blocks(ErrorCode::AccessDenied, said).remedied(
-            "Create the rebuildUser and run the statements that `grants` prints, on every replica. Add --backfill or --rebalance for those.",
+            "Create the rebuildUser and run the statements that `grants` prints, on every replica. Add --backfill or --rebalance for those. If a TTL or a default reads a dictionary, that user and the operator's need dictGet on it.",
         ),
         _ => Rule::Y2.waits(ErrorCode::EndpointUnavailable, format!("{said}; retrying")),
     }

@@ -13,6 +13,7 @@ use crate::observation::unread::read_failures;
 use crate::record::rebuild::{Ending, Rebuild, Stage};
 use crate::record::{self, FullRecord, FullSlot};
 use crate::sql::marks::Mark;
+use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::identity::target_key;
 use crate::types::phase::Phase;
@@ -22,6 +23,8 @@ use crate::types::rule::Rule;
 const WATCH_MS: u64 = 3_000;
 const LATE_POLL_MS: u64 = 250;
 const PAUSES_KEPT: usize = 16;
+/// The status has room for few warnings.
+const COPIES_NAMED: usize = 5;
 
 /// What the target's record says of the rebuild's publication.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -106,8 +109,25 @@ pub(super) async fn lift<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Wri
     if run.record.stage == Stage::Ended {
         return Ok(());
     }
+    warn_of_copied_pauses(run).await?;
     run.record.stage = if run.record.ending.is_some() { Stage::Ended } else { Stage::Proved };
     run.save().await
+}
+
+/// `CREATE TABLE … AS` a paused table copies its settings. The rebuild may have no rights on that table, so it only names it.
+async fn warn_of_copied_pauses<S: Site>(run: &mut Run<'_, S>) -> Step<()> {
+    if run.record.pauses_ms.is_empty() || run.record.ending.is_none() {
+        return Ok(());
+    }
+    let paused = run.site.paused_tables().await?;
+    // Otherwise the paused tables may be those of the other rebuild, which names the rest when it ends.
+    if run.journal.turn().await?.1.is_none() {
+        let resets = Mark::ALL.map(Mark::setting).join(", ");
+        run.view.warnings.extend(paused.iter().take(COPIES_NAMED).map(|TableName { database, table }| {
+            format!("{database}.{table} was created from a paused table, and refuses inserts until you run on every replica: ALTER TABLE … RESET SETTING {resets}")
+        }));
+    }
+    Ok(())
 }
 
 async fn stop_copies<S: Site>(run: &Run<'_, S>) -> Step<()> {

@@ -6,6 +6,7 @@
 
 mod audit;
 mod copy;
+mod determinism;
 mod drain;
 mod failure;
 mod journal;

@@ -58,7 +58,12 @@ impl<'a> Pair<'a> {
             Stop::Fail(Rule::Y3.blocks(ErrorCode::IdentityDrift, message))
         };
         let pairs = Self::all(&record.names, look)?;
-        if pairs.iter().any(|pair| record.groups.iter().all(|group| group.tables != pair.group())) {
+        let is_new = |pair: &Self| record.groups.iter().all(|group| group.tables != pair.group());
+        let was_recreated = |Pair { tables, .. }: &Self| {
+            look.was_recreated(&tables.old.name, &record.uuids.old)
+                || look.was_recreated(&tables.new.name, &record.uuids.new)
+        };
+        if pairs.iter().any(is_new) || pairs.first().is_some_and(was_recreated) {
             return Err(changed("the target or the candidate was replaced, or a shard was added,"));
         }
         if pairs.iter().any(|pair| pair.tables.map(Table::definition) != record.definitions) {
@@ -88,6 +93,18 @@ impl<'a> Pair<'a> {
 
     pub(super) fn candidate(&self) -> (&'a Server, &'a Table) {
         (self.server, self.tables.new)
+    }
+
+    /// Y-3: after the switch, an ATTACH would find no such part, and the rows would expire with the old table.
+    pub(super) fn detached_parts(&self) -> Option<Finding> {
+        let id = self.tables.old.detached_partition.as_ref()?;
+        let message = format!(
+            "target: it has detached parts on {}, such as those of partition {id}, and they would stay with the old table",
+            self.server.label
+        );
+        Some(Rule::Y3.blocks(ErrorCode::TargetInvalid, message).remedied(
+            "system.detached_parts lists them. Run ALTER TABLE … ATTACH PARTITION ID, or DROP DETACHED PARTITION ID on each replica, and the rebuild continues.",
+        ))
     }
 
     /// Y-3: the switch must not undo a setting or a comment that the target has got since the start.

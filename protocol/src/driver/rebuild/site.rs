@@ -4,7 +4,8 @@ use super::View;
 use crate::admission::activity::{ActivityAnswer, RunningQuery};
 use crate::authority::local::LocalOutcome;
 use crate::driver::ports::{Catalog, ControlTable, Environment};
-use crate::observation::rebuild::{Both, Ends, Look, LookAsk, Mutation};
+use crate::observation::rebuild::{Both, Ends, Look, LookAsk, Mutation, Table};
+use crate::rebuild::backfill::losses::Past;
 use crate::rebuild::chunk::{Chunk, Ranges};
 use crate::rebuild::identity::Scan;
 use crate::rebuild::method::Method;
@@ -43,7 +44,7 @@ pub trait Site: Environment + Sync {
         server: &ServerUuid,
         query: &str,
     ) -> impl Future<Output = Result<Vec<Column>, u32>> + Send;
-    /// `SYSTEM FLUSH LOGS` on every server, with the name of each.
+    /// Flushes the query log on every server, with the name of each.
     fn flush_logs(&self) -> impl Future<Output = Vec<(String, LocalOutcome)>> + Send;
     /// Y-3: the logged statements since this time that kill a mutation, or that mention the target or a source and move parts
     /// or end its numbering.
@@ -59,11 +60,21 @@ pub trait Site: Environment + Sync {
         server: &ServerUuid,
         table: &TableName,
     ) -> impl Future<Output = Result<Vec<Mutation>, Finding>> + Send;
-    /// Y-9: recent inserts that name one of the tables. None if a server has no query log.
+    /// Y-13: what one server still shows of the past of a view, of its source and of the target.
+    fn past(
+        &self,
+        server: &ServerUuid,
+        view: &TableName,
+        source: &Table,
+        target: &Table,
+    ) -> impl Future<Output = Result<Past, Finding>> + Send;
+    /// Y-6: the tables that have the mark of a pause, in every database of every server.
+    fn paused_tables(&self) -> impl Future<Output = Result<BTreeSet<TableName>, Finding>> + Send;
+    /// Y-9: recent inserts that name one of the tables, each with its time zone. None if a server logs no queries.
     fn writers(
         &self,
         tables: &[TableName],
-    ) -> impl Future<Output = Result<Option<Vec<Writer>>, Finding>> + Send;
+    ) -> impl Future<Output = Result<Option<Vec<(Writer, String)>>, Finding>> + Send;
     /// Y-4: whether the DDL queue has an unfinished entry.
     fn has_backlog(&self) -> impl Future<Output = Result<bool, Finding>> + Send;
     /// Y-4.
@@ -121,8 +132,10 @@ pub struct Description {
     /// The aggregate functions in lower case, if there are other tables.
     pub aggregates: BTreeSet<String>,
     pub storage: BTreeMap<ServerUuid, Storage>,
-    /// A row policy hides rows of the target, or of another table, from the user that copies them.
-    pub hides_rows: bool,
+    /// The tables of which a row policy hides rows from the user that copies them.
+    pub filtered: BTreeSet<TableName>,
+    /// The settings with which each server would deduplicate an insert despite `insert_deduplicate = 0`.
+    pub deduplication_settings: BTreeMap<ServerUuid, BTreeSet<String>>,
 }
 
 /// Statements in a query log that differ only in their values.
@@ -159,6 +172,12 @@ pub enum Question {
     Call(String),
     /// Y-13: a row for each partition of the target that would lose history, by its keys whose parts end within these ranges.
     Lost { ranges: Ranges, keys: Keys, now_seconds: u64 },
+    /// Y-1: a row if `system.functions` has one of these names, in lower case, and does not call it deterministic.
+    Unsteady(BTreeSet<String>),
+    /// Y-12: the time zone of the `rebuildUser`, in place of a partition.
+    OwnZone,
+    /// Y-12: a checksum of all that a view stores for these rows, if their writer has this `session_timezone`.
+    InZone { chunk: Chunk, zone: String },
     /// Y-14: fails unless every shard answers.
     Shards,
 }

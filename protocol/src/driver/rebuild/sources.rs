@@ -32,7 +32,10 @@ pub(super) fn as_copied(record: &Rebuild, mut look: Look) -> Step<Look> {
     let Some(backfill) = &record.backfill else { return Ok(look) };
     // A server that is silent, or has no tables yet, is waited for.
     Pair::all(&record.names, &look)?;
-    if design(&backfill.routes, &look) != backfill.design {
+    let was_recreated = |it: &Route| look.was_recreated(&it.source, &backfill.source_uuids);
+    if design(&backfill.routes, &look) != backfill.design
+        || (!backfill.source_uuids.is_empty() && backfill.routes.iter().any(was_recreated))
+    {
         return Err(changed());
     }
     let target = LookAsk::of(&record.names).target;

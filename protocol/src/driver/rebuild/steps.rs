@@ -1,6 +1,6 @@
 //! The way of a rebuild from its record to its pause. [`Steps::advance`] lists the steps.
 
-use super::copy::{Copier, Round};
+use super::copy::{Copier, Round, Setback};
 use super::drain::send_queued_inserts;
 use super::pair::Pair;
 use super::pause::{self, waits};
@@ -71,8 +71,11 @@ impl Steps {
         self.pause_and_switch(run, &survey).await
     }
 
-    /// What the status says between two pauses.
+    /// What the status says while rows are copied again, or between two pauses.
     pub(super) fn retrying(&self) -> Option<Finding> {
+        if let Some(setback) = self.copier.cleaner.setback {
+            return Some(setback.finding());
+        }
         let last = &self.backoff.as_ref()?.why;
         let why = last.message.trim_end_matches("; retrying");
         let message = format!("the last pause ended without a switch, because {why}; retrying");
@@ -165,7 +168,9 @@ impl Steps {
         run.view.caught_up_ms = Some(begun.wall_ms);
         let round_ms = run.site.now().boot_ms - begun.boot_ms;
         let alone = Rehearsal { round_ms, ..Rehearsal::default() };
-        alone.fits(run.request.max_pause_ms).map_err(|why| Stop::Later(0, Some(why)))?;
+        // A round that has copied rows again says nothing about the pause.
+        let setback = self.copier.cleaner.setback.take().map(Setback::finding);
+        alone.fits(run.request.max_pause_ms).map_err(|why| Stop::Later(0, setback.or(Some(why))))?;
         run.record.stage = Stage::Proved;
         Ok(round_ms)
     }
@@ -200,7 +205,9 @@ impl Steps {
         let hidden = HiddenChanges::read(run.site, &run.record).await?;
         for linked in run.record.all_linked() {
             let doubted = hidden.doubted(&run.record, linked.clone());
-            self.copier.cleaner.correct(run, linked, |groups| void(groups, method, &doubted))?;
+            self.copier
+                .cleaner
+                .correct(run, linked, Setback::MovedPart, |groups| void(groups, method, &doubted))?;
         }
         hidden.mark_as_followed(&mut run.record);
         if run.record.stage == Stage::Proved { Ok(()) } else { Err(Stop::Later(0, None)) }

@@ -41,6 +41,10 @@ pub struct History {
     /// The TTLs of both tables, over the target's columns.
     pub expiry: Vec<Expiry>,
     pub kept: Partitions,
+    /// The columns that merges combine, and for which no total shows a loss.
+    pub(crate) uncompared: Vec<String>,
+    /// One of the totals is a sum or a count, which every lost row lowers.
+    pub(crate) has_sum: bool,
 }
 
 /// A number over the rows of one key that further rows do not lower.
@@ -63,7 +67,13 @@ impl History {
         }
         let on_old =
             |it: &Expiry| Expiry { at: mapping.on_old(&it.at), condition: mapping.on_old(&it.condition) };
+        let combined =
+            Vec::from_iter(new.columns.iter().filter(|it| new.combines(it) && mapping.origin(it).is_some()));
+        let (compared, uncompared): (Vec<&Column>, Vec<_>) =
+            combined.into_iter().partition(|it| total(mapping, it).is_some());
         Self {
+            uncompared: uncompared.iter().map(|it| it.name.clone()).collect(),
+            has_sum: compared.into_iter().any(adds_up),
             key: old.identity().into_iter().filter_map(in_both).filter(survives_merges).collect(),
             drops_zeros: new.family == Family::Summing && !totals.is_empty(),
             totals,
@@ -71,6 +81,12 @@ impl History {
             kept: kept.clone(),
         }
     }
+}
+
+fn adds_up(column: &Column) -> bool {
+    let data_type = Type::parse(&column.data_type);
+    let of_state = data_type.arguments.first().filter(|_| data_type.name == "AggregateFunction");
+    of_state.or(data_type.aggregate.as_ref()).is_none_or(|it| ["sum", "count"].contains(&plain(it).as_str()))
 }
 
 fn total(mapping: &Mapping, column: &Column) -> Option<Total> {

@@ -4,6 +4,7 @@
 
 mod grouping;
 pub(crate) mod history;
+pub(crate) mod losses;
 pub(crate) mod query;
 
 use super::changes::Partitions;
@@ -42,6 +43,8 @@ pub struct Feed {
     pub is_recomputed: String,
     /// Of the query, and of the defaults that it leaves to the candidate. Only a server knows whether they are deterministic.
     pub(crate) functions: BTreeSet<String>,
+    /// The time zone of the `rebuildUser` and those of the source's writers, unless they are all the same.
+    pub(crate) zones: BTreeSet<String>,
 }
 
 pub(crate) fn prefix(view: usize) -> String {
@@ -168,10 +171,10 @@ impl Backfill<'_> {
             expiry,
             is_recomputed: self.is_recomputed(&mapping),
             functions,
+            zones: BTreeSet::new(),
         };
         let mut scans = vec![Scan::Renumbered];
-        // A query that groups leaves the choice between tied rows to the server anyway.
-        if new.family == Family::Replacing && grouping.is_none() && !self.deduplicates {
+        if new.family == Family::Replacing && !self.deduplicates {
             let value = |it: &str| Value { old: mapping.on_old(it), new: it.to_owned() };
             let key = new.identity().iter().map(|it| value(it)).collect();
             scans.push(Scan::Unordered { key, version: value(new.version().map_or("0", |it| it)) });

@@ -96,9 +96,23 @@ pub(super) fn objection(tokens: &[Token], target: &TableName) -> Option<String> 
 }
 
 /// The words before an opening bracket. Some are keywords.
-pub(super) fn functions(text: &str) -> BTreeSet<String> {
+pub(crate) fn functions(text: &str) -> BTreeSet<String> {
     let tokens = tokenize(text).unwrap_or_default();
     (0..tokens.len()).filter_map(|at| called(&tokens[at..])).map(str::to_owned).collect()
+}
+
+/// All that could be the name of a table: `database.table`, or the two as arguments of an engine.
+pub(crate) fn tables(text: &str) -> BTreeSet<TableName> {
+    let tokens = tokenize(text).unwrap_or_default();
+    let engine_at = find(&tokens, "ENGINE").unwrap_or(tokens.len());
+    let names = tokens.windows(3).enumerate().filter_map(|(at, three)| match three {
+        [database, Token::Symbol('.'), table] => name(database).zip(name(table)),
+        [Token::Text(database), Token::Symbol(','), Token::Text(table)] if at > engine_at => {
+            Some((database, table))
+        }
+        _ => None,
+    });
+    names.map(|(database, table)| TableName { database: database.into(), table: table.into() }).collect()
 }
 
 /// One SELECT that the source's rows pass through.

@@ -16,6 +16,9 @@ pub(crate) struct Backfilling {
     pub(crate) kept: BTreeSet<String>,
     /// The UUIDs of the tables that this rebuild has marked. A source may have the mark of another rebuild.
     pub(crate) marked: BTreeSet<String>,
+    /// The UUIDs of the sources on all servers. Release 0.1.3 has stored none.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) source_uuids: BTreeSet<String>,
     /// As in the record, but for the sources.
     pub(crate) hidden_changes: u64,
 }

@@ -3,18 +3,22 @@
 mod blocks;
 mod history;
 mod keys;
+pub(in crate::clickhouse) mod past;
 pub(in crate::clickhouse) mod rows;
 
 pub(crate) use blocks::late_rows;
 
 use super::activity::{HEAD, called};
 use super::aftermath::drop_limit;
-use super::{Inner, Sql, literal, literals, table};
+use super::{Inner, OWN_DATABASES, Sql, literal, literals, table};
 use publication_protocol::identity::Names;
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{Background, LookAsk, Mark, QUERY_PREFIX};
 
-/// The clock, the tables, their databases' engines and the running statements. With `parts_of`, also paths, parts and mutations.
+const LAST_HOUR: &str = "event_date >= yesterday() AND event_time > now() - 3600";
+
+/// The clock, the tables, their databases' engines and the running statements. With `parts_of`, also paths, parts, mutations and
+/// the parts that a user has detached.
 pub(in crate::clickhouse) fn look(ask: &LookAsk) -> Vec<Inner> {
     let (database, target) = (literal(&ask.target.database), &ask.target.table);
     let all = || ask.others.iter().chain(&ask.sources).chain([&ask.target]);
@@ -44,12 +48,15 @@ pub(in crate::clickhouse) fn look(ask: &LookAsk) -> Vec<Inner> {
         let these = among("table", &Vec::from_iter(own.chain(ask.sources.clone())));
         reads.push(format!(
             "SELECT database, table, partition_id, min_block_number, max_block_number, data_version, rows, data_uncompressed_bytes, \
-             cityHash64(hash_of_all_files), toUInt64(delete_ttl_info_max), toUInt8(has_lightweight_delete) \
+             cityHash64(hash_of_all_files), toUInt64(delete_ttl_info_max), toUInt8(has_lightweight_delete), level, toUInt64(modification_time) \
              FROM system.parts WHERE {these} AND active"
         ));
         reads.push(format!(
             "SELECT database, table, min(is_done), maxIf(toUInt64OrZero(extract(mutation_id, '[0-9]+')) + 1, position(command, '{QUERY_PREFIX}') = 0) \
              FROM system.mutations WHERE {these} GROUP BY database, table"
+        ));
+        reads.push(format!(
+            "SELECT database, table, ifNull(partition_id, '') FROM system.detached_parts WHERE {these} AND reason = '' LIMIT 1 BY database, table"
         ));
     }
     reads.into_iter().map(Inner).collect()
@@ -67,8 +74,8 @@ pub(in crate::clickhouse) fn finished_mutations(name: &TableName) -> Inner {
 }
 
 /// Columns and keys of all these tables, the bytes of both on each disk, the disks, the candidate's volumes, the limit on a DROP, what the
-/// default profile says of errors in views, the aggregate functions, and the row policies that could apply.
-pub(in crate::clickhouse) fn describe(names: &Names, all: &[TableName]) -> [Inner; 9] {
+/// default profile says of errors in views, which of these settings the server has, the aggregate functions, and the row policies that could apply.
+pub(in crate::clickhouse) fn describe(names: &Names, all: &[TableName], settings: &[&str]) -> [Inner; 10] {
     let (database, candidate) = (literal(&names.database), literal(&names.candidate));
     let both = literals([names.target.as_str(), names.candidate.as_str()]);
     [
@@ -78,13 +85,14 @@ pub(in crate::clickhouse) fn describe(names: &Names, all: &[TableName]) -> [Inne
             "SELECT table, disk_name, sum(bytes_on_disk) FROM system.parts \
              WHERE database = {database} AND table IN ({both}) AND active GROUP BY table, disk_name"
         ),
-        "SELECT name, unreserved_space FROM system.disks".to_owned(),
+        "SELECT name, unreserved_space, toString(metadata_type) FROM system.disks".to_owned(),
         format!(
             "SELECT volume_priority, volume_name, disks FROM system.storage_policies \
              WHERE policy_name IN (SELECT storage_policy FROM system.tables WHERE database = {database} AND name = {candidate})"
         ),
         format!("SELECT bytes FROM (SELECT {} AS bytes)", drop_limit("max_table_size_to_drop")),
         "SELECT toUInt8(getSetting('materialized_views_ignore_errors'))".to_owned(),
+        format!("SELECT name FROM system.settings WHERE name IN ({})", literals(settings.iter().copied())),
         // The list is slow to read, and only a backfill needs it.
         if all.len() > 2 { "SELECT lower(name) FROM system.functions WHERE is_aggregate" } else { "SELECT ''" }.to_owned(),
         format!("SELECT database, table FROM system.row_policies WHERE database IN ({})", literals(all.iter().map(|it| it.database.as_str()))),
@@ -92,10 +100,12 @@ pub(in crate::clickhouse) fn describe(names: &Names, all: &[TableName]) -> [Inne
     .map(Inner)
 }
 
-/// As the user that copies: a row if it sees fewer rows than the parts have. A merge during the query can cause one too.
+/// As the user that copies: a row if it sees fewer rows than the parts have. A merge during the query can cause one too, and so does
+/// a table that does not state its rows. A Distributed table has those of its local tables, which are asked too.
 pub(in crate::clickhouse) fn hidden_rows(target: &TableName) -> Sql {
     Sql(format!(
-        "SELECT {} WHERE (SELECT total_rows FROM system.tables WHERE database = {} AND name = {}) > (SELECT count() FROM {})",
+        "SELECT {} FROM system.tables WHERE database = {} AND name = {} AND engine != 'Distributed' \
+         AND ifNull(total_rows > (SELECT count() FROM {}), 1)",
         rows::FOUND,
         literal(&target.database),
         literal(&target.table),
@@ -112,8 +122,26 @@ pub(in crate::clickhouse) fn has_query_log() -> Inner {
     Inner("SELECT name FROM system.tables WHERE database = 'system' AND name = 'query_log'".to_owned())
 }
 
-pub(in crate::clickhouse) fn flush_logs() -> Sql {
+/// The table stays when the log is turned off. If it is on, it has at least the operator's own queries.
+pub(in crate::clickhouse) fn logs_queries() -> Inner {
+    Inner(format!("SELECT query_kind FROM system.query_log WHERE {LAST_HOUR} LIMIT 1"))
+}
+
+/// Each further log would take a tenth of a second.
+pub(in crate::clickhouse) fn flush_query_log() -> Sql {
+    Sql("SYSTEM FLUSH LOGS query_log".to_owned())
+}
+
+pub(in crate::clickhouse) fn flush_all_logs() -> Sql {
     Sql("SYSTEM FLUSH LOGS".to_owned())
+}
+
+pub(in crate::clickhouse) fn paused_tables() -> Inner {
+    Inner(format!(
+        "SELECT toValidUTF8(database), toValidUTF8(name) FROM system.tables \
+         WHERE {OWN_DATABASES} AND endsWith(engine, 'MergeTree') AND position(engine_full, {}) > 0",
+        literal(&Mark::Pause.text())
+    ))
 }
 
 /// Whether a logged query may name this table. A name with a quote is escaped in the text.
@@ -143,7 +171,8 @@ pub(in crate::clickhouse) fn hidden_changes(
     ))
 }
 
-/// Y-9: the inserts of the last hour whose text has one of these names, without their values.
+/// Y-9: the inserts of the last hour whose text has one of these names, without their values. The flush of an asynchronous insert
+/// has no user, although newer servers log one.
 pub(in crate::clickhouse) fn writers(tables: &[TableName]) -> Inner {
     let on = |setting: &str| format!("Settings['{setting}'] IN ('1', 'true')");
     let off = |setting: &str| format!("Settings['{setting}'] IN ('0', 'false')");
@@ -155,11 +184,12 @@ pub(in crate::clickhouse) fn writers(tables: &[TableName]) -> Inner {
     );
     let names: Vec<String> = tables.iter().map(|name| mentions(&name.table)).collect();
     Inner(format!(
-        "SELECT who, place, head, called, unwaited, ignores, queues, is_strict FROM (SELECT DISTINCT toValidUTF8(user) AS who, \
+        "SELECT who, place, head, called, unwaited, ignores, queues, is_strict, zone \
+         FROM (SELECT DISTINCT if(query_kind = 'AsyncInsertFlush', '', toValidUTF8(user)) AS who, \
          toValidUTF8(current_database) AS place, toValidUTF8(substring({up_to_rows}, 1, 32768)) AS head, {} AS called, \
          toUInt8({} AND ({} OR query_kind = 'AsyncInsertFlush')) AS unwaited, toUInt8({}) AS ignores, \
-         toUInt8({} AND NOT {} AND NOT {}) AS queues, toUInt8({}) AS is_strict \
-         FROM system.query_log WHERE event_date >= yesterday() AND event_time > now() - 3600 AND is_initial_query \
+         toUInt8({} AND NOT {} AND NOT {}) AS queues, toUInt8({}) AS is_strict, \
+         ifNull(nullIf(toString(Settings['session_timezone']), ''), serverTimezone()) AS zone FROM system.query_log WHERE {LAST_HOUR} AND is_initial_query \
          AND query_kind IN ('Insert', 'AsyncInsertFlush') AND ({}) ORDER BY unwaited DESC, ignores DESC, queues LIMIT 2000)",
         called(),
         off("wait_for_async_insert"),

@@ -155,6 +155,20 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
         Question::Lost { ranges, keys, now_seconds } => {
             method.history.iter().map(|it| history::lost(method, it, ranges, *keys, *now_seconds)).collect()
         }
+        // A server without the column calls no function deterministic.
+        Question::Unsteady(names) => format!(
+            "SELECT {FOUND} FROM system.functions WHERE lower(name) IN ({}) AND NOT is_aggregate \
+             AND NOT has([0, COLUMNS('^deterministic$')], 1) LIMIT 1",
+            literals(names.iter().map(String::as_str).chain([""]))
+        ),
+        Question::OwnZone => {
+            "SELECT timezone() AS __partition, toUInt64(1) AS __rows, toUInt64(0) AS __hash".to_owned()
+        }
+        // The text of a time depends on the zone, and its bytes do not.
+        Question::InZone { chunk, .. } => checksum(
+            &format!("cityHash64(formatRow('RowBinary', {}))", method.mapping.stored_values().join(", ")),
+            &chunk_of(method, chunk, ""),
+        ),
         Question::Shards => {
             let arguments =
                 String::from_iter(method.sharding.iter().map(|it| on_shards(it, &method.mapping.new.name)));
@@ -188,10 +202,32 @@ fn hash(method: &Method, value: fn(&Inserted) -> String) -> String {
             let is_stable = STABLE_STATES.contains(&data_type.arguments.first()?.trim_end_matches("If"));
             return is_stable.then(|| hashable(&format!("finalizeAggregation({value})"), ""));
         }
-        let value = hashable(&value, &data_type.text);
+        let value = hashable(&with_sorted_maps(&value, &data_type), &data_type.text);
         Some(if data_type.nullable { format!("ifNull(cityHash64({value}), 1)") } else { value })
     });
     format!("CAST(cityHash64({}), 'UInt64')", Vec::from_iter(each).join(", "))
+}
+
+/// A server may store the entries of a map in buckets, and then returns them in another order.
+fn with_sorted_maps(value: &str, data_type: &Type) -> String {
+    // Each level of lambdas needs its own name, and an inner type has a shorter text.
+    let item = format!("__item{}", data_type.text.len());
+    let sorted_item = || with_sorted_maps(&item, &Type::parse(&data_type.item()));
+    match data_type.name.as_str() {
+        _ if !data_type.text.contains("Map(") => value.to_owned(),
+        "Map" => format!(
+            "arraySort(arrayMap({item} -> toString({}), arrayZip(mapKeys({value}), mapValues({value}))))",
+            sorted_item()
+        ),
+        "Array" | "Nested" => format!("arrayMap({item} -> {}, {value})", sorted_item()),
+        "Tuple" => {
+            let each = (1..).zip(data_type.elements()).map(|(at, (_, element)): (usize, _)| {
+                with_sorted_maps(&format!("tupleElement({value}, {at})"), &Type::parse(element))
+            });
+            format!("tuple({})", Vec::from_iter(each).join(", "))
+        }
+        _ => value.to_owned(),
+    }
 }
 
 /// For each table, the condition that no TTL of either has ended for a row by this time.

@@ -5,9 +5,10 @@
 use super::open;
 use super::pace::Pace;
 use super::snapshot::Snapshot;
+use crate::driver::rebuild::determinism::try_expression;
 use crate::driver::rebuild::failure::{done, is_transient, refused};
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::site::{Change, Deletion, Effort, Question, Site, Tally};
+use crate::driver::rebuild::site::{Change, Deletion, Question, Site, Tally};
 use crate::driver::rebuild::{Run, Step, Stop};
 use crate::observation::rebuild::{Both, Table};
 use crate::rebuild::changes::{self, Partitions, Replay, is_candidate_intact};
@@ -34,6 +35,31 @@ pub(in crate::driver::rebuild) struct Cleaner {
     setbacks: usize,
     /// The fewest rows that were left at a correction.
     rows_left: Option<u64>,
+    /// The cause of the last correction, until the copy has caught up again.
+    pub(in crate::driver::rebuild) setback: Option<Setback>,
+}
+
+/// Why proved rows have to be copied again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
+pub(in crate::driver::rebuild) enum Setback {
+    #[strum(serialize = "a DELETE that the candidate cannot repeat")]
+    Delete,
+    #[strum(serialize = "an UPDATE or another mutation")]
+    Mutation,
+    #[strum(serialize = "a part that was dropped, attached or replaced")]
+    MovedPart,
+    #[strum(serialize = "a change of the candidate")]
+    Candidate,
+    #[strum(serialize = "a reset of enable_block_number_column")]
+    Numbering,
+}
+
+impl Setback {
+    pub(in crate::driver::rebuild) fn finding(self) -> Finding {
+        let message =
+            format!("rows are copied again after {self}; if that keeps coming, stop it until the switch");
+        Rule::Y3.waits(ErrorCode::CandidateNotConverged, message)
+    }
 }
 
 /// Whether neither table has changed since the last round.
@@ -62,7 +88,7 @@ impl Cleaner {
         for (at, pair) in pairs.iter().enumerate() {
             let linked = run.record.linked(at);
             if !is_candidate_intact(&run.record.groups[at], method, pair.tables.new) {
-                self.correct(run, linked.clone(), changes::void_all)?;
+                self.correct(run, linked.clone(), Setback::Candidate, changes::void_all)?;
             }
             let groups = &mut run.record.groups;
             let tables = Vec::from_iter(pairs[linked.clone()].iter().map(|it| it.tables));
@@ -118,12 +144,8 @@ impl Cleaner {
         let finished = run.site.finished_mutations(&server.uuid, &old.name).await?;
         let mut condition = None;
         if let Some(replay) = Replay::of(group, method, old, &changed, &finished) {
-            match run
-                .site
-                .ask(method, &server.uuid, Question::Trial(replay.condition.old), Effort::default())
-                .await
-            {
-                Ok(_) => {
+            match try_expression(run.site, method, &server.uuid, &replay.condition.old).await {
+                Ok(()) => {
                     group
                         .copied
                         .iter_mut()
@@ -135,7 +157,16 @@ impl Cleaner {
                 Err(_) => {}
             }
         }
-        self.correct(run, run.record.linked(at), |groups| changes::void(groups, method, &changed))?;
+        let is_mutated = |id: &String| old.mutations.get(id) > Some(&group.watermark(id).mutation);
+        let cause =
+            if changes::mutations_since(group, &changed, &finished).iter().any(|it| it.deletes().is_some()) {
+                Setback::Delete
+            } else if changed.iter().any(is_mutated) {
+                Setback::Mutation
+            } else {
+                Setback::MovedPart
+            };
+        self.correct(run, run.record.linked(at), cause, |groups| changes::void(groups, method, &changed))?;
         Ok(condition)
     }
 
@@ -170,7 +201,7 @@ impl Cleaner {
         let differing =
             Partitions::from_iter(surplus.into_iter().filter(|(_, rows)| *rows != 0).map(|(id, _)| id));
         self.miscounted.remove(&linked.start);
-        self.correct(run, linked, |groups| {
+        self.correct(run, linked, Setback::MovedPart, |groups| {
             if differing.iter().all(|id| groups.iter().any(|group| group.copied.contains_key(id))) {
                 changes::void(groups, method, &differing);
             } else {
@@ -185,6 +216,7 @@ impl Cleaner {
         &mut self,
         run: &mut Run<'_, S>,
         linked: Range<usize>,
+        cause: Setback,
         void: impl FnOnce(&mut [Group]),
     ) -> Step<()> {
         let record = &mut run.record;
@@ -200,6 +232,7 @@ impl Cleaner {
                 self.setbacks = 0;
             }
             self.setbacks += 1;
+            self.setback = Some(cause);
             record.corrections += 1;
             record.stage = Stage::Copying;
         }
@@ -207,7 +240,7 @@ impl Cleaner {
         // One mutation sets every shard back.
         if self.setbacks > SETBACKS_MAX * record.groups.len() {
             let message = format!(
-                "the copy did not catch up in {SETBACKS_MAX} tries, and the target is as it was: its copied rows keep changing; stop UPDATEs, and DELETEs that the candidate cannot repeat"
+                "the copy did not catch up in {SETBACKS_MAX} tries, and the target is as it was: its copied rows keep changing, last through {cause}; stop UPDATEs, and DELETEs that the candidate cannot repeat"
             );
             return Err(Stop::Fail(Rule::Y3.blocks(ErrorCode::CandidateNotConverged, message)));
         }

@@ -10,6 +10,7 @@ mod open;
 mod pace;
 mod snapshot;
 mod transfer;
+mod zones;
 
 use super::pair::Pair;
 use super::site::Site;
@@ -20,6 +21,7 @@ use crate::rebuild::method::Method;
 use crate::rebuild::tails::Tails;
 use crate::record::rebuild::{Group, Stage};
 use cleanup::Cleaner;
+pub(super) use cleanup::Setback;
 use count::Counter;
 use history::Comparison;
 use merges::Merges;

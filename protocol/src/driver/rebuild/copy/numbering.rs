@@ -1,6 +1,6 @@
 //! Y-2: the copy tells the rows of a merged part apart by their block numbers, which only a merge that began under the mark keeps.
 
-use super::cleanup::Cleaner;
+use super::cleanup::{Cleaner, Setback};
 use crate::driver::rebuild::pair::{Pair, sync};
 use crate::driver::rebuild::query_log::{self, HiddenChanges};
 use crate::driver::rebuild::site::{Background, Site, Writes};
@@ -31,8 +31,14 @@ impl Numbering {
         let sources = Vec::from_iter(pairs.iter().flat_map(|pair| pair.sources(&run.record)));
         // Otherwise the row counts show wrong numbers, or the copy reads whole parts.
         let is_trusted = method.counted.is_none() && method.each().any(|it| it.unit == Unit::Block);
-        if is_trusted && sources.iter().any(|(_, table)| !is_numbered(table)) {
-            cleaner.correct(run, 0..run.record.groups.len(), void_all)?;
+        // A target that was created again under its old UUID has lost the mark on every replica.
+        let is_unmarked = |pair: &Pair<'_>| {
+            pairs.iter().all(|it| it.group() != pair.group() || !it.tables.old.has(Mark::Numbering))
+        };
+        if (is_trusted && sources.iter().any(|(_, table)| !is_numbered(table)))
+            || pairs.iter().any(is_unmarked)
+        {
+            cleaner.correct(run, 0..run.record.groups.len(), Setback::Numbering, void_all)?;
         }
         // The target always gets the mark, which later keeps it from expiring before its audit.
         let is_due = |table: &Table| table.name == method.mapping.old.name || !is_numbered(table);
@@ -64,7 +70,10 @@ impl Numbering {
         let early = self.early_merges.get_or_insert_with(|| running.clone());
         early.retain(|it| running.contains(it));
         early.first().map_or(Ok(true), |(_, merge)| {
-            let message = format!("waiting for the merge {merge}, which began before the rebuild; if merges are stopped, start them");
+            let message = match cleaner.setback {
+                Some(cause) => format!("rows are copied again after {cause}, once {merge} is written; if merges are stopped, start them"),
+                None => format!("waiting for the merge {merge}, which began before the rebuild; if merges are stopped, start them"),
+            };
             Err(Rule::Y2.waits(ErrorCode::CandidateNotConverged, message).into())
         })
     }

@@ -1,6 +1,6 @@
 //! Y-2: how much a statement may do and when the next may begin, as the spec and the last failures say.
 
-use crate::driver::rebuild::failure::refused;
+use crate::driver::rebuild::failure::{SEE_THE_LOG, retried};
 use crate::driver::rebuild::site::Effort;
 use crate::observation::rebuild::Server;
 use crate::rebuild::chunk::{Limit, Size, scaled};
@@ -114,11 +114,9 @@ impl Pace {
             );
         }
         self.effort.halvings += u32::from(TOO_LARGE.contains(&code));
-        match refused(what, &server.label, code) {
+        match retried(what, &server.label, code) {
             why if why.severity == Severity::Block || self.failures < FAILURES_MAX => why,
-            _ => blocks.remedied(
-                "The server's message is in system.query_log, under a query_id that begins with chpub1-rebuild-. The rebuild continues when the cause is fixed.",
-            ),
+            _ => blocks.remedied(SEE_THE_LOG),
         }
     }
 }

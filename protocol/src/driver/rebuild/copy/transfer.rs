@@ -1,9 +1,9 @@
 //! Y-5: copies one chunk in each group, and proves that the candidate's new parts have exactly its rows.
 //! In a rebalance, the chunks of all groups are proved together.
 
-use super::open;
 use super::pace::Pace;
 use super::snapshot::Snapshot;
+use super::{open, zones};
 use crate::driver::rebuild::failure::{is_about_a_row, misfit, result_of};
 use crate::driver::rebuild::pair::{Pair, sync};
 use crate::driver::rebuild::site::{Change, Effort, Question, Site, Tally};
@@ -69,6 +69,19 @@ pub(super) async fn copy_and_prove<S: Site>(
     }));
     if transfers.is_empty() {
         return Ok(());
+    }
+    for Transfer { pair, chunk, effort, .. } in &transfers {
+        let begun_ms = site.now().boot_ms;
+        match zones::objection(site, method, pair, chunk, *effort).await {
+            Ok(None) => {}
+            Ok(Some(why)) => return Err(why.into()),
+            Err(code) if is_about_a_row(code) => {
+                return Err(Stop::Fail(misfit(site, method, pair.server, chunk, code).await));
+            }
+            Err(code) => {
+                return Err(pace.failed("the copy", pair.server, code, site.now().boot_ms - begun_ms).into());
+            }
+        }
     }
     let begun_ms = site.now().boot_ms;
     let read = copy(run, method, snapshot, &transfers).await?;

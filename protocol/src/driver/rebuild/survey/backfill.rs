@@ -1,21 +1,25 @@
 //! Y-12: finds the views of a backfill, and what refuses them.
 
-use super::{NOT_DETERMINISTIC, listed};
+use super::listed;
 use crate::admission::activity::{ActivityAnswer, Inlets};
 use crate::driver::rebuild::Request;
+use crate::driver::rebuild::determinism::{NOT_DETERMINISTIC, try_function};
 use crate::driver::rebuild::failure::{is_transient, refused as failed};
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::site::{Description, Effort, Keys, Question, Site};
-use crate::observation::rebuild::{Server, Table};
+use crate::observation::rebuild::{Look, LookAsk, Server, Table};
+use crate::observation::unread::read_failures;
 use crate::rebuild::Risk;
 use crate::rebuild::backfill::{Backfill, View, check_text, query, refused};
 use crate::rebuild::changes::Partitions;
 use crate::rebuild::chunk::{Chunk, Ranges};
 use crate::rebuild::method::Method;
+use crate::rebuild::writers::Writer;
 use crate::record::rebuild::Route;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
+use crate::types::identity::Names;
 use crate::types::rule::Rule;
 use crate::types::server_error::server_error;
 use std::collections::BTreeSet;
@@ -90,6 +94,109 @@ pub(super) async fn extend(
     backfill.extend(method, &views)
 }
 
+/// The other tables that the views read, also through a plain view or a Distributed table.
+pub(super) async fn lookups(
+    site: &impl Site,
+    names: &Names,
+    routes: &[Route],
+    look: &Look,
+) -> Result<Vec<TableName>, Finding> {
+    let tables = |look: &Look, names: &[TableName]| {
+        let all = look.servers.iter().flat_map(|server| &server.tables);
+        Vec::from_iter(all.filter(|it| names.contains(&it.name)).cloned())
+    };
+    let mut readers = tables(look, &Vec::from_iter(routes.iter().map(|it| it.view.clone())));
+    let mut seen = BTreeSet::from_iter(routes.iter().flat_map(|it| [it.view.clone(), it.source.clone()]));
+    seen.insert(LookAsk::of(names).target);
+    let mut found = BTreeSet::new();
+    loop {
+        let named = readers.iter().flat_map(|it| query::tables(&it.create_query));
+        let others = Vec::from_iter(named.filter(|name| seen.insert(name.clone())));
+        if others.is_empty() {
+            return Ok(found.into_iter().collect());
+        }
+        let ask = LookAsk { others, parts_of: Vec::new(), ..LookAsk::of(names) };
+        let look = site.look(&ask).await;
+        read_failures(&look.failures).map_or(Ok(()), Err)?;
+        readers = tables(&look, &ask.others);
+        found.extend(readers.iter().map(|it| it.name.clone()));
+        readers.retain(|it| !it.engine.ends_with("MergeTree"));
+    }
+}
+
+/// A view runs in the time zone of each insert, and the backfill in that of the `rebuildUser`.
+pub(super) async fn note_zones(
+    site: &impl Site,
+    server: &Server,
+    inlets: &Inlets,
+    writers: &[(Writer, String)],
+    method: &mut Method,
+) -> Result<(), Finding> {
+    let own = site.ask(method, &server.uuid, Question::OwnZone, Effort::default()).await;
+    let own = own.map_err(|code| failed("a query", &server.label, code))?;
+    for feed in method.views.iter_mut().filter_map(|it| it.feed.as_mut()) {
+        let fires_it = |writer: &Writer| {
+            inlets
+                .entered_by(&writer.query)
+                .is_some_and(|into| inlets.reached_from(into, |_| false).contains(&feed.view))
+        };
+        let of_writers = writers.iter().filter(|(writer, _)| fires_it(writer)).map(|(_, zone)| zone.clone());
+        let zones = BTreeSet::from_iter(of_writers.chain(own.iter().map(|it| it.partition.clone())));
+        if zones.len() > 1 {
+            feed.zones = zones;
+        }
+    }
+    Ok(())
+}
+
+/// A warning about the columns in which the comparison would not see a loss.
+pub(super) fn uncompared(method: &Method) -> Option<String> {
+    let columns = &method.history.as_ref()?.uncompared;
+    (!columns.is_empty())
+        .then(|| format!("the history of these columns is not compared: {}", columns.join(", ")))
+}
+
+/// Y-13: a source must not have lost rows that such a column may have counted. If the table also has a sum, this only holds back the
+/// pause, because the comparison can then name the partitions to keep.
+pub(super) async fn check_losses(
+    site: &impl Site,
+    request: &Request,
+    method: &Method,
+    ask: &LookAsk,
+    copiers: &[Pair<'_>],
+) -> Result<Option<Finding>, Finding> {
+    let Some(history) = method.history.as_ref().filter(|_| request.guards_history()) else { return Ok(None) };
+    if history.uncompared.is_empty() || (history.has_sum && !history.kept.is_empty()) {
+        return Ok(None);
+    }
+    let replaces_rows =
+        |pair: &&Pair<'_>| pair.tables.old.parts.iter().any(|it| !history.kept.contains(&it.partition));
+    for Pair { server, tables } in copiers.iter().filter(replaces_rows) {
+        for (own, feed) in method.views.iter().filter_map(|it| Some((it, it.feed.as_ref()?))) {
+            let name = &own.mapping.old.name;
+            let Some(source) = server.named(name) else { continue };
+            let past = site.past(&server.uuid, &feed.view, source, tables.old).await?;
+            // A partition that Keeper has listed has a part on some replica by now.
+            let look = site.look(ask).await;
+            read_failures(&look.failures).map_or(Ok(()), Err)?;
+            let replicas = look.servers.iter().filter_map(|it| {
+                it.named(name).filter(|table| it.group_of(table) == server.group_of(source))
+            });
+            let Some(sign) = past.sign(&Vec::from_iter(replicas), &feed.expiry, server.now_seconds) else {
+                continue;
+            };
+            let message = format!(
+                "backfill: {} has lost rows through {sign}; add LostHistory to spec.accept if these columns may lose what they have counted of them: {}",
+                name.table,
+                history.uncompared.join(", ")
+            );
+            let why = Rule::Y13.blocks(ErrorCode::RowCountMismatch, message);
+            return if history.has_sum { Ok(Some(why)) } else { Err(why) };
+        }
+    }
+    Ok(None)
+}
+
 pub(super) fn warning(inlets: &Inlets) -> Option<String> {
     listed("views that read the table are not fired, so these may need a backfill next", &inlets.fed_by_end())
 }
@@ -143,7 +250,7 @@ pub(super) async fn try_views(site: &impl Site, method: &Method, server: &Server
     for (own, feed) in method.views.iter().filter_map(|it| Some((it, it.feed.as_ref()?))) {
         let ask = |question: Question| site.ask(own, &server.uuid, question, Effort::default());
         for function in &feed.functions {
-            match ask(Question::Call(function.clone())).await {
+            match try_function(site, own, &server.uuid, function).await {
                 Err(NOT_DETERMINISTIC) => {
                     let why = format!(
                         "it or a default of the target calls {function}(), which gives old rows another value today; take that value from a column of the source"
@@ -151,7 +258,7 @@ pub(super) async fn try_views(site: &impl Site, method: &Method, server: &Server
                     return Err(refused(&feed.view, why));
                 }
                 // A keyword, or a function with a syntax of its own.
-                Ok(_) | Err(SYNTAX_ERROR) => {}
+                Ok(()) | Err(SYNTAX_ERROR) => {}
                 Err(code) => return Err(unusable(&feed.view, server, code)),
             }
         }

@@ -5,6 +5,7 @@ mod rebalance;
 
 pub(super) use backfill::check_kept;
 
+use super::determinism::{NOT_DETERMINISTIC, try_expression};
 use super::failure::{is_about_a_row, is_transient, misfit, refused};
 use super::pair::Pair;
 use super::site::{Background, Effort, Keys, Question, Site};
@@ -28,8 +29,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Over all shards. The record has an entry for each.
 pub(super) const PARTITIONS_MAX: usize = 3_000;
-/// The query cache gives it for a function that is not deterministic.
-const NOT_DETERMINISTIC: u32 = 704;
 
 /// What a survey has found.
 #[derive(Debug)]
@@ -77,6 +76,10 @@ pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View)
     let first = copiers.first().ok_or_else(crate::driver::intent::invariant)?;
     let backfill = request.backfill.clone().map(|kept| Backfilling {
         design: sources::design(&routes, &look),
+        source_uuids: (look.servers.iter().flat_map(|server| &server.tables))
+            .filter(|table| ask.sources.contains(&table.name))
+            .map(|table| table.uuid.clone())
+            .collect(),
         routes,
         kept,
         marked: BTreeSet::new(),
@@ -89,7 +92,10 @@ pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View)
     let size = Size::of(copied.iter().flat_map(|table| &table.parts));
     view.bytes = size.bytes;
 
-    let mut described = site.describe(names, &[&ask.sources, request.rebalance.as_slice()].concat()).await?;
+    let lookups =
+        backfill::lookups(site, names, backfill.as_ref().map_or(&[], |it| &it.routes), &look).await?;
+    let others = [&ask.sources, &lookups, request.rebalance.as_slice()].concat();
+    let mut described = site.describe(names, &others).await?;
     let terms = Terms {
         dropped: &request.dropped_columns,
         expressions: &request.expressions,
@@ -100,7 +106,9 @@ pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View)
 
     let inflow = Inflow::new(inlets.clone(), &look, copiers.len() > 1);
     query_log::flush(site).await?;
-    let writers = site.writers(&ask.others).await?;
+    let zoned_writers = site.writers(&ask.others).await?;
+    let writers =
+        zoned_writers.as_ref().map(|all| Vec::from_iter(all.iter().map(|(writer, _)| writer.clone())));
     let mapping = method.as_ref().ok().map(|it| &it.mapping);
     let clients = inflow.on_clients(writers.as_deref(), mapping);
     let mut tables = inflow.on_consumers(&described.profiles);
@@ -113,7 +121,10 @@ pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View)
     let mut warnings = Vec::from_iter(described.storage.values().find_map(Storage::drop_warning));
     if let Some(Backfilling { routes, .. }) = &backfill {
         backfill::extend(site, request, routes, &pairs, &described, &mut method).await?;
+        backfill::note_zones(site, first.server, &inlets, &zoned_writers.unwrap_or_default(), &mut method)
+            .await?;
         described.storage.values_mut().for_each(Storage::allow_for_growth);
+        warnings.extend(backfill::uncompared(&method).filter(|_| request.guards_history()));
         warnings.extend(backfill::warning(&inlets));
     }
     let mut rebalance = None;
@@ -122,17 +133,23 @@ pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View)
             Some(rebalance::extend(site, request, distributed, &copiers, &mut described, &mut method).await?);
         warnings.extend(method.sharding.iter().flat_map(|it| rebalance::warnings(it, &inlets, &activity)));
     }
-    method.adapt_to(&described.profiles);
+    method.adapt_to(&described.profiles, &described.deduplication_settings);
     view.warnings = [method.warnings.clone(), warnings].concat();
     check_partitions(&copied, rebalance.is_some())?;
     described.storage.values().try_for_each(Storage::check_room)?;
-    if described.hides_rows {
-        let message = "target: a row policy hides some of the rows to copy from the rebuildUser, so they would be lost; exempt that user";
+    described.storage.values().try_for_each(Storage::check_mutations)?;
+    if let Some(TableName { database, table }) = described.filtered.first() {
+        let message = format!(
+            "target: a row policy hides some of the rows of {database}.{table} from the rebuildUser, so the new table would be wrong; exempt that user"
+        );
         return Err(Rule::Y1.blocks(ErrorCode::AccessDenied, message));
     }
     let feeders = inflow.feeders(&request.databases)?;
     // With a manual cutover, a view can be detached or changed just before the switch.
-    let unpausable = inflow.unpausable().or(unaccepted(&tables, &request.accepted));
+    let unpausable = inflow
+        .unpausable()
+        .or(unaccepted(&tables, &request.accepted))
+        .or(pairs.iter().find_map(Pair::detached_parts));
     let against = fires_view(&method.mapping.new.name, &activity)
         .or(unaccepted(&clients, &request.accepted))
         .or(unpausable.clone().filter(|_| !request.manual));
@@ -141,6 +158,7 @@ pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View)
     let replaces_all = request.guards_history() && backfill.as_ref().is_some_and(|it| it.kept.is_empty());
     let unpausable =
         unpausable.or(writers.filter(|_| replaces_all).and_then(|it| inflow.past_the_views(&it)));
+    let unpausable = unpausable.or(backfill::check_losses(site, request, &method, &ask, &copiers).await?);
     Ok(Survey {
         method,
         feeders,
@@ -228,12 +246,12 @@ async fn try_expressions(
     method: &Method,
     server: &Server,
 ) -> Result<(), Finding> {
-    let ask =
-        |expression: String| site.ask(method, &server.uuid, Question::Trial(expression), Effort::default());
     for (column, expression) in &request.expressions {
-        let Err(code) = ask(expression.clone()).await else { continue };
+        let Err(code) = try_expression(site, method, &server.uuid, expression).await else { continue };
         // The login or the profile may be at fault.
-        ask("1".to_owned()).await.map_err(|code| refused("a query", &server.label, code))?;
+        try_expression(site, method, &server.uuid, "1")
+            .await
+            .map_err(|code| refused("a query", &server.label, code))?;
         return Err(match code {
             NOT_DETERMINISTIC => invalid_expression(column, "it is not deterministic"),
             _ if is_transient(code) => refused("a query", &server.label, code),
@@ -244,7 +262,7 @@ async fn try_expressions(
         });
     }
     for (column, default) in method.key_defaults() {
-        let Err(code) = ask(default).await else { continue };
+        let Err(code) = try_expression(site, method, &server.uuid, &default).await else { continue };
         let message = format!(
             "candidate: the default of key column {column} is not deterministic, so rows would merge by chance; give its value in spec.columns (--set {column}=…)"
         );

@@ -1,12 +1,13 @@
 //! Y-14: reads where the rows of a rebalance belong, and what refuses it.
 
-use super::{NOT_DETERMINISTIC, listed};
+use super::listed;
 use crate::admission::activity::{ActivityAnswer, Inlets};
 use crate::admission::distribution::LayoutAsk;
 use crate::admission::inventory;
 use crate::driver::examination::admission_ask;
 use crate::driver::ports::Catalog;
 use crate::driver::rebuild::Request;
+use crate::driver::rebuild::determinism::{NOT_DETERMINISTIC, try_expression};
 use crate::driver::rebuild::failure::refused as failed;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::site::{Description, Effort, Question, Site};
@@ -80,15 +81,15 @@ pub(super) async fn try_sharding(
     method: &Method,
     server: &Server,
 ) -> Result<(), Finding> {
-    let key = method.sharding.as_ref().and_then(|it| it.key.clone());
-    for question in key.map(Question::Trial).into_iter().chain([Question::Shards]) {
-        site.ask(method, &server.uuid, question, Effort::default()).await.map_err(|code| match code {
-            NOT_DETERMINISTIC => refused(
-                distributed,
-                "has a sharding key that is neither deterministic nor rand(); choose another key",
-            ),
-            _ => failed("a query over all shards", &server.label, code),
-        })?;
+    let unusable = |code: u32| match code {
+        NOT_DETERMINISTIC => refused(
+            distributed,
+            "has a sharding key that is neither deterministic nor rand(); choose another key",
+        ),
+        _ => failed("a query over all shards", &server.label, code),
+    };
+    if let Some(key) = method.sharding.as_ref().and_then(|it| it.key.as_ref()) {
+        try_expression(site, method, &server.uuid, key).await.map_err(unusable)?;
     }
-    Ok(())
+    site.ask(method, &server.uuid, Question::Shards, Effort::default()).await.map(drop).map_err(unusable)
 }

@@ -1,0 +1,162 @@
+//! Y-13: the signs that the source of a view has lost rows which the target may have counted.
+//!
+//! The comparison of totals shows such a loss for sums and counts. For other aggregates, these signs are all that is left of it.
+
+use crate::observation::rebuild::{Part, Table};
+use crate::rebuild::side::Expiry;
+use std::collections::BTreeMap;
+
+/// The comparison itself finds the keys of rows that live for less than this.
+const SHORTEST_LIFE_SECONDS: u64 = 86_400;
+
+/// What one server still shows of the past of a view, of its source and of the target.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Past {
+    /// When the view was created or last changed.
+    pub view_seconds: u64,
+    /// When the target was created, or 0 if that is unknown.
+    pub target_seconds: u64,
+    /// The Keeper transaction that created the target, or 0.
+    pub target_zxid: u64,
+    pub mutations: Vec<PastMutation>,
+    /// The partitions that a replicated source has ever had, each with the Keeper transaction that last wrote to it.
+    pub partitions: BTreeMap<String, u64>,
+}
+
+/// A mutation of the source.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct PastMutation {
+    pub seconds: u64,
+    /// It is a DELETE, or applies a TTL.
+    pub deletes: bool,
+    /// The block numbers that it has used up.
+    pub blocks: Vec<u64>,
+}
+
+/// How a source has lost rows.
+#[derive(Debug, Clone, PartialEq, Eq, strum::Display)]
+pub(crate) enum Sign {
+    #[strum(to_string = "a DELETE or a new TTL")]
+    Mutation,
+    #[strum(to_string = "its TTL")]
+    Ttl,
+    #[strum(to_string = "the removal of partition {0}")]
+    Partition(String),
+    #[strum(to_string = "the removal of a partition or a part")]
+    Blocks,
+}
+
+impl Past {
+    /// `replicas` has the source on every server of one replica group, as it was after this was read.
+    pub(crate) fn sign(&self, replicas: &[&Table], expiry: &[Expiry], now_seconds: u64) -> Option<Sign> {
+        let since = self.target_seconds.min(self.view_seconds);
+        let parts = Vec::from_iter(replicas.iter().flat_map(|it| &it.parts));
+        let mut recent = parts.iter().filter(|part| part.written_seconds >= since);
+        if self.mutations.iter().any(|it| it.deletes && it.seconds >= since)
+            // The server forgets old mutations, and a lightweight DELETE still shows in its parts.
+            || (self.mutations.iter().all(|it| !it.deletes) && recent.clone().any(|part| part.is_masked))
+        {
+            return Some(Sign::Mutation);
+        }
+        let longest_life = parts.iter().map(|part| part.expires_seconds.saturating_sub(now_seconds)).max();
+        let has_outlived_rows =
+            now_seconds.saturating_sub(since) > longest_life.unwrap_or(0).max(SHORTEST_LIFE_SECONDS);
+        // No other background merge rewrites a part by itself.
+        let was_rewritten = recent.any(|part| part.is_merged && part.min_block == part.max_block);
+        if !expiry.is_empty() && (has_outlived_rows || was_rewritten) {
+            return Some(Sign::Ttl);
+        }
+        match replicas {
+            [source] if source.keeper_path.is_none() => self.has_gap(source, since).then_some(Sign::Blocks),
+            _ => self.lost_partition(&parts).map(Sign::Partition),
+        }
+    }
+
+    /// Keeper numbers the blocks of each partition from 0, and keeps its node when the parts are gone.
+    fn lost_partition(&self, parts: &[&Part]) -> Option<String> {
+        // A target that is younger than its view has taken the place of an earlier table, and may have got its rows.
+        let since_zxid = if self.target_seconds <= self.view_seconds { self.target_zxid } else { 0 };
+        let is_whole = |id: &String| parts.iter().any(|part| part.partition == *id && part.min_block == 0);
+        let lost = self.partitions.iter().find(|(id, zxid)| **zxid > since_zxid && !is_whole(id));
+        lost.map(|(id, _)| id.clone())
+    }
+
+    /// A table that is not replicated numbers all its inserts and mutations from 1.
+    fn has_gap(&self, source: &Table, since: u64) -> bool {
+        let earlier = source.parts.iter().filter(|part| part.written_seconds < since);
+        let mut next = earlier.map(|part| part.max_block + 1).max().unwrap_or(1);
+        let mut used = Vec::from_iter(source.parts.iter().map(|part| (part.min_block, part.max_block)));
+        used.extend(self.mutations.iter().flat_map(|it| &it.blocks).map(|block| (*block, *block)));
+        used.sort_unstable();
+        for (first, last) in used {
+            if first > next {
+                return true;
+            }
+            next = next.max(last + 1);
+        }
+        // A dropped partition leaves empty parts for a while.
+        source.ends.values().any(|end| *end > next)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sql::parse::TableName;
+
+    const DAY: u64 = 86_400;
+    const CREATED: u64 = 1_000 * DAY;
+
+    /// Each part has a partition, its first and last block, and the time when it was written.
+    fn source(is_replicated: bool, parts: &[(&str, u64, u64, u64)]) -> Table {
+        let mut table = Table::named(TableName { database: "db".into(), table: "events".into() });
+        table.keeper_path = is_replicated.then(|| "/events".into());
+        for (partition, min_block, max_block, written_seconds) in parts.iter().copied() {
+            let part = Part { partition: partition.into(), min_block, max_block, rows: 1, ..Part::default() };
+            table.add_part(
+                Part { written_seconds, expires_seconds: written_seconds + 30 * DAY, ..part },
+                min_block,
+            );
+        }
+        table
+    }
+
+    fn past() -> Past {
+        Past { view_seconds: CREATED + 1, target_seconds: CREATED, target_zxid: 50, ..Past::default() }
+    }
+
+    // proves: Y-13
+    #[test]
+    fn a_loss_counts_only_if_the_target_may_have_had_the_rows() {
+        let replicated = source(true, &[("202602", 0, 3, CREATED + 5)]);
+        let dropped =
+            |zxid| Past { partitions: [("202601".into(), zxid), ("202602".into(), 70)].into(), ..past() };
+        let january = Some(Sign::Partition("202601".into()));
+        assert_eq!(dropped(60).sign(&[&replicated], &[], CREATED + 9), january);
+        assert_eq!(dropped(40).sign(&[&replicated], &[], CREATED + 9), None);
+        let rebuilt = Past { view_seconds: CREATED - DAY, ..dropped(40) };
+        assert_eq!(rebuilt.sign(&[&replicated], &[], CREATED + 9), january);
+
+        for (written, sign) in [(CREATED + 5, Some(Sign::Blocks)), (CREATED - 5, None)] {
+            let plain = source(false, &[("202602", 3, 4, written), ("202603", 5, 5, CREATED + 6)]);
+            assert_eq!(past().sign(&[&plain], &[], CREATED + 9), sign);
+        }
+        for (seconds, deletes, sign) in
+            [(CREATED + 2, true, Some(Sign::Mutation)), (CREATED - 2, true, None), (CREATED + 2, false, None)]
+        {
+            let plain = source(false, &[("202601", 1, 1, CREATED + 1), ("202602", 3, 3, CREATED + 3)]);
+            let past = Past { mutations: vec![PastMutation { seconds, deletes, blocks: vec![2] }], ..past() };
+            assert_eq!(past.sign(&[&plain], &[], CREATED + 9), sign);
+        }
+    }
+
+    // proves: Y-13
+    #[test]
+    fn a_ttl_counts_once_the_target_is_older_than_a_row_can_get() {
+        let ttl = [Expiry { at: "at + toIntervalDay(30)".into(), condition: "1".into() }];
+        for (days, sign) in [(29, None), (31, Some(Sign::Ttl))] {
+            let now = CREATED + days * DAY;
+            assert_eq!(past().sign(&[&source(true, &[("all", 0, 9, now)])], &ttl, now), sign);
+        }
+    }
+}
