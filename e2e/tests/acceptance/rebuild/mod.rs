@@ -5,8 +5,10 @@ mod bed;
 mod command;
 mod engines;
 mod faults;
+mod marks;
 mod migrations;
 mod model;
+mod neighbours;
 mod rebalance;
 mod refusals;
 mod scale;
@@ -23,8 +25,18 @@ use publication_e2e::proxy::{Fault, Rule, StatementKind};
 use publication_e2e::writers::{EVENTS, events};
 use serde_json::{Value, json};
 
-pub const AREA: &[&[Case]] =
-    &[CASES, command::CASES, scale::CASES, writers::CASES, backfill::CASES, rebalance::CASES];
+pub const AREA: &[&[Case]] = &[
+    CASES,
+    command::CASES,
+    scale::CASES,
+    writers::CASES,
+    marks::CASES,
+    neighbours::CASES,
+    backfill::CASES,
+    backfill::inputs::CASES,
+    backfill::uncompared::CASES,
+    rebalance::CASES,
+];
 
 const CASES: &[Case] = &[
     case("rebuild_under_writers", 2, |s| Box::pin(under_writers(s))).by_default(),

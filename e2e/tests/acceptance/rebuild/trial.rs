@@ -166,6 +166,14 @@ impl<'a> Trial<'a> {
         self.wait("caught up", |status| status["phase"] == "CaughtUp").await
     }
 
+    /// Returns once the operator has stopped looking at the tables.
+    pub async fn suspend(&self) -> Result<()> {
+        self.change(json!({"suspend": true})).await?;
+        self.wait("suspended", |status| status["conditions"].to_string().contains("is suspended"))
+            .await
+            .map(drop)
+    }
+
     pub async fn outcome(&self) -> Result<Value> {
         self.wait("an outcome", |_| false).await
     }
@@ -216,7 +224,8 @@ impl<'a> Trial<'a> {
     }
 }
 
-fn replicated(engine: &str) -> String {
+/// The replicated form of an engine, with a Keeper path of the table's own.
+pub fn replicated(engine: &str) -> String {
     let keeper = "'/clickhouse/tables/{uuid}/{shard}', '{replica}'";
     match engine.split_once('(') {
         Some((family, arguments)) => format!("Replicated{family}({keeper}, {arguments}"),
@@ -247,6 +256,13 @@ pub fn error_names(status: &Value, word: &str) -> bool {
 pub fn stops_with(status: &Value, outcome: &str, words: &str) -> Result<()> {
     has_outcome(status, &[outcome])?;
     expect(&format!("{words:?} in {}", status["error"]), &error_names(status, words), &true)
+}
+
+/// The warnings of the status have all these words.
+pub fn warns_of(status: &Value, words: &[&str]) -> Result<()> {
+    let warnings = status["warnings"].to_string();
+    let missing = Vec::from_iter(words.iter().filter(|it| !warnings.contains(**it)));
+    expect(&format!("the words that the warnings {warnings} lack"), &missing, &Vec::new())
 }
 
 /// Compares rows in any order, and shows the first that differ.
@@ -289,6 +305,16 @@ pub async fn play_all<T>(
     }
     let failed: Vec<String> = results.into_iter().filter_map(Result::err).collect();
     expect(&format!("the failures among {count} rebuilds"), &failed, &Vec::new())
+}
+
+/// Like [`play_all`], for those of the trials that [`is_selected`] names.
+pub async fn play_selected<T>(
+    s: &Stage,
+    inputs: impl IntoIterator<Item = (&'static str, T)>,
+    play: impl AsyncFn(&Trial, T) -> Result<()>,
+) -> Result<()> {
+    let selected = inputs.into_iter().filter(|(name, _)| is_selected(name));
+    play_all(s, selected.map(|(name, input)| (name.to_owned(), input)), play).await
 }
 
 /// `REBUILD_ONLY=TEXT` selects the trials that have this text in their name.

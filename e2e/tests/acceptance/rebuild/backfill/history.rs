@@ -116,8 +116,7 @@ pub async fn shared_source(s: &mut Stage) -> Result<()> {
         trial.start(json!({"backfill": {}})).await?;
         trial.caught_up().await?;
     }
-    second.change(json!({"suspend": true})).await?;
-    second.wait("suspended", |status| status["conditions"].to_string().contains("is suspended")).await?;
+    second.suspend().await?;
     has_outcome(&first.switch().await?, &["Succeeded"])?;
     first.sql(&format!("INSERT INTO {{table}}_raw {}", page_views(1_000, 10))).await?;
     first.sql("OPTIMIZE TABLE {table}_raw FINAL").await?;

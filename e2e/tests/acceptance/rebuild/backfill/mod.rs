@@ -1,9 +1,11 @@
 //! Y-12, Y-13: a backfilled table must equal one whose views existed from the first insert.
 
 mod history;
+pub mod inputs;
 mod live;
 mod refusals;
 mod rollups;
+pub mod uncompared;
 
 use super::trial::{Table, Trial, has_outcome, is_selected, play_all, same_rows};
 use crate::case::{Case, case};
