@@ -48,9 +48,17 @@ impl Keeper {
         Self { address, finished: Arc::default() }
     }
 
-    /// A session of its own; ended when dropped.
+    /// A session of its own, which disconnects when it is dropped.
+    ///
+    /// Inside a transaction the library always creates with `Create2`, so only cases on our own ZooKeeper may do that.
     pub async fn client(&self) -> Result<zk::Client> {
-        let connector = zk::Client::connector().with_connection_timeout(CONNECT_WITHIN);
+        let connector = zk::Client::connector()
+            .with_connection_timeout(CONNECT_WITHIN)
+            // A detached client sends no Close. ClickHouse Keeper does not answer one, so the library would reconnect,
+            // get a new session and send Close again, without end.
+            .with_detached()
+            // For ZooKeeper 3.4 the library sends `Create` instead of `Create2`, which ClickHouse Keeper 25.8 lacks.
+            .with_server_version(3, 4, 0);
         let connected = tokio::time::timeout(CONNECT_WITHIN * 2, connector.connect(&self.address)).await;
         connected.context("connect to Keeper")?.context("connect to Keeper")
     }
