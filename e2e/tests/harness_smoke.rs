@@ -147,6 +147,33 @@ async fn the_older_line_does_the_same() {
     cluster_works(Lane::V24_8).await;
 }
 
+/// Whether reading the query log has also written another log, whose table exists from its first flush on.
+async fn reading_the_query_log_flushes_others(lane: Lane) -> bool {
+    let work = WorkDir::new("logs").unwrap();
+    let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+    let spec = ClusterSpec::new(1, zookeeper.address(), work.path()).unwrap();
+    let settings = spec.members[0].dir.join("config.d");
+    let part_log = "<clickhouse><part_log><database>system</database><table>part_log</table>\
+                    <flush_interval_milliseconds>600000</flush_interval_milliseconds></part_log></clickhouse>";
+    std::fs::create_dir_all(&settings).unwrap();
+    std::fs::write(settings.join("part_log.xml"), part_log).unwrap();
+    let cluster = ClickHouseCluster::start_spec(spec, lane).await.unwrap();
+    let member = cluster.member(0).unwrap();
+    for table in ["first", "second"] {
+        let create = format!("CREATE TABLE {table} ENGINE = MergeTree ORDER BY id AS SELECT 1 AS id");
+        member.sql(&create).await.unwrap();
+        let finished = format!("type = 'QueryFinish' AND startsWith(query, 'CREATE TABLE {table}')");
+        assert_eq!(member.logged(&finished).await.unwrap(), [create]);
+    }
+    member.sql("EXISTS system.part_log").await.unwrap().trim() == "1"
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_query_log_is_flushed_where_the_server_can() {
+    assert!(!reading_the_query_log_flushes_others(Lane::V25_8).await);
+    assert!(reading_the_query_log_flushes_others(Lane::V24_8).await);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_replicate_inside_their_shard_only() {
     let work = WorkDir::new("shards").unwrap();

@@ -22,6 +22,6 @@ configMapGenerator:
       - config/databases.sql
 images:
   - name: clickhouse/clickhouse-server
-    newTag: 24.8.14.39
+    newTag: 25.8.33.6
   - name: clickhouse/clickhouse-keeper
-    newTag: 24.8.14.39
+    newTag: 25.8.33.6

@@ -333,7 +333,8 @@ def scheduled(bed: Bed) -> list[str]:
     hold.release()
     bed.kubectl("-n", SPACE, "wait", f"job/{job['name']}", "--for=condition=Complete", f"--timeout={OUTCOME_S}s")
     due = datetime.fromisoformat(job["annotations"]["batch.kubernetes.io/cronjob-scheduled-timestamp"]).astimezone(ZoneInfo(zone))
-    bed.members.everywhere("SYSTEM FLUSH LOGS")
+    for pod in PODS:
+        bed.members.flush_query_log(pod)
     loads = ("SELECT count() FROM system.query_log WHERE type = 'QueryStart' AND user = 'author' AND query_kind = 'Insert' "
              f"AND position(query, '{target}')")
     return [

@@ -54,6 +54,15 @@ class Members:
         """On each pod directly, so that it also works while the DDL queue is held."""
         return [self.sql(pod, query) for pod in PODS]
 
+    def flush_query_log(self, pod: str) -> None:
+        """Flushes only query_log, because the official image has many other logs. 24.8 can only flush all of them."""
+        try:
+            self.sql(pod, "SYSTEM FLUSH LOGS query_log")
+        except RuntimeError as error:
+            if "(SYNTAX_ERROR)" not in str(error):
+                raise
+            self.sql(pod, "SYSTEM FLUSH LOGS")
+
     def table(self, name, rows, start):
         """On both replicas, with the same rows."""
         self.sql("ch-0", f"CREATE TABLE shop.{name} ON CLUSTER main (id UInt64, value String) ENGINE = ReplicatedMergeTree ORDER BY id")

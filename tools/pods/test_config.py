@@ -1,6 +1,7 @@
 """Real servers load the configuration of kind/. They run as processes on loopback, so this needs neither root nor images."""
 
 import os
+import re
 import shutil
 import socket
 import subprocess
@@ -9,10 +10,11 @@ import unittest
 import urllib.request
 from contextlib import ExitStack
 from pathlib import Path
+from unittest import mock
 from xml.etree import ElementTree
 
 from kube import ROOT, TOOLS, until
-from members import PODS, host
+from members import PODS, Members, host
 
 CONFIG = ROOT / "kind/clickhouse/config"
 IMAGE = ROOT / "kind/local"
@@ -91,7 +93,12 @@ class KindConfiguration(unittest.TestCase):
         self.sql("CREATE USER publisher IDENTIFIED BY 'password'")
         self.sql("GRANT CLUSTER ON *.* TO publisher")
         self.assertEqual(self.sql("SHOW GRANTS FOR publisher"), "GRANT CLUSTER ON *.* TO publisher")
-        self.sql("SYSTEM FLUSH LOGS")
+        with mock.patch("members.HTTP", (self.http,)):
+            # The second flush writes the row of the first.
+            for _ in range(2):
+                Members(admin=POD_ENV["ADMIN_PASSWORD"]).flush_query_log("ch-0")
+        flushes = "SELECT DISTINCT query FROM system.query_log WHERE type = 'QueryStart' AND startsWith(query, 'SYSTEM FLUSH')"
+        self.assertEqual(self.sql(flushes), "SYSTEM FLUSH LOGS" if line == "24.8" else "SYSTEM FLUSH LOGS query_log")
         self.assertEqual(self.sql("SELECT count() > 0 FROM system.query_log WHERE query_kind = 'Grant'"), "1")
 
     def test_a_25_8_server_runs_with_it(self) -> None:
@@ -99,6 +106,11 @@ class KindConfiguration(unittest.TestCase):
 
     def test_a_24_8_server_runs_with_it(self) -> None:
         self.check_server("24.8")
+
+    def test_the_official_images_are_of_the_line_that_the_local_pods_run(self) -> None:
+        server, keeper = re.findall(r"newTag: (\S+)", (CONFIG.parent / "kustomization.yaml").read_text())
+        self.assertRegex(server, r"^25\.8\.")
+        self.assertEqual(keeper, server)
 
     def test_addresses_agree_with_the_pods(self) -> None:
         """The wheels have no ClickHouse Keeper, so its file is only compared with the others."""

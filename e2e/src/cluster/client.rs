@@ -1,6 +1,8 @@
 //! SQL on one server as the test bed's own user, past the proxy.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base64::Engine;
@@ -13,17 +15,24 @@ use super::spec::MemberSpec;
 use crate::error::{Context, Error, Result};
 
 const SQL_WITHIN: Duration = Duration::from_secs(60);
+const SYNTAX_ERROR: i32 = 62;
 
 /// A member without its process, so that tasks and hooks can own a copy.
 #[derive(Debug, Clone)]
 pub struct Client {
     pub index: usize,
     pub spec: MemberSpec,
-    pub(super) http: SocketAddr,
-    pub(super) login: (String, String),
+    http: SocketAddr,
+    login: (String, String),
+    /// Whether the server has refused the name of a log. Each refusal would put an error into its own log.
+    flushes_all_logs: Arc<AtomicBool>,
 }
 
 impl Client {
+    pub(super) fn new(index: usize, spec: MemberSpec, http: SocketAddr, login: (String, String)) -> Self {
+        Self { index, spec, http, login, flushes_all_logs: Arc::default() }
+    }
+
     /// Its HTTP port as it is reached from here.
     pub fn http(&self) -> SocketAddr {
         self.http
@@ -67,10 +76,23 @@ impl Client {
         Error::other(format!("member {}", self.index), "the server is not ours (E2E_CLUSTER)")
     }
 
+    /// Flushes only `query_log`, because the official image has many other logs. 24.8 can only flush all of them.
+    pub async fn flush_query_log(&self) -> Result<()> {
+        if !self.flushes_all_logs.load(Ordering::Relaxed) {
+            match self.sql("SYSTEM FLUSH LOGS query_log").await {
+                Err(Error::Sql { code: Some(SYNTAX_ERROR), .. }) => {
+                    self.flushes_all_logs.store(true, Ordering::Relaxed)
+                }
+                answer => return answer.map(drop),
+            }
+        }
+        self.sql("SYSTEM FLUSH LOGS").await.map(drop)
+    }
+
     /// Texts of the queries in the server's query log that meet this condition, oldest first. A killed server loses
     /// what it has logged since the last call.
     pub async fn logged(&self, condition: &str) -> Result<Vec<String>> {
-        self.sql("SYSTEM FLUSH LOGS").await?;
+        self.flush_query_log().await?;
         let log =
             format!("SELECT query FROM system.query_log WHERE {condition} ORDER BY event_time_microseconds");
         Ok(self.rows(&log).await?.into_iter().flatten().collect())

@@ -40,7 +40,8 @@ impl Member {
     /// Its configuration must have been written. Returns when it answers.
     pub(super) async fn start(index: usize, spec: MemberSpec, lane: Lane) -> Result<Self> {
         let login = (HARNESS.to_owned(), HARNESS_PASSWORD.to_owned());
-        let client = Client { index, http: spec.http(), spec, login };
+        let http = spec.http();
+        let client = Client::new(index, spec, http, login);
         let process = launch(&client, lane).await?;
         Ok(Self { client, own: Some(Own { process, lane }) })
     }
@@ -48,7 +49,7 @@ impl Member {
     /// A server that runs already, and that is not ours.
     pub(super) fn external(index: usize, spec: MemberSpec, at: &ExternalMember, login: &Login) -> Self {
         let login = (login.user.clone(), login.password.clone());
-        Self { client: Client { index, spec, http: at.http, login }, own: None }
+        Self { client: Client::new(index, spec, at.http, login), own: None }
     }
 
     pub fn client(&self) -> Client {

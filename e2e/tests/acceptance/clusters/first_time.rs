@@ -21,6 +21,7 @@ use uuid::Uuid;
 pub const CASES: &[Case] = &[
     case("facade_refused_by_the_servers", 2, |s| Box::pin(refused_by_the_servers(s))),
     case("facade_created_on_one_member_so_far", 2, |s| Box::pin(on_one_member(s))),
+    case("servers_that_require_no_engine_grant", 2, |s| Box::pin(without_engine_grants(s))),
     case("new_cluster_object_over_a_facade", 2, |s| Box::pin(over_a_facade(s))),
     case("two_clusters_on_one_keeper", 2, |s| Box::pin(two_clusters(s))),
 ];
@@ -273,6 +274,37 @@ async fn on_one_member(s: &mut Stage) -> Result<()> {
     expect("CREATE requests", &requests, &1)?;
     let roots = zookeeper.keeper().keeper_map_roots().await?;
     expect("facades in Keeper", &roots, &vec![format!("/publication/{root}")])?;
+    beside.end(s).await
+}
+
+/// The official image has `table_engines_require_grant` off, and the test servers have it on. With it off, the operator
+/// needs no `TABLE ENGINE`, and the printed grants, which include it, work as well.
+// proves: B-6
+async fn without_engine_grants(s: &mut Stage) -> Result<()> {
+    const OFF: &str = "<access_control_improvements><table_engines_require_grant>false</table_engines_require_grant>\
+                       </access_control_improvements>";
+    let zookeeper = ZooKeeper::start(&s.env.work.subdir(&format!("{}-keeper", s.database))?).await?;
+    let mut beside = Beside::start(s, "no-engine-grant", &zookeeper, |_| ()).await?;
+    beside.cluster.sql_everywhere(&format!("REVOKE TABLE ENGINE ON KeeperMap FROM {PUBLISHER}")).await?;
+    beside.apply(s).await?;
+    let refused = "ClickHouse refused to create the control table: the user lacks a grant (B-6)";
+    beside.says(s, "AccessDenied", refused).await?;
+
+    // The operator must not meet one server with the setting and one without.
+    s.env.operator(0)?.kill9().await?;
+    for member in 0..2 {
+        beside.cluster.member(member)?.configure(OFF).await?;
+        beside.cluster.restart(member).await?;
+    }
+    s.env.operator(0)?.restart().await?;
+    beside.ready(s).await?;
+    beside.doctor(s, 0).await?;
+
+    beside.cluster.reset_publisher().await?;
+    beside.tables(s).await?;
+    beside.publish(s).await?;
+    expect("rows of the target", &beside.cluster.counts(&s.database, TARGET).await?, &vec![7, 7])?;
+    beside.doctor(s, 0).await?;
     beside.end(s).await
 }
 
