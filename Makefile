@@ -68,8 +68,8 @@ e2e-binary:
 	@[ -x "$(CLICKHOUSE_BINARY)" ] || { echo 'e2e-binary: set CLICKHOUSE_BINARY to the path of a clickhouse program' >&2; exit 64; }
 	@$(MAKE) --no-print-directory acceptance
 
-e2e-kind: tools build
-	@tools/setup image
+e2e-kind:
+	@tools/setup kind
 	@tools/e2e-pods --on kind
 
 node:

@@ -14,14 +14,16 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The oldest supported release, and the LTS releases that are maintained.
-        clickhouse: ["24.8", "26.3", "26.8"]
+        # The LTS releases, from the oldest supported one on.
+        clickhouse: ["24.8", "25.8", "26.3", "26.8"]
     steps:
       - uses: actions/checkout@v4
-      # docker, kind, rustup, Python and Java are on the runner; the tests' tools are built (tools/setup).
+      # docker, kind, rustup and Python are on the runner. Go builds etcd, for the acceptance cases' own API server.
       - uses: actions/setup-go@v5
-        with: {go-version: "1.26"}
-      - run: sudo apt-get update
+        with: {go-version: "1.26", cache: false}
+      # With micromamba, tools/setup downloads that API server instead of compiling Kubernetes.
+      - uses: mamba-org/setup-micromamba@v2
+        with: {init-shell: none}
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - name: Choose the servers
         run: |
@@ -31,4 +33,6 @@ jobs:
         if: always()
         with:
           name: acceptance-report-kind-${{ matrix.clickhouse }}
-          path: target/acceptance-report-kind.json
+          path: |
+            target/acceptance-report-kind.json
+            target/kind/logs

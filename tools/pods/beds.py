@@ -1,5 +1,6 @@
 """Where the pods run: the local node with images that are built here, or kind with the official ones. The suite is the same."""
 import json
+import re
 import secrets
 import shutil
 import subprocess
@@ -13,6 +14,10 @@ NEWER_FIELD = "admissionDeadlineSeconds"
 # What a platform would turn on. With a lease this short a killed leader is not waited for long.
 VALUES = ["image.repository=publication-operator", "image.tag=e2e", "image.pullPolicy=Never", "podDisruptionBudget.enabled=true",
           "networkPolicy.enabled=true", "metrics.service.enabled=true", "leaderElection.leaseDurationSeconds=8"]
+
+
+def version_numbers(version: str) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", version)[:3]]
 
 
 class LocalNode:
@@ -51,15 +56,32 @@ class Kind:
     name, members = "kind", "kind/clickhouse"
     ours = False
     kubeconfig = ROOT / "target/kind/kubeconfig"
+    logs = ROOT / "target/kind/logs"
     cluster, image = "publication", "publication-operator:e2e"
 
-    def up(self):
+    def up(self) -> None:
+        shutil.rmtree(self.logs, ignore_errors=True)
         missing = [tool for tool in ("docker", "kind") if shutil.which(tool) is None]
         if missing:
             raise RuntimeError(f"missing: {', '.join(missing)}")
+        if self.cluster in run("kind", "get", "clusters").split():
+            raise RuntimeError(f"kind has a cluster named {self.cluster} already. If --keep left it, go on with --again, "
+                               f"or remove it with: kind delete cluster --name {self.cluster}")
         self.kubeconfig.parent.mkdir(parents=True, exist_ok=True)
-        run("kind", "create", "cluster", "--config", "kind/cluster.yaml", "--kubeconfig", self.kubeconfig, "--wait", f"{READY_S}s")
+        # Without --retain, kind deletes a node that does not start, and its logs with it.
         self.ours = True
+        run("kind", "create", "cluster", "--name", self.cluster, "--config", "kind/cluster.yaml", "--kubeconfig", self.kubeconfig,
+            "--retain", "--wait", f"{READY_S}s")
+        self._check_version()
+
+    def _check_version(self) -> None:
+        """Helm would refuse the chart only after the images are pulled and the operator is built."""
+        chart = (ROOT / "charts/publication-operator/Chart.yaml").read_text(encoding="utf-8")
+        needed, = re.findall(r'^kubeVersion: ">=([\d.]+)', chart, re.MULTILINE)
+        found = json.loads(Kubernetes(self.kubeconfig).kubectl("version", "-o", "json"))["serverVersion"]["gitVersion"]
+        if version_numbers(found) < version_numbers(needed):
+            raise RuntimeError(f"kind started Kubernetes {found}, and the chart needs {needed} or newer. "
+                               "Install a newer kind, or give the node a newer image in kind/cluster.yaml")
 
     def operator_image(self):
         """That of the Dockerfile."""
@@ -70,8 +92,11 @@ class Kind:
     def on_node(self, *command):
         return run("docker", "exec", f"{self.cluster}-control-plane", *command)
 
-    def down(self):
-        return subprocess.run(["kind", "delete", "cluster", "--name", self.cluster], cwd=ROOT, check=False).returncode
+    def down(self) -> int:
+        """Keeps the logs of the node and its pods. The cluster is deleted even if kind cannot export them."""
+        subprocess.run(["kind", "export", "logs", self.logs, "--name", self.cluster], cwd=ROOT, check=False)
+        delete = ["kind", "delete", "cluster", "--name", self.cluster, "--kubeconfig", self.kubeconfig]
+        return subprocess.run(delete, cwd=ROOT, check=False).returncode
 
 
 class Operated(Kubernetes):
