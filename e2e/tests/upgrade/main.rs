@@ -3,6 +3,8 @@
 
 #![allow(clippy::unwrap_used, clippy::panic)] // the whole target is tests
 
+mod backfill;
+mod in_flight;
 mod phases;
 mod rebuild;
 

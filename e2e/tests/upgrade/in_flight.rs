@@ -1,0 +1,105 @@
+//! A TableRebuild that the released operator begins and today's finishes, with the released grants. Clients insert throughout.
+
+use super::{SOON, SPACE, exchanges, start_released};
+use publication_e2e::cluster::SHARDED;
+use publication_e2e::demo::allow_rebuilds_with;
+use publication_e2e::kubernetes::Kind;
+use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM};
+use publication_e2e::poll::{Seen, eventually};
+use publication_e2e::proxy::{Fault, Rule, StatementKind};
+use publication_e2e::writers::{EVENTS, FIRST_ID, Writer, Writers, events};
+use publication_e2e::{Environment, paths};
+use serde_json::{Value, json};
+use std::time::Duration;
+
+/// The table that the clients insert into.
+pub const TABLE: &str = "shop.events";
+/// How many rows it has before them.
+pub const ROWS: u64 = 20_000;
+
+pub struct Upgrade {
+    pub env: Environment,
+    pub writers: Writers,
+    /// The table that is rebuilt, and the name of the TableRebuild.
+    target: &'static str,
+    /// Count and checksum of the rows that were there before the writers.
+    first_rows: String,
+}
+
+fn first_rows() -> String {
+    format!("SELECT count(), sum(cityHash64(id, user_id, at)) FROM {TABLE} WHERE id < {FIRST_ID}")
+}
+
+/// The second statement of the copy runs, but the operator does not learn that.
+pub fn hold_second_copy() -> Rule {
+    Rule::new(Fault::HoldAnswer).kind(StatementKind::Insert).containing("throwIf").nth(2)
+}
+
+/// The clients' table begins to refuse inserts, but the operator does not learn that.
+pub fn hold_pause() -> Rule {
+    Rule::new(Fault::HoldAnswer).containing("`events` MODIFY SETTING max_parts_in_total")
+}
+
+impl Upgrade {
+    pub async fn start(target: &'static str) -> Self {
+        let env = start_released().await;
+        let cluster = &env.cluster;
+        cluster.create_database("shop").await.unwrap();
+        allow_rebuilds_with(&env, &paths::released_operator().unwrap()).await.unwrap();
+        let table = format!("({EVENTS}) ENGINE = {SHARDED} PARTITION BY toYYYYMM(at) ORDER BY id");
+        cluster.create_table("shop", "events", &table).await.unwrap();
+        cluster.sql(0, &format!("INSERT INTO {TABLE} {}", events(ROWS))).await.unwrap();
+        let first_rows = cluster.sql(0, &first_rows()).await.unwrap();
+        let on_each = cluster.members.iter().map(|member| Writer {
+            client: member.client(),
+            table: TABLE.to_owned(),
+            settings: &[],
+        });
+        let writers = Writers::start(on_each.collect(), Duration::from_secs(1));
+        writers.acknowledged(2).await.unwrap();
+        Self { env, writers, target, first_rows }
+    }
+
+    /// Creates or changes the TableRebuild. `spec` has the fields that differ between the cases.
+    pub async fn apply(&self, mut spec: Value) {
+        spec["clusterRef"] = json!({"name": CLUSTER_OBJECT, "namespace": PLATFORM});
+        spec["database"] = json!("shop");
+        spec["target"] = json!(self.target);
+        spec["candidate"] = json!(format!("{}__pub_new", self.target));
+        spec["maxPauseSeconds"] = json!(60);
+        let rebuild = json!({
+            "apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "TableRebuild",
+            "metadata": {"name": self.target, "namespace": SPACE}, "spec": spec,
+        });
+        self.env.apply(&rebuild).await.unwrap();
+    }
+
+    /// Kills the released operator, which must leave its record in this stage.
+    pub async fn kill_in(&mut self, stage: &str) {
+        self.env.operator(0).unwrap().kill9().await.unwrap();
+        let read = "SELECT phase FROM publication.publication_authority";
+        let phases = self.env.cluster.rows(0, read).await.unwrap().concat();
+        assert!(phases.iter().any(|phase| phase == stage), "{phases:?}");
+        self.env.clear_faults().await.unwrap();
+    }
+
+    /// Starts today's operator, which must switch once. Every replica must end with each row of the clients' table once.
+    pub async fn finish(self) -> Environment {
+        let Self { mut env, writers, target, first_rows: wanted } = self;
+        env.start_operator().await.unwrap();
+        let ended = |it: &Value| (it["status"]["phase"] == "Completed").then(|| it["status"].clone());
+        let status = env.wait_for(Kind::Rebuild, SPACE, target, SOON, "Completed", ended).await.unwrap();
+        assert_eq!(status["outcome"], "Succeeded", "{status}");
+        writers.acknowledged(4).await.unwrap();
+        writers.stop().await.unwrap().exactly_once(&env.cluster, TABLE).await.unwrap();
+        for member in &env.cluster.members {
+            let same = eventually(SOON, "the first rows", || async {
+                let found = member.sql(&first_rows()).await?;
+                Ok(Seen::when(found == wanted, found))
+            });
+            same.await.unwrap();
+        }
+        assert_eq!(exchanges(&env, "shop").await, 1);
+        env
+    }
+}
