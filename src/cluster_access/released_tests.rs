@@ -1,6 +1,6 @@
 //! An object that a release worked on must find its own Keeper record after an upgrade.
 
-use super::intent;
+use super::{intent, rebuild};
 use crate::api::{ExtendedPublication, PublicationCluster, PublicationPlan, PublicationPrune, TableRebuild};
 use publication_protocol::record::Payload;
 use serde::{Serialize, de::DeserializeOwned};
@@ -9,6 +9,8 @@ use serde_json::Value;
 const CLUSTERS: &str = include_str!("../../tests/fixtures/0.1.0/publicationclusters.jsonl");
 const PUBLICATIONS: &str = include_str!("../../tests/fixtures/0.1.0/clusterpublications.jsonl");
 const RECORDS: &str = include_str!("../../tests/fixtures/0.1.0/records.jsonl");
+const PUBLICATIONS_0_1_3: &str = include_str!("../../tests/fixtures/0.1.3/clusterpublications.jsonl");
+const REBUILDS_0_1_3: &str = include_str!("../../tests/fixtures/0.1.3/tablerebuilds.jsonl");
 
 // proves: A-2
 #[test]
@@ -26,15 +28,13 @@ fn released_objects_keep_their_operation_ids() {
     }
 }
 
-// proves: A-2
-#[test]
-fn objects_with_the_fields_of_0_1_1_keep_their_operation_ids() {
-    let cluster = include_str!("../../tests/fixtures/0.1.1/publicationclusters.jsonl").lines().last();
-    let cluster: PublicationCluster = serde_json::from_str(cluster.unwrap()).unwrap();
-    let objects = include_str!("../../tests/fixtures/0.1.1/clusterpublications.jsonl").lines();
-    let objects: Vec<ExtendedPublication> = objects.map(|line| serde_json::from_str(line).unwrap()).collect();
+/// Compares each record with its object, and returns how many have one.
+fn operation_ids_kept(clusters: &str, publications: &str, records: &str) -> usize {
+    let cluster: PublicationCluster = serde_json::from_str(clusters.lines().last().unwrap()).unwrap();
+    let objects: Vec<ExtendedPublication> =
+        publications.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let mut compared = 0;
-    for line in include_str!("../../tests/fixtures/0.1.1/records.jsonl").lines() {
+    for line in records.lines() {
         let row: Value = serde_json::from_str(line).unwrap();
         let stored: Value = serde_json::from_str(row["payload"].as_str().unwrap()).unwrap();
         let (owner, root) = (&stored["owner"], serde_json::from_value(stored["root"].clone()).unwrap());
@@ -49,7 +49,41 @@ fn objects_with_the_fields_of_0_1_1_keep_their_operation_ids() {
         assert_eq!(stored["planDigest"], today.plan.to_string(), "{owner}");
         compared += 1;
     }
+    compared
+}
+
+// proves: A-2
+#[test]
+fn objects_with_the_fields_of_0_1_1_keep_their_operation_ids() {
+    let compared = operation_ids_kept(
+        include_str!("../../tests/fixtures/0.1.1/publicationclusters.jsonl"),
+        include_str!("../../tests/fixtures/0.1.1/clusterpublications.jsonl"),
+        include_str!("../../tests/fixtures/0.1.1/records.jsonl"),
+    );
     assert!(compared >= 10, "{compared}");
+}
+
+// proves: A-2
+#[test]
+fn objects_with_the_fields_of_0_1_3_keep_their_operation_ids() {
+    let clusters = include_str!("../../tests/fixtures/0.1.3/publicationclusters.jsonl");
+    let records = include_str!("../../tests/fixtures/0.1.3/records.jsonl");
+    // The other three records are steps that retire or drop an older table.
+    assert_eq!(operation_ids_kept(clusters, PUBLICATIONS_0_1_3, records), 10);
+}
+
+/// With another name or spec, a rebuild that runs during an upgrade would get a second publication.
+// proves: A-2, O-1
+#[test]
+fn a_rebuild_of_0_1_3_finds_its_publication() {
+    let publications: Vec<Value> =
+        PUBLICATIONS_0_1_3.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    for line in REBUILDS_0_1_3.lines() {
+        let today = serde_json::to_value(rebuild::publication(&serde_json::from_str(line).unwrap())).unwrap();
+        let name = &today["metadata"]["name"];
+        let stored = publications.iter().find(|it| it["metadata"]["name"] == *name);
+        assert_eq!(stored.map(|it| &it["spec"]), Some(&today["spec"]), "{name}");
+    }
 }
 
 // proves: O-1
@@ -74,14 +108,17 @@ fn a_new_spec_field_makes_another_operation() {
 
 /// These types are private, so `tests/released` cannot open them.
 #[test]
-fn the_kinds_of_0_1_2_keep_every_field() {
+fn the_kinds_since_0_1_2_keep_every_field() {
     fn round_trip<T: DeserializeOwned + Serialize>(lines: &str) {
         for line in lines.lines() {
             let typed: T = serde_json::from_str(line).unwrap();
-            assert_eq!(serde_json::to_value(typed).unwrap(), serde_json::from_str::<Value>(line).unwrap());
+            // This default is not written back.
+            let stored: Value = serde_json::from_str(&line.replace(r#""suspend":false,"#, "")).unwrap();
+            assert_eq!(serde_json::to_value(typed).unwrap(), stored);
         }
     }
     round_trip::<PublicationPlan>(include_str!("../../tests/fixtures/0.1.2/publicationplans.jsonl"));
     round_trip::<PublicationPrune>(include_str!("../../tests/fixtures/0.1.2/publicationprunes.jsonl"));
     round_trip::<TableRebuild>(include_str!("../../tests/fixtures/0.1.2/tablerebuilds.jsonl"));
+    round_trip::<TableRebuild>(REBUILDS_0_1_3);
 }

@@ -6,6 +6,7 @@ use serde_json::Value;
 pub const FIRST: &str = "0.1.0";
 pub const FEATURES: &str = "0.1.1";
 pub const REBUILDS: &str = "0.1.2";
+pub const BACKFILLS: &str = "0.1.3";
 
 pub fn fixture(name: &str) -> String {
     fixture_of(FIRST, name)

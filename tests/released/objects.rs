@@ -1,6 +1,6 @@
 //! Objects of every kind, with their status.
 
-use super::{FEATURES, FIRST, REBUILDS, assert_keeps, stored_by, text};
+use super::{BACKFILLS, FEATURES, FIRST, REBUILDS, assert_keeps, stored_by, text};
 use publication_operator::api::{
     ClusterPublication, Extended, ExtendedCluster, ExtendedPublication, ExtendedSet, PublicationApproval,
     PublicationCluster, PublicationVerdict, TablePlacement,
@@ -27,4 +27,6 @@ fn the_types_keep_every_field() {
     round_trip::<TablePlacement>(FEATURES, "tableplacements");
     round_trip::<ExtendedPublication>(REBUILDS, "clusterpublications");
     round_trip::<ExtendedCluster>(REBUILDS, "publicationclusters");
+    round_trip::<ExtendedPublication>(BACKFILLS, "clusterpublications");
+    round_trip::<ExtendedCluster>(BACKFILLS, "publicationclusters");
 }

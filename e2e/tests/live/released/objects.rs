@@ -1,6 +1,6 @@
 //! Today's CRDs keep the objects of each release.
 
-use super::{FEATURES, FIRST, REBUILDS, assert_keeps, stored_by, text};
+use super::{BACKFILLS, FEATURES, FIRST, REBUILDS, assert_keeps, stored_by, text};
 use kube::api::{Patch, PatchParams};
 use publication_e2e::kubernetes::{ChartInstall, ControlPlane, Kind};
 use publication_e2e::manifests::namespace;
@@ -34,11 +34,17 @@ async fn the_crds_accept_every_object_and_prune_nothing() {
     let of_rebuilds = [
         (Kind::Publication, "clusterpublications"),
         (Kind::Cluster, "publicationclusters"),
+        (Kind::Rebuild, "tablerebuilds"),
         (Kind::Plan, "publicationplans"),
         (Kind::Prune, "publicationprunes"),
-        (Kind::Rebuild, "tablerebuilds"),
     ];
-    for (release, kinds) in [(FIRST, &kinds[..3]), (FEATURES, &kinds[..]), (REBUILDS, &of_rebuilds[..])] {
+    let releases = [
+        (FIRST, &kinds[..3]),
+        (FEATURES, &kinds[..]),
+        (REBUILDS, &of_rebuilds[..]),
+        (BACKFILLS, &of_rebuilds[..3]),
+    ];
+    for (release, kinds) in releases {
         for (kind, file) in kinds {
             for (line, object) in (1..).zip(stored_by(release, file)) {
                 kubernetes.apply(&namespace(text(&object["metadata"]["namespace"]))).await.unwrap();
