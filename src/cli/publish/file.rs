@@ -14,9 +14,9 @@ const HEADING: &str = "How the file is written (only with --file)";
 #[derive(Debug, Args)]
 #[group(skip)]
 #[command(group = ArgGroup::new("spelling").multiple(true).conflicts_with_all(["candidate", "query", "query_file"])
-    .args(["skip_lines", "ignore_column", "decimal_mark", "date_order", "dialect", "null", "keep_spaces"]))]
+    .args(["skip_lines", "ignore_column", "decimal_mark", "date_order", "unix_time", "dialect", "null", "keep_spaces"]))]
 pub(super) struct Spelling {
-    /// Skip this many lines above the header, such as a title.
+    /// Skip this many lines above the header. Needed only for a title that could be a row.
     #[arg(long, value_name = "N", help_heading = HEADING)]
     skip_lines: Option<u64>,
     /// Leave out this column of the file. Repeatable.
@@ -28,6 +28,9 @@ pub(super) struct Spelling {
     /// Whether the day or the month is first in a date that ends in the year.
     #[arg(long, value_name = "ORDER", value_parser = ["dmy", "mdy"], help_heading = HEADING)]
     date_order: Option<String>,
+    /// Read numbers in date and time columns as Unix times in this unit: s, ms, us or ns. Repeatable with COLUMN.
+    #[arg(long, value_name = "[COLUMN=]UNIT", value_parser = unix_time, help_heading = HEADING)]
+    unix_time: Vec<(Option<String>, u32)>,
     /// Whether fields between tabs have quotes (csv) or backslash escapes (tsv).
     #[arg(long, value_parser = ["csv", "tsv"], help_heading = HEADING)]
     dialect: Option<String>,
@@ -57,6 +60,7 @@ impl Spelling {
             escapes: is(&self.dialect, "tsv"),
             decimal_comma: is(&self.decimal_mark, "comma"),
             day_first: is(&self.date_order, "dmy"),
+            unix_times: self.unix_time.clone(),
             skip_lines: self.skip_lines.unwrap_or(0),
             ignored: self.ignore_column.clone(),
             nulls: self.null.clone(),
@@ -68,9 +72,18 @@ impl Spelling {
     /// What tells this request from another. A run that may resume an earlier one must have the same file. A pipe cannot be
     /// read twice, so its rows are no part of it, as with a query.
     pub(super) fn request(&self, path: &Path, may_resume: bool) -> String {
-        let Self { skip_lines, ignore_column, decimal_mark, date_order, dialect, null, keep_spaces } = self;
+        let Self {
+            skip_lines,
+            ignore_column,
+            decimal_mark,
+            date_order,
+            unix_time,
+            dialect,
+            null,
+            keep_spaces,
+        } = self;
         let content = (may_resume && path.is_file()).then(|| digest(path).ok());
-        let request = json!([
+        let mut request = json!([
             path.to_string_lossy(),
             skip_lines,
             ignore_column,
@@ -80,9 +93,27 @@ impl Spelling {
             content
         ]);
         // Without these options, the publications of older releases still resume.
-        if null.is_empty() && !keep_spaces { request } else { json!([request, null, keep_spaces]) }
-            .to_string()
+        if !null.is_empty() || *keep_spaces {
+            request = json!([request, null, keep_spaces]);
+        }
+        if !unix_time.is_empty() {
+            request = json!([request, unix_time]);
+        }
+        request.to_string()
     }
+}
+
+/// The column, if one is named, and the decimal places of the unit.
+fn unix_time(text: &str) -> Result<(Option<String>, u32), &'static str> {
+    let (column, unit) = text.rsplit_once('=').map_or((None, text), |(column, unit)| (Some(column), unit));
+    let places = match unit {
+        "s" => 0,
+        "ms" => 3,
+        "us" => 6,
+        "ns" => 9,
+        _ => return Err("write s, ms, us or ns, or one column's unit such as created=ms"),
+    };
+    Ok((column.map(str::to_owned), places))
 }
 
 fn digest(path: &Path) -> io::Result<Vec<u8>> {

@@ -94,6 +94,9 @@ async fn publish(args: &Args) -> Result<u8, Stop> {
     let text = query.as_deref().unwrap_or_default();
     let scheduled = args.schedule.parameters(text, args.options.invocation_id.as_deref())?;
     let parameters = parameters(text, &[args.params.clone(), scheduled].concat())?;
+    for (name, _) in args.params.iter().filter(|(name, _)| placeholders(text).all(|(used, _)| used != name)) {
+        note(&format!("warning: --param {name} has no effect, because the query has no {{{name}:Type}}."));
+    }
     if args.schedule.cron.is_some() {
         let is_unset = |(name, of): &(&str, &str)| {
             parameter(&format!("{name}=")).is_ok()

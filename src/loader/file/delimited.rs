@@ -5,14 +5,15 @@ use super::fields::Fields;
 use super::lines::{Lines, ROW_BYTES_MAX};
 use super::upload::{Rows, Step};
 use super::values::{Field, Kind};
-use super::{Error, File, Header, Layout, Result, refused, unreadable};
+use super::{Error, File, Header, Layout, Result, refused, title, unreadable};
 use publication_protocol::quoting::identifier;
 use publication_protocol::unstable::data_type::Type;
 use std::io::Write;
 
 const DELIMITERS: [u8; 4] = *b",;\t|";
-/// How far a refusal looks for the header.
+/// How many lines, and how long a line, may stand above the header.
 const TITLE_LINES_MAX: usize = 30;
+const TITLE_BYTES_MAX: usize = 64 << 10;
 
 /// Where in a field the next byte is.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -108,22 +109,10 @@ struct Table {
     unnamed: Vec<usize>,
 }
 
-/// The current line is the header.
+/// The current line is the header, or a title above it.
 pub(super) fn layout(mut lines: Lines, file: &File, header: &mut Header) -> Result<Layout> {
-    let (place, (known, mut row)) = (format!("line {}", lines.number), split(&lines, file, header));
-    if known == 0 || is_data(&row, header) {
-        if lines.current().trim_ascii_start().starts_with(b"[") {
-            return Err(refused(
-                "it looks like a JSON array. Write one object on each line, as `jq -c '.[]'` does",
-            ));
-        }
-        // The line is not repeated, because it may be a row.
-        let remedy = match later_header(&mut lines, file, header) {
-            Some(line) => format!("Line {line} looks like the header: pass --skip-lines {}", line - 1),
-            None => "Add a first line that names the columns".to_owned(),
-        };
-        return Err(refused(format!("{place} is not a header, because {}. {remedy}", header.takes())));
-    }
+    let (number, mut row) = find_header(&mut lines, file, header)?;
+    let place = format!("line {number}");
     let is_spreadsheet = lines.is_utf16 || row.text.starts_with(b"\"") || is_named_csv(file);
     if row.delimiter == b'\t' && !is_spreadsheet {
         row.escapes = file.escapes;
@@ -200,18 +189,53 @@ fn is_data(row: &Row, header: &Header) -> bool {
         && unknown(row, header).iter().any(|name| name.starts_with(|c: char| c.is_ascii_digit()))
 }
 
-fn later_header(lines: &mut Lines, file: &File, header: &Header) -> Option<u64> {
-    let mut best = (0, None);
-    for _ in 0..TITLE_LINES_MAX {
+/// The header and the number of its line. Skips the lines above it, unless one of them could be a row.
+fn find_header(lines: &mut Lines, file: &File, header: &mut Header) -> Result<(u64, Row)> {
+    let (first, (known, row)) = (lines.number, split(lines, file, header));
+    if !names_few(&row, header) {
+        return Ok((first, row));
+    }
+    let is_array = lines.current().trim_ascii_start().starts_with(b"[");
+    // No message repeats a line, because it may be a row.
+    let no_header = format!("line {first} is not a header, because {}", header.takes());
+    let mut above = Vec::new();
+    while above.len() < TITLE_LINES_MAX && lines.current().len() <= TITLE_BYTES_MAX {
+        above.push((lines.number, lines.current().to_vec()));
         if lines.advance() != Ok(true) {
             break;
         }
-        let (known, row) = split(lines, file, header);
-        if known > best.0 && !names_few(&row, header) {
-            best = (known, Some(lines.number));
+        let (_, later) = split(lines, file, header);
+        if names_few(&later, header) {
+            continue;
         }
+        let (number, last) = (lines.number, lines.number - 1);
+        if let Some((line, _)) = above.iter().find(|(_, text)| could_be_row(text, &later, file, header)) {
+            return Err(refused(format!(
+                "{no_header}. Line {number} looks like the header, but line {line} could be a row. \
+                 Move the header to the top, or pass --skip-lines {last} to leave out what is above it"
+            )));
+        }
+        let skipped =
+            if first == last { format!("line {first} was") } else { format!("lines {first} to {last} were") };
+        header.warnings.push(format!("{skipped} skipped, because the header is in line {number}"));
+        return Ok((number, later));
     }
-    best.1
+    if known > 0 && !is_data(&row, header) {
+        // This header lacks a column that has no default, so the file is refused by that column's name.
+        return Ok((first, row));
+    }
+    Err(refused(match is_array {
+        true => "it looks like a JSON array. Write one object on each line, as `jq -c '.[]'` does".to_owned(),
+        false => format!("{no_header}. Add a first line that names the columns"),
+    }))
+}
+
+/// A line with a broken or open quote counts as a row, because its fields are unknown.
+fn could_be_row(line: &[u8], names: &Row, file: &File, header: &Header) -> bool {
+    let mut row = Row::new(names.delimiter, names.escapes);
+    let is_split = row.push(line) && !matches!(row.state, State::Quoted | State::Escape);
+    !title::names_the_delimiter(line)
+        && (!is_split || title::could_be_row(&row.names(), &names.names(), header, file))
 }
 
 impl Rows for Table {

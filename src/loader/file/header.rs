@@ -8,6 +8,8 @@ pub(super) struct Header {
     /// Those that an INSERT can fill.
     pub columns: Vec<Column>,
     ignored: Vec<String>,
+    /// The names of `--ignore-column` that the file has not shown.
+    unseen: Vec<String>,
     matched: Vec<String>,
     pub warnings: Vec<String>,
 }
@@ -16,8 +18,8 @@ impl Header {
     pub(super) fn new(target: &Target, ignored: &[String]) -> Self {
         let columns =
             target.columns.iter().filter(|column| column.default_kind != "ALIAS").cloned().collect();
-        let ignored = ignored.iter().map(|name| plain(name)).collect();
-        Self { table: target.shown(), columns, ignored, matched: Vec::new(), warnings: Vec::new() }
+        let (unseen, ignored) = (ignored.to_vec(), ignored.iter().map(|name| plain(name)).collect());
+        Self { table: target.shown(), columns, ignored, unseen, matched: Vec::new(), warnings: Vec::new() }
     }
 
     /// The column with this name, or else the only one whose name differs in letter case and spaces.
@@ -33,6 +35,7 @@ impl Header {
 
     /// Where the file's column of this name goes. None if the author leaves it out. `place` is where the name stands.
     pub(super) fn take(&mut self, name: &str, place: &str) -> Result<Option<Column>> {
+        self.unseen.retain(|ignored| plain(ignored) != plain(name));
         if self.ignores(name) {
             return Ok(None);
         }
@@ -65,6 +68,10 @@ impl Header {
                 "MATERIALIZED" => {}
                 _ => self.warnings.push(format!("{missing}, so it gets its default")),
             }
+        }
+        for name in self.unseen.iter().filter(|name| !name.is_empty()) {
+            self.warnings
+                .push(format!("--ignore-column names {}, which the file does not have", identifier(name)));
         }
         if loaded.is_empty() {
             Err(refused(format!("it gives no column, but {}", self.takes())))

@@ -27,7 +27,9 @@ pub(super) fn layout(lines: Lines, header: &mut Header) -> Result<Layout> {
     let may_be_absent =
         |column: &Column| column.default_kind.is_empty() && Type::parse(&column.r#type).nullable;
     for column in header.columns.iter().filter(|column| may_be_absent(column)) {
-        if fields.iter().all(|field| field.column.as_ref() != Some(column) && field.name != column.name) {
+        let is_absent =
+            fields.iter().all(|field| field.column.as_ref() != Some(column) && field.name != column.name);
+        if is_absent && !header.ignores(&column.name) {
             let name = identifier(&column.name);
             header.warnings.push(format!("{place} has no key {name}. It is NULL in each line without it"));
             fields.push(Field { name: column.name.clone(), column: Some(column.clone()), kind: Kind::Json });

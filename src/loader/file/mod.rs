@@ -12,6 +12,8 @@ mod lines;
 mod parquet;
 mod stream;
 mod text;
+mod title;
+mod unix_time;
 mod upload;
 mod values;
 mod zstd;
@@ -38,6 +40,8 @@ pub(crate) struct File {
     pub escapes: Option<bool>,
     pub decimal_comma: Option<bool>,
     pub day_first: Option<bool>,
+    /// For a column, or else for all others: the decimal places of its unit of Unix time, such as 3 for milliseconds.
+    pub unix_times: Vec<(Option<String>, u32)>,
     pub skip_lines: u64,
     pub ignored: Vec<String>,
     /// The words that stand for NULL between delimiters.
@@ -77,6 +81,17 @@ impl File {
         };
         Ok(Opened { file: self, meter, content })
     }
+
+    /// Refuses the options that only CSV and TSV can obey.
+    fn check_undelimited(&self, format: &str) -> Result<()> {
+        let given = [("--dialect", self.escapes.is_some()), ("--null", !self.nulls.is_empty())];
+        match given.into_iter().find(|(_, is_given)| *is_given) {
+            Some((option, _)) => Err(refused(format!(
+                "{option} is only for CSV and TSV, but the file is {format}. Leave it out"
+            ))),
+            None => Ok(()),
+        }
+    }
 }
 
 impl Opened {
@@ -92,7 +107,13 @@ impl Opened {
         let Self { file, meter, content } = self;
         let mut header = Header::new(target, &file.ignored);
         let (layout, mut header) = match content {
-            Content::Parquet(parquet) => (parquet.layout(&mut header)?, header),
+            Content::Parquet(_) if file.skip_lines > 0 => {
+                return Err(refused("--skip-lines is only for text, but the file is Parquet. Leave it out"));
+            }
+            Content::Parquet(parquet) => {
+                file.check_undelimited("Parquet")?;
+                (parquet.layout(&mut header)?, header)
+            }
             Content::Text(mut lines) => {
                 let file = file.clone();
                 let read = in_thread(move || {
@@ -103,7 +124,10 @@ impl Opened {
                     }
                     lines.skip(file.skip_lines)?;
                     let layout = match lines.current().trim_ascii_start().starts_with(b"{") {
-                        true => json::layout(lines, &mut header),
+                        true => {
+                            file.check_undelimited("JSON lines")?;
+                            json::layout(lines, &mut header)
+                        }
                         false => delimited::layout(lines, &file, &mut header),
                     };
                     Ok((layout?, header))
@@ -112,7 +136,8 @@ impl Opened {
             }
         };
         header.check_complete(&layout.fields)?;
-        let select = values::select(&layout, &file, &mut header.warnings);
+        let units = unix_time::units(&file, &layout.fields, &header)?;
+        let select = values::select(&layout, &file, &units, &mut header.warnings);
         // A time without a zone is one of the target's zone, whatever the user's profile says.
         let zone = settings_of_a_copy(session, target).await?;
         let upload = Upload::new(layout, zone, select.complaints, meter);

@@ -1,22 +1,30 @@
 //! One value that is written as text. ClickHouse's own parsers wrap 300 to 44 and turn 30 February into March, so it is
 //! stored only if the parsed value says the same.
 
+use super::unix_time::{self, Unit};
 use super::values::{CORRECT, Reading, Test};
 use publication_protocol::quoting::literal;
 use publication_protocol::unstable::data_type::{self, Type};
+use std::collections::BTreeSet;
 
 const TRUE: &str = "'true', 't', 'yes', 'y', '1'";
 const FALSE: &str = "'false', 'f', 'no', 'n', '0'";
 const OFFSET: &str = "(Z|[+-][01][0-9](:?[0-5][0-9])?)";
 const YEAR_LAST: &str = r"^([0-9]{1,2})[-/.]([0-9]{1,2})[-/.]([0-9]{4})\b";
+/// The end of a number from 100 billion on, which is where spreadsheets begin to shorten numbers.
+const LARGE_EXPONENT: &str = "[0-9.,][eE][+]?0*(1[1-9]|[2-9][0-9])$";
+const MONTHS: &str = "january february march april may june july august september october november december";
 /// The parameter of a lambda that gets a text which has failed the quick test.
 const UNUSUAL: &str = "_unusual";
+/// The parameter of a lambda that gets such a text in its usual spelling.
+const TIDY: &str = "_tidy";
 
 /// How a file writes its values. The default is how ClickHouse prints them.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Spelling {
     pub decimal_comma: Option<bool>,
     pub day_first: Option<bool>,
+    pub unix_time: Option<Unit>,
     pub may_group_digits: bool,
     /// `--null` applies.
     pub is_delimited: bool,
@@ -26,19 +34,22 @@ impl Spelling {
     /// For a type that has no empty value. The value is NULL for an empty text.
     pub(super) fn parse(&self, text: &str, to: &Type) -> Option<Reading> {
         use data_type::Kind::{Date, DateTime, Decimal, Float, IPv4, Integer};
+        if let Some(unit) = self.unix_time.filter(|_| matches!(to.kind(), Date | DateTime)) {
+            return unit.read(Self { unix_time: None, ..*self }, text, to);
+        }
         let cast = |text: &str| cast(text, &to.text);
         let prints_as = |text: &str| format!("ifNull(toString({}) = {text}, 0)", cast(text));
         // Most values print back as they are written. Only the others need regular expressions.
         let quick = prints_as(text);
         // The server computes an expression for every row if two branches share it. Inside a lambda it shares nothing.
-        let or_else = |value: &str, good: &str| {
-            let slowly = |body: &str| format!("arrayMap({UNUSUAL} -> {body}, [{text}])[1]");
+        let or_else = |tidy: &str, value: &str, good: &str| {
+            let slowly = |body: &str| bind(UNUSUAL, text, &bind(TIDY, tidy, body));
             (
                 format!("if({quick}, {}, {})", cast(text), slowly(value)),
                 format!("{quick} OR {}", slowly(good)),
             )
         };
-        let or_tidied = |tidy: &str| or_else(&cast(tidy), &prints_as(tidy));
+        let or_tidied = |tidy: &str| or_else(tidy, &cast(TIDY), &prints_as(TIDY));
         let with_point = |text: &str| match self.decimal_comma {
             Some(true) => format!("translate({text}, ',.', '.,')"),
             _ => text.to_owned(),
@@ -51,7 +62,8 @@ impl Spelling {
                 ((value, is(&format!("{TRUE}, {FALSE}"))), "is not true or false".to_owned())
             }
             Integer => {
-                let digits = replace(&with_point(UNUSUAL), "^(?:[+]|(-))?0*([0-9]+)(?:[.]00?)?$", r"\1\2");
+                let plain = without_exponent(&with_point(UNUSUAL));
+                let digits = replace(&plain, "^(?:[+]|(-))?0*([0-9]+)(?:[.]00?)?$", r"\1\2");
                 (or_tidied(&digits), "is not a whole number in the range of that type".to_owned())
             }
             Float => {
@@ -73,17 +85,22 @@ impl Spelling {
                 ((value, good), "is not a number that this type can hold".to_owned())
             }
             Decimal => {
-                let (places, value) = (to.scale()?, cast(&number));
+                let (places, plain) = (to.scale()?, without_exponent(&number));
                 let digits = to.arguments.first()?.parse::<u32>().ok()?.checked_sub(places)?;
                 let shape = format!("^[+-]?0*[0-9]{{0,{digits}}}([.][0-9]{{0,{places}}}0*)?$");
-                let good = format!(
-                    "({} AND ifNull(abs(toFloat64({value})) < 1e{digits}, 0)) OR (isNotNull({value}) AND {} AND {}) OR ({})",
-                    prints_as(&number),
-                    matches(&number, &shape),
-                    matches(&number, "[0-9]"),
-                    is_small_fraction(&number, &value, places)
+                let fits = format!(
+                    "isNotNull({}) AND {} AND {}",
+                    cast(TIDY),
+                    matches(TIDY, &shape),
+                    matches(TIDY, "[0-9]")
                 );
-                let value = format!("if({text} = '', NULL, {value})");
+                let good = format!(
+                    "({} AND ifNull(abs(toFloat64({})) < 1e{digits}, 0)) OR {}",
+                    prints_as(&number),
+                    cast(&number),
+                    bind(TIDY, &plain, &fits)
+                );
+                let value = format!("if({text} = '', NULL, {})", cast(&plain));
                 (
                     (value, good),
                     format!("is not a number with at most {digits} digits and {places} decimal places"),
@@ -94,11 +111,11 @@ impl Spelling {
                 "is not a date such as 2026-12-31 in the range of that type".to_owned(),
             ),
             DateTime => {
-                let (value, good) =
-                    moment(&replace(&replace(&self.year_first(UNUSUAL), " UTC$", "Z"), " ([+-])", r"\1"), to);
+                let tidy = replace(&replace(&self.year_first(UNUSUAL), " UTC$", "Z"), " ([+-])", r"\1");
+                let (value, good) = moment(TIDY, to);
                 let wrong =
                     "is not a time such as 2026-12-31 23:59:59 that exists, and that this type can hold";
-                (or_else(&value, &good), wrong.to_owned())
+                (or_else(&tidy, &value, &good), wrong.to_owned())
             }
             IPv4 => ((cast(text), quick.clone()), "is not an IPv4 address".to_owned()),
             _ if to.name == "UUID" => (or_tidied(&format!("lower({UNUSUAL})")), "is not a UUID".to_owned()),
@@ -137,6 +154,12 @@ impl Spelling {
             (false, _) => "It is a word for a missing value: fill it in, or make the column Nullable",
         };
         let mut advice = vec![("(?i)^(null|nil|none|nat|#?n/?a)$", missing)];
+        if matches!(to.kind(), Integer | Decimal) {
+            advice.push((
+                LARGE_EXPONENT,
+                "Write all of its digits, because a spreadsheet drops the last ones when it shortens a number to 1.23457E+11",
+            ));
+        }
         match to.kind() {
             Integer | Float | Decimal if self.decimal_comma == Some(true) => {
                 advice.push(("[0-9][. '][0-9]", "Write it without points or thousands separators"));
@@ -148,11 +171,14 @@ impl Spelling {
                     fraction,
                     "Remove the comma, or pass --decimal-mark comma if it begins the fraction",
                 ));
+                advice.push(("^[+-]?[0-9],[0-9]+[eE][+-]?[0-9]+$", "Pass --decimal-mark comma"));
                 advice.push(("[0-9][, '][0-9]{3}", "Write it without thousands separators"));
             }
             Date | DateTime => {
                 advice.push(("(?i)[AP]M$", "Use the 24-hour clock"));
-                advice.push((r"^([0-9]{1,2}[-/.]){2}[0-9]{2}\b", "A year needs four digits"));
+                let short_year = r"(?i)^(([0-9]{1,2}[-/.]){2}|[0-9]{1,2}[-/ ][a-z]+[-/ ]|[a-z]+ [0-9]{1,2},? )[0-9]{2}( |$)";
+                advice.push((short_year, "A year needs four digits"));
+                advice.extend(unix_time::ADVICE);
                 if self.day_first.is_none() {
                     advice.push((YEAR_LAST, "For 31/12/2026 or 12/31/2026, pass --date-order"));
                 }
@@ -164,7 +190,8 @@ impl Spelling {
 
     /// The text with its date as 2026-12-31, and two digits for the hour.
     fn year_first(&self, text: &str) -> String {
-        let mut text = replace(text, "^([0-9]{4})[/.]([0-9]{2})[/.]([0-9]{2})", r"\1-\2-\3");
+        let mut text =
+            replace(&with_month_number(text), "^([0-9]{4})[/.]([0-9]{2})[/.]([0-9]{2})", r"\1-\2-\3");
         if let Some(day_first) = self.day_first {
             let order = if day_first { r"\3-0\2-0\1" } else { r"\3-0\1-0\2" };
             text = replace(&text, YEAR_LAST, order);
@@ -174,13 +201,47 @@ impl Spelling {
     }
 }
 
-/// The condition that a number such as 5e-05 is exactly `value`. Positive exponents are how spreadsheets shorten long numbers.
-fn is_small_fraction(text: &str, value: &str, places: u32) -> String {
-    format!(
-        "{} AND length(extract({text}, '[.]([0-9]*[1-9])')) + toUInt8OrZero(extract({text}, '[0-9]+$')) <= {places} \
-         AND abs(toFloat64({value}) / toFloat64OrNull({text}) - 1) < 1e-9",
-        matches(text, "^[+-]?[1-9]([.][0-9]+)?[eE]-0*[1-9][0-9]?$")
-    )
+/// A date with the English name of its month, such as 14-Mar-2026 or March 14, 2026, as 2026-03-14. Other text stays.
+fn with_month_number(text: &str) -> String {
+    let (day, month, year) = ("([0-9]{1,2})(?:st|nd|rd|th|[.])?", "([a-z]{3,9})[.]?", r"([0-9]{4})\b,?");
+    let mut ordered = replace("_named", &format!("(?i)^{day}[-/ ]?{month},?[-/ ]?{year}"), r"\3-\2-\1");
+    ordered = replace(&ordered, &format!("(?i)^{month}[-/ ]{day},?[-/ ]{year}"), r"\3-\1-\2");
+    ordered = replace(&ordered, &format!(r"(?i)^([0-9]{{4}})[-/ ]{month}[-/ ]{day}\b"), r"\1-\2-\3");
+    ordered = replace(&ordered, r"(?i)^([0-9]{4}-[a-z]+)-([0-9])\b", r"\1-0\2");
+    let (mut names, mut numbers) = (vec![literal("sept")], vec![literal("09")]);
+    for (at, name) in MONTHS.split(' ').enumerate() {
+        for name in BTreeSet::from([name, &name[..3]]) {
+            names.push(literal(name));
+            numbers.push(format!("'{:02}'", at + 1));
+        }
+    }
+    let name = "extract(_ordered, '^[0-9]{4}-([A-Za-z]+)-')";
+    let number = format!("transform(lower({name}), [{}], [{}], '')", names.join(", "), numbers.join(", "));
+    let numbered = format!("concat(left(_ordered, 5), {number}, substring(_ordered, 6 + length({name})))");
+    let slowly = bind("_named", text, &bind("_ordered", &ordered, &numbered));
+    format!("if({}, {slowly}, {text})", matches(text, "^[^:]*[A-Za-z]{3}"))
+}
+
+/// A number such as 1.2345E+03 as 1234.5. The point is moved in the text, so no digit changes. Other text stays, and so does
+/// a large number that lacks its last digits, because a spreadsheet writes 123456789012 as 1.23457E+11.
+fn without_exponent(text: &str) -> String {
+    const NUMBER: &str = "_number";
+    const POWER: &str = "[eE]([+-]?0*[0-9]{1,2})$";
+    let part = |pattern: &str| format!("extract({NUMBER}, {})", literal(pattern));
+    let (sign, whole, fraction) = (part("^-"), part("^[+-]?([0-9]+)"), part("[.]([0-9]*)"));
+    let exponent = format!("toInt16OrZero({})", part(POWER));
+    let digits = format!("concat(repeat('0', 100), {whole}, {fraction}, repeat('0', 100))");
+    let point = format!("100 + length({whole}) + {exponent}");
+    let moved =
+        format!("concat({sign}, substring({digits}, 1, {point}), '.', substring({digits}, {point} + 1))");
+    let plain = replace(&moved, "^(-?)0*([0-9]+)(?:([.][0-9]*[1-9])|[.])0*$", r"\1\2\3");
+    let is_complete = format!(
+        "{} AND NOT ({} AND {exponent} > length({fraction}))",
+        matches(NUMBER, &format!("^[+-]?[0-9]+([.][0-9]*)?{POWER}")),
+        matches(NUMBER, LARGE_EXPONENT)
+    );
+    let slowly = bind(NUMBER, text, &format!("if({is_complete}, {plain}, {NUMBER})"));
+    format!("if(positionCaseInsensitive({text}, 'e') > 0, {slowly}, {text})")
 }
 
 /// The value of a time in ISO 8601, and the condition that it is the time that was written.
@@ -224,7 +285,12 @@ pub(super) fn cast(value: &str, to: &str) -> String {
     format!("CAST({value}, {})", literal(&format!("Nullable({to})")))
 }
 
-fn matches(text: &str, pattern: &str) -> String {
+/// The SQL expression `body`, in which `name` stands for `value`.
+pub(super) fn bind(name: &str, value: &str, body: &str) -> String {
+    format!("arrayMap({name} -> {body}, [{value}])[1]")
+}
+
+pub(super) fn matches(text: &str, pattern: &str) -> String {
     format!("match({text}, {})", literal(pattern))
 }
 

@@ -2,12 +2,14 @@
 
 use super::parquet::{UUID_BYTES, UUID_STORED};
 use super::text::{Spelling, cast, replace};
+use super::unix_time::Unit;
 use super::{Column, File, Layout};
 use crate::clickhouse::conversion::Conversion;
 use crate::loader::session::OWN_MESSAGE;
 use crate::loader::statement::Statement;
 use publication_protocol::quoting::{identifier, literal};
 use publication_protocol::unstable::data_type::{self, Type};
+use std::collections::BTreeMap;
 
 /// The column that the client puts before each row.
 pub(super) const LINE: &str = "publish line";
@@ -89,7 +91,12 @@ impl Field {
     }
 }
 
-pub(super) fn select(layout: &Layout, file: &File, warnings: &mut Vec<String>) -> Select {
+pub(super) fn select(
+    layout: &Layout,
+    file: &File,
+    units: &BTreeMap<String, Unit>,
+    warnings: &mut Vec<String>,
+) -> Select {
     let has_lines = !layout.fields.iter().any(|field| matches!(field.kind, Kind::Typed(_)));
     let line = if has_lines { identifier(LINE) } else { "0".to_owned() };
     let mut structure = Vec::from_iter(has_lines.then(|| format!("{line} UInt64")));
@@ -103,6 +110,7 @@ pub(super) fn select(layout: &Layout, file: &File, warnings: &mut Vec<String>) -
         let spelling = Spelling {
             decimal_comma: file.decimal_comma,
             day_first: file.day_first,
+            unix_time: units.get(&column.name).copied(),
             may_group_digits: layout.may_group_digits,
             is_delimited: matches!(field.kind, Kind::Csv | Kind::Tsv),
         };
@@ -175,22 +183,22 @@ fn reading(spelling: Spelling, field: &str, from: &str, to: &str) -> Reading {
     use data_type::Kind::{List, Tuple};
     let (source, stored) = (Type::parse(from), Type::parse(to));
     let read = match (source.kind(), stored.kind()) {
-        (List, List) => Some(items(field, &source, &stored)),
-        (Tuple, Tuple) => Some(elements(field, &source, &stored)),
+        (List, List) => Some(items(spelling.unix_time, field, &source, &stored)),
+        (Tuple, Tuple) => Some(elements(spelling.unix_time, field, &source, &stored)),
         _ if source.name == "String" => parsed(spelling, field, &stored),
-        _ => typed(field, &source, to),
+        _ => typed(spelling.unix_time, field, &source, to),
     };
     read.unwrap_or_else(|| converted(field, from, to))
 }
 
-fn items(field: &str, from: &Type, to: &Type) -> Reading {
+fn items(unix_time: Option<Unit>, field: &str, from: &Type, to: &Type) -> Reading {
     // Longer than the name that it hides, so that nested lists get different names.
     let item = format!("_{}", "i".repeat(field.len()));
     let list = match from.name.as_str() {
         "Map" => format!("arrayZip(mapKeys({field}), mapValues({field}))"),
         _ => field.to_owned(),
     };
-    let mut each = inner(&item, &from.item(), &to.item());
+    let mut each = inner(unix_time, &item, &from.item(), &to.item());
     for test in &mut each.tests {
         test.holds = format!("arrayAll({item} -> ifNull({}, 0), {list})", test.holds);
     }
@@ -198,7 +206,7 @@ fn items(field: &str, from: &Type, to: &Type) -> Reading {
 }
 
 /// Named tuples are matched by name.
-fn elements(field: &str, from: &Type, to: &Type) -> Reading {
+fn elements(unix_time: Option<Unit>, field: &str, from: &Type, to: &Type) -> Reading {
     let (given, wanted) = (from.elements(), to.elements());
     let by_name = given.iter().chain(&wanted).all(|(name, _)| name.is_some());
     let mut all = Vec::new();
@@ -213,7 +221,7 @@ fn elements(field: &str, from: &Type, to: &Type) -> Reading {
             );
             return Reading { value, tests: vec![other], rounds: false };
         };
-        all.push(inner(&format!("tupleElement({field}, {})", at + 1), given[at].1, stored));
+        all.push(inner(unix_time, &format!("tupleElement({field}, {})", at + 1), given[at].1, stored));
     }
     let values: Vec<&str> = all.iter().map(|element| element.value.as_str()).collect();
     Reading {
@@ -223,9 +231,9 @@ fn elements(field: &str, from: &Type, to: &Type) -> Reading {
     }
 }
 
-/// A value inside another, to which no option applies.
-fn inner(field: &str, from: &str, to: &str) -> Reading {
-    let mut inner = reading(Spelling::default(), field, from, to);
+/// A value inside another, to which no option applies but `--unix-time`.
+fn inner(unix_time: Option<Unit>, field: &str, from: &str, to: &str) -> Reading {
+    let mut inner = reading(Spelling { unix_time, ..Spelling::default() }, field, from, to);
     inner.tests.iter_mut().for_each(|test| test.advice.clear());
     inner
 }
@@ -243,19 +251,22 @@ fn parsed(spelling: Spelling, field: &str, to: &Type) -> Option<Reading> {
 }
 
 /// A value of Parquet. None if its text would add nothing.
-fn typed(field: &str, from: &Type, to: &str) -> Option<Reading> {
+fn typed(unix_time: Option<Unit>, field: &str, from: &Type, to: &str) -> Option<Reading> {
     use data_type::Kind::{Date, DateTime, Decimal, Float, Integer};
     let stored = Type::parse(to);
     match (from.name.as_str(), stored.name.as_str()) {
         (UUID_BYTES, "FixedString") => {
             return Some(converted(field, &format!("Nullable({UUID_STORED})"), to));
         }
-        (UUID_BYTES, _) => return Some(inner(&format!("UUIDNumToString({field})"), "Nullable(String)", to)),
+        (UUID_BYTES, _) => {
+            return Some(inner(None, &format!("UUIDNumToString({field})"), "Nullable(String)", to));
+        }
         // As ClickHouse itself writes these types.
-        ("UInt16", "Date") | ("UInt32", "DateTime" | "IPv4") => return None,
+        ("UInt16", "Date") | ("UInt32", "DateTime" | "IPv4") if unix_time.is_none() => return None,
         _ => {}
     }
-    let mut printed = parsed(Spelling::default(), &format!("toString({field})"), &stored);
+    let mut printed =
+        parsed(Spelling { unix_time, ..Spelling::default() }, &format!("toString({field})"), &stored);
     match (from.kind(), stored.kind()) {
         (DateTime, _) => Some(time(field, from, to)),
         _ if from.text == stored.text || from.name == "Bool" => None,
@@ -276,7 +287,7 @@ fn typed(field: &str, from: &Type, to: &str) -> Option<Reading> {
 fn time(field: &str, from: &Type, to: &str) -> Reading {
     let (stored, clock) = (Type::parse(to), format!("toString({field}, 'UTC')"));
     let mut reading = if stored.kind() != data_type::Kind::DateTime {
-        inner(&clock, "Nullable(String)", to)
+        inner(None, &clock, "Nullable(String)", to)
     } else if from.text.contains('\'') {
         let mut instant = converted(field, &format!("Nullable({})", from.text), to);
         instant.tests.push(Test::fits(format!("isNull({field}) OR {} = {field}", cast(field, &stored.text))));
@@ -287,7 +298,7 @@ fn time(field: &str, from: &Type, to: &str) -> Reading {
             None | Some(0) => "()[.]0*$".to_owned(),
             Some(places) => format!("([.][0-9]{{{places}}})0*$"),
         };
-        inner(&replace(&clock, &zeros, r"\1"), "Nullable(String)", to)
+        inner(None, &replace(&clock, &zeros, r"\1"), "Nullable(String)", to)
     };
     reading.tests.insert(0, Test::fits(format!("isNull({field}) OR toInt64({field}) {PRINTABLE}")));
     reading

@@ -170,7 +170,6 @@ pub async fn spreadsheets(s: &mut Stage) -> Result<()> {
     // Each refusal names the option that gets past it.
     let mut options = Vec::new();
     for (words, option) in [
-        ("Line 3 looks like the header: pass --skip-lines 2", ["--skip-lines", "2"]),
         ("or pass --decimal-mark comma", ["--decimal-mark", "comma"]),
         ("line 4: the value of `day` (Date) is not a date", ["--date-order", "dmy"]),
     ] {

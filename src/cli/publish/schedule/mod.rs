@@ -23,7 +23,7 @@ pub(super) struct Schedule {
     #[arg(requires_all = ["image", "password_secret"], conflicts_with_all = ["candidate", "invocation_id"])]
     pub cron: Option<String>,
     /// Time zone of the schedule and of {scheduled_date:Date}, such as Europe/Berlin. Defaults to UTC.
-    #[arg(long, value_name = "ZONE", value_parser = time::zone, requires = "scheduled", help_heading = HEADING)]
+    #[arg(long, value_name = "ZONE", value_parser = time::zone, requires = "scheduled", conflicts_with = "file", help_heading = HEADING)]
     time_zone: Option<TimeZone>,
     /// The operator's image, which the pods run.
     #[arg(long, value_parser = NonEmptyStringValueParser::new(), requires = "schedule", help_heading = HEADING)]
