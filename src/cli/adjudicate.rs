@@ -183,11 +183,11 @@ async fn adjudicate(args: &Args) -> Result<Option<String>, Failure> {
     if !table {
         tell(&answer, args.output, shown)?;
     } else if let Some(made) = &answer.verdict {
-        put(&format!(
+        put(&for_people(&format!(
             "\npublicationverdict/{made} created. The operator checks the evidence again before it applies the verdict:\n  \
              kubectl -n {} get publicationverdict {made}\n",
             answer.namespace
-        ))?;
+        )))?;
     }
     Ok(withheld)
 }

@@ -65,7 +65,7 @@ pub(super) fn main(args: &Args) -> ExitCode {
     match block_on(approve(args)) {
         Ok(Ok(())) => ExitCode::SUCCESS,
         Ok(Err(why)) => {
-            eprint!("{}", screen(&format!("not approved: {why}")));
+            super::submit::note(&format!("not approved: {why}"));
             ExitCode::FAILURE
         }
         Err(error) => could_not_tell(&error),

@@ -6,8 +6,8 @@ use std::ffi::{OsStr, OsString};
 use std::path::Path;
 use std::sync::OnceLock;
 
-const OPERATOR: &str = "publication-operator";
-const PLUGIN: &str = "kubectl publication";
+pub(super) const OPERATOR: &str = "publication-operator";
+pub(super) const PLUGIN: &str = "kubectl publication";
 const PLUGIN_FILE: &str = "kubectl-publication";
 /// The program that kubectl asks how words behind `kubectl publication` go on.
 const COMPLETER_FILE: &str = "kubectl_complete-publication";

@@ -3,11 +3,10 @@
 use super::called::Called;
 use clap::Command;
 
+pub(super) const FOR_AUTHORS: &[&str] =
+    &["publish", "rebuild", "rollback", "tables", "history", "status", "plan", "prune"];
 const GROUPS: [(&str, &[&str]); 4] = [
-    (
-        "Commands for authors",
-        &["publish", "rebuild", "rollback", "tables", "history", "status", "plan", "prune"],
-    ),
+    ("Commands for authors", FOR_AUTHORS),
     ("Commands for reviewers", &["approve", "receipt", "verify-receipt"]),
     (
         "Commands for the platform team",

@@ -20,6 +20,7 @@ mod offenders;
 pub mod output;
 mod placement;
 pub mod plan;
+mod printed;
 mod proxy;
 mod prune;
 mod publish;
@@ -158,11 +159,14 @@ pub fn start(words: Vec<OsString>) -> ExitCode {
         return completion::answer(&words[1..]);
     }
     match called.parse(words.clone()) {
-        Ok(cli) => match called.command().try_get_matches_from(words).ok().as_ref().and_then(named::misspelt)
-        {
-            Some(why) => ended(Err(why.into()), ExitCode::FAILURE),
-            None => main(cli),
-        },
+        Ok(cli) => {
+            let line = called.command().try_get_matches_from(words).unwrap_or_default();
+            printed::remember(&line);
+            match named::misspelt(&line) {
+                Some(why) => ended(Err(why.into()), ExitCode::FAILURE),
+                None => main(cli),
+            }
+        }
         Err(error) => {
             // A closed standard output is no reason to fail differently.
             let _ = error.print();
@@ -211,7 +215,7 @@ fn ended(result: Result<(), Failure>, failed: ExitCode) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("error: {}", causes(error.as_ref()));
+            eprintln!("error: {}", printed::as_typed(&causes(error.as_ref())));
             failed
         }
     }

@@ -1,6 +1,7 @@
 //! What commands print: for people, or for programs.
 
-use super::{Failure, called, colour};
+use super::printed::as_typed;
+use super::{Failure, colour};
 use clap::ValueEnum;
 use serde::Serialize;
 use std::io::{ErrorKind, Write};
@@ -45,7 +46,7 @@ pub(super) const COULD_NOT_TELL: u8 = 3;
 
 /// The end of a command that cannot answer.
 pub(super) fn could_not_tell(error: &Failure) -> ExitCode {
-    eprintln!("error: {}", causes(error.as_ref()));
+    eprintln!("error: {}", as_typed(&causes(error.as_ref())));
     ExitCode::from(COULD_NOT_TELL)
 }
 
@@ -62,7 +63,7 @@ pub(super) fn tell<T: Serialize>(
 
 /// With commands as this person types them, and coloured where colour is wanted.
 pub(super) fn for_people(text: &str) -> String {
-    let text = called::now().worded(text);
+    let text = as_typed(text);
     if colour::wanted() { colour::painted(&text) } else { text }
 }
 

@@ -3,6 +3,7 @@
 use crate::api::{ClusterPublicationStatus, ExtendedPublication, Phase, RetainedStatus};
 use crate::cli::named;
 use crate::cli::output::columns;
+use crate::cli::printed::shell_word;
 use crate::cli::target::{Table, published, rows, uuid};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
@@ -205,7 +206,7 @@ impl History {
     /// the last publication is undone.
     pub(super) fn restorable(&self, to: Option<&str>) -> Result<(String, String), String> {
         let name = self.table.name();
-        let list = format!("`publication-operator history {name}` lists the retained tables");
+        let list = format!("`publication-operator history {}` lists the retained tables", shell_word(&name));
         let live = self.generations.first().and_then(|live| live.published_by.as_ref());
         if let (None, Some(set)) = (to, live.filter(|by| named::set_name(by).is_some())) {
             return Err(format!(

@@ -5,7 +5,7 @@ use super::rollback::{Args, restore, rollback_of};
 use crate::api::{ExtendedPublication, ExtendedSet, Outcome, Phase, Retain};
 use crate::cli::named;
 use crate::cli::submit::{Spec, Stop, Submission, note};
-use crate::cli::target::Table;
+use crate::cli::target::{Table, qualified};
 use crate::environment::kube_now;
 use kube::{Api, ResourceExt};
 use publication_protocol::canonical::Canonical;
@@ -14,15 +14,17 @@ const NAME_PREFIX_MAX: usize = 40;
 
 pub(super) async fn rollback(args: &Args, name: &str) -> Result<u8, Stop> {
     let which = &args.which;
-    if args.to.is_some() || args.evolve || which.live || which.cluster.is_some() {
-        return Err(Stop::Refused(
-            "--to, --evolve, --live and --cluster are for one table, not for a set".to_owned(),
-        ));
+    if args.to.is_some() || args.evolve || which.live {
+        return Err(Stop::Refused("--to, --evolve and --live are for one table, not for a set".to_owned()));
     }
     let (client, namespace) = which.access.connect(which.namespace.as_ref()).await?;
     let found = Api::<ExtendedSet>::namespaced(client.clone(), &namespace).get_opt(name).await?;
     let missing = || format!("there is no PublicationSet {namespace}/{name}. Use -n to choose the namespace");
     let set = found.ok_or_else(|| Stop::Refused(missing()))?;
+    let cluster = qualified(&set.spec.cluster_ref, &namespace);
+    if which.cluster.as_ref().is_some_and(|given| qualified(given, &namespace) != cluster) {
+        return Err(Stop::Refused(format!("--cluster: set/{name} was published on {cluster}")));
+    }
 
     // The same for a repeat, which then resumes the rollback.
     let run = Canonical::new("set-rollback")

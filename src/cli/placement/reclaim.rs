@@ -50,7 +50,7 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
         Ok(Err(Left::NotFinished(why))) => (format!("not finished: {why}"), 2),
         Err(error) => return could_not_tell(&error),
     };
-    eprint!("{}", screen(&why));
+    crate::cli::submit::note(&why);
     ExitCode::from(code)
 }
 

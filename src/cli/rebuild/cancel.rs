@@ -3,6 +3,7 @@
 use super::find::Scene;
 use super::follow::POLL;
 use crate::api::{ExtendedPublication, TableRebuild};
+use crate::cli::printed::shell_word;
 use crate::cli::publish::discard;
 use crate::cli::submit::{NOT_FINISHED, Stop, note};
 use crate::cluster_access::rebuild::publication;
@@ -46,8 +47,11 @@ pub(super) async fn cancel(scene: &Scene<'_>, object: &TableRebuild) -> Result<u
     let is_gone = if scene.args.cancel { scene.unless_interrupted(gone).await? } else { gone.await? };
     let keep = |why: &str| {
         note(&format!(
-            "Keeping {}.{}: {why}. If it is unused, `publication-operator prune` drops it.",
-            table.database, object.spec.candidate
+            "Keeping {}.{}: {why}. If it is unused, `publication-operator prune --cluster {} --database {}` drops it.",
+            table.database,
+            object.spec.candidate,
+            table.cluster,
+            shell_word(&table.database)
         ));
     };
     if !is_gone {

@@ -3,6 +3,7 @@
 use super::{Args, has_ended};
 use crate::api::{ExtendedPublication, PublicationCluster, TableRebuild};
 use crate::cli::access::stated;
+use crate::cli::printed::shell_word;
 use crate::cli::publish::Place;
 use crate::cli::submit::{Stop, interrupt};
 use crate::cli::target::{Table, qualified};
@@ -90,7 +91,7 @@ impl<'a> Scene<'a> {
 
     /// The command that finds this rebuild again.
     pub(super) fn command(&self) -> String {
-        format!("publication-operator rebuild {} -n {}", self.table.name(), self.namespace)
+        format!("publication-operator rebuild {} -n {}", shell_word(&self.table.name()), self.namespace)
     }
 
     pub(super) async fn unless_interrupted<T>(

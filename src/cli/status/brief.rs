@@ -9,6 +9,7 @@ use super::watch::{Followed, Shown, Viewer};
 use crate::api::{ChangeStatus, ClusterPublication, Outcome};
 use crate::cli::audit::{AuditView, change_rows};
 use crate::cli::output::{CLEAR_LINE, columns, for_people, put, screen};
+use crate::cli::printed::shell_word;
 use kube::ResourceExt;
 use publication_protocol::code::ErrorCode;
 use std::time::{Duration, Instant};
@@ -147,11 +148,4 @@ fn kept_until(table: &ClusterPublication) -> Option<String> {
     let status = table.status.as_ref()?;
     let own = status.retained.iter().find(|kept| Some(&kept.operation_id) == status.operation_id.as_ref())?;
     Some(own.until.0.to_string())
-}
-
-fn shell_word(name: &str) -> String {
-    match name.chars().all(|c| c.is_alphanumeric() || c == '_') {
-        true => name.to_owned(),
-        false => format!("'{}'", name.replace('\'', r"'\''")),
-    }
 }

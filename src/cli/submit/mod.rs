@@ -9,9 +9,10 @@ pub(super) use spec::{Rows, Spec};
 
 use super::access::stated;
 use super::output::{COULD_NOT_TELL, Format, causes, screen};
+use super::printed::as_typed;
 use super::status::brief::Brief;
 use super::status::watch::{Followed, Viewer, Watch, follow};
-use super::{Failure, block_on, called, colour};
+use super::{Failure, block_on, colour};
 use crate::api::{self, ChangeStatus, ClusterPublication, Outcome};
 use crate::kubernetes::writes::strict_post;
 use futures::FutureExt;
@@ -81,7 +82,7 @@ pub(super) fn run(command: impl Future<Output = Result<u8, Stop>>) -> ExitCode {
 
 /// A line on standard error. A closed stream must not stop a cleanup.
 pub(super) fn note(text: &str) {
-    let _ = std::io::stderr().write_all(screen(&called::now().worded(text)).as_bytes());
+    let _ = std::io::stderr().write_all(screen(&as_typed(text)).as_bytes());
 }
 
 /// One request for a publication. While it exists, SIGINT and SIGTERM end only the calls that wait for them.
