@@ -1,5 +1,6 @@
 //! The controller of `TableRebuild` (Y). It has its own watch, so a missing CRD or right stops nothing else.
 
+mod leftovers;
 mod orphan;
 mod reconcile;
 mod report;
@@ -13,6 +14,7 @@ use crate::kubernetes::undecodable::Undecodable;
 use crate::kubernetes::watch::{changes, intent_hash};
 use futures::{Stream, StreamExt};
 use kube::runtime::controller::Config;
+use kube::runtime::events::{Recorder, Reporter};
 use kube::runtime::reflector::{ObjectRef, Store};
 use kube::runtime::{Controller, reflector};
 use publication_protocol::unstable::rebuild::Memory;
@@ -23,6 +25,7 @@ const CONCURRENCY: u16 = 256;
 
 struct Context {
     shared: Arc<Shared>,
+    recorder: Recorder,
     rebuilds: Store<TableRebuild>,
     memory: PerObject<Memory>,
     /// The status that this process has written last. The cache may be older.
@@ -39,6 +42,7 @@ pub(super) async fn run(
     let (at, undecodable) = ((&shared.client, &shared.scope), Undecodable::new(&shared.client));
     let stream = changes(at, writer, undecodable, || {}, |object: &TableRebuild| intent_hash(object, None));
     let ctx = Arc::new(Context {
+        recorder: Recorder::new(shared.client.clone(), Reporter::from("publication-operator")),
         shared,
         rebuilds: rebuilds.clone(),
         memory: PerObject::default(),

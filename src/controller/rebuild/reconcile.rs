@@ -1,7 +1,7 @@
 //! One reconcile of a TableRebuild: resolve, run the protocol's pass, and report.
 
 use super::report::Reporter;
-use super::{Context, orphan};
+use super::{Context, leftovers, orphan};
 use crate::api::{ConditionType, ExtendedPublication, Outcome, REBUILD_FINALIZER, TableRebuild};
 use crate::clickhouse::rebuild::Servers;
 use crate::cluster_access::credentials::{Asker, connect};
@@ -99,6 +99,9 @@ async fn reconciled(object: &TableRebuild, ctx: &Context) -> kube::Result<Action
                 kube::Api::namespaced(shared.client.clone(), &object.namespace().unwrap_or_default());
             if let Some(latest) = api.get_opt(&object.name_any()).await?.filter(|it| it.uid() == object.uid())
             {
+                if no_cluster {
+                    leftovers::announce(&ctx.recorder, &latest).await;
+                }
                 set_finalizer(
                     &shared.client,
                     &latest,
