@@ -1,8 +1,9 @@
 //! Creates, loads, counts and drops one candidate.
 
-use super::definition::{setting_to_allow, settings_of_a_copy, with_table_setting};
+use super::definition::{SUSPICIOUS_TTL, setting_to_allow, settings_of_a_copy, with_table_setting};
 use super::order::Sorting;
 use super::session::{only_on, text};
+use super::shape::Shape;
 use super::target::{Replica, columns, groups, replicas};
 use super::{Error, Query, Result, Route, Session, Target, Upload};
 use crate::clickhouse::engine::LOOSE_DIMENSIONS;
@@ -353,10 +354,22 @@ impl<'a> Candidate<'a> {
                 continue;
             }
             match setting_to_allow(&error).filter(|name| sent.iter().all(|(sent, _)| sent != name)) {
+                // Such a TTL can delete every row, so only the author can allow one that the target does not have.
+                Some(SUSPICIOUS_TTL) if self.has_new_ttl(definition) => {
+                    return Err(error.within(&format!(
+                        "the new TTL needs {SUSPICIOUS_TTL} = 1 in the settings of your ClickHouse user"
+                    )));
+                }
                 Some(name) => settings.push((name.to_owned(), "1".to_owned())),
                 None => return Err(error.within(&format!("cannot create {}.{table}", self.target.database))),
             }
         }
+    }
+
+    fn has_new_ttl(&self, definition: &str) -> bool {
+        let Some(new) = Shape::parse(definition) else { return false };
+        let old = self.target.definition.shape().ok();
+        new.ttls().any(|ttl| !old.iter().flat_map(Shape::ttls).any(|own| own == ttl))
     }
 
     async fn drop_table(&self, table: &str) -> Result<()> {

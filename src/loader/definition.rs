@@ -12,6 +12,12 @@ use serde::Deserialize;
 /// What the server prints for a secret, such as the key of an inline disk.
 const HIDDEN: &str = "'[HIDDEN]'";
 
+/// It allows a TTL that reads a dictionary, depends on no column, or is not deterministic.
+pub(super) const SUSPICIOUS_TTL: &str = "allow_suspicious_ttl_expressions";
+/// The server's errors about such a TTL do not name that setting.
+const SUSPICIOUS_TTL_ERRORS: [&str; 2] =
+    ["TTL expression cannot contain non-deterministic functions", "does not depend on any of the columns"];
+
 /// Under these settings a column is created as it is written.
 pub(super) const PLAIN_COLUMNS: &[(&str, &str)] =
     &[("flatten_nested", "0"), ("data_type_default_nullable", "0"), ("prefer_column_name_to_alias", "0")];
@@ -52,7 +58,7 @@ impl Definition {
 
     pub(super) fn shape(&self) -> Result<Shape> {
         Shape::parse(&self.create_table_query).ok_or_else(|| {
-            Error::Refused("cannot split the table's definition into its clauses. Create the candidate and the TableRebuild yourself".into())
+            Error::Refused("cannot split the table's definition into its clauses, because this version does not know one of them. Create the candidate and the TableRebuild yourself".into())
         })
     }
 
@@ -124,6 +130,9 @@ pub(super) async fn settings_of_a_copy(session: &Session, target: &Target) -> Re
 /// The setting that a refused CREATE asks for. The target was created with it, for example for `LowCardinality(UInt16)`.
 pub(super) fn setting_to_allow(error: &Error) -> Option<&str> {
     let Error::Refused(message) = error else { return None };
+    if SUSPICIOUS_TTL_ERRORS.iter().any(|words| message.contains(words)) {
+        return Some(SUSPICIOUS_TTL);
+    }
     let mut words = message.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let starts = ["allow_suspicious_", "allow_experimental_", "enable_", "database_replicated_allow_"];
     words.find(|word| starts.iter().any(|start| word.starts_with(start)))

@@ -6,7 +6,7 @@
 use super::distributed::{self, Distributed};
 use super::sources::explain;
 use super::statement::bracketed;
-use super::target::{Column, groups};
+use super::target::Column;
 use super::{Error, Field, Query, Result, Session, Target};
 use crate::clickhouse::engine::Engine;
 use publication_protocol::quoting::{identifier, literal};
@@ -48,16 +48,11 @@ impl Design<'_> {
     pub(crate) async fn apply(&self, session: &Session, target: &mut Target, fields: &[Field]) -> Result<()> {
         target.columns = fields.iter().map(Column::new).collect();
         let mut engine = self.engine()?;
-        let has_replicas = groups(&target.replicas).iter().any(|shard| shard.len() > 1);
         const MACROS: &str = "SELECT concat(getMacro('shard'), getMacro('replica')) AS name";
         // A plain table would not reach a replica that is added later.
         let may_get_replicas = session.names(MACROS).await.is_ok();
-        if has_replicas || may_get_replicas || target.in_replicated_database {
-            engine.name.insert_str(0, REPLICATED);
-            // A Replicated database chooses the path itself.
-            if !target.in_replicated_database {
-                engine.arguments.splice(0..0, REPLICATION.map(str::to_owned));
-            }
+        if target.has_replicas() || may_get_replicas || target.in_replicated_database {
+            engine = replicated(engine, target);
         }
         let mut clauses = String::new();
         for (option, clause, key) in
@@ -146,6 +141,16 @@ impl Design<'_> {
     fn engine(&self) -> Result<Engine> {
         plain_engine(self.engine.unwrap_or("MergeTree"))
     }
+}
+
+/// The engine with the replication of a new table.
+pub(super) fn replicated(mut engine: Engine, target: &Target) -> Engine {
+    engine.name.insert_str(0, REPLICATED);
+    // A Replicated database chooses the path itself.
+    if !target.in_replicated_database {
+        engine.arguments.splice(0..0, REPLICATION.map(str::to_owned));
+    }
+    engine
 }
 
 /// The value of `--engine`, without replication.

@@ -1,7 +1,7 @@
 //! The definition of a rebuild's candidate: the target's with changes, one from a file, or that of another table.
 
 use super::definition::Definition;
-use super::design::{expression, plain_engine};
+use super::design::{expression, plain_engine, replicated};
 use super::shape::{Shape, inside};
 use super::{Error, Result, Session, Target};
 use crate::clickhouse::engine::Engine;
@@ -21,7 +21,7 @@ pub(crate) struct Redesign<'a> {
 }
 
 impl Redesign<'_> {
-    /// What follows the candidate's name in CREATE TABLE. It replicates as the target does. Creates nothing.
+    /// What follows the candidate's name in CREATE TABLE. Creates nothing.
     pub(crate) async fn sql(&self, session: &Session, target: &Target) -> Result<String> {
         if let Some(name) = self.dropped.iter().find(|name| !target.has_column(name)) {
             let (shown, name) = (target.shown(), identifier(name));
@@ -47,7 +47,14 @@ impl Redesign<'_> {
             ));
         }
         let own = Engine::parse(&target.definition.engine_full.replace(&target.definition.uuid, "{uuid}"));
-        shape.set("ENGINE =", Engine::parse(shape.get("ENGINE =")).replicated_like(&own).with_fresh_path());
+        let engine = Engine::parse(shape.get("ENGINE ="));
+        let engine = match (own.is_replicated(), shape.is_replicated) {
+            (false, true) => replicated(engine, target),
+            // Only an undo takes the replication away, and only while no shard has a second replica.
+            (true, false) if self.like.is_some() && !target.has_replicas() => engine,
+            _ => engine.replicated_like(&own),
+        };
+        shape.set("ENGINE =", engine.with_fresh_path());
         Ok(shape.sql())
     }
 
@@ -67,6 +74,7 @@ impl Redesign<'_> {
             }
         }
         if let Some(engine) = self.engine {
+            shape.is_replicated = Engine::parse(engine.trim()).is_replicated();
             let engine = plain_engine(engine)?;
             if engine.name != "MergeTree" && shape.elements.iter().any(|it| it.starts_with("PROJECTION ")) {
                 shape.add_setting("deduplicate_merge_projection_mode", "'rebuild'");
@@ -96,7 +104,7 @@ async fn formatted(session: &Session, definition: &str) -> Result<Shape> {
     let printed = session.names(&format!("SELECT formatQuerySingleLine({create}) AS name")).await?;
     printed.first().and_then(|create| Shape::parse(create)).ok_or_else(|| {
         Error::Refused(
-            "write one CREATE TABLE with its columns and an engine of the MergeTree family, as SHOW CREATE TABLE prints it".into(),
+            "write one CREATE TABLE with its columns and an engine of the MergeTree family, as SHOW CREATE TABLE prints it, and without a clause that this version does not know".into(),
         )
     })
 }
@@ -109,6 +117,11 @@ impl Target {
             these.iter().filter(|line| !those.contains(line)).map(|line| format!("{sign} {line}")).collect()
         };
         let mut lines = [only('-', &old, &new), only('+', &new, &old)].concat();
+        match (self.engine.is_replicated(), other.engine.is_replicated()) {
+            (false, true) => lines.push("the table becomes replicated".to_owned()),
+            (true, false) => lines.push("the table is no longer replicated".to_owned()),
+            _ => {}
+        }
         let order = Vec::from_iter(other.columns.iter().map(|it| it.name.as_str()));
         let kept =
             Vec::from_iter(self.columns.iter().map(|it| it.name.as_str()).filter(|it| order.contains(it)));
@@ -116,6 +129,11 @@ impl Target {
             lines.push(format!("the columns are in another order: {}", order.join(", ")));
         }
         Ok(lines)
+    }
+
+    pub(crate) fn has_ttl_from_a_dictionary(&self) -> bool {
+        let reads = |ttl: &str| ["dictGet", "dictHas", "dictIsIn"].iter().any(|name| ttl.contains(name));
+        self.definition.shape().is_ok_and(|shape| shape.ttls().any(reads))
     }
 
     /// The columns that the other table lacks, or computes where this one stores them.

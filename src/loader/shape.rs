@@ -4,36 +4,63 @@ use super::statement::bracketed;
 use crate::clickhouse::engine::Engine;
 use publication_protocol::unstable::{from_first_bracket, outer_parts};
 
-const CLAUSES: [&str; 8] =
-    ["ENGINE =", "PARTITION BY", "PRIMARY KEY", "ORDER BY", "SAMPLE BY", "TTL", "SETTINGS", "COMMENT"];
+const CLAUSES: [&str; 9] = [
+    "ENGINE =",
+    "PARTITION BY",
+    "PRIMARY KEY",
+    "ORDER BY",
+    "UNIQUE KEY",
+    "SAMPLE BY",
+    "TTL",
+    "SETTINGS",
+    "COMMENT",
+];
+/// The clauses that an option replaces. An unknown clause that follows one of them would be replaced with it.
+const REPLACEABLE: [&str; 3] = ["PARTITION BY", "PRIMARY KEY", "ORDER BY"];
+/// The words that the server prints between or after the operands of a key.
+const OPERATORS: [&str; 13] =
+    ["AND", "ASC", "DESC", "DISTINCT", "FROM", "GLOBAL", "ILIKE", "IN", "IS", "LIKE", "NOT", "NULL", "OR"];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Shape {
     /// Columns, indexes, projections and constraints.
     pub elements: Vec<String>,
     /// In the order of [`CLAUSES`], and empty if absent. The engine is without its replication.
-    clauses: [String; 8],
+    clauses: [String; CLAUSES.len()],
+    pub is_replicated: bool,
 }
 
 impl Shape {
-    /// From a CREATE on one line. None if it has no columns or engine, or takes rows from a query.
+    /// From a CREATE on one line. None if it has no columns or engine, takes rows from a query, or has an unknown clause
+    /// that a change could lose.
     pub(super) fn parse(create: &str) -> Option<Self> {
         let text = publication_protocol::unstable::rebuild::Mark::strip(from_first_bracket(create)?);
         let parts = outer_parts(&text);
         if parts.iter().any(|part| ["AS", "SELECT"].contains(&&text[part.clone()])) {
             return None;
         }
-        let (mut clauses, mut end) = (<[String; 8]>::default(), text.len());
+        let (mut clauses, mut end) = (<[String; CLAUSES.len()]>::default(), text.len());
         for (clause, word) in clauses.iter_mut().zip(CLAUSES).rev() {
             let begins = |at: &usize| *at < end && text[*at..].starts_with(&format!("{word} "));
             if let Some(at) = parts.iter().map(|part| part.start).find(begins) {
                 (*clause, end) = (text.get(at + word.len()..end)?.trim().to_owned(), at);
             }
         }
-        let mut shape = Self { elements: Engine::parse(&text).arguments, clauses };
+        let mut shape = Self { elements: Engine::parse(&text).arguments, clauses, is_replicated: false };
+        let is_known = ["ENGINE ="].iter().chain(&REPLACEABLE).all(|it| is_one_expression(shape.get(it)));
         let engine = Engine::parse(shape.get("ENGINE ="));
         shape.set("ENGINE =", engine.without_replication());
-        engine.name.ends_with("MergeTree").then_some(shape)
+        shape.is_replicated = engine.is_replicated();
+        (is_known && engine.name.ends_with("MergeTree")).then_some(shape)
+    }
+
+    /// The TTL of the table, and those of its columns.
+    pub(super) fn ttls(&self) -> impl Iterator<Item = &str> {
+        let of_columns = self.elements.iter().filter_map(|element| {
+            let word = outer_parts(element).into_iter().find(|part| &element[part.clone()] == "TTL")?;
+            Some(element[word.end..].trim())
+        });
+        of_columns.chain([self.get("TTL")]).filter(|ttl| !ttl.is_empty())
     }
 
     pub(super) fn get(&self, clause: &str) -> &str {
@@ -73,6 +100,16 @@ impl Shape {
     }
 }
 
+/// Whether an operator stands between any two operands. If none does, another clause begins there.
+fn is_one_expression(text: &str) -> bool {
+    let is_operand = |part: &str| {
+        !OPERATORS.contains(&part) && part.starts_with(|c: char| c.is_alphanumeric() || "_`'([".contains(c))
+    };
+    outer_parts(text)
+        .windows(2)
+        .all(|pair| pair[0].end == pair[1].start || !pair.iter().all(|part| is_operand(&text[part.clone()])))
+}
+
 /// The content, if the text is one pair of parentheses.
 pub(super) fn inside(text: &str) -> Option<&str> {
     text.trim().strip_prefix('(')?.strip_suffix(')').filter(|content| bracketed(content).is_some())
@@ -93,6 +130,33 @@ mod tests {
         assert_eq!(shape.key("PRIMARY KEY"), [""; 0]);
         for other in ["ENGINE = Memory", "ENGINE = MergeTree ORDER BY a AS SELECT 1", "ORDER BY a"] {
             assert_eq!(Shape::parse(&format!("CREATE TABLE t (`a` UInt8) {other}")), None);
+        }
+    }
+
+    /// ClickHouse 26.11 prints this definition.
+    #[test]
+    fn another_sorting_key_leaves_the_unique_key() {
+        let definition = "(`id` UInt64, `a` UInt64) ENGINE = MergeTree PRIMARY KEY id ORDER BY (id, a) UNIQUE KEY (id) SAMPLE BY id SETTINGS index_granularity = 8";
+        let mut shape = Shape::parse(&format!("CREATE TABLE d.t {definition}")).unwrap();
+        shape.set("ORDER BY", "id".to_owned());
+        assert_eq!(shape.sql(), definition.replace("(id, a)", "id"));
+    }
+
+    #[test]
+    fn an_unknown_clause_is_kept_or_refused() {
+        let parse =
+            |rest: &str| Shape::parse(&format!("CREATE TABLE t (`a` UInt8) ENGINE = MergeTree {rest}"));
+        for refused in
+            ["CLUSTER BY a ORDER BY a", "PARTITION BY f(a) BUCKETS 4 ORDER BY a", "ORDER BY (a, b) FINAL"]
+        {
+            assert_eq!(parse(refused), None, "{refused}");
+        }
+        for kept in [
+            "ORDER BY a TTL a + 1 CLUSTER BY a",
+            "PARTITION BY (a % 2) NOT IN (1, 2) ORDER BY A DESC",
+            "PARTITION BY a IS NOT NULL PRIMARY KEY -t.1 ORDER BY `a b`[1] * 1.5",
+        ] {
+            assert!(parse(kept).unwrap().sql().ends_with(kept), "{kept}");
         }
     }
 }

@@ -3,6 +3,7 @@
 use super::definition::Definition;
 use super::{Error, Result, Session};
 use crate::clickhouse::engine::Engine;
+use publication_protocol::identity::CANDIDATE_INFIX;
 use publication_protocol::quoting::{identifier, literal};
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -189,6 +190,11 @@ impl Target {
         (groups(&self.replicas).len() > 1).then_some(&self.cluster)
     }
 
+    /// Whether some shard has the table on several servers.
+    pub(super) fn has_replicas(&self) -> bool {
+        groups(&self.replicas).iter().any(|shard| shard.len() > 1)
+    }
+
     /// The digest of the structure that the candidate is made from.
     pub(crate) fn structure(&self) -> Option<String> {
         if self.is_missing() { Some(MISSING.to_owned()) } else { self.definition.digest() }
@@ -307,13 +313,13 @@ impl Target {
             }
             if local.as_ref() != Some(&engine(replica)) {
                 return Err(Error::Refused(format!(
-                    "{shown} has another engine or Keeper path on {host}, so one CREATE cannot copy it. Build the candidate yourself and pass --candidate"
+                    "{shown} has another engine or Keeper path on {host}, so one CREATE cannot copy it. Build the candidate yourself, for `publish --candidate` or a TableRebuild"
                 )));
             }
         }
         if self.definition.clauses_of_a_copy().is_none() {
             return Err(Error::Refused(format!(
-                "{shown} has a fixed Keeper path and a secret in its definition, which ClickHouse hides, so no CREATE can copy it. Build one candidate yourself, with {{uuid}} in its path, and pass --candidate"
+                "{shown} has a fixed Keeper path and a secret in its definition, which ClickHouse hides, so no CREATE can copy it. Build one candidate yourself, with {{uuid}} in its path, for `publish --candidate` or a TableRebuild"
             )));
         }
         let groups = groups(&self.replicas).len();
@@ -323,8 +329,12 @@ impl Target {
                     "{shown} is not the same table on all replicas. If one has just joined, try again. The PublicationCluster's status says what is missing"
                 )));
             }
+            let (database, table) = (&self.database, &self.table);
             return Err(Error::Refused(format!(
-                "{shown} has {groups} separate copies on the {} shard(s) of {}, so its replicas do not replicate each other. Build a replicated candidate yourself and pass --candidate",
+                "{shown} has {groups} separate copies on the {} shard(s) of {}, so its replicas do not replicate each other. \
+                 Stop its writers, create the replicated table {shown}{CANDIDATE_INFIX}new on every server, and insert the rows of all copies that are to stay. \
+                 Then replace the copies with `publication-operator publish --database {database} --target {table} --candidate {table}{CANDIDATE_INFIX}new --min-rows 1`. \
+                 That needs accept.unreplicatedTargets in the PublicationCluster",
                 layout.shards, self.cluster
             )));
         }

@@ -2,11 +2,12 @@
 
 use super::unreachable::Verdicts;
 use super::{Which, gather};
-use crate::api::{Restore, Retain};
+use crate::api::{ClusterPublication, Restore, Retain};
+use crate::cli::printed::shell_word;
 use crate::cli::publish::{Connection, Place, adjust};
 use crate::cli::submit::{self, Options, Rows, Spec, Stop, Submission, duration, note};
 use crate::cli::target::Table;
-use crate::loader::Reversal;
+use crate::loader::{Adjustment, Reversal, Session, Target};
 use clap::Args as ClapArgs;
 use clap::builder::NonEmptyStringValueParser;
 use publication_protocol::identity::{CANDIDATE_INFIX, PARTITION_INFIX};
@@ -79,6 +80,9 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
             false => None,
         };
         let object = if let Some(earlier) = submission.earlier().await? {
+            if args.evolve {
+                return resume_with_distributed_tables(args, &submission, table, &earlier).await;
+            }
             earlier
         } else {
             let (operation, restored) = history.restorable(args.to.as_deref()).map_err(Stop::Refused)?;
@@ -90,7 +94,7 @@ pub(in crate::cli) fn main(args: &Args) -> ExitCode {
                 if !args.hide_new_rows {
                     return Err(Stop::Refused(format!(
                         "{hidden}.\nTo keep them, run `publication-operator rebuild {} -n {} --undo`. To roll back without them, pass --hide-new-rows",
-                        table.name(),
+                        shell_word(&table.name()),
                         submission.namespace()
                     )));
                 }
@@ -126,9 +130,7 @@ async fn with_distributed_tables(
     spec: &Spec,
 ) -> Result<u8, Stop> {
     let session = args.connection.session_for("--evolve alters tables")?;
-    let (client, namespace) = (submission.client(), submission.namespace());
-    let place = Place { client, namespace, cluster: &table.cluster_ref(), database: &table.database };
-    let live = place.read(&args.connection, &session, &table.target).await?;
+    let live = read(args, submission, &session, table, &table.target).await?;
     let Reversal { before, if_restored, if_refused } = Reversal::of(&session, &live, old).await?;
     submission.ask_before_alter(spec, &before).await?;
     adjust(&session, &live, &before).await?;
@@ -143,14 +145,41 @@ async fn with_distributed_tables(
     ended
 }
 
+/// The earlier run may have ended before the rollback, so the Distributed tables may lack columns of the table that is live now.
+async fn resume_with_distributed_tables(
+    args: &Args,
+    submission: &Submission<'_>,
+    table: &Table,
+    earlier: &ClusterPublication,
+) -> Result<u8, Stop> {
+    let session = args.connection.session_for("--evolve alters tables")?;
+    let code = submission.follow(earlier).await?;
+    if matches!(code, 0 | submit::REFUSED) {
+        let live = read(args, submission, &session, table, &table.target).await?;
+        adjust(&session, &live, &Adjustment::new_columns(&session, &live).await?).await?;
+    }
+    Ok(code)
+}
+
+/// Reads the table with this name in the target's database.
+async fn read(
+    args: &Args,
+    submission: &Submission<'_>,
+    session: &Session,
+    table: &Table,
+    name: &str,
+) -> Result<Target, Stop> {
+    let (client, namespace) = (submission.client(), submission.namespace());
+    let place = Place { client, namespace, cluster: &table.cluster_ref(), database: &table.database };
+    place.read(&args.connection, session, name).await
+}
+
 /// Y-10: what restoring the table from before a rebuild would hide.
 async fn hidden(args: &Args, submission: &Submission<'_>, table: &Table, old: &str) -> String {
     let counted = async {
-        let (session, cluster) = (args.connection.session_for("they are counted")?, &table.cluster_ref());
-        let (client, namespace) = (submission.client(), submission.namespace());
-        let place = Place { client, namespace, cluster, database: &table.database };
-        let live = place.read(&args.connection, &session, &table.target).await?;
-        let kept = place.read(&args.connection, &session, old).await?;
+        let session = args.connection.session_for("they are counted")?;
+        let live = read(args, submission, &session, table, &table.target).await?;
+        let kept = read(args, submission, &session, table, old).await?;
         if live.is_missing() || kept.is_missing() {
             return Err(Stop::Refused("your user does not see both tables".to_owned()));
         }

@@ -66,7 +66,7 @@ pub(super) struct Args {
     /// The new partition key, such as 'toYYYYMM(at)'. 'tuple()' stands for none.
     #[arg(long, value_name = "SQL", value_parser = Text::new(), help_heading = CHANGE)]
     partition_by: Option<String>,
-    /// The new engine, such as 'ReplacingMergeTree(version)'. It is replicated if the table is.
+    /// The new engine, such as 'ReplacingMergeTree(version)'. It is replicated if the table is, or if its name says so.
     #[arg(long, value_name = "SQL", value_parser = Text::new(), help_heading = CHANGE)]
     engine: Option<String>,
     /// A file with the whole new CREATE TABLE; `-` reads standard input. Its table name and Keeper path are ignored.
@@ -239,7 +239,9 @@ fn has_ended(object: &TableRebuild) -> bool {
 
 async fn patch(scene: &Scene<'_>, object: &TableRebuild, spec: &Value) -> Result<TableRebuild, Stop> {
     let patch = Patch::Merge(json!({"metadata": {"uid": object.uid()}, "spec": spec}));
-    Ok(scene.api().patch(&object.name_any(), &PatchParams::default(), &patch).await?)
+    // The API server would otherwise drop a field that an older CRD lacks.
+    let strict = PatchParams::default().validation_strict();
+    Ok(scene.api().patch(&object.name_any(), &strict, &patch).await?)
 }
 
 fn assignment(text: &str) -> Result<(String, String), &'static str> {

@@ -57,9 +57,9 @@ pub(super) async fn start(scene: &Scene<'_>, checks: Vec<Value>) -> Result<Table
                 ));
             }
         })?;
-        Ok::<_, Stop>((object, difference))
+        Ok::<_, Stop>((object, difference, new.has_ttl_from_a_dictionary()))
     };
-    let (object, difference) = match made.await {
+    let (object, difference, reads_a_dictionary) = match made.await {
         Ok(made) => made,
         Err(stop) => {
             discard(&candidate).await;
@@ -68,6 +68,9 @@ pub(super) async fn start(scene: &Scene<'_>, checks: Vec<Value>) -> Result<Table
     };
     if !difference.is_empty() {
         note(&format!("Rebuilding {} changes its definition:\n  {}", table.name(), difference.join("\n  ")));
+    }
+    if reads_a_dictionary {
+        note("warning: the TTL reads a dictionary, so the rebuildUser needs the grant dictGet on it.");
     }
     if let Some(Rebalance { distributed, .. }) = &object.spec.rebalance {
         note(&format!("Each row of {} goes to the shard that {distributed} selects.", table.name()));
@@ -159,13 +162,16 @@ async fn distributed(scene: &Scene<'_>, session: &Session) -> Result<Rebalance, 
     let (table, given) = (&scene.table, &scene.args.target);
     let all = distributed_over(session, &table.database, &table.target).await?;
     let shown = |(database, name): &(String, String)| format!("{database}.{name}");
-    let named = all.iter().find(|it| it.1 == *given || shown(it) == *given);
-    match (named, all.as_slice()) {
-        (Some((database, name)), _) | (None, [(database, name)]) => Ok(Rebalance {
+    let is_named = |it: &&(String, String)| {
+        (it.1 == *given || shown(it) == *given) && scene.args.database.iter().all(|given| *given == it.0)
+    };
+    let named = Vec::from_iter(all.iter().filter(is_named).cloned());
+    match (named.as_slice(), all.as_slice()) {
+        ([(database, name)], _) | (_, [(database, name)]) => Ok(Rebalance {
             distributed: name.clone(),
             database: (*database != table.database).then(|| database.clone()),
         }),
-        (None, []) => Err(Stop::Refused(format!(
+        (_, []) => Err(Stop::Refused(format!(
             "--rebalance: no Distributed table is over {}. Create one with the sharding key that the rows are to follow",
             table.name()
         ))),

@@ -4,10 +4,18 @@ mod asking;
 pub mod cli;
 pub mod doctor;
 mod error_pages;
+mod options;
 mod planned;
 pub mod receipts;
 
 use crate::case::Case;
 
-pub const AREA: &[&[Case]] =
-    &[asking::CASES, cli::CASES, doctor::CASES, error_pages::CASES, planned::CASES, receipts::CASES];
+pub const AREA: &[&[Case]] = &[
+    asking::CASES,
+    cli::CASES,
+    doctor::CASES,
+    error_pages::CASES,
+    options::CASES,
+    planned::CASES,
+    receipts::CASES,
+];

@@ -1,8 +1,11 @@
 //! `rebuild`, as an author runs it while clients insert.
 
+mod definitions;
+mod places;
+
 use crate::case::{Case, case};
 use crate::publish::desk::{Desk, PASSWORD, candidates, ends};
-use crate::shapes::TWO_BY_TWO;
+use crate::shapes::{TWO_BY_ONE, TWO_BY_TWO};
 use crate::stage::{SOON, Stage, expect};
 use publication_e2e::error::Context;
 use publication_e2e::manifests::PLATFORM;
@@ -20,6 +23,20 @@ use tokio::process::{Child, Command};
 pub const CASES: &[Case] = &[
     case("rebuild_command_there_and_back", 2, |s| Box::pin(there_and_back(s))),
     case("rebuild_command_cancels_and_lifts", TWO_BY_TWO, |s| Box::pin(cancels_and_lifts(s))),
+    case("rebuild_command_makes_a_table_replicated", TWO_BY_ONE, |s| Box::pin(definitions::replication(s))),
+    case("rebuild_command_has_a_remedy_for_separate_copies", 2, |s| {
+        Box::pin(definitions::separate_copies(s))
+    }),
+    case("rebuild_command_keeps_a_ttl_that_reads_a_dictionary", 2, |s| {
+        Box::pin(definitions::dictionary_ttl(s))
+    }),
+    case("rebuild_command_prints_commands_for_the_same_context", 2, |s| Box::pin(places::context(s))),
+    case("rebuild_command_obeys_the_database_of_a_distributed_table", TWO_BY_ONE, |s| {
+        Box::pin(places::distributed_twins(s))
+    }),
+    case("rebuild_command_removes_the_settings_that_an_event_names", 2, |s| {
+        Box::pin(places::cluster_gone(s))
+    }),
 ];
 
 const ROWS: u64 = 5_000;
