@@ -24,8 +24,11 @@ pub struct LastWrite {
     pub group: String,
     /// The partition's id.
     pub partition: String,
-    /// The Keeper transaction, for a table in the default ensemble.
+    /// The Keeper transaction, for a table in the default ensemble. ZooKeeper tells the one that committed the write, and
+    /// ClickHouse Keeper the earlier one that gave it a block number.
     pub transaction: Option<i64>,
+    /// The transaction that last added parts, while the replication log has its entry. The log is cleaned, so no digest has this.
+    pub commit: Option<i64>,
     /// The highest block number or mutation version.
     pub block: i64,
     /// The Unix time of the oldest part that has this block. The write was no later.
@@ -38,7 +41,7 @@ impl LastWrite {
     }
 
     fn follows(&self, created: &Creation) -> bool {
-        match self.transaction.zip(created.transaction) {
+        match self.transaction.max(self.commit).zip(created.transaction) {
             Some((written, created)) => written > created,
             None => self.seconds >= created.seconds,
         }
@@ -147,7 +150,7 @@ fn is_among(uuid: &str, tables: &[&GenerationIdentity]) -> bool {
 /// One for each partition of each group. The replica that had the write first counts, because the others fetched it.
 fn last_writes<'a>(answer: &'a Creations, tables: &[&GenerationIdentity]) -> Vec<&'a LastWrite> {
     let mut all: Vec<_> = answer.writes.iter().filter(|it| is_among(&it.uuid, tables)).collect();
-    all.sort_by_key(|it| (it.position(), it.block, Reverse(it.seconds)));
+    all.sort_by_key(|it| (it.position(), it.commit, it.block, Reverse(it.seconds)));
     let last: BTreeMap<_, _> = all.into_iter().map(|it| ((&it.group, &it.partition), it)).collect();
     last.into_values().collect()
 }

@@ -21,7 +21,15 @@ const CREATED: i64 = 20;
 
 fn write(table: u64, transaction: Option<i64>, block: i64, seconds: i64) -> LastWrite {
     let uuid = build::generation(table).uuid.to_string();
-    LastWrite { group: uuid.clone(), uuid, partition: "all".into(), transaction, block, seconds }
+    LastWrite {
+        group: uuid.clone(),
+        uuid,
+        partition: "all".into(),
+        transaction,
+        commit: None,
+        block,
+        seconds,
+    }
 }
 
 fn refusing() -> Terms {
@@ -70,6 +78,16 @@ fn a_write_after_the_candidate_was_created_fails_the_publication() {
             vec![write(OLD, None, 1, 19), write(OLD, None, 1, 30)],
             End::Succeeded,
         ),
+        (
+            "numbered earlier and committed later, as ClickHouse Keeper tells it",
+            vec![LastWrite { commit: Some(21), ..write(OLD, Some(19), 1, 19) }, write(OLD, Some(19), 1, 19)],
+            End::Failed,
+        ),
+        (
+            "committed earlier",
+            vec![LastWrite { commit: Some(19), ..write(OLD, Some(18), 1, 30) }],
+            End::Succeeded,
+        ),
         ("in the same second", vec![write(OLD, None, 1, CREATED)], End::Failed),
         ("to the candidate", vec![write(NEW, Some(21), 1, 21)], End::Succeeded),
     ] {
@@ -97,7 +115,9 @@ fn the_load_of_an_overlapping_refresh_is_no_write() {
     for (last, live) in [(25, ALIEN), (26, NEW)] {
         let world = world();
         put(&world, "t__pub_other", ALIEN);
-        publish(&world, CANDIDATE, &refusing(), || vec![write(NEW, Some(25), 1, 25)]);
+        // The entry has left the replication log before the second refresh.
+        let logged = LastWrite { commit: Some(26), ..write(NEW, Some(25), 1, 25) };
+        publish(&world, CANDIDATE, &refusing(), || vec![logged.clone()]);
         publish(&world, "t__pub_other", &refusing(), || vec![write(NEW, Some(last), 1, 25)]);
         assert_eq!(world.at(TARGET), [Some(live); 2]);
     }

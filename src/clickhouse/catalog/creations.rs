@@ -18,6 +18,7 @@ rows! {
         keeper_path: String,
         partition_id: String,
         written_by: i64,
+        committed_by: i64,
         block: i64,
         seconds: i64,
     }
@@ -30,6 +31,7 @@ impl WriteRow {
             uuid: self.id,
             partition: self.partition_id,
             transaction: (self.written_by > 0).then_some(self.written_by),
+            commit: (self.committed_by > 0).then_some(self.committed_by),
             block: self.block,
             seconds: self.seconds,
         }

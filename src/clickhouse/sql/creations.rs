@@ -22,22 +22,33 @@ pub(in crate::clickhouse) fn creations(database: &str, tables: &[&str]) -> Inner
 
 /// Whatever changes the rows of a partition first creates a child of its node in `block_numbers`, and Keeper remembers the last
 /// such transaction. Merges and fetches create none. Inactive parts count, because they are older than what they were merged into.
+///
+/// ClickHouse Keeper does not note when that child is removed, which is the commit. The same transaction creates an entry in the
+/// replication log, so the entries that add parts are read too.
 pub(in crate::clickhouse) fn last_writes(database: &str, tables: &[&str]) -> Inner {
     let (names, own) = (among(database, tables, "name"), among(database, tables, "table"));
-    let numbers = format!(
-        "concat(zookeeper_path, '/block_numbers') AS numbers FROM system.replicas WHERE {own} AND zookeeper_name = 'default'"
-    );
+    let children = |node: &str, columns: &str| {
+        let parents = format!(
+            "concat(zookeeper_path, '/{node}') AS parent FROM system.replicas WHERE {own} AND zookeeper_name = 'default'"
+        );
+        format!(
+            "(SELECT path, {columns} FROM system.zookeeper WHERE path IN (SELECT {parents} UNION ALL SELECT '/')) AS nodes \
+             INNER JOIN (SELECT table, {parents}) AS paths ON path = parent"
+        )
+    };
+    let adds_parts = literal(r"\n(?:get\n|attach\n|REPLACE_RANGE\ndrop_range_name: )([^_\n]+)_");
     Inner(format!(
         "SELECT {SERVER}, id, ifNull(any(zookeeper_path), '') AS keeper_path, partition_id, max(zxid) AS written_by, \
-         max(number) AS block, argMax(at, (number, -at)) AS seconds \
+         max(logged) AS committed_by, max(number) AS block, argMax(at, (number, -at)) AS seconds \
          FROM (SELECT table AS owner, partition_id, greatest(max_block_number, toInt64(data_version)) AS number, \
-         toInt64(modification_time) AS at, toInt64(0) AS zxid FROM system.parts WHERE {own} \
-         UNION ALL SELECT table, name, toInt64(-1), toInt64(0), toInt64(pzxid) FROM (SELECT path, name, pzxid FROM system.zookeeper \
-         WHERE path IN (SELECT {numbers} UNION ALL SELECT '/')) AS nodes \
-         INNER JOIN (SELECT table, {numbers}) AS paths ON path = numbers) AS writes \
+         toInt64(modification_time) AS at, toInt64(0) AS zxid, toInt64(0) AS logged FROM system.parts WHERE {own} \
+         UNION ALL SELECT table, name, toInt64(-1), toInt64(0), toInt64(pzxid), toInt64(0) FROM {numbers} \
+         UNION ALL SELECT table, added_to, toInt64(-1), toInt64(0), toInt64(0), toInt64(czxid) FROM {entries} WHERE added_to != '') AS writes \
          INNER JOIN (SELECT name, toString(uuid) AS id FROM system.tables WHERE {names}) AS ids ON owner = name \
          LEFT JOIN (SELECT table, zookeeper_path FROM system.replicas WHERE {own}) AS replicas ON owner = table \
-         GROUP BY id, partition_id"
+         GROUP BY id, partition_id HAVING written_by > 0 OR block >= 0",
+        numbers = children("block_numbers", "name, pzxid"),
+        entries = children("log", &format!("extract(value, {adds_parts}) AS added_to, czxid")),
     ))
 }
 
