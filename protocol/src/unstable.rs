@@ -7,6 +7,7 @@ pub use crate::admission::leftover::{Leftover, Mention};
 pub use crate::admission::preflight::aftermath::readers_of;
 pub use crate::admission::preflight::drop_limit::{RetainedSize, RetainedSizes};
 pub use crate::admission::preflight::grants::holds;
+pub use crate::admission::preflight::hidden::{FILTERED_SYSTEM_TABLE, hidden_definitions};
 pub use crate::admission::retention::forgotten;
 pub use crate::admission::writes::LastWrite;
 pub use crate::driver::examination::{Answer, Examined, Facts, Preview, Read, Stage, preview};

@@ -86,7 +86,19 @@ pub struct Report {
     pub statements: Vec<Statement>,
 }
 
-const RELOAD: &str = "SYSTEM RELOAD DICTIONARY";
+/// Rights on everything that admission does not demand of every server.
+const NOT_ALWAYS_NEEDED: [(&str, Rule, &str); 2] = [
+    (
+        "SYSTEM RELOAD DICTIONARY",
+        Rule::N9,
+        "the operator reloads the dictionaries that read a published table; without it, it only warns",
+    ),
+    (
+        "SHOW COLUMNS",
+        Rule::B9,
+        "without it newer servers, such as 26.11, hide the definitions of views and tables that may use the target",
+    ),
+];
 pub(super) const NO_PREFIXES: &str = "ClickHouse 24.8 does not support grants on a prefix. On 24.8, run this statement for each database by name.";
 
 /// From the object alone.
@@ -102,15 +114,11 @@ pub fn report(name: String, object: &PublicationCluster, user: String) -> Report
             rights: statement.rights.into_iter().map(reason).collect(),
             note: statement.prefix.then_some(NO_PREFIXES),
         })
-        .chain([Statement {
-            sql: format!("GRANT {RELOAD} ON *.* TO {}", identifier(&user)),
-            rights: vec![Reason {
-                right: RELOAD,
-                rule: Rule::N9.id(),
-                why: "the operator reloads the dictionaries that read a published table; without it, it only warns",
-            }],
+        .chain(NOT_ALWAYS_NEEDED.map(|(right, rule, why)| Statement {
+            sql: format!("GRANT {right} ON *.* TO {}", identifier(&user)),
+            rights: vec![Reason { right, rule: rule.id(), why }],
             note: None,
-        }])
+        }))
         .collect();
     Report { cluster: name, user, statements }
 }

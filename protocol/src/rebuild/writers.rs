@@ -4,6 +4,7 @@ use super::inserts::{Insert, forwarded_misfit};
 use super::mapping::Mapping;
 use super::{Risk, kafka};
 use crate::admission::activity::{ActivityAnswer, Inlets, RunningQuery};
+use crate::admission::preflight::hidden::hidden_definitions;
 use crate::admission::preflight::rights::DatabaseScope;
 use crate::admission::preflight::versions::line;
 use crate::observation::rebuild::{Look, Table};
@@ -89,8 +90,11 @@ impl<'a> Inflow<'a> {
             .collect()
     }
 
-    /// The stored tables that feed the target, the farthest level first.
+    /// The stored tables that feed the target, the farthest level first. A hidden definition may conceal one, or how a
+    /// Kafka table commits.
     pub(crate) fn feeders(&self, allowed: &[DatabaseScope]) -> Result<Vec<Vec<(String, String)>>, Finding> {
+        let undefined = self.tables.iter().filter(|it| it.create_query.is_empty()).map(|it| &it.name);
+        hidden_definitions(self.inlets.hidden.iter().chain(undefined)).map_or(Ok(()), Err)?;
         let mut levels: BTreeMap<usize, Vec<(String, String)>> = BTreeMap::new();
         for (name, distance) in self.inlets.distances() {
             let TableName { database, table } = name.clone();

@@ -74,6 +74,14 @@ fn a_candidate_that_is_being_loaded_waits_without_the_slot_and_names_the_writer(
     assert_eq!(until_quiet(&world, &intent()).end, End::Succeeded);
 }
 
+// proves: N-2, B-4
+#[test]
+fn a_forwarder_whose_destination_is_hidden_blocks() {
+    let found = one(judged(|its| its.hidden.push(table("in", "buffer"))));
+    assert_eq!((found.severity, found.code), (Severity::Block, ErrorCode::AccessDenied));
+    says(&found, &["in.buffer", "GRANT SHOW COLUMNS ON *.*"]);
+}
+
 // proves: N-2, D-1
 #[test]
 fn a_load_that_begins_after_admission_releases_the_slot() {

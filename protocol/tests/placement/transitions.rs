@@ -296,6 +296,17 @@ fn a_copy_with_a_view_a_detached_part_or_no_place_in_keeper_is_kept_and_holds_up
     settled(&world, &pinned(&[0], true), &[0]);
 }
 
+// proves: V-3
+#[test]
+fn a_copy_is_kept_while_a_view_is_hidden() {
+    let world = on(&[0, 1]);
+    world.lock().all[1].hides_a_view = true;
+    says(&run(&world, &pinned(&[0], true)), ErrorCode::AccessDenied, "GRANT SHOW COLUMNS");
+    assert_eq!(world.lock().serving(), [0, 1]);
+    world.lock().all[1].hides_a_view = false;
+    settled(&world, &pinned(&[0], true), &[0]);
+}
+
 // proves: V-1
 #[test]
 fn ending_a_transition_adds_and_takes_away_no_live_table() {

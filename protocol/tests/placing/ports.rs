@@ -227,6 +227,7 @@ impl Catalog for World {
                     clause: "CREATE MATERIALIZED VIEW db.feed TO db.t".into(),
                 }));
                 let named = |table: &str| TableName { database: "db".into(), table: table.into() };
+                its.hidden.extend(servers.all[at].hides_a_view.then(|| named("feed")));
                 its.triggers.extend(servers.all[at].read.then(|| (named(TARGET), named("totals"))));
                 its
             };

@@ -39,6 +39,8 @@ pub struct Server {
     pub detached: Vec<String>,
     /// A materialized view writes to the table.
     pub fed: bool,
+    /// It has a view whose definition the operator cannot see.
+    pub hides_a_view: bool,
     /// A materialized view reads from it.
     pub read: bool,
     /// The tables that the server lists as detached.

@@ -91,8 +91,6 @@ const DEFINED: &[(&str, &str, &str, &str)] = &[
         "dictionary db.d reads t on",
     ),
     ("View", "v", "CREATE VIEW db.v AS SELECT 'no end", "view db.v cannot be read, and may refer to t on"),
-    // Not shown to this user.
-    ("View", "v", "", "view db.v cannot be read, and may refer to t on"),
 ];
 
 fn kind_of(engine: &str) -> DependentKind {

@@ -2,6 +2,7 @@
 
 mod findings;
 mod grants;
+mod hidden;
 mod servers;
 mod versions;
 mod views;

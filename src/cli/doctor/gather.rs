@@ -1,7 +1,7 @@
 //! Reads for `doctor`, with the caller's rights: the object, its Secret, then what an examination reads of the members.
 
 use super::judge::{Seen, named, plain, unreadable};
-use super::{databases, evidence, requests, selftest, settings, tables};
+use super::{databases, definitions, evidence, requests, selftest, settings, tables};
 use crate::api::{ExtendedCluster, PublicationCluster};
 use crate::cli::inspect::At;
 use crate::cli::note::{Level, Note};
@@ -97,6 +97,7 @@ async fn members(connection: &Arc<Connection>, object: &PublicationCluster, seen
     }
     seen.notes.extend(settings::keeper_map(connection, seen).await);
     seen.checkup = Some(checkup(connection).await);
+    seen.notes.extend(definitions::check(connection).await);
     seen.notes.extend(evidence::source(connection).await);
     let activity = MemberCatalog::new(Arc::clone(connection)).activity().await;
     seen.notes.extend(profile(seen, &activity));

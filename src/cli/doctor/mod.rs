@@ -2,6 +2,7 @@
 
 mod cluster;
 mod databases;
+mod definitions;
 mod evidence;
 mod fix;
 mod gather;

@@ -20,7 +20,13 @@ pub(in crate::clickhouse) async fn read(connection: &Connection) -> ActivityAnsw
     answer
 }
 
+/// A table that is dropped during the read has an empty definition too, and is gone from the next one.
 async fn one(connection: &Connection, endpoint: &Endpoint) -> Result<MemberActivity, ReadFailure> {
+    let its = look(connection, endpoint).await?;
+    if its.hidden.is_empty() { Ok(its) } else { look(connection, endpoint).await }
+}
+
+async fn look(connection: &Connection, endpoint: &Endpoint) -> Result<MemberActivity, ReadFailure> {
     let reads = [sql::permissions(), sql::queries(), sql::queued(), sql::forwarders()];
     let mut stack = Stack::read(connection, endpoint, &reads).await?;
     let mut its = MemberActivity::idle(stack.server.clone());
@@ -33,11 +39,13 @@ async fn one(connection: &Connection, endpoint: &Endpoint) -> Result<MemberActiv
         its.queued.push(QueuedInsert { table: TableName { database, table }, id });
     }
     let (mut may_hold, mut has_views) = (false, false);
-    for (database, table, engine, clause) in stack.rows::<(_, _, String, _)>()? {
+    for (database, table, engine, clause, is_hidden) in stack.rows::<(_, _, String, _, u8)>()? {
         may_hold |= matches!(engine.as_str(), "Buffer" | "Distributed");
         has_views |= engine.ends_with("View");
         if !matches!(engine.as_str(), "LiveView" | "WindowView") {
-            its.forwarders.push(Forwarder { name: TableName { database, table }, clause });
+            let name = TableName { database, table };
+            its.hidden.extend((is_hidden != 0).then(|| name.clone()));
+            its.forwarders.push(Forwarder { name, clause });
         }
     }
     // Each of these goes through all tables, and finds nothing on a server without those engines.

@@ -6,6 +6,7 @@ use crate::clickhouse::ddl::evidence::EvidenceReader;
 use crate::clickhouse::facade::Facade;
 use crate::clickhouse::rows::{ColumnRow, DefinitionRow, GrantRow, Read};
 use crate::clickhouse::sql;
+use crate::clickhouse::stack::Stack;
 use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::ask::From;
 use crate::clickhouse::transport::connection::Connection;
@@ -14,6 +15,7 @@ use futures::join;
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::ports::ReadFailure;
 use publication_protocol::preflight::{Backlog, FailedRead, Grant};
+use publication_protocol::sqltext::TableName;
 use std::collections::BTreeMap;
 
 /// What was read.
@@ -67,6 +69,16 @@ pub(crate) async fn replicas(connection: &Connection) -> Vec<ReplicaRow> {
     let read = sql::survey::replicas().here();
     let (rows, _) = connection.at_each(|endpoint| connection.read_any::<ReplicaRow>(endpoint, &read)).await;
     rows.into_iter().flatten().collect()
+}
+
+/// What the servers that answer show without a definition, and whether each is a view of the server itself.
+pub(crate) async fn empty_definitions(connection: &Connection) -> Vec<(TableName, bool)> {
+    // The second read always has a row, which says who answers.
+    let reads = &[sql::empty_definitions(), sql::identity()];
+    let read = |endpoint| async move { Stack::read(connection, endpoint, reads).await?.rows::<(_, _, u8)>() };
+    let (rows, _) = connection.at_each(read).await;
+    let named = |(database, table, is_built_in)| (TableName { database, table }, is_built_in != 0);
+    rows.into_iter().flatten().map(named).collect()
 }
 
 async fn own_grants(

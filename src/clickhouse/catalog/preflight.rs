@@ -21,6 +21,7 @@ use publication_protocol::preflight::{
     PreflightAsk, ReplicaSet, TableUse,
 };
 use publication_protocol::sqltext::TableName;
+use publication_protocol::unstable::FILTERED_SYSTEM_TABLE;
 
 /// What reads take: the catalogs; beside that, some have a right of their own.
 pub(in crate::clickhouse) const SELECT_SYSTEM: &[Right] = &[Right::ReadSystem];
@@ -80,8 +81,15 @@ async fn one(
     endpoint: &Endpoint,
     ask: &PreflightAsk,
 ) -> Result<MemberFacts, Vec<FailedRead>> {
-    let stack = read(connection, endpoint, ask).await?;
-    let mut facts = facts(stack, ask).map_err(|failure| vec![failed(endpoint, failure, SELECT_SYSTEM)])?;
+    let look = || async {
+        let stack = read(connection, endpoint, ask).await?;
+        facts(stack, ask).map_err(|failure| vec![failed(endpoint, failure, SELECT_SYSTEM)])
+    };
+    let mut facts = look().await?;
+    // A table that is dropped during the read has an empty definition too, and is gone from the next one.
+    if facts.definitions.iter().any(|it| it.create_query.is_empty()) {
+        facts = look().await?;
+    }
     let matters = |grant: &Grant| prefixes::matters(grant, ask, connection.control_database());
     let marked = prefixes::mark(connection, endpoint, &mut facts.grants, matters).await;
     marked.map_err(|failure| vec![failed(endpoint, failure, SHOW_GRANTS)])?;
@@ -105,6 +113,7 @@ async fn read(
         ((SHOW_DICTIONARIES, "system.dictionaries"), sql::configured_dictionaries()),
         ((SHOW_POLICIES, "system.row_policies"), sql::policies_and_filters(database, &names)),
         ((SHOW_GRANTS, "system.grants"), sql::grants_on_any_version(database, &names)),
+        ((SHOW_POLICIES, "system.row_policies"), sql::filtered_system_tables()),
     ]
     .into_iter()
     .unzip();
@@ -152,6 +161,11 @@ fn facts(mut stack: Stack, ask: &PreflightAsk) -> Result<MemberFacts, ReadFailur
     let configured: Vec<ConfiguredRow> = stack.rows()?;
     let policies: Vec<(PolicyRow, DefinitionRow)> = stack.rows()?;
     let grants: Vec<GrantRow> = stack.rows()?;
+    let filtered = stack.rows()?.into_iter().map(|(table,)| Definition {
+        name: TableName { database: "system".to_owned(), table },
+        engine: FILTERED_SYSTEM_TABLE.to_owned(),
+        create_query: String::new(),
+    });
 
     definitions.extend(own.into_iter().filter(|row| row.engine.ends_with("MergeTree")));
     definitions.extend(
@@ -172,7 +186,7 @@ fn facts(mut stack: Stack, ask: &PreflightAsk) -> Result<MemberFacts, ReadFailur
     Ok(MemberFacts {
         server_uuid: stack.server,
         server_version: stack.version,
-        definitions: definitions.into_iter().map(definition).collect(),
+        definitions: definitions.into_iter().map(definition).chain(filtered).collect(),
         configured: configured
             .into_iter()
             .map(|row| ConfiguredDictionary { name: row.name, source: row.source })

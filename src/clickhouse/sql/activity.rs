@@ -2,7 +2,7 @@
 //!
 //! These reads cover every user's work, so each text is made valid UTF-8: a stranger's query id must not fail an admission.
 
-use super::{Inner, OWN_DATABASES, literal};
+use super::{Inner, OWN_DATABASES, has_engine, literal};
 use publication_protocol::activity::DDL_SETTINGS;
 
 /// A call of `remote`, `cluster` or one of their variants, up to its closing bracket.
@@ -53,16 +53,25 @@ pub(in crate::clickhouse) fn holding() -> Inner {
     ))
 }
 
-/// And the other engines that an insert can trigger.
+/// And the other engines that an insert can trigger. The last column says whether the definition is hidden.
 pub(in crate::clickhouse) fn forwarders() -> Inner {
     Inner(format!(
         "SELECT toValidUTF8(database), toValidUTF8(name), engine, \
          multiIf(engine = 'MaterializedView', extract(toValidUTF8(create_table_query), {}), \
-         engine_full = '', extract(toValidUTF8(create_table_query), {}), toValidUTF8(engine_full)) AS clause \
-         FROM system.tables WHERE {OWN_DATABASES} \
-         AND engine IN ('Alias', 'Buffer', 'Distributed', 'MaterializedView', 'Proxy', 'StorageProxy', 'LiveView', 'WindowView')",
+         engine_full = '', extract(toValidUTF8(create_table_query), {}), toValidUTF8(engine_full)) AS clause, \
+         toUInt8(create_table_query = '') FROM system.tables WHERE {OWN_DATABASES} AND {}",
         literal(BEFORE_COLUMNS),
         literal(&format!(r"\) AS {REMOTE_CALL}")),
+        has_engine(&[
+            "Alias",
+            "Buffer",
+            "Distributed",
+            "MaterializedView",
+            "Proxy",
+            "StorageProxy",
+            "LiveView",
+            "WindowView"
+        ]),
     ))
 }
 

@@ -37,8 +37,8 @@ pub(super) use copies::copies;
 pub(super) use distribution::{layout, misplaced_rows};
 pub(super) use keeper_queue::{queue_entries, queue_listing, queue_paths, queue_window};
 pub(super) use preflight::{
-    all_paths, definitions_in, grants_on_any_version, policies_and_filters, server_limits, session_limits,
-    show_grants, uses_and_definitions,
+    all_paths, definitions_in, empty_definitions, filtered_system_tables, grants_on_any_version,
+    policies_and_filters, server_limits, session_limits, show_grants, uses_and_definitions,
 };
 pub(super) use records::{record_keys, records, target_replication, target_tables};
 
@@ -423,6 +423,16 @@ pub fn server() -> Inner {
 /// server (MySQL, PostgreSQL, a catalog), and the whole read fails or hangs while that is away.
 const OWN_DATABASES: &str = "database IN (SELECT name FROM system.databases \
      WHERE engine IN ('Atomic', 'Lazy', 'Memory', 'Ordinary', 'Overlay', 'Replicated', 'Shared'))";
+
+/// The condition for the tables with one of these engines. In a database with `lazy_load_tables`, 26.3 shows a table as a
+/// `TableProxy` until it is used.
+fn has_engine(engines: &[&str]) -> String {
+    format!(
+        "(engine IN ({}, 'TableProxy') AND (engine != 'TableProxy' OR match(engine_full, '^({})[(]')))",
+        literals(engines.iter().copied()),
+        engines.join("|")
+    )
+}
 
 /// B-5: every facade, over all databases.
 pub fn facades() -> Inner {

@@ -1,8 +1,11 @@
 //! SQL of preflight (see [`crate::clickhouse::catalog::preflight`]): catalogs of one server, asked at its own endpoint.
 
-use super::{Inner, OWN_DATABASES, SERVER, Sql, literal, literals};
+use super::{Inner, OWN_DATABASES, SERVER, Sql, has_engine, literal, literals};
 use publication_protocol::facade::FACADE_TABLE;
 use std::collections::BTreeSet;
+
+/// The server's own views are in these databases, and read only system tables.
+const IS_BUILT_IN: &str = "database IN ('information_schema', 'INFORMATION_SCHEMA')";
 
 /// [`table_uses`], and the definitions, whose columns N-5 compares.
 pub(in crate::clickhouse) fn uses_and_definitions(database: &str, names: &[&str]) -> Inner {
@@ -19,21 +22,43 @@ pub(in crate::clickhouse) fn policies_and_filters(database: &str, names: &[&str]
 /// condition only spares the answer texts that cannot; whether a text refers to a name is told by its tokens. And every
 /// facade, which a probe of the cluster may not have been allowed to see (B-5).
 pub fn definitions(target: &str) -> Inner {
-    let kinds = "(engine LIKE '%View' OR engine IN ('Dictionary', 'Distributed', 'Buffer', 'Merge', 'Proxy', 'StorageProxy'))";
-    let part = plain_part(target);
-    let names = if part.is_empty() {
-        String::new()
-    } else {
-        format!(
-            " AND (position(create_table_query, {}) > 0 OR create_table_query = '' \
-             OR match(create_table_query, '(?i)[^a-z]merge[(]'))",
-            literal(part)
-        )
-    };
     Inner(format!(
         "SELECT {SERVER}, database, name, engine, create_table_query FROM system.tables \
-         WHERE {OWN_DATABASES} AND (({kinds}{names}) OR (engine = 'KeeperMap' AND name = {}))",
+         WHERE {OWN_DATABASES} AND (({} AND if(create_table_query = '', NOT {IS_BUILT_IN}, \
+         position(create_table_query, {}) > 0 OR match(create_table_query, '(?i)[^a-z]merge[(]'))) \
+         OR (engine = 'KeeperMap' AND name = {}))",
+        uses_tables(),
+        literal(plain_part(target)),
         literal(FACADE_TABLE)
+    ))
+}
+
+/// The views, dictionaries and forwarding tables whose definition is hidden, and whether each is the server's own.
+pub(in crate::clickhouse) fn empty_definitions() -> Inner {
+    Inner(format!(
+        "SELECT toValidUTF8(database), toValidUTF8(name), toUInt8({IS_BUILT_IN}) FROM system.tables \
+         WHERE {OWN_DATABASES} AND ({} OR engine = 'Alias') AND create_table_query = ''",
+        uses_tables()
+    ))
+}
+
+/// The condition for the engines that can read or write another table.
+fn uses_tables() -> String {
+    let others = has_engine(&["Dictionary", "Distributed", "Buffer", "Merge", "Proxy", "StorageProxy"]);
+    format!("(engine LIKE '%View' OR {others})")
+}
+
+/// The system tables in which a missing row would pass a check, and which a row policy filters for the user. A user sees the
+/// rows that any permissive policy and all restrictive ones allow.
+pub(in crate::clickhouse) fn filtered_system_tables() -> Inner {
+    let own = "arrayPushBack(enabledRoles(), currentUser())";
+    Inner(format!(
+        "SELECT watched FROM system.row_policies ARRAY JOIN ['asynchronous_inserts', 'dictionaries', 'mutations', 'parts', \
+         'processes', 'replicas', 'tables', 'zookeeper'] AS watched \
+         WHERE database = 'system' AND (table = watched OR table = '') AND select_filter IS NOT NULL \
+         AND if(apply_to_all, NOT hasAny(apply_to_except, {own}), hasAny(apply_to_list, {own})) GROUP BY watched \
+         HAVING countIf(is_restrictive AND select_filter != '1') > 0 \
+         OR (countIf(NOT is_restrictive) > 0 AND countIf(NOT is_restrictive AND select_filter = '1') = 0)"
     ))
 }
 

@@ -3,6 +3,7 @@
 pub mod busy;
 mod dependents;
 pub mod errors;
+mod hidden;
 pub mod obstacles;
 mod profiles;
 
@@ -22,7 +23,8 @@ use publication_e2e::proxy::Overlay;
 use publication_e2e::{Error, Result};
 use serde_json::{Value, json};
 
-pub const AREA: &[&[Case]] = &[CASES, busy::CASES, dependents::CASES, errors::CASES, profiles::CASES];
+pub const AREA: &[&[Case]] =
+    &[CASES, busy::CASES, dependents::CASES, errors::CASES, hidden::CASES, profiles::CASES];
 
 const CASES: &[Case] = &[
     case("admission_in_the_way", 2, |s| Box::pin(refusals(s, IN_THE_WAY))).by_default(),

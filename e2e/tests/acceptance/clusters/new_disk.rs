@@ -51,8 +51,8 @@ async fn create_user(s: &mut Stage, user: &str) -> Result<()> {
 async fn printed_grants(s: &mut Stage) -> Result<()> {
     create_user(s, "printed").await?;
     let printed = s.env.cluster.sql(1, "SHOW GRANTS FOR printed").await?;
-    // The tests show that users who lack this optional right keep working.
-    let printed = printed.replace(" SYSTEM RELOAD DICTIONARY,", "");
+    // The tests show that users who lack these optional rights keep working.
+    let printed = printed.replace(" SYSTEM RELOAD DICTIONARY,", "").replace(" SHOW COLUMNS,", "");
     let used = s.env.cluster.sql(1, &format!("SHOW GRANTS FOR {PUBLISHER}")).await?;
     expect("grants", &used, &printed.replace("TO printed", &format!("TO {PUBLISHER}")))
 }

@@ -28,6 +28,9 @@ pub struct MemberActivity {
     pub holding: Vec<TableName>,
     /// Tables that pass inserted rows on.
     pub forwarders: Vec<Forwarder>,
+    /// Those of them whose definition the server does not show, so that nobody can tell where their rows go.
+    #[doc(hidden)]
+    pub hidden: Vec<TableName>,
     /// Pairs of a table and a materialized view that an insert into it triggers.
     pub triggers: Vec<(TableName, TableName)>,
     /// Tables with such a view that got an insert in the last seconds. Short inserts are rarely seen running.
@@ -46,6 +49,7 @@ impl MemberActivity {
             queued: Vec::new(),
             holding: Vec::new(),
             forwarders: Vec::new(),
+            hidden: Vec::new(),
             triggers: Vec::new(),
             just_written: Vec::new(),
             settings: Vec::new(),

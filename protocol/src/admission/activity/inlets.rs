@@ -11,17 +11,21 @@ pub(crate) struct Inlets {
     /// Rows inserted into the first table reach the second.
     routes: BTreeSet<(TableName, TableName)>,
     tables: BTreeSet<TableName>,
+    /// Forwarding tables and views with an unknown destination. Any of them may be a further inlet.
+    pub(crate) hidden: BTreeSet<TableName>,
 }
 
 impl Inlets {
     /// Of all members together: a Distributed table on one replica can feed a view that only another replica has.
     pub(crate) fn of<'a>(end: TableName, members: impl IntoIterator<Item = &'a MemberActivity>) -> Self {
         let mut routes = BTreeSet::new();
+        let mut hidden = BTreeSet::new();
         for its in members {
             routes.extend(its.triggers.iter().cloned());
             routes.extend(
                 its.forwarders.iter().filter_map(|f| Some((f.name.clone(), destination::of_forwarder(f)?))),
             );
+            hidden.extend(its.hidden.iter().cloned());
         }
         let (mut tables, mut open) = (BTreeSet::new(), vec![&end]);
         while let Some(next) = open.pop() {
@@ -29,7 +33,7 @@ impl Inlets {
                 open.extend(routes.iter().filter(|(_, to)| may_be(to, next)).map(|(from, _)| from));
             }
         }
-        Self { end, routes, tables }
+        Self { end, routes, tables, hidden }
     }
 
     pub(crate) fn tables(&self) -> impl Iterator<Item = &TableName> {

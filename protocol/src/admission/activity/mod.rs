@@ -16,6 +16,7 @@ pub(crate) use feeders::feeders;
 pub(crate) use inlets::Inlets;
 pub use profile::{DDL_SETTINGS, ddl_forbidden};
 
+use crate::admission::preflight::hidden::hidden_definitions;
 use crate::admission::read_failures;
 use crate::observation::inventory::{Inventory, Member};
 use crate::types::finding::Finding;
@@ -36,6 +37,7 @@ pub fn judge(names: &Names, inventory: &Inventory, answer: &ActivityAnswer) -> V
         .collect();
     let mut findings = writers::findings(names, &members);
     findings.extend(members.iter().filter_map(|(member, its)| ddl_forbidden(member, &its.settings)));
+    findings.extend(hidden_definitions(members.iter().flat_map(|(_, its)| &its.hidden)));
     findings.sort_by_key(|finding| Reverse(finding.severity));
     findings
 }

@@ -120,7 +120,7 @@ fn kind_of(engine: &str) -> Option<(Option<DependentKind>, &'static str)> {
         "Distributed" => (None, "Distributed table"),
         "Buffer" => (None, "Buffer table"),
         "Merge" => (None, "Merge table"),
-        "Proxy" | "StorageProxy" => (None, "table"),
+        "Proxy" | "StorageProxy" | "TableProxy" => (None, "table"),
         _ => return None,
     })
 }
@@ -140,6 +140,9 @@ fn uses(names: &Names, facts: &MemberFacts) -> BTreeSet<Use> {
         let found = if is_policy {
             let broken = swap.as_ref().and_then(|swap| swap.against_filter(&definition.create_query));
             broken.map(|why| breaking(Rule::N5, "filters", &names.target, &why)).into_iter().collect()
+        } else if definition.create_query.is_empty() {
+            // A hidden definition has its own finding, which no accepted kind lifts.
+            continue;
         } else {
             of_definition(names, facts, swap.as_ref(), definition)
         };

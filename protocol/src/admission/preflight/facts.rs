@@ -163,7 +163,8 @@ pub struct MemberFacts {
     /// `version()`.
     pub server_version: String,
     /// Views, dictionaries and forwarding tables whose text may name target or candidate, and those two tables themselves (N-5).
-    /// The target's row policies are here too, with the engine `RowPolicy` and their filter without its literals.
+    /// The target's row policies are here too, with the engine `RowPolicy` and their filter without its literals. So is each
+    /// system table that a row policy filters for the user, with the engine `FilteredSystemTable`.
     pub definitions: Vec<Definition>,
     /// Dictionaries without a CREATE.
     pub configured: Vec<ConfiguredDictionary>,

@@ -218,7 +218,7 @@ fn held_whole(grants: &[Grant], right: Right, on: Option<&TableName>) -> bool {
     granted(grants, |access| is_in(right, access), on)
 }
 
-fn granted(grants: &[Grant], gives: impl Fn(&str) -> bool, on: Option<&TableName>) -> bool {
+pub(super) fn granted(grants: &[Grant], gives: impl Fn(&str) -> bool, on: Option<&TableName>) -> bool {
     let about = || grants.iter().filter(|grant| grant.own && gives(&grant.access));
     about().filter(|g| !g.revoked && g.column.is_none() && covers(g, on)).any(|given| {
         // Without a table: any revocation takes a part of everything.

@@ -3,7 +3,7 @@
 use super::rights::{DatabaseScope, Grantee};
 use super::usage::{Usage, shown};
 use super::{Definition, ENTRY_FORMAT_MIN, MemberFacts, PreflightAnswer, PreflightAsk, Subject};
-use super::{dependents, grants, old_entries, unread};
+use super::{dependents, grants, hidden, old_entries, unread};
 use crate::admission::leftover::kept;
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
@@ -29,6 +29,7 @@ pub(crate) fn check(names: &Names, subject: &Subject, answer: &PreflightAnswer) 
     let mut findings = unread(&subject.inventory, answer, &to);
     for facts in &answer.members {
         let member = subject.inventory.name_of_server(&facts.server_uuid);
+        findings.extend(hidden::findings(&[(member.clone(), facts)]));
         findings.extend(obstacle(names, facts).map(|why| kept(format!("on {member} {why}"))));
         findings.extend(grants::missing(names, subject, &to, facts, &member));
         if facts.limits.entry_format.is_some_and(|version| version < ENTRY_FORMAT_MIN) {

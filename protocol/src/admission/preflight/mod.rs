@@ -9,6 +9,7 @@ pub(crate) mod drop_limit;
 mod facts;
 pub(crate) mod grants;
 mod groups;
+pub(crate) mod hidden;
 pub(crate) mod leftover;
 mod merge;
 pub mod rights;

@@ -5,7 +5,7 @@ use super::drop_limit::too_large;
 use super::rights::{DatabaseScope, Grantee};
 use super::{
     Accepted, ENTRY_FORMAT_MIN, MemberFacts, PreflightAnswer, PreflightAsk, below_target, dependents, grants,
-    groups, old_entries, other_facade, path_taken, unread, versions,
+    groups, hidden, old_entries, other_facade, path_taken, unread, versions,
 };
 use crate::admission::convergence::{allows_empty_shards, empty_shards};
 use crate::admission::layout::{Layout, Side};
@@ -162,6 +162,7 @@ impl Subject {
             inventory.members.iter().filter_map(|m| Some((cluster.name_of(m), its(m)?))).collect()
         };
         let (members, holders) = (facts_of(&cluster), facts_of(&self.inventory));
+        findings.extend(hidden::findings(&members));
         findings.extend(dependents::findings(names, &accepted.dependents, &members));
         let dropped = if self.partial { &names.candidate } else { &names.target };
         let dropping = Names { target: dropped.clone(), ..names.clone() };

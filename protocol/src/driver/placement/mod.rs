@@ -12,6 +12,7 @@ pub use outcome::{Outcome, Preview, State, View};
 pub use verdict::{Finalize, finalize};
 
 use crate::admission::activity::ActivityAnswer;
+use crate::admission::preflight::hidden::hidden_definitions;
 use crate::authority::local::{Local, LocalOrder, LocalOutcome, SyncAsk};
 use crate::driver::ports::{Catalog, ControlTable, Ddl, Environment};
 use crate::driver::verdict::SlotName;
@@ -163,6 +164,8 @@ impl<C: ControlTable, K: Catalog, D: Ddl, E: Environment> Run<'_, '_, C, K, D, E
             true => ports.catalog.activity().await,
             false => ActivityAnswer::default(),
         };
+        // V-3: a view whose definition is hidden may write to the copy that is about to go.
+        hidden_definitions(activity.members.iter().flat_map(|its| &its.hidden)).map_or(Ok(()), Err)?;
         let transition = self.held.transition(&survey, &aim);
         let operation = self.held.operation(&request.slot, &ports.environment.random());
         let unique = Subject::unique(operation, transition.round);
