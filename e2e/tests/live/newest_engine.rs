@@ -1,4 +1,4 @@
-//! The operator's reads and KeeperMap writes on the in-process 26.x engine, which has no replication, DDL worker or logins.
+//! The operator's reads and KeeperMap writes on the in-process 26.x engine, which has no replication or DDL worker.
 
 use super::authority::{compare_and_swap, probes};
 use super::in_process;
@@ -22,7 +22,6 @@ const TABLES: &[&str] = &[
     "INSERT INTO shop.orders SELECT number FROM numbers(10)",
     "CREATE TABLE shop.orders__pub_1 (id UInt64) ENGINE = ReplicatedMergeTree('/tables/new/{shard}', '{replica}') ORDER BY id",
     "CREATE VIEW shop.seen AS SELECT id FROM shop.orders",
-    "CREATE TABLE default.distributed_ddl_queue AS system.distributed_ddl_queue ENGINE = Memory",
 ];
 
 #[tokio::test(flavor = "multi_thread")]

@@ -22,7 +22,6 @@ use std::sync::Arc;
 /// The twin has no source for partition 2, and the target none for partition 3.
 const TABLES: &[&str] = &[
     "CREATE DATABASE shop ENGINE = Atomic",
-    "CREATE TABLE default.distributed_ddl_queue AS system.distributed_ddl_queue ENGINE = Memory",
     "CREATE TABLE shop.orders (p UInt8, at DateTime, value String) ENGINE = MergeTree PARTITION BY p ORDER BY at",
     "CREATE TABLE shop.orders__part_1 AS shop.orders",
     "INSERT INTO shop.orders SELECT arrayJoin([1, 3, 4]), 0, 'old'",
@@ -38,6 +37,7 @@ async fn a_partition_that_the_source_lacks_is_emptied_and_kept() {
     let live = Live { cluster, zookeeper, _work: work };
     // Declared last, so that it ends before its directory is removed.
     let _engine = engine;
+    live.cluster.sql(0, "GRANT ALTER DELETE ON shop.* TO publisher").await.unwrap();
     let root = RootId::draw(&random(7));
     live.cluster.create_database(CONTROL).await.unwrap();
     for statement in TABLES.iter().copied().chain([sql::facade_text(CONTROL, root).text()]) {

@@ -1,0 +1,171 @@
+//! The operator on the in-process 26.x engine, with plain MergeTree tables. Its users have only the grants that `grants` prints.
+
+use super::in_process;
+use publication_e2e::kubernetes::Kind;
+use publication_e2e::leash::Leashed;
+use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication, merge, secret};
+use publication_e2e::proxy::{Fault, Overlay, Rule};
+use publication_e2e::workdir::WorkDir;
+use publication_e2e::zookeeper::ZooKeeper;
+use publication_e2e::{Environment, Options, paths};
+use serde_json::{Value, json};
+use std::path::PathBuf;
+use std::time::Duration;
+
+pub const WITHIN: Duration = Duration::from_secs(240);
+/// The database, and the authors' namespace.
+pub const SHOP: &str = "shop";
+/// Probes for what this engine lacks.
+const LACKING: [&str; 3] = ["No query to kill", "identifier 'system.zookeeper'", "There is no port named"];
+const ALL_CONNECTION_TRIES_FAILED: u16 = 279;
+
+/// Fields are dropped from the top, so the engines end before their directory is removed.
+pub struct Bed {
+    pub env: Environment,
+    _engines: Vec<Leashed>,
+    _zookeeper: ZooKeeper,
+    work: WorkDir,
+}
+
+impl Bed {
+    /// One server, with the dependents that `init` accepts. `options` are those of `grants`.
+    pub async fn start(name: &str, options: &[&str]) -> Self {
+        let accept = json!({"accept": {"dependents": ["View", "MaterializedView", "Dictionary"]}});
+        Self::start_with(name, 1, &accept, options).await
+    }
+
+    /// `spec` has further fields of the PublicationCluster.
+    pub async fn start_with(name: &str, shards: usize, spec: &Value, options: &[&str]) -> Self {
+        let work = WorkDir::new(&format!("ch-26-{name}")).unwrap();
+        let zookeeper = ZooKeeper::start(&work.subdir("zookeeper").unwrap()).await.unwrap();
+        let (engines, external) = in_process::start_external(&zookeeper.address(), work.path(), shards).await;
+        let setup =
+            Options { name: format!("newest-{name}"), external: Some(external), ..Options::default() };
+        let env = Environment::start(setup).await.unwrap();
+        let mut bed = Self { env, _engines: engines, _zookeeper: zookeeper, work };
+        if shards > 1 {
+            bed.keep_shards_apart();
+        }
+        bed.apply_platform(spec).await;
+        bed.grant(options).await;
+        bed.env.cluster.sql_everywhere("CREATE DATABASE shop").await.unwrap();
+        bed.env.start_operator().await.unwrap();
+        bed.env.wait_cluster_ready(WITHIN).await.unwrap();
+        bed
+    }
+
+    /// Each engine takes every shard for itself, and none can query another.
+    fn keep_shards_apart(&self) {
+        for (proxy, shard) in self.env.proxies.iter().zip(1..) {
+            let others = format!("shard_num != {shard}");
+            proxy.overlay(Some(Overlay::system("clusters").change(&others, &[("is_local", "0")])));
+        }
+        let apart = Rule::new(Fault::Exception(ALL_CONNECTION_TRIES_FAILED));
+        self.env.rule(apart.containing("clusterAllReplicas").lasting()).unwrap();
+    }
+
+    async fn apply_platform(&self, spec: &Value) {
+        self.env.apply_platform().await.unwrap();
+        self.env.namespace(SHOP).await.unwrap();
+        let mut cluster = self.env.publication_cluster();
+        for (field, user) in [("checkUser", "checker"), ("rebuildUser", "rebuilder")] {
+            let mut login = secret("unchecked");
+            login["metadata"]["name"] = user.into();
+            login["stringData"]["username"] = user.into();
+            self.env.apply(&login).await.unwrap();
+            cluster["spec"]["access"][0][field] = json!({"secretRef": {"name": user}});
+        }
+        merge(&mut cluster["spec"], spec);
+        self.env.apply(&cluster).await.unwrap();
+    }
+
+    /// Runs what `grants` prints with these options.
+    pub async fn grant(&self, options: &[&str]) {
+        let printed =
+            self.command(&[&["grants", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM], options].concat()).await;
+        for grant in printed.lines().filter(|line| line.starts_with("GRANT")) {
+            self.env.cluster.sql_everywhere(grant).await.unwrap();
+        }
+    }
+
+    /// The directory of the first engine.
+    pub fn home(&self) -> PathBuf {
+        in_process::home(self.work.path(), 0)
+    }
+
+    /// With all rights, on the first engine.
+    pub async fn sql(&self, statement: &str) -> String {
+        self.env.cluster.sql(0, statement).await.unwrap().trim().to_owned()
+    }
+
+    pub async fn run_all(&self, statements: &[&str]) {
+        for statement in statements {
+            self.sql(statement).await;
+        }
+    }
+
+    /// The exit code and the output of a command, whose own login has all rights.
+    pub async fn run(&self, args: &[&str]) -> (Option<i32>, String) {
+        let mut command = tokio::process::Command::new(paths::operator().unwrap());
+        command.args(args).env("KUBECONFIG", self.env.control_plane.kubeconfig());
+        command.env("CLICKHOUSE_URL", self.env.proxies[0].url()).env("CLICKHOUSE_USER", "default");
+        let output = command.output().await.unwrap();
+        let [said, complained] = [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
+        (output.status.code(), format!("{said}{complained}"))
+    }
+
+    /// The output of a command that must succeed.
+    pub async fn command(&self, args: &[&str]) -> String {
+        let (code, said) = self.run(args).await;
+        assert_eq!(code, Some(0), "{args:?}\n{said}\n{:#?}", self.refused(&[]));
+        said
+    }
+
+    /// Runs `rebuild` for this table of the shop.
+    pub async fn rebuild(&self, table: &str, options: &[&str]) -> (Option<i32>, String) {
+        let place = ["rebuild", table, "--database", SHOP, "-n", SHOP, "--cluster", "platform/analytics"];
+        self.run(&[&place[..], &["--yes", "--max-pause", "60s", "--timeout", "4m"], options].concat()).await
+    }
+
+    pub async fn rebuilds(&self, table: &str, options: &[&str]) {
+        let (code, said) = self.rebuild(table, options).await;
+        assert_eq!(code, Some(0), "{table} {options:?}\n{said}\n{:#?}", self.refused(&[]));
+    }
+
+    /// Creates a TableRebuild into `<target>__pub_new` with these further fields, and returns its first status with an outcome.
+    pub async fn apply_rebuild(&self, target: &str, fields: &Value) -> Value {
+        let mut object = json!({
+            "apiVersion": "clickhouse.dpone.dev/v1alpha1", "kind": "TableRebuild", "metadata": {"name": target, "namespace": SHOP},
+            "spec": {
+                "clusterRef": {"name": CLUSTER_OBJECT, "namespace": PLATFORM}, "database": SHOP,
+                "target": target, "candidate": format!("{target}__pub_new"), "maxPauseSeconds": 60,
+            },
+        });
+        merge(&mut object["spec"], fields);
+        self.env.apply(&object).await.unwrap();
+        let ended = |it: &Value| it["status"]["outcome"].is_string().then(|| it["status"].clone());
+        self.env.wait_for(Kind::Rebuild, SHOP, target, WITHIN, "an outcome", ended).await.unwrap()
+    }
+
+    pub async fn apply_until(&self, publication: Publication, outcome: &str) -> Value {
+        self.env.apply(&publication.manifest()).await.unwrap();
+        self.env.wait_outcome(SHOP, &publication.name, outcome, WITHIN).await.unwrap()
+    }
+
+    /// The statements that an engine has refused with none of these errors.
+    fn refused(&self, expected: &[&str]) -> Vec<String> {
+        let log =
+            |shard| std::fs::read_to_string(in_process::home(self.work.path(), shard).join("engine.log"));
+        let logs = String::from_iter((0..self.env.proxies.len()).map(|shard| log(shard).unwrap()));
+        let is_expected = |line: &str| LACKING.iter().chain(expected).any(|error| line.contains(error));
+        logs.lines()
+            .filter(|line| line.starts_with("REFUSED") && !is_expected(line))
+            .map(str::to_owned)
+            .collect()
+    }
+
+    pub fn assert_refused_only(&self, expected: &[&str]) {
+        let refused = self.refused(expected);
+        assert!(refused.is_empty(), "{refused:#?}");
+    }
+}

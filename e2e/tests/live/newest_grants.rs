@@ -1,0 +1,86 @@
+//! What the in-process 26.x engine hides from a user, and what the operator does about it.
+
+use super::in_process::is_lts;
+use super::newest_bed::{Bed, SHOP};
+use publication_e2e::kubernetes::Kind;
+use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication};
+use serde_json::{Value, json};
+
+const REMEDY: &str = "GRANT SHOW COLUMNS ON *.* TO <user>";
+const DOCTOR: [&str; 7] = ["doctor", "--cluster", CLUSTER_OBJECT, "-n", PLATFORM, "-o", "json"];
+
+async fn candidate(bed: &Bed, number: u64) -> Publication {
+    let name = format!("orders__pub_{number}");
+    bed.sql(&format!(
+        "CREATE TABLE shop.{name} ENGINE = MergeTree ORDER BY id AS SELECT toUInt64({number}) AS id"
+    ))
+    .await;
+    Publication::new(SHOP, &format!("orders-{number}"), SHOP, "orders", 1).candidate(&name)
+}
+
+async fn blocked(bed: &Bed, publication: Publication) -> Value {
+    bed.apply_until(publication.clone(), "Blocked").await["status"]["error"].take()
+}
+
+async fn delete(bed: &Bed, publication: &Publication) {
+    bed.env.control_plane.kubectl(["delete", "cpub", "-n", SHOP, &publication.name]).await.unwrap();
+}
+
+/// The user has the grants of earlier releases. 26.3 needs no more, so it sees the same feeder without the new one.
+// proves: B-4, B-9, Y-4
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hidden_definition_blocks_until_it_is_granted() {
+    let bed = Bed::start_with("hidden", 1, &json!({}), &[]).await;
+    bed.sql("REVOKE SHOW COLUMNS ON *.* FROM publisher").await;
+    bed.apply_until(candidate(&bed, 1).await, "Succeeded").await;
+    assert_eq!(bed.command(&DOCTOR).await.contains(REMEDY), !is_lts());
+
+    let accept = json!({"spec": {"accept": {"dependents": ["View", "MaterializedView"]}}});
+    bed.env.control_plane.merge_patch(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, &accept).await.unwrap();
+    bed.run_all(&[
+        "CREATE DATABASE other",
+        "CREATE TABLE other.inbox (id UInt64) ENGINE = MergeTree ORDER BY id",
+        "CREATE MATERIALIZED VIEW other.feed TO shop.orders AS SELECT id FROM other.inbox",
+    ])
+    .await;
+    let second = candidate(&bed, 2).await;
+    if !is_lts() {
+        let error = blocked(&bed, second.clone()).await;
+        let message = error["message"].as_str().unwrap();
+        assert!(
+            error["code"] == "ACCESS_DENIED" && message.contains("other.feed") && message.contains(REMEDY),
+            "{error}"
+        );
+        delete(&bed, &second).await;
+        let (code, said) = bed.run(&DOCTOR).await;
+        assert!(code == Some(1) && said.contains("other.feed") && said.contains(REMEDY), "{said}");
+        let (code, said) = bed.rebuild("orders", &["--order-by", "tuple()"]).await;
+        assert!(code != Some(0) && said.contains("other.feed") && said.contains("SHOW COLUMNS"), "{said}");
+        assert_eq!(bed.sql("SELECT id FROM shop.orders").await, "1");
+        bed.grant(&[]).await;
+    }
+    assert!(!bed.command(&DOCTOR).await.contains(REMEDY));
+    bed.apply_until(second, "Succeeded").await;
+    assert_eq!(bed.sql("SELECT id FROM shop.orders").await, "2");
+    let (code, said) = bed.rebuild("orders", &["--order-by", "tuple()"]).await;
+    assert!(code != Some(0) && said.contains("other.inbox feeds it"), "{said}");
+    bed.assert_refused_only(&[]);
+}
+
+/// On 26.3 such a table has the engine `TableProxy` until it is used.
+// proves: B-9
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dependent_that_is_not_loaded_yet_is_seen() {
+    let bed = Bed::start("lazy", &[]).await;
+    bed.apply_until(candidate(&bed, 1).await, "Succeeded").await;
+    bed.run_all(&[
+        "CREATE DATABASE other ENGINE = Atomic SETTINGS lazy_load_tables = true",
+        "CREATE TABLE other.everything (id UInt64) ENGINE = Merge(shop, '^orders')",
+        "DETACH DATABASE other SYNC",
+        "ATTACH DATABASE other",
+    ])
+    .await;
+    let error = blocked(&bed, candidate(&bed, 2).await).await;
+    assert!(error["message"].as_str().unwrap().contains("other.everything also reads"), "{error}");
+    assert_eq!(bed.sql("SELECT id FROM shop.orders").await, "1");
+}
