@@ -160,7 +160,8 @@ class Handler(BaseHTTPRequestHandler):
             self.send_response_only(200)
         except RuntimeError as error:
             print("REFUSED", self.user(), repr(str(error)[:400]), repr(statement), file=sys.stderr, flush=True)
-            body = str(error).encode()
+            # The library of 26.3 wraps an error of Keeper in a second one.
+            body = re.sub(r"^Code: 999\. DB::Exception: (?=Code: 999)", "", str(error)).encode()
             self.send_response_only(500)
             if code := re.match(r"Code: (\d+)", str(error)):
                 self.send_header("X-ClickHouse-Exception-Code", code[1])

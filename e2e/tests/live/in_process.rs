@@ -57,6 +57,7 @@ pub async fn start(zookeeper: &str, dir: &Path) -> (Vec<Leashed>, ClickHouseClus
     let mut cluster = ClickHouseCluster::external(&external);
     cluster.spec.members[0].server_uuid = server_uuid(0).parse().unwrap();
     cluster.reset_publisher().await.unwrap();
+    cluster.grant_on("shop").await.unwrap();
     (process, cluster)
 }
 

@@ -15,9 +15,19 @@ use std::time::Duration;
 pub const WITHIN: Duration = Duration::from_secs(240);
 /// The database, and the authors' namespace.
 pub const SHOP: &str = "shop";
-/// Probes for what this engine lacks.
-const LACKING: [&str; 3] = ["No query to kill", "identifier 'system.zookeeper'", "There is no port named"];
+/// Probes for what this engine lacks, and for whether its query cache judges functions.
+const LACKING: [&str; 4] = [
+    "QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS",
+    "No query to kill",
+    "identifier 'system.zookeeper'",
+    "There is no port named",
+];
 const ALL_CONNECTION_TRIES_FAILED: u16 = 279;
+
+/// The in-process engine of 26.3 writes no query log, so a rebuild cannot know the writers.
+fn unavoidable_risk() -> Option<&'static str> {
+    in_process::is_lts().then_some("LostInserts")
+}
 
 /// Fields are dropped from the top, so the engines end before their directory is removed.
 pub struct Bed {
@@ -124,7 +134,9 @@ impl Bed {
     /// Runs `rebuild` for this table of the shop.
     pub async fn rebuild(&self, table: &str, options: &[&str]) -> (Option<i32>, String) {
         let place = ["rebuild", table, "--database", SHOP, "-n", SHOP, "--cluster", "platform/analytics"];
-        self.run(&[&place[..], &["--yes", "--max-pause", "60s", "--timeout", "4m"], options].concat()).await
+        let risks = unavoidable_risk().map(|risk| vec!["--accept", risk]).unwrap_or_default();
+        self.run(&[&place[..], &["--yes", "--max-pause", "60s", "--timeout", "4m"], &risks, options].concat())
+            .await
     }
 
     pub async fn rebuilds(&self, table: &str, options: &[&str]) {
@@ -142,6 +154,8 @@ impl Bed {
             },
         });
         merge(&mut object["spec"], fields);
+        let asked = fields["accept"].as_array().into_iter().flatten().cloned();
+        object["spec"]["accept"] = asked.chain(unavoidable_risk().map(Value::from)).collect();
         self.env.apply(&object).await.unwrap();
         let ended = |it: &Value| it["status"]["outcome"].is_string().then(|| it["status"].clone());
         self.env.wait_for(Kind::Rebuild, SHOP, target, WITHIN, "an outcome", ended).await.unwrap()

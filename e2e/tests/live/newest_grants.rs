@@ -2,7 +2,6 @@
 
 use super::in_process::is_lts;
 use super::newest_bed::{Bed, SHOP};
-use publication_e2e::kubernetes::Kind;
 use publication_e2e::manifests::{CLUSTER_OBJECT, PLATFORM, Publication};
 use serde_json::{Value, json};
 
@@ -30,13 +29,12 @@ async fn delete(bed: &Bed, publication: &Publication) {
 // proves: B-4, B-9, Y-4
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hidden_definition_blocks_until_it_is_granted() {
-    let bed = Bed::start_with("hidden", 1, &json!({}), &[]).await;
+    let accept = json!({"accept": {"dependents": ["MaterializedView"]}});
+    let bed = Bed::start_with("hidden", 1, &accept, &[]).await;
     bed.sql("REVOKE SHOW COLUMNS ON *.* FROM publisher").await;
     bed.apply_until(candidate(&bed, 1).await, "Succeeded").await;
     assert_eq!(bed.command(&DOCTOR).await.contains(REMEDY), !is_lts());
 
-    let accept = json!({"spec": {"accept": {"dependents": ["View", "MaterializedView"]}}});
-    bed.env.control_plane.merge_patch(Kind::Cluster, PLATFORM, CLUSTER_OBJECT, &accept).await.unwrap();
     bed.run_all(&[
         "CREATE DATABASE other",
         "CREATE TABLE other.inbox (id UInt64) ENGINE = MergeTree ORDER BY id",

@@ -43,9 +43,12 @@ async fn a_partition_that_the_source_lacks_is_emptied_and_kept() {
     for statement in TABLES.iter().copied().chain([sql::facade_text(CONTROL, root).text()]) {
         live.cluster.sql(0, statement).await.unwrap();
     }
-    let bare = "ALTER TABLE shop.orders REPLACE PARTITION ID '3' FROM shop.orders__part_1";
-    let refusal = live.cluster.sql(0, bare).await.unwrap_err().to_string();
-    assert!(refusal.contains("Code: 36"), "{refusal}");
+    // 26.3 empties the partition instead.
+    if !in_process::is_lts() {
+        let bare = "ALTER TABLE shop.orders REPLACE PARTITION ID '3' FROM shop.orders__part_1";
+        let refusal = live.cluster.sql(0, bare).await.unwrap_err().to_string();
+        assert!(refusal.contains("Code: 36"), "{refusal}");
+    }
 
     let (world, connection) = (World { clock: clock(), seed: 20.into() }, live.connection());
     let control = Authority::new(Arc::clone(&connection));

@@ -117,7 +117,7 @@ async fn a_backfill_gives_what_the_view_gives() {
     bed.rebuilds("daily", &["--backfill"]).await;
     bed.sql(&insert("5100, 100")).await;
     assert_same(&bed, "SELECT * FROM shop.daily FINAL", totals).await;
-    bed.assert_refused_only(&["QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS"]);
+    bed.assert_refused_only(&[]);
 }
 
 /// No row can go from one engine to the other. So each has the rows of its own shard, and `cluster()` sends them to itself.
@@ -150,7 +150,7 @@ async fn a_rebalance_keeps_every_block_of_both_insert_threads() {
         let found = bed.env.cluster.sql(shard, &summary("SELECT * FROM shop.events")).await.unwrap();
         assert_eq!(found.trim(), bed.sql(&summary(&rows(shard))).await, "shard {shard}");
     }
-    bed.assert_refused_only(&["QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS"]);
+    bed.assert_refused_only(&[]);
 }
 
 /// The rebuild is blocked with these words before it has copied or marked anything.
