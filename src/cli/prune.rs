@@ -5,6 +5,7 @@ use super::output::size;
 use super::output::{Format, columns, could_not_tell, tell};
 use super::submit::{cluster, duration};
 use super::tables::age;
+use super::target::Wanted;
 use super::{Failure, block_on};
 use crate::api::{
     ClusterRef, PinnedTable, PruneState, PrunedTable, PublicationPrune, PublicationPruneSpec,
@@ -114,13 +115,12 @@ async fn ask(
     drop: Vec<PinnedTable>,
 ) -> Result<PublicationPruneStatus, Failure> {
     let drops = !drop.is_empty();
+    let wanted =
+        args.target.as_deref().map(|name| Wanted { name, database: Some(&args.database), cluster: None });
     let spec = PublicationPruneSpec {
         cluster_ref: args.cluster.clone(),
         database: args.database.clone(),
-        target: args
-            .target
-            .as_ref()
-            .map(|it| it.strip_prefix(&format!("{}.", args.database)).unwrap_or(it).to_owned()),
+        target: wanted.and_then(|it| it.as_written()).map(|(_, table)| table),
         min_age_seconds: args.older_than.as_secs().try_into()?,
         drop,
     };

@@ -1,10 +1,11 @@
-//! A target, and what its publications say about it. Pure.
+//! Resolves the name of a table, and tells what its publications say about it. Nothing here asks a server.
 
 use super::named::is_partial;
+use super::submit::Stop;
 use crate::api::{ClusterPublication, ClusterPublicationStatus, ClusterRef, ExtendedPublication, Outcome};
 use kube::ResourceExt;
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(super) struct Table {
@@ -33,6 +34,44 @@ impl Table {
     pub(super) fn cluster_ref(&self) -> ClusterRef {
         let (namespace, name) = self.cluster.split_once('/').unwrap_or_default();
         ClusterRef { name: name.to_owned(), namespace: Some(namespace.to_owned()) }
+    }
+}
+
+/// What a command line says about its table.
+pub(super) struct Wanted<'a> {
+    /// It is TABLE or DATABASE.TABLE.
+    pub(super) name: &'a str,
+    pub(super) database: Option<&'a str>,
+    /// It is NAMESPACE/NAME.
+    pub(super) cluster: Option<String>,
+}
+
+impl Wanted<'_> {
+    pub(super) fn matches(&self, table: &Table) -> bool {
+        table.is_called(self.name)
+            && self.database.is_none_or(|database| database == table.database)
+            && self.cluster.iter().all(|cluster| *cluster == table.cluster)
+    }
+
+    /// Gives the database and the table by the command line alone, if it names a database.
+    pub(super) fn as_written(&self) -> Option<(String, String)> {
+        let (database, table) = match self.database {
+            Some(database) => {
+                (database, self.name.strip_prefix(&format!("{database}.")).unwrap_or(self.name))
+            }
+            None => self.name.split_once('.')?,
+        };
+        Some((database.to_owned(), table.to_owned()))
+    }
+
+    /// Refuses to choose if the command line can mean several tables.
+    pub(super) fn only(&self, mut tables: BTreeSet<Table>) -> Result<Option<Table>, Stop> {
+        if tables.len() <= 1 {
+            return Ok(tables.pop_first());
+        }
+        let each =
+            Vec::from_iter(tables.iter().map(|it| format!("{} on {}", it.name(), it.cluster))).join(" or ");
+        Err(Stop::Refused(format!("{} can mean {each}. Choose with --database and --cluster", self.name)))
     }
 }
 

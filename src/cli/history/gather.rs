@@ -5,17 +5,28 @@ use super::report::{History, Source};
 use crate::api::{ClusterRef, ExtendedPublication};
 use crate::cli::inspect::{At, Cluster, Found, find};
 use crate::cli::submit::{Stop, note};
-use crate::cli::target::{Table, qualified};
+use crate::cli::target::{Table, Wanted, qualified};
 use crate::cluster_access::retention::retained;
 use crate::environment::kube_now;
 use publication_protocol::record::Ending;
-use std::collections::BTreeSet;
 
 pub(super) async fn history(which: &Which) -> Result<History, Stop> {
     let (client, namespace) = which.access.connect(which.namespace.as_ref()).await?;
     let mut objects = crate::cli::named::all(&client, Some(&namespace)).await?;
-    objects.retain(|object| which.matches(&Table::of(object), &namespace));
-    let table = which.table(&objects, &namespace)?;
+    let cluster = which.cluster.as_ref().map(|cluster| qualified(cluster, &namespace));
+    let wanted = Wanted { name: &which.target, database: which.database.as_deref(), cluster };
+    objects.retain(|object| wanted.matches(&Table::of(object)));
+    let published = wanted.only(objects.iter().map(|object| Table::of(object)).collect())?;
+    // The Keeper record can be read also if the namespace has no publication of the table.
+    let written = wanted.as_written().zip(wanted.cluster).filter(|_| which.live);
+    let written = written.map(|((database, target), cluster)| Table { cluster, database, target });
+    let table = published.or(written).ok_or_else(|| {
+        Stop::Refused(format!(
+            "namespace {namespace} has no ClusterPublication of {}. Choose the namespace with -n, \
+             or read the Keeper record with --live, --cluster and --database. To roll back a set, write set/NAME",
+            which.target
+        ))
+    })?;
     let is_swapping = |it: &&ExtendedPublication| {
         it.holds_slot()
             && !it.is_finished()
@@ -30,46 +41,6 @@ pub(super) async fn history(which: &Which) -> Result<History, Stop> {
         return of_record(which, table, &objects).await;
     }
     History::of_status(table, &objects, &kube_now()).map_err(Stop::Refused)
-}
-
-impl Which {
-    fn matches(&self, table: &Table, namespace: &str) -> bool {
-        table.is_called(&self.target)
-            && self.database.as_ref().is_none_or(|database| *database == table.database)
-            && self.cluster.as_ref().is_none_or(|cluster| qualified(cluster, namespace) == table.cluster)
-    }
-
-    fn table(&self, objects: &[ExtendedPublication], namespace: &str) -> Result<Table, Stop> {
-        let mut tables: BTreeSet<Table> = objects.iter().map(|object| Table::of(object)).collect();
-        if tables.len() > 1 {
-            let each: Vec<String> = tables.iter().map(|t| format!("{} on {}", t.name(), t.cluster)).collect();
-            let why = format!(
-                "{} can mean {}. Choose with --database and --cluster",
-                self.target,
-                each.join(" or ")
-            );
-            return Err(Stop::Refused(why));
-        }
-        let named = match &self.database {
-            Some(database) => Some((database.as_str(), self.target.as_str())),
-            None => self.target.split_once('.'),
-        };
-        let given =
-            named.zip(self.cluster.as_ref()).filter(|_| self.live).map(|((database, target), cluster)| {
-                Table {
-                    cluster: qualified(cluster, namespace),
-                    database: database.to_owned(),
-                    target: target.to_owned(),
-                }
-            });
-        tables.pop_first().or(given).ok_or_else(|| {
-            Stop::Refused(format!(
-                "namespace {namespace} has no ClusterPublication of {}. Choose the namespace with -n, \
-                 or read the Keeper record with --live, --cluster and --database. To roll back a set, write set/NAME",
-                self.target
-            ))
-        })
-    }
 }
 
 async fn of_record(which: &Which, table: Table, objects: &[ExtendedPublication]) -> Result<History, Stop> {

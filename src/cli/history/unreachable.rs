@@ -119,6 +119,6 @@ impl<'a> Verdicts<'a> {
     }
 
     fn rollbacks(&self) -> Api<ClusterPublication> {
-        Api::namespaced(self.submission.client().clone(), self.submission.namespace())
+        self.submission.api()
     }
 }

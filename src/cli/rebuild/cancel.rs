@@ -1,42 +1,42 @@
 //! Deletes a TableRebuild, and drops its candidate if that is certain to be unused.
 
-use super::find::Scene;
 use super::follow::POLL;
+use super::subject::Subject;
 use crate::api::{ExtendedPublication, TableRebuild};
 use crate::cli::printed::shell_word;
 use crate::cli::publish::discard;
 use crate::cli::submit::{NOT_FINISHED, Stop, note};
 use crate::cluster_access::rebuild::publication;
 use crate::loader::{Candidate, Route};
+use kube::ResourceExt;
 use kube::api::{DeleteParams, Preconditions};
-use kube::{Api, ResourceExt};
 use std::time::{Duration, Instant};
 
 /// The UUIDs of the candidate that this command has created. After an EXCHANGE its name holds a table with another.
 pub(super) const UUIDS_ANNOTATION: &str = "clickhouse.dpone.dev/candidate-uuids";
 const PATIENCE: Duration = Duration::from_secs(60);
 
-pub(super) async fn cancel(scene: &Scene<'_>, object: &TableRebuild) -> Result<u8, Stop> {
-    let (name, table) = (object.name_any(), &scene.table);
+pub(super) async fn cancel(subject: &Subject<'_>, object: &TableRebuild) -> Result<u8, Stop> {
+    let (name, table) = (object.name_any(), &subject.table);
     let switched = || {
         let why = format!(
             "{} has been switched already. To go back, run `{} --undo`",
             table.name(),
-            scene.command()
+            subject.command()
         );
         Err(Stop::Refused(why))
     };
     if object.status.as_ref().is_some_and(|status| status.retained_table.is_some()) {
         return switched();
     }
-    match scene.api().delete(&name, &only(object.uid())).await {
+    match subject.kube.api::<TableRebuild>().delete(&name, &only(object.uid())).await {
         Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => {}
         deleted => drop(deleted?),
     }
     let gone = async {
         let begun = Instant::now();
-        while scene.again(object).await?.is_some() {
-            if begun.elapsed() > scene.args.timeout.filter(|_| scene.args.cancel).unwrap_or(PATIENCE) {
+        while subject.again(object).await?.is_some() {
+            if begun.elapsed() > subject.args.timeout.filter(|_| subject.args.cancel).unwrap_or(PATIENCE) {
                 return Ok(false);
             }
             tokio::time::sleep(POLL).await;
@@ -44,7 +44,8 @@ pub(super) async fn cancel(scene: &Scene<'_>, object: &TableRebuild) -> Result<u
         Ok::<_, Stop>(true)
     };
     // The cleanup after a signal must not end by that signal.
-    let is_gone = if scene.args.cancel { scene.unless_interrupted(gone).await? } else { gone.await? };
+    let is_gone =
+        if subject.args.cancel { subject.kube.unless_interrupted(gone).await? } else { gone.await? };
     let keep = |why: &str| {
         note(&format!(
             "Keeping {}.{}: {why}. If it is unused, `publication-operator prune --cluster {} --database {}` drops it.",
@@ -56,11 +57,11 @@ pub(super) async fn cancel(scene: &Scene<'_>, object: &TableRebuild) -> Result<u
     };
     if !is_gone {
         keep("the operator has not ended the rebuild yet");
-        note(&format!("If no operator runs and inserts are paused, run `{} --lift`.", scene.command()));
+        note(&format!("If no operator runs and inserts are paused, run `{} --lift`.", subject.command()));
         return Ok(NOT_FINISHED);
     }
     note(&format!("Deleted TableRebuild {name}."));
-    match drop_candidate(scene, object).await {
+    match drop_candidate(subject, object).await {
         Ok(true) => {}
         Ok(false) => return switched(),
         Err(Stop::Refused(why) | Stop::Unknown(why)) => keep(&why),
@@ -69,9 +70,9 @@ pub(super) async fn cancel(scene: &Scene<'_>, object: &TableRebuild) -> Result<u
 }
 
 /// False if the publication has switched the tables.
-async fn drop_candidate(scene: &Scene<'_>, object: &TableRebuild) -> Result<bool, Stop> {
+async fn drop_candidate(subject: &Subject<'_>, object: &TableRebuild) -> Result<bool, Stop> {
     let doubt = |why: &str| Stop::Unknown(why.to_owned());
-    let api = Api::<ExtendedPublication>::namespaced(scene.client.clone(), &scene.namespace);
+    let api = subject.kube.api::<ExtendedPublication>();
     let (name, begun) = (publication(object).name_any(), Instant::now());
     let failed = loop {
         match api.get_opt(&name).await? {
@@ -88,8 +89,8 @@ async fn drop_candidate(scene: &Scene<'_>, object: &TableRebuild) -> Result<bool
     };
     let own =
         object.annotations().get(UUIDS_ANNOTATION).ok_or_else(|| doubt("this command did not create it"))?;
-    let session = scene.args.connection.session_for("it is dropped")?;
-    let found = scene.read(&session, &object.spec.candidate).await?;
+    let session = subject.args.connection.session_for("it is dropped")?;
+    let found = subject.read(&session, &object.spec.candidate).await?;
     if !found.is_missing() {
         if !found.uuids().iter().all(|uuid| own.split(',').any(|own| own == *uuid)) {
             return Err(doubt("the name holds another table now"));

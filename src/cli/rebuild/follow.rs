@@ -1,17 +1,18 @@
 //! Shows a rebuild until it ends or needs a person.
 
-use super::find::Scene;
+use super::subject::Subject;
 use crate::api::{
-    ConditionType, Outcome, RebuildPhase, TableRebuild, TableRebuildSpec, TableRebuildStatus, Word,
+    ConditionType, ErrorStatus, Outcome, RebuildPhase, TableRebuild, TableRebuildSpec, TableRebuildStatus,
+    Word,
 };
-use crate::cli::output::size;
-use crate::cli::output::{Format, screen, tell};
+use crate::cli::output::{Format, screen, size, tell};
 use crate::cli::publish::{Line, draw};
 use crate::cli::status::changes::seconds;
-use crate::cli::submit::{BLOCKED, NOT_FINISHED, REFUSED, Stop, note};
+use crate::cli::submit::{Stop, exit_code, note};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use publication_protocol::code::ErrorCode;
+use publication_protocol::rule::Rule;
 use serde_json::json;
 use std::io::IsTerminal;
 use std::time::{Duration, Instant};
@@ -24,70 +25,55 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// An operator writes the status every second of a pause.
 const SILENCE: Duration = Duration::from_secs(5);
 
-pub(super) async fn follow(scene: &Scene<'_>, mut object: TableRebuild) -> Result<u8, Stop> {
-    let (command, name) = (scene.command(), scene.table.name());
-    let timeout = async {
-        match scene.args.timeout {
-            Some(timeout) => tokio::time::sleep(timeout).await,
-            None => std::future::pending().await,
-        }
-    };
+const ACCEPT: &str = "\nThe option for spec.accept is --accept.";
+const ACCEPT_OR_KEEP: &str = "\nThe option for spec.accept is --accept.\nThe option for spec.backfill.keepPartitions is --keep-partitions.";
+
+pub(super) async fn follow(subject: &Subject<'_>, mut object: TableRebuild) -> Result<u8, Stop> {
     tokio::select! {
         biased;
-        watched = watch(scene, &mut object) => watched?,
-        () = scene.interrupt.clone() => {}
-        () = timeout => {}
+        watched = watch(subject, &mut object) => watched?,
+        () = subject.kube.interrupted_or_late(subject.args.timeout) => {}
     }
     let status = current(&object).cloned().unwrap_or_default();
-    let (code, text) = match (status.outcome, &status.retained_table) {
-        (Some(Outcome::Succeeded), _) => (0, switched(scene, &object.spec, &status)),
-        (Some(Outcome::Failed), Some(_)) => {
-            (REFUSED, format!("{}\nFailed: {}", switched(scene, &object.spec, &status), problem(&status)))
-        }
-        (Some(Outcome::Failed), None) => (
-            REFUSED,
-            format!(
-                "The rebuild of {name} failed: {}\nTo drop its candidate: {command} --cancel",
-                problem(&status)
-            ),
-        ),
-        (Some(Outcome::Blocked), _) => (
-            BLOCKED,
-            format!(
-                "The rebuild is blocked: {}\nIt continues when the cause is fixed: {command}",
-                problem(&status)
-            ),
-        ),
-        _ if is_suspended(&status) => {
-            (NOT_FINISHED, format!("The rebuild is suspended. To continue: {command} --resume"))
-        }
-        _ if object.spec.suspend => (
-            NOT_FINISHED,
-            format!(
-                "The rebuild is suspended once its running statement ends. To continue: {command} --resume"
-            ),
-        ),
-        _ if awaits_switch(&status) => {
-            (NOT_FINISHED, format!("The copy has caught up, and stays so. To switch: {command} --switch"))
-        }
-        _ => (
-            NOT_FINISHED,
-            format!("The rebuild has not finished, and continues without this command: {command}"),
-        ),
-    };
-    let text = [vec![text], consequences(scene, &object)].concat().join("\n");
-    if scene.args.output == Format::Table {
+    let text =
+        [vec![summary(subject, &object.spec, &status)], consequences(subject, &object)].concat().join("\n");
+    if subject.args.output == Format::Table {
         tell(&(), Format::Table, |()| screen(&text))?;
     } else {
         note(&text);
     }
-    tell_object(scene, &object).map(|()| code)
+    tell_object(subject, &object).map(|()| exit_code(status.outcome))
+}
+
+/// Says where the rebuild stands, and which command comes next.
+fn summary(subject: &Subject<'_>, spec: &TableRebuildSpec, status: &TableRebuildStatus) -> String {
+    let (command, name, problem) = (subject.command(), subject.table.name(), problem(status));
+    match status.outcome {
+        Some(Outcome::Succeeded) => switched(subject, spec, status),
+        Some(Outcome::Failed) if status.retained_table.is_some() => {
+            format!("{}\nFailed: {problem}", switched(subject, spec, status))
+        }
+        Some(Outcome::Failed) => {
+            format!("The rebuild of {name} failed: {problem}\nTo drop its candidate: {command} --cancel")
+        }
+        Some(Outcome::Blocked) => {
+            format!("The rebuild is blocked: {problem}\nIt continues when the cause is fixed: {command}")
+        }
+        None if is_suspended(status) => format!("The rebuild is suspended. To continue: {command} --resume"),
+        None if spec.suspend => format!(
+            "The rebuild is suspended once its running statement ends. To continue: {command} --resume"
+        ),
+        None if awaits_switch(status) => {
+            format!("The copy has caught up, and stays so. To switch: {command} --switch")
+        }
+        None => format!("The rebuild has not finished, and continues without this command: {command}"),
+    }
 }
 
 /// What the rebuild has done to the writers, whatever its outcome.
-fn consequences(scene: &Scene<'_>, object: &TableRebuild) -> Vec<String> {
+fn consequences(subject: &Subject<'_>, object: &TableRebuild) -> Vec<String> {
     let Some(status) = &object.status else { return Vec::new() };
-    let mut lines = Vec::from_iter(how_to_lift(scene, object));
+    let mut lines = Vec::from_iter(how_to_lift(subject, object));
     if !status.refused_inserts.is_empty() {
         let each = Vec::from_iter(
             status.refused_inserts.iter().map(|(user, count)| format!("{count} of user {user}")),
@@ -105,28 +91,28 @@ fn consequences(scene: &Scene<'_>, object: &TableRebuild) -> Vec<String> {
     lines
 }
 
-fn how_to_lift(scene: &Scene<'_>, object: &TableRebuild) -> Option<String> {
+fn how_to_lift(subject: &Subject<'_>, object: &TableRebuild) -> Option<String> {
     let since = object.status.as_ref()?.paused_since.as_ref()?.0;
     Some(format!(
         "Inserts have been paused since {since}. If the operator has stopped, let them in: {} --lift",
-        scene.command()
+        subject.command()
     ))
 }
 
 /// The one document of `-o json` and `-o yaml`.
-pub(super) fn tell_object(scene: &Scene<'_>, object: &TableRebuild) -> Result<(), Stop> {
-    let document = json!({"namespace": scene.namespace, "name": object.name_any(), "spec": object.spec, "status": object.status});
-    Ok(tell(&document, scene.args.output, |_| String::new())?)
+pub(super) fn tell_object(subject: &Subject<'_>, object: &TableRebuild) -> Result<(), Stop> {
+    let document = json!({"namespace": subject.kube.namespace(), "name": object.name_any(), "spec": object.spec, "status": object.status});
+    Ok(tell(&document, subject.args.output, |_| String::new())?)
 }
 
-async fn watch(scene: &Scene<'_>, object: &mut TableRebuild) -> Result<(), Stop> {
+async fn watch(subject: &Subject<'_>, object: &mut TableRebuild) -> Result<(), Stop> {
     let line = std::io::stderr().is_terminal().then(|| Line);
     let (begun, mut said, mut logged, mut answered) =
         (Instant::now(), String::new(), Instant::now(), Instant::now());
     let mut silent_since = Some(begun);
     loop {
         if silent_since.take_if(|it| it.elapsed() > SILENCE).is_some()
-            && let Some(advice) = how_to_lift(scene, object)
+            && let Some(advice) = how_to_lift(subject, object)
         {
             note(&format!("\n{advice}"));
         }
@@ -134,7 +120,7 @@ async fn watch(scene: &Scene<'_>, object: &mut TableRebuild) -> Result<(), Stop>
             if status.outcome.is_some() || is_suspended(status) || awaits_switch(status) {
                 return Ok(());
             }
-            let (step, figures) = (step(scene, status), figures(status));
+            let (step, figures) = (step(subject, status), figures(status));
             if line.is_some() {
                 draw("");
             }
@@ -148,7 +134,7 @@ async fn watch(scene: &Scene<'_>, object: &mut TableRebuild) -> Result<(), Stop>
             }
         }
         tokio::time::sleep(POLL).await;
-        match scene.again(object).await {
+        match subject.again(object).await {
             Ok(Some(now)) => {
                 answered = Instant::now();
                 if now.status != object.status {
@@ -185,32 +171,39 @@ fn awaits_switch(status: &TableRebuildStatus) -> bool {
     has_reason(status, Word::Waiting)
 }
 
-/// The error with its remedy. The condition has the message at full length.
+/// Gives the error with its remedy. The message comes from the condition, which has it at full length.
 pub(super) fn problem(status: &TableRebuildStatus) -> String {
     let message = ready(status).map(|it| it.message.as_str()).unwrap_or_default();
     let Some(error) = &status.error else { return message.to_owned() };
     let remedy = error.remedy.as_ref().map(|remedy| format!("\n{remedy}")).unwrap_or_default();
-    let options = [
-        ("accept", "--accept"),
-        ("maxPauseSeconds", "--max-pause"),
-        ("dropColumns", "--drop-column"),
-        ("backfill.keepPartitions", "--keep-partitions"),
-    ];
-    let named = options.iter().filter(|(field, _)| message.contains(field) || remedy.contains(field));
-    let options: String =
-        named.map(|(field, option)| format!("\nThe option for spec.{field} is {option}.")).collect();
+    let options = options_for(error);
     // The server's error may have the same name.
     let code = format!(" ({})", error.code);
     format!("{}{code}{remedy}{options}", message.trim_end_matches(&code))
 }
 
-fn step(scene: &Scene<'_>, status: &TableRebuildStatus) -> String {
+/// The operator's remedies name fields of the spec. This names the options for the fields that can answer the error's rule.
+fn options_for(error: &ErrorStatus) -> &'static str {
+    let is = |code: ErrorCode| error.code == code.as_str();
+    match error.rule.as_deref().and_then(|rule| rule.parse().ok()) {
+        Some(Rule::Y7) if is(ErrorCode::CandidateNotConverged) => {
+            "\nThe option for spec.maxPauseSeconds is --max-pause."
+        }
+        Some(Rule::Y9 | Rule::Y11) => ACCEPT,
+        Some(Rule::Y12) if is(ErrorCode::CandidateInvalid) => ACCEPT_OR_KEEP,
+        Some(Rule::Y13) => ACCEPT_OR_KEEP,
+        Some(Rule::Y14) if is(ErrorCode::DependentsPresent) => ACCEPT,
+        _ => "",
+    }
+}
+
+fn step(subject: &Subject<'_>, status: &TableRebuildStatus) -> String {
     let phase = status.phase.unwrap_or_default();
     match (&status.error, &status.publication) {
         (Some(error), Some(name)) if error.code == ErrorCode::ApprovalRequired.as_str() => {
             format!(
                 "{phase}: waiting for approval: publication-operator approve {name} -n {}",
-                scene.namespace
+                subject.kube.namespace()
             )
         }
         (Some(error), _) => format!("{phase}: {}", error.message),
@@ -236,7 +229,7 @@ fn figures(status: &TableRebuildStatus) -> String {
     )
 }
 
-fn switched(scene: &Scene<'_>, spec: &TableRebuildSpec, status: &TableRebuildStatus) -> String {
+fn switched(subject: &Subject<'_>, spec: &TableRebuildSpec, status: &TableRebuildStatus) -> String {
     let shown = |ms: &i64| seconds(Duration::from_millis(ms.unsigned_abs()));
     let (has, more) = if spec.backfill.is_some() {
         ("the rows of its views on every replica", String::new())
@@ -245,12 +238,12 @@ fn switched(scene: &Scene<'_>, spec: &TableRebuildSpec, status: &TableRebuildSta
     } else {
         (
             "its new definition on every replica",
-            format!(" To go back and keep all rows: {} --undo", scene.command()),
+            format!(" To go back and keep all rows: {} --undo", subject.command()),
         )
     };
     format!(
         "{} has {has}. Inserts were paused for {}.\nThe old table is retained as {}.{more}",
-        scene.table.name(),
+        subject.table.name(),
         Vec::from_iter(status.pause_milliseconds.iter().map(shown)).join(" and "),
         status.retained_table.as_deref().unwrap_or_default(),
     )

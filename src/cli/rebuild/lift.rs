@@ -1,7 +1,7 @@
 //! Y-7: `rebuild --lift` ends a pause by the operator's own rules, from the Keeper record alone.
 
-use super::find::Scene;
 use super::follow::POLL;
+use super::subject::Subject;
 use crate::api::TableRebuild;
 use crate::cli::Failure;
 use crate::cli::inspect::Cluster;
@@ -31,9 +31,10 @@ use std::time::{Duration, Instant};
 
 const PATIENCE: Duration = Duration::from_secs(300);
 
-pub(super) async fn lift(scene: &Scene<'_>) -> Result<u8, Stop> {
-    let (table, reference) = (&scene.table, scene.table.cluster_ref());
-    let cluster = Cluster::connect(scene.client.clone(), reference.namespace_or(""), &reference.name).await?;
+pub(super) async fn lift(subject: &Subject<'_>) -> Result<u8, Stop> {
+    let (table, reference) = (&subject.table, subject.table.cluster_ref());
+    let cluster =
+        Cluster::connect(subject.kube.client().clone(), reference.namespace_or(""), &reference.name).await?;
     let slot = cluster.slot(&table.database, &table.target)?;
     // The key does not depend on the candidate.
     let names = Names::of_either(
@@ -49,7 +50,7 @@ pub(super) async fn lift(scene: &Scene<'_>) -> Result<u8, Stop> {
         Stop::Refused(format!("{} has never been rebuilt on {}", table.name(), table.cluster))
     })?;
     let record = Rebuild::decode(&row).map_err(unread)?;
-    let wish = if is_called_off(scene, &record.owner).await { Wish::Cancel } else { Wish::Lift };
+    let wish = if is_called_off(subject, &record.owner).await { Wish::Cancel } else { Wish::Lift };
     let (servers, request) =
         (Servers::new(Arc::clone(&cluster.connection)), from_record(&record, slot.root, wish));
     let (mut memory, mut remembered) = (Memory::default(), Remembered::default());
@@ -71,7 +72,7 @@ pub(super) async fn lift(scene: &Scene<'_>) -> Result<u8, Stop> {
             note(&format!("  {why}"));
             said = why;
         }
-        if begun.elapsed() > scene.args.timeout.unwrap_or(PATIENCE) {
+        if begun.elapsed() > subject.args.timeout.unwrap_or(PATIENCE) {
             note(
                 "Inserts may still be paused on some replica. Remove the cause above, and run the command again.",
             );
@@ -112,20 +113,21 @@ pub(super) async fn lift(scene: &Scene<'_>) -> Result<u8, Stop> {
     }
     let document =
         json!({"database": table.database, "target": table.target, "paused": false, "ending": ending});
-    tell(&document, scene.args.output, |_| {
+    tell(&document, subject.args.output, |_| {
         screen(&format!("{} takes inserts on every replica. {state}", table.name()))
     })?;
     Ok(0)
 }
 
 /// Whether the object is certainly gone or being deleted. That of another Kubernetes cluster cannot be seen.
-async fn is_called_off(scene: &Scene<'_>, owner: &Owner) -> bool {
-    let api = Api::<TableRebuild>::namespaced(scene.client.clone(), &owner.namespace);
+async fn is_called_off(subject: &Subject<'_>, owner: &Owner) -> bool {
+    let api = Api::<TableRebuild>::namespaced(subject.kube.client().clone(), &owner.namespace);
     let Ok(found) = api.get_opt(&owner.name).await else { return false };
     match found.filter(|object| object.uid().as_ref() == Some(&owner.uid)) {
         Some(object) => object.metadata.deletion_timestamp.is_some(),
         None => {
-            let system = Api::<Namespace>::all(scene.client.clone()).get_metadata("kube-system").await;
+            let system =
+                Api::<Namespace>::all(subject.kube.client().clone()).get_metadata("kube-system").await;
             system.is_ok_and(|system| system.uid().as_ref() == Some(&owner.kube_uid))
         }
     }

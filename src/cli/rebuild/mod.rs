@@ -1,28 +1,33 @@
 //! `rebuild TABLE`: starts, follows and controls the TableRebuild of a table (Y).
+//!
+//! `subject` finds the table. With a new definition, `start` creates the candidate and the object, whose fields come from
+//! `spec`. Without one, the options change, `cancel` or `lift` the table's last rebuild. Then `follow` shows its progress.
 
 mod cancel;
-mod find;
 mod follow;
 mod lift;
+mod spec;
 mod start;
+mod subject;
 
 use super::access::Access;
 use super::output::Format;
 use super::publish::{self, Checks, Connection};
 use super::submit::{self, Stop, duration, note};
-use crate::api::{ClusterRef, TableRebuild};
-use clap::builder::NonEmptyStringValueParser as Text;
+use crate::api::{ClusterRef, RebuildRisk, TableRebuild};
+use clap::builder::{NonEmptyStringValueParser as Text, PossibleValuesParser, TypedValueParser};
 use clap::{ArgGroup, ValueHint};
-use find::Scene;
 use kube::ResourceExt;
-use kube::api::{Patch, PatchParams};
-use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
+use subject::Subject;
 
 pub(super) const EXIT_CODES: &str = "Exit code: 0 Succeeded or done as asked, 1 Failed, refused or not confirmed, 2 not finished yet, 3 could not tell or interrupted, 4 Blocked. See docs/guides/rebuild.md.";
+
+const RISKS: [&str; 6] =
+    ["LostInserts", "RepeatedInserts", "Deduplication", "ChangedColumns", "LostHistory", "MixedReads"];
 
 const CHANGE: &str = "The new definition";
 const ROWS: &str = "Backfill and rebalance";
@@ -91,11 +96,11 @@ pub(super) struct Args {
     #[arg(long, conflicts_with = "undo", help_heading = ROWS)]
     rebalance: bool,
     /// A risk that would otherwise block the rebuild. Repeat it, or separate risks with commas.
-    #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = ["LostInserts", "RepeatedInserts", "Deduplication", "ChangedColumns", "LostHistory", "MixedReads"], help_heading = PACE)]
-    accept: Vec<String>,
+    #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = PossibleValuesParser::new(RISKS).try_map(|risk| serde_json::from_value::<RebuildRisk>(risk.into())), help_heading = PACE)]
+    accept: Vec<RebuildRisk>,
     /// Let inserts in again and try later, if the switch has not begun this long after they were paused. Defaults to 10s.
     #[arg(long, value_name = "DURATION", value_parser = pause, help_heading = PACE)]
-    max_pause: Option<u64>,
+    max_pause: Option<i64>,
     /// Limit the uncompressed bytes that the copy and its proof read on each shard, such as 100Mi. `none` removes the limit.
     #[arg(long, value_name = "BYTES", value_parser = rate, help_heading = PACE)]
     max_bytes_per_second: Option<u64>,
@@ -146,49 +151,50 @@ async fn rebuild(args: &Args) -> Result<u8, Stop> {
     if let Some((column, _)) = args.set.iter().find(|(column, _)| !assigned.insert(column)) {
         return Err(Stop::Refused(format!("--set: the column {column:?} is given twice")));
     }
-    let scene = Scene::find(args).await?;
+    let subject = Subject::find(args).await?;
     if args.lift {
-        return scene.unless_interrupted(lift::lift(&scene)).await;
+        return subject.kube.unless_interrupted(lift::lift(&subject)).await;
     }
-    let (name, command) = (scene.table.name(), scene.command());
-    let follows_a_backfill = !args.has_change() && scene.latest.iter().any(|it| it.spec.backfill.is_some());
+    let (name, command) = (subject.table.name(), subject.command());
+    let follows_a_backfill = !args.has_change() && subject.latest.iter().any(|it| it.spec.backfill.is_some());
     if !(args.keep_partitions.is_empty() || args.backfill || follows_a_backfill) {
         return Err(Stop::Refused("--keep-partitions needs --backfill, or a running backfill".to_owned()));
     }
-    let mut object = match (&scene.latest, args.has_change()) {
+    let mut object = match (&subject.latest, args.has_change()) {
         (Some(running), true) if !has_ended(running) => {
             return Err(Stop::Refused(format!(
                 "TableRebuild {} is rebuilding {name} already. Follow it with `{command}`, or add --cancel to that",
                 running.name_any()
             )));
         }
-        (_, true) => start::start(&scene, checks).await?,
+        (_, true) => start::start(&subject, checks).await?,
         (Some(object), false) => object.clone(),
         (None, false) => {
             return Err(Stop::Refused(format!(
                 "namespace {} has no rebuild of {name}. To start one, pass --order-by, --partition-by, --engine, --definition, --backfill or --rebalance",
-                scene.namespace
+                subject.kube.namespace()
             )));
         }
     };
     if args.cancel {
-        let code = cancel::cancel(&scene, &object).await?;
-        return follow::tell_object(&scene, &object).map(|()| code);
+        let code = cancel::cancel(&subject, &object).await?;
+        return follow::tell_object(&subject, &object).map(|()| code);
     }
-    let (fields, mut follows) = (args.controls(&object), !args.no_wait);
-    if !args.has_change() && fields != json!({}) {
+    let mut follows = !args.no_wait;
+    if !args.has_change() && args.has_control() {
         if has_ended(&object) {
             return Err(Stop::Refused(format!("the rebuild of {name} has ended. `{command}` shows how")));
         }
-        object = patch(&scene, &object, &fields).await?;
+        let fields = spec::changes(args, &object.spec);
+        object = subject.patch(&object, &fields).await?;
         note(&format!("Changed TableRebuild {}: {fields}", object.name_any()));
         follows &= args.resume || args.switch;
     }
     if follows || has_ended(&object) {
-        return follow::follow(&scene, object).await;
+        return follow::follow(&subject, object).await;
     }
     note(&format!("To follow the rebuild: {command}"));
-    follow::tell_object(&scene, &object).map(|()| 0)
+    follow::tell_object(&subject, &object).map(|()| 0)
 }
 
 impl Args {
@@ -203,45 +209,17 @@ impl Args {
             || !self.set.is_empty()
     }
 
-    /// The spec fields that can change, as a merge patch of this object.
-    fn controls(&self, object: &TableRebuild) -> Value {
-        let earlier = object.spec.accept.iter().map(|risk| format!("{risk:?}"));
-        let accepted: BTreeSet<String> = earlier.chain(self.accept.iter().cloned()).collect();
-        // The API takes a number of 32 bits, or a quantity.
-        let quantity = |bytes: u64| match i32::try_from(bytes) {
-            Ok(0) => Value::Null,
-            Ok(bytes) => json!(bytes),
-            Err(_) => json!(format!("{}Mi", bytes >> 20)),
-        };
-        let kept =
-            object.spec.backfill.iter().flat_map(|it| &it.keep_partitions).chain(&self.keep_partitions);
-        let kept =
-            (!self.keep_partitions.is_empty()).then(|| json!({"keepPartitions": BTreeSet::from_iter(kept)}));
-        let fields = [
-            ("backfill", kept.or(self.backfill.then(|| json!({})))),
-            ("accept", (!self.accept.is_empty()).then(|| json!(accepted))),
-            ("maxPauseSeconds", self.max_pause.map(Value::from)),
-            ("maxBytesPerSecond", self.max_bytes_per_second.map(quantity)),
-            ("maxChunkRows", self.max_chunk_rows.map(Value::from)),
-            (
-                "cutover",
-                (self.manual || self.switch).then(|| json!(if self.manual { "Manual" } else { "Automatic" })),
-            ),
-            ("suspend", (self.suspend || self.resume).then_some(Value::Bool(self.suspend))),
-        ];
-        fields.into_iter().filter_map(|(field, value)| Some((field, value?))).collect()
+    /// Whether an option sets a field that can change while the rebuild runs.
+    fn has_control(&self) -> bool {
+        let has_limit =
+            self.max_pause.is_some() || self.max_bytes_per_second.is_some() || self.max_chunk_rows.is_some();
+        let has_list = !self.accept.is_empty() || !self.keep_partitions.is_empty();
+        has_limit || has_list || self.manual || self.switch || self.suspend || self.resume
     }
 }
 
 fn has_ended(object: &TableRebuild) -> bool {
     object.status.as_ref().is_some_and(|status| status.completion_time.is_some())
-}
-
-async fn patch(scene: &Scene<'_>, object: &TableRebuild, spec: &Value) -> Result<TableRebuild, Stop> {
-    let patch = Patch::Merge(json!({"metadata": {"uid": object.uid()}, "spec": spec}));
-    // The API server would otherwise drop a field that an older CRD lacks.
-    let strict = PatchParams::default().validation_strict();
-    Ok(scene.api().patch(&object.name_any(), &strict, &patch).await?)
 }
 
 fn assignment(text: &str) -> Result<(String, String), &'static str> {
@@ -251,8 +229,8 @@ fn assignment(text: &str) -> Result<(String, String), &'static str> {
     }
 }
 
-fn pause(text: &str) -> Result<u64, String> {
-    let seconds = duration(text)?.as_secs();
+fn pause(text: &str) -> Result<i64, String> {
+    let seconds = duration(text)?.as_secs().cast_signed();
     (1..=600).contains(&seconds).then_some(seconds).ok_or_else(|| "give 1s to 10m".to_owned())
 }
 

@@ -1,18 +1,17 @@
 //! A new rebuild: creates the candidate and a suspended TableRebuild, shows what the operator has found, and asks.
 
 use super::cancel::{UUIDS_ANNOTATION, cancel};
-use super::find::Scene;
 use super::follow::{POLL, current, is_suspended, problem};
-use crate::api::{self, Rebalance, TableRebuild, TableRebuildStatus};
+use super::spec;
+use super::subject::Subject;
+use crate::api::{Rebalance, TableRebuild, TableRebuildStatus};
 use crate::cli::confirm;
 use crate::cli::output::size;
 use crate::cli::publish::{self, discard};
-use crate::cli::submit::{Stop, labelled, note};
-use crate::cli::target::{published, uuid};
-use crate::kubernetes::writes::strict_post;
+use crate::cli::submit::{DRY_RUN, Stop, labelled, note};
+use crate::cli::target::{Table, Wanted, published, uuid};
 use crate::loader::{Candidate, Redesign, Route, Session, Target, distributed_over};
 use k8s_openapi::jiff::Timestamp;
-use kube::Resource;
 use publication_protocol::identity::{CANDIDATE_INFIX, Names};
 use serde_json::{Value, json};
 use std::io::stderr;
@@ -22,42 +21,45 @@ use std::time::{Duration, Instant};
 const PATIENCE: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(120));
 
 /// Returns the running rebuild. Whatever stops it earlier removes the object and the candidate.
-pub(super) async fn start(scene: &Scene<'_>, checks: Vec<Value>) -> Result<TableRebuild, Stop> {
-    let (args, table) = (scene.args, &scene.table);
+pub(super) async fn start(subject: &Subject<'_>, checks: Vec<Value>) -> Result<TableRebuild, Stop> {
+    let Subject { args, kube, table, .. } = subject;
+    let command = subject.command();
     let session = &args.connection.session_for("the candidate is created")?;
     let random = format!("{:016x}", rand::random::<u64>());
     let name = format!("{}{CANDIDATE_INFIX}{}_{random}", table.target, Timestamp::now().strftime("%Y%m%d"));
     Names::of_either("cluster", &table.database, &table.target, &name)
         .map_err(|why| Stop::Refused(why.to_string()))?;
-    let mut manifest = manifest(scene, &name, &random[..8], checks);
+    let mut spec = spec::new(subject, &name)?;
     if args.rebalance {
-        manifest["spec"]["rebalance"] = json!(scene.unless_interrupted(distributed(scene, session)).await?);
+        spec.rebalance = Some(kube.unless_interrupted(distributed(subject, session)).await?);
+    }
+    let object_name = labelled(&table.target, &format!("rebuild-{random:.8}"));
+    let mut manifest = json!(TableRebuild::new(&object_name, spec));
+    // The checks of a file stay as they are written, so that the API server refuses a misspelt field.
+    if !checks.is_empty() {
+        manifest["spec"]["checks"] = Value::Array(checks);
     }
     let text = args.definition.as_deref().map(|file| publish::read("--definition", file)).transpose()?;
-    let (target, definition) = scene
+    let (target, definition) = kube
         .unless_interrupted(async {
-            post(scene, &manifest, "&dryRun=All").await?;
-            design(scene, session, text.as_deref()).await
+            kube.post::<TableRebuild>(&manifest, DRY_RUN).await?;
+            design(subject, session, text.as_deref()).await
         })
         .await?;
     let candidate = Candidate::new(session, &target, &Route::Local, &name);
     let made = async {
-        // Not interrupted: the CREATE could otherwise reach the servers after the DROP.
+        // A signal does not interrupt the CREATE, which could otherwise reach the servers after the DROP.
         candidate.create_as(&definition).await?;
-        let new = scene.unless_interrupted(scene.read(session, &name)).await?;
-        let difference = compare(scene, &target, &new)?;
+        let new = kube.unless_interrupted(subject.read(session, &name)).await?;
+        let difference = compare(subject, &target, &new)?;
         manifest["metadata"]["annotations"] =
             json!({UUIDS_ANNOTATION: Vec::from_iter(new.uuids()).join(",")});
         // Even if its answer is lost, a suspended rebuild does not use the candidate.
-        let object = post(scene, &manifest, "").await.inspect_err(|stop| {
-            if matches!(stop, Stop::Unknown(_)) {
-                note(&format!(
-                    "If the TableRebuild was created, remove it with `{} --cancel`.",
-                    scene.command()
-                ));
-            }
-        })?;
-        Ok::<_, Stop>((object, difference, new.has_ttl_from_a_dictionary()))
+        let posted = kube.post::<TableRebuild>(&manifest, "").await.map_err(Stop::from);
+        if let Err(Stop::Unknown(_)) = posted {
+            note(&format!("If the TableRebuild was created, remove it with `{command} --cancel`."));
+        }
+        Ok::<_, Stop>((posted?, difference, new.has_ttl_from_a_dictionary()))
     };
     let (object, difference, reads_a_dictionary) = match made.await {
         Ok(made) => made,
@@ -76,64 +78,27 @@ pub(super) async fn start(scene: &Scene<'_>, checks: Vec<Value>) -> Result<Table
         note(&format!("Each row of {} goes to the shard that {distributed} selects.", table.name()));
     }
     let agreed = async {
-        note(&survey(&checked(scene, &object).await?, &object));
-        consent(scene).await
+        note(&survey(&checked(subject, &object).await?, &object));
+        consent(subject).await
     };
-    if let Err(stop) = scene.unless_interrupted(agreed).await {
-        if let Err(Stop::Refused(why) | Stop::Unknown(why)) = cancel(scene, &object).await {
-            note(&format!(
-                "warning: {why}. Remove the suspended rebuild with `{} --cancel`.",
-                scene.command()
-            ));
+    if let Err(stop) = kube.unless_interrupted(agreed).await {
+        if let Err(Stop::Refused(why) | Stop::Unknown(why)) = cancel(subject, &object).await {
+            note(&format!("warning: {why}. Remove the suspended rebuild with `{command} --cancel`."));
         }
         return Err(stop);
     }
-    let running = super::patch(scene, &object, &json!({"suspend": false})).await;
-    running
-        .inspect_err(|_| note(&format!("The rebuild may still be suspended: {} --resume", scene.command())))
+    let running = subject.patch(&object, &json!({"suspend": false})).await;
+    running.inspect_err(|_| note(&format!("The rebuild may still be suspended: {command} --resume")))
 }
 
-fn manifest(scene: &Scene<'_>, candidate: &str, suffix: &str, checks: Vec<Value>) -> Value {
-    let (args, table) = (scene.args, &scene.table);
-    let mut spec = args.controls(&TableRebuild::new("", api::TableRebuildSpec::default()));
-    let fixed = [
-        ("clusterRef", json!(table.cluster_ref())),
-        ("database", json!(table.database)),
-        ("target", json!(table.target)),
-        ("candidate", json!(candidate)),
-        ("suspend", json!(true)),
-        ("dropColumns", json!(args.drop_column)),
-        ("columns", json!((!args.set.is_empty()).then(|| Value::from_iter(args.set.clone())))),
-        ("checks", Value::Array(checks)),
-        ("retain", json!(args.retain.map(|retain| json!({"seconds": retain.as_secs()})))),
-    ];
-    if let Some(spec) = spec.as_object_mut() {
-        spec.extend(fixed.map(|(field, value)| (field.to_owned(), value)));
-        // The operator writes no empty list, and the API server would take that for a change.
-        spec.retain(|_, value| !value.is_null() && *value != json!([]));
-    }
-    json!({
-        "apiVersion": TableRebuild::api_version(&()),
-        "kind": TableRebuild::kind(&()),
-        "metadata": {"name": labelled(&table.target, &format!("rebuild-{suffix}"))},
-        "spec": spec,
-    })
-}
-
-async fn post(scene: &Scene<'_>, manifest: &Value, parameters: &str) -> Result<TableRebuild, Stop> {
-    let request = strict_post(&TableRebuild::url_path(&(), Some(&scene.namespace)), parameters, manifest)
-        .map_err(|_| Stop::Refused(format!("{:?} is not the name of a namespace", scene.namespace)))?;
-    Ok(scene.client.request(request).await?)
-}
-
-/// The target, and the definition of its candidate.
+/// Reads the target, and gives it with the definition of its candidate.
 async fn design(
-    scene: &Scene<'_>,
+    subject: &Subject<'_>,
     session: &Session,
     definition: Option<&str>,
 ) -> Result<(Target, String), Stop> {
-    let (args, shown) = (scene.args, scene.table.name());
-    let target = scene.read(session, &scene.table.target).await?;
+    let (args, shown) = (subject.args, subject.table.name());
+    let target = subject.read(session, &subject.table.target).await?;
     if target.is_missing() {
         return Err(Stop::Refused(format!(
             "{shown} does not exist, or your user has no grant on it. If it is a materialized view, name its TO table instead"
@@ -150,26 +115,24 @@ async fn design(
         partition_by: args.partition_by.as_deref(),
         engine: args.engine.as_deref(),
         definition,
-        like: args.undo.then(|| replaced_table(scene)).transpose()?,
+        like: args.undo.then(|| replaced_table(subject)).transpose()?,
         dropped: &args.drop_column,
     };
     let sql = redesign.sql(session, &target).await?;
     Ok((target, sql))
 }
 
-/// Y-14: the Distributed table that the command names, or else the only one over the target.
-async fn distributed(scene: &Scene<'_>, session: &Session) -> Result<Rebalance, Stop> {
-    let (table, given) = (&scene.table, &scene.args.target);
-    let all = distributed_over(session, &table.database, &table.target).await?;
-    let shown = |(database, name): &(String, String)| format!("{database}.{name}");
-    let is_named = |it: &&(String, String)| {
-        (it.1 == *given || shown(it) == *given) && scene.args.database.iter().all(|given| *given == it.0)
-    };
-    let named = Vec::from_iter(all.iter().filter(is_named).cloned());
+/// Y-14: Finds the Distributed table that the command names, or else the only one over the target.
+async fn distributed(subject: &Subject<'_>, session: &Session) -> Result<Rebalance, Stop> {
+    let Subject { args, table, .. } = subject;
+    let over = distributed_over(session, &table.database, &table.target).await?.into_iter();
+    let all = Vec::from_iter(over.map(|(database, target)| Table { database, target, ..table.clone() }));
+    let wanted = Wanted { name: &args.target, database: args.database.as_deref(), cluster: None };
+    let named = Vec::from_iter(all.iter().filter(|it| wanted.matches(it)).cloned());
     match (named.as_slice(), all.as_slice()) {
-        ([(database, name)], _) | (_, [(database, name)]) => Ok(Rebalance {
-            distributed: name.clone(),
-            database: (*database != table.database).then(|| database.clone()),
+        ([only], _) | (_, [only]) => Ok(Rebalance {
+            distributed: only.target.clone(),
+            database: (only.database != table.database).then(|| only.database.clone()),
         }),
         (_, []) => Err(Stop::Refused(format!(
             "--rebalance: no Distributed table is over {}. Create one with the sharding key that the rows are to follow",
@@ -178,14 +141,14 @@ async fn distributed(scene: &Scene<'_>, session: &Session) -> Result<Rebalance, 
         _ => Err(Stop::Refused(format!(
             "--rebalance: several Distributed tables are over {}. Name one of them instead: {}",
             table.name(),
-            Vec::from_iter(all.iter().map(shown)).join(", ")
+            Vec::from_iter(all.iter().map(Table::name)).join(", ")
         ))),
     }
 }
 
 /// Y-10: the table that the live one has replaced in a rebuild.
-fn replaced_table<'a>(scene: &'a Scene<'_>) -> Result<&'a str, Stop> {
-    let all = published(&scene.publications);
+fn replaced_table<'a>(subject: &'a Subject<'_>) -> Result<&'a str, Stop> {
+    let all = published(&subject.publications);
     let found = all.last().and_then(|(_, last)| {
         let (_, rebuild) =
             all.iter().rfind(|(it, its)| it.additions().rebuild.is_some() && uuid(its) == uuid(last))?;
@@ -194,15 +157,15 @@ fn replaced_table<'a>(scene: &'a Scene<'_>) -> Result<&'a str, Stop> {
     found.map(|kept| kept.table.as_str()).ok_or_else(|| {
         Stop::Refused(format!(
             "--undo: no rebuild in namespace {} made the present {} and still retains its old table. Pass the old definition as --definition",
-            scene.namespace,
-            scene.table.name()
+            subject.kube.namespace(),
+            subject.table.name()
         ))
     })
 }
 
 /// How the candidate differs, unless it cannot be what was meant.
-fn compare(scene: &Scene<'_>, old: &Target, new: &Target) -> Result<Vec<String>, Stop> {
-    let (args, mut difference) = (scene.args, old.difference(new)?);
+fn compare(subject: &Subject<'_>, old: &Target, new: &Target) -> Result<Vec<String>, Stop> {
+    let (args, mut difference) = (subject.args, old.difference(new)?);
     difference.extend(args.set.iter().map(|(column, value)| format!("copied rows get {column} = {value}")));
     if difference.is_empty() && !args.backfill && !args.rebalance {
         let remedy = if args.undo {
@@ -241,10 +204,10 @@ fn compare(scene: &Scene<'_>, old: &Target, new: &Target) -> Result<Vec<String>,
 }
 
 /// The status once the operator has found nothing against the rebuild.
-async fn checked(scene: &Scene<'_>, object: &TableRebuild) -> Result<TableRebuildStatus, Stop> {
+async fn checked(subject: &Subject<'_>, object: &TableRebuild) -> Result<TableRebuildStatus, Stop> {
     let begun = Instant::now();
     loop {
-        let now = scene
+        let now = subject
             .again(object)
             .await?
             .ok_or_else(|| Stop::Refused("the TableRebuild was deleted".to_owned()))?;
@@ -253,7 +216,7 @@ async fn checked(scene: &Scene<'_>, object: &TableRebuild) -> Result<TableRebuil
             Some(status)
                 if is_suspended(status)
                     && status.warnings.is_empty()
-                    && (scene.args.backfill || scene.args.rebalance) =>
+                    && (subject.args.backfill || subject.args.rebalance) =>
             {
                 return Err(Stop::Refused("the operator is too old for this option; upgrade it".to_owned()));
             }
@@ -292,11 +255,11 @@ fn survey(status: &TableRebuildStatus, object: &TableRebuild) -> String {
     )
 }
 
-async fn consent(scene: &Scene<'_>) -> Result<(), Stop> {
-    if scene.args.yes {
+async fn consent(subject: &Subject<'_>) -> Result<(), Stop> {
+    if subject.args.yes {
         return Ok(());
     }
     let (question, instead) = ("Type yes to start the rebuild: ", "Pass --yes to start the rebuild");
-    let consent = confirm::yes(stderr(), scene.args.output, question, instead).await;
+    let consent = confirm::yes(stderr(), subject.args.output, question, instead).await;
     consent.map_err(|why| Stop::Refused(format!("{why}. Nothing was rebuilt")))
 }

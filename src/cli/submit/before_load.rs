@@ -31,7 +31,7 @@ impl Submission<'_> {
         to_widen: &[Adjustment],
     ) -> Result<(), Stop> {
         let manifest = self.manifest(spec);
-        let asked = async { Ok(ask(&self.client, &self.namespace, &manifest, PlanMode::BeforeLoad).await) };
+        let asked = async { Ok(ask(self.client(), self.namespace(), &manifest, PlanMode::BeforeLoad).await) };
         match self.unless_interrupted(asked).await? {
             Ok(answer) if answer.verdict == Verdict::Blocked => {
                 if !to_widen.is_empty() && blocks_after(&answer, to_widen).is_empty() {
@@ -70,7 +70,7 @@ impl Submission<'_> {
         let until = Instant::now() + self.options.timeout.unwrap_or(REPLICATION_WAIT);
         let tables = Vec::from_iter(to_alter.iter().map(|it| it.table.as_str())).join(", ");
         loop {
-            let asked = async { Ok(ask(&self.client, &self.namespace, &manifest, PlanMode::Full).await) };
+            let asked = async { Ok(ask(self.client(), self.namespace(), &manifest, PlanMode::Full).await) };
             let Ok(answer) = self.unless_interrupted(asked).await? else { return Ok(()) };
             let blocks = blocks_after(&answer, to_alter);
             if let Some(first) = blocks.first() {
@@ -116,7 +116,7 @@ impl Submission<'_> {
             conditions.set(ConditionType::Stalled, true, code, &error.message);
         }
         let mut object: ClusterPublication = serde_json::from_value(manifest)?;
-        object.metadata.namespace = Some(self.namespace.clone());
+        object.metadata.namespace = Some(self.namespace().to_owned());
         object.status = Some(ClusterPublicationStatus {
             outcome: Some(Outcome::Blocked),
             error: Some(error),

@@ -1,31 +1,30 @@
 //! Creates a ClusterPublication once, and follows it to an exit code that suits a scheduler.
 
 mod before_load;
+mod kubernetes;
 mod options;
 mod spec;
 
+pub(super) use kubernetes::{DRY_RUN, Kube};
 pub(super) use options::{Options, cluster, duration};
 pub(super) use spec::{Rows, Spec};
 
-use super::access::stated;
 use super::output::{COULD_NOT_TELL, Format, causes, screen};
 use super::printed::as_typed;
 use super::status::brief::Brief;
 use super::status::watch::{Followed, Viewer, Watch, follow};
 use super::{Failure, block_on, colour};
 use crate::api::{self, ChangeStatus, ClusterPublication, Outcome};
-use crate::kubernetes::writes::strict_post;
 use futures::FutureExt;
-use futures::future::{BoxFuture, Shared};
-use kube::{Api, Client, ResourceExt};
+use kube::ResourceExt;
 use publication_protocol::canonical::Canonical;
 use serde_json::{Value, json};
 use std::io::Write;
 use std::marker::PhantomData;
+use std::ops::Deref;
 use std::process::ExitCode;
 use std::sync::OnceLock;
 use std::time::Duration;
-use tokio::signal::unix::{SignalKind, signal};
 
 /// For `after_help`.
 pub(super) const EXIT_CODES: &str = "Exit code: 0 Succeeded, 1 Failed or refused, 2 not finished yet, 3 could not tell or interrupted, 4 Blocked.";
@@ -80,22 +79,30 @@ pub(super) fn run(command: impl Future<Output = Result<u8, Stop>>) -> ExitCode {
     ExitCode::from(code)
 }
 
+/// Gives the exit code of a command that has followed an object up to this outcome.
+pub(super) fn exit_code(outcome: Option<Outcome>) -> u8 {
+    match outcome {
+        Some(Outcome::Succeeded) => 0,
+        Some(Outcome::Failed) => REFUSED,
+        Some(Outcome::Blocked) => BLOCKED,
+        None => NOT_FINISHED,
+    }
+}
+
 /// A line on standard error. A closed stream must not stop a cleanup.
 pub(super) fn note(text: &str) {
     let _ = std::io::stderr().write_all(screen(&as_typed(text)).as_bytes());
 }
 
-/// One request for a publication. While it exists, SIGINT and SIGTERM end only the calls that wait for them.
+/// One request for a publication.
 pub(super) struct Submission<'a, K = ClusterPublication> {
     kind: PhantomData<K>,
     options: &'a Options,
-    client: Client,
-    namespace: String,
+    kube: Kube,
     name: String,
     /// As it was asked for. The command completes a copy of it.
     pub(super) spec: Spec,
     digest: String,
-    interrupt: Shared<BoxFuture<'static, ()>>,
     /// The rows before and after, if this run loaded the candidate.
     pub(super) counted: OnceLock<ChangeStatus>,
     /// Whether this run changes the columns, so that its rollback needs `--evolve` too.
@@ -104,55 +111,36 @@ pub(super) struct Submission<'a, K = ClusterPublication> {
     pub(super) blocked: OnceLock<()>,
 }
 
+impl<K> Deref for Submission<'_, K> {
+    type Target = Kube;
+
+    fn deref(&self) -> &Kube {
+        &self.kube
+    }
+}
+
 impl<'a, K: Followed> Submission<'a, K> {
     /// `options` give the cluster, the invocation id and the deadline. `more` is whatever else tells two requests apart.
     pub(super) async fn new(options: &'a Options, mut spec: Spec, more: &[&str]) -> Result<Self, Stop> {
-        let mut config = options.access.config().await?;
-        // A hidden resend could be refused after the first request was stored, and `create` would then report no object.
-        config.default_retry = false;
-        let namespace =
-            stated(options.namespace.as_ref()).unwrap_or_else(|| config.default_namespace.clone());
+        let mut kube = Kube::connect(&options.access, options.namespace.as_ref()).await?;
+        kube.catch_signals(None)?;
         spec.cluster_ref = Some(options.cluster.clone());
         spec.invocation_id.clone_from(&options.invocation_id);
         spec.admission_deadline_seconds = options.deadline.map(|deadline| deadline.as_secs());
         let request = Canonical::new("request").text(&spec.to_json().to_string());
         let digest = more.iter().fold(request, |request, text| request.text(text)).digest().to_string();
         let name = options.name.clone().unwrap_or_else(|| name_of(&spec));
-        let client = Client::try_from(config).map_err(Failure::from)?;
-        let interrupt = interrupt().map_err(Failure::from)?.shared();
         Ok(Self {
             kind: PhantomData,
             options,
-            client,
-            namespace,
+            kube,
             name,
             spec,
             digest,
-            interrupt,
             counted: OnceLock::new(),
             evolved: OnceLock::new(),
             blocked: OnceLock::new(),
         })
-    }
-
-    pub(super) fn client(&self) -> &Client {
-        &self.client
-    }
-
-    pub(super) fn namespace(&self) -> &str {
-        &self.namespace
-    }
-
-    /// The result of `work`, unless SIGINT or SIGTERM comes first or has come already.
-    pub(super) async fn unless_interrupted<T>(
-        &self,
-        work: impl Future<Output = Result<T, Stop>>,
-    ) -> Result<T, Stop> {
-        tokio::select! {
-            biased;
-            () = self.interrupt.clone() => Err(Stop::Unknown("interrupted by a signal".to_owned())),
-            done = work => done,
-        }
     }
 
     /// The object that an earlier run of the same command created.
@@ -166,7 +154,7 @@ impl<'a, K: Followed> Submission<'a, K> {
 
     /// Asks the API server whether it would accept the object. Stores nothing.
     pub(super) async fn rehearse(&self, spec: &Spec) -> Result<(), Stop> {
-        match self.client.request::<Value>(self.post(spec, &[], "&dryRun=All")?).await {
+        match self.post::<K>(&self.manifest(spec), DRY_RUN).await {
             Err(error) if !is_taken(&error) => Err(error.into()),
             _ => Ok(()),
         }
@@ -197,18 +185,7 @@ impl<'a, K: Followed> Submission<'a, K> {
 
     /// Shows the object until it has an outcome, and gives the exit code.
     pub(super) async fn follow(&self, object: &K) -> Result<u8, Stop> {
-        let timeout = async {
-            match self.options.timeout {
-                Some(timeout) => tokio::time::sleep(timeout).await,
-                None => std::future::pending().await,
-            }
-        };
-        let stop = async {
-            tokio::select! {
-                () = self.interrupt.clone() => {}
-                () = timeout => {}
-            }
-        };
+        let stop = self.interrupted_or_late(self.options.timeout);
         let Options { output, verbose, .. } = *self.options;
         let mut viewer: Box<dyn Viewer<K>> = match output == Format::Table && colour::draws() && !verbose {
             true => {
@@ -218,25 +195,25 @@ impl<'a, K: Followed> Submission<'a, K> {
         };
         let missing = || Failure::from(format!("{} was deleted", self.shown()));
         let outcome = follow(viewer.as_mut(), (self.api(), object), |_| true, missing, stop).await?;
-        let watch = format!("publication-operator status {} -n {} --watch", self.name, self.namespace);
-        Ok(match outcome {
-            Some(Outcome::Succeeded) => 0,
-            Some(Outcome::Failed) => REFUSED,
+        let watch = format!("publication-operator status {} -n {} --watch", self.name, self.namespace());
+        match outcome {
+            Some(Outcome::Succeeded | Outcome::Failed) => {}
             Some(Outcome::Blocked) => {
-                note(&format!("The publication is blocked, and continues when the cause is fixed: {watch}"));
-                BLOCKED
+                note(&format!("The publication is blocked, and continues when the cause is fixed: {watch}"))
             }
-            None => {
-                note(&format!(
-                    "The publication has not finished, and continues without this command: {watch}"
-                ));
-                NOT_FINISHED
-            }
-        })
+            None => note(&format!(
+                "The publication has not finished, and continues without this command: {watch}"
+            )),
+        }
+        Ok(exit_code(outcome))
     }
 
     async fn create_once(&self, spec: &Spec, annotations: &[Annotation]) -> Result<K, Stop> {
-        match self.client.request(self.post(spec, annotations, "")?).await {
+        let mut manifest = self.manifest(spec);
+        for (name, value) in annotations {
+            manifest["metadata"]["annotations"][name] = json!(value);
+        }
+        match self.post(&manifest, "").await {
             Ok(object) => Ok(object),
             Err(error) if is_taken(&error) => self.existing().await?.ok_or_else(|| error.into()),
             Err(error) => Err(error.into()),
@@ -244,7 +221,7 @@ impl<'a, K: Followed> Submission<'a, K> {
     }
 
     async fn existing(&self) -> Result<Option<K>, Stop> {
-        match self.api().get_opt(&self.name).await? {
+        match self.api::<K>().get_opt(&self.name).await? {
             Some(object) if object.annotations().get(REQUEST_ANNOTATION) != Some(&self.digest) => {
                 Err(Stop::Refused(format!(
                     "{} exists, and was created with another query or file, or other options. \
@@ -265,42 +242,13 @@ impl<'a, K: Followed> Submission<'a, K> {
         })
     }
 
-    fn post(
-        &self,
-        spec: &Spec,
-        annotations: &[Annotation],
-        parameters: &str,
-    ) -> Result<http::Request<Vec<u8>>, Stop> {
-        let mut object = self.manifest(spec);
-        for (name, value) in annotations {
-            object["metadata"]["annotations"][name] = json!(value);
-        }
-        let path = K::url_path(&(), Some(&self.namespace));
-        strict_post(&path, parameters, &object)
-            .map_err(|_| Stop::Refused(format!("{:?} is not the name of a namespace", self.namespace)))
-    }
-
-    fn api(&self) -> Api<K> {
-        Api::namespaced(self.client.clone(), &self.namespace)
-    }
-
     fn shown(&self) -> String {
-        format!("{} {}/{}", K::kind(&()), self.namespace, self.name)
+        format!("{} {}/{}", K::kind(&()), self.namespace(), self.name)
     }
 }
 
 fn is_taken(error: &kube::Error) -> bool {
     matches!(error, kube::Error::Api(status) if status.code == 409)
-}
-
-pub(super) fn interrupt() -> std::io::Result<BoxFuture<'static, ()>> {
-    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
-    Ok(Box::pin(async move {
-        tokio::select! {
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-        }
-    }))
 }
 
 /// The same for the same invocation id or, without one, the same candidate. Otherwise it is new each time.

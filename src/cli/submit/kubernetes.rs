@@ -1,0 +1,88 @@
+//! The API server and the namespace of a command that creates objects, and the signals that interrupt that command.
+
+use super::Stop;
+use crate::cli::Failure;
+use crate::cli::access::{Access, stated};
+use crate::kubernetes::writes::strict_post;
+use futures::FutureExt;
+use futures::future::{BoxFuture, Shared, select_all};
+use kube::core::NamespaceResourceScope;
+use kube::{Api, Client, Resource};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use std::time::Duration;
+use tokio::signal::unix::{SignalKind, signal};
+
+/// With this parameter the API server validates an object, and stores nothing.
+pub(in crate::cli) const DRY_RUN: &str = "&dryRun=All";
+
+pub(in crate::cli) struct Kube {
+    client: Client,
+    namespace: String,
+    interrupt: Shared<BoxFuture<'static, ()>>,
+}
+
+impl Kube {
+    pub(in crate::cli) async fn connect(
+        access: &Access,
+        namespace: Option<&String>,
+    ) -> Result<Self, Failure> {
+        let mut config = access.config().await?;
+        // If the client resent a request by itself, the second one could be refused after the first was stored.
+        config.default_retry = false;
+        let namespace = stated(namespace).unwrap_or_else(|| config.default_namespace.clone());
+        let interrupt = std::future::pending().boxed().shared();
+        Ok(Self { client: Client::try_from(config)?, namespace, interrupt })
+    }
+
+    /// From now on, SIGINT, SIGTERM and `other` no longer end the process. They end only the calls that wait for them.
+    pub(in crate::cli) fn catch_signals(&mut self, other: Option<SignalKind>) -> Result<(), Failure> {
+        let mut waits = Vec::new();
+        for kind in [SignalKind::interrupt(), SignalKind::terminate()].into_iter().chain(other) {
+            let mut signals = signal(kind)?;
+            waits.push(async move { signals.recv().await }.boxed());
+        }
+        self.interrupt = select_all(waits).map(drop).boxed().shared();
+        Ok(())
+    }
+
+    pub(in crate::cli) fn client(&self) -> &Client {
+        &self.client
+    }
+
+    pub(in crate::cli) fn namespace(&self) -> &str {
+        &self.namespace
+    }
+
+    pub(in crate::cli) fn api<K: Resource<DynamicType = (), Scope = NamespaceResourceScope>>(
+        &self,
+    ) -> Api<K> {
+        Api::namespaced(self.client.clone(), &self.namespace)
+    }
+
+    /// Creates the object. The API server refuses a field that it does not know.
+    pub(in crate::cli) async fn post<K>(&self, manifest: &Value, parameters: &str) -> kube::Result<K>
+    where
+        K: Resource<DynamicType = ()> + DeserializeOwned,
+    {
+        let request = strict_post(&K::url_path(&(), Some(&self.namespace)), parameters, manifest);
+        self.client.request(request.map_err(kube::Error::HttpError)?).await
+    }
+
+    /// Gives the result of `work`, unless a signal comes first or has come already.
+    pub(in crate::cli) async fn unless_interrupted<T>(
+        &self,
+        work: impl Future<Output = Result<T, Stop>>,
+    ) -> Result<T, Stop> {
+        tokio::select! {
+            biased;
+            () = self.interrupt.clone() => Err(Stop::Unknown("interrupted by a signal".to_owned())),
+            done = work => done,
+        }
+    }
+
+    /// Returns when a signal has come, or the timeout has passed.
+    pub(in crate::cli) async fn interrupted_or_late(&self, timeout: Option<Duration>) {
+        let _ = tokio::time::timeout(timeout.unwrap_or(Duration::MAX), self.interrupt.clone()).await;
+    }
+}
