@@ -40,7 +40,7 @@ pub(in crate::clickhouse) fn logged_creation(TableName { database, table }: &Tab
     Inner(format!(
         "SELECT toUInt64(max(query_start_time)) FROM system.query_log \
          WHERE event_date >= today() - 7 AND query_kind = 'Create' AND type = 'QueryFinish' \
-         AND {} IN ({created}, concat(current_database, '.', {created}))",
+         AND has([{created}, concat(current_database, '.', {created})], {})",
         literal(&format!("{database}.{table}"))
     ))
 }
