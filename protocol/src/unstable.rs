@@ -24,12 +24,14 @@ pub use crate::verdict::follow::{Followed, MEMBERSHIP_KEY, is_behind};
 
 /// Y: rebuilding a live table.
 pub mod rebuild {
-    pub use crate::driver::rebuild::site::{
+    pub use crate::driver::rebuild::port::{
         Background, Change, Deletion, Description, Effort, Keys, Logged, MISFIT, Order, QUERY_PREFIX,
-        Question, Site, Statement, Tally, Writes,
+        Question, RebuildPort, Statement, Tally, Writes,
     };
     pub use crate::driver::rebuild::{Memory, Readiness, Report, Request, View, Wish, pass, plan, turn_key};
-    pub use crate::observation::rebuild::{Both, Ends, Look, LookAsk, Mutation, Part, Server, Table};
+    pub use crate::observation::rebuild::{
+        Both, Ends, Mutation, Part, Server, SnapshotRequest, Table, TableSnapshot,
+    };
     pub use crate::rebuild::Risk;
     pub use crate::rebuild::backfill::Feed;
     pub use crate::rebuild::backfill::history::{History, Loss, Total};

@@ -3,7 +3,7 @@
 use crate::admission::preflight::PreflightAnswer;
 use crate::admission::{Terms, read_failures};
 use crate::authority::read::AuthorityRead;
-use crate::observation::rebuild::{Both, Look, Table};
+use crate::observation::rebuild::{Both, Table, TableSnapshot};
 use crate::record::rebuild::{Rebuild, Rebuilt, Stage};
 use crate::record::{Extension, Owner};
 use crate::sql::marks::Mark;
@@ -124,10 +124,10 @@ pub(crate) fn still_sealed(extension: &Extension, read: &AuthorityRead) -> Resul
 }
 
 /// Y-8: both tables are paused on every server, and are what the proof has compared.
-pub(crate) fn unchanged(record: &Rebuild, look: &Look) -> Result<(), Finding> {
-    read_failures(&look.failures).map_or(Ok(()), Err)?;
+pub(crate) fn unchanged(record: &Rebuild, snapshot: &TableSnapshot) -> Result<(), Finding> {
+    read_failures(&snapshot.failures).map_or(Ok(()), Err)?;
     let names = &record.names;
-    for server in &look.servers {
+    for server in &snapshot.servers {
         let table = |name: &String| server.table(&names.database, name);
         let is_sealed = table(&names.target).zip(table(&names.candidate)).is_some_and(|(old, new)| {
             let tables = Both { old, new };

@@ -15,7 +15,7 @@ use crate::observation::database::{DatabaseAnswer, DatabaseAsk};
 use crate::observation::failure::ReadFailure;
 use crate::observation::members::{MembersAnswer, MembersAsk};
 use crate::observation::queue::QueueRow;
-use crate::observation::rebuild::{Look, LookAsk};
+use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::placement::{CopiesAnswer, CopiesAsk};
 use crate::record::{Owner, VersionedRow};
 use crate::sql::parse::Statement;
@@ -123,8 +123,8 @@ pub trait Catalog {
     }
     /// Y: the tables of a rebuild, each member at its own endpoint. With the default no rebuild is ever switched.
     #[doc(hidden)]
-    fn look(&self, _ask: &LookAsk) -> impl Future<Output = Look> + Send {
-        std::future::ready(Look {
+    fn snapshot(&self, _ask: &SnapshotRequest) -> impl Future<Output = TableSnapshot> + Send {
+        std::future::ready(TableSnapshot {
             servers: Vec::new(),
             failures: vec![(String::new(), ReadFailure::Unavailable)],
         })

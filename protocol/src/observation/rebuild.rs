@@ -2,9 +2,11 @@
 #![allow(missing_docs)]
 
 use super::failure::ReadFailure;
+use super::unread::read_failures;
 use crate::sql::marks::{Mark, settings};
 use crate::sql::parse::{TableName, Token, fingerprint, render, split_list, table_elements, tokenize};
 use crate::types::canonical::{Canonical, Digest};
+use crate::types::finding::Finding;
 use crate::types::identity::{Names, ServerUuid};
 use serde::{Deserialize, Serialize, Serializer};
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,7 +36,7 @@ impl<T: Serialize> Serialize for Both<T> {
 
 /// Asks for the target, for every table whose name begins with `<target>__`, and for `others`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LookAsk {
+pub struct SnapshotRequest {
     pub target: TableName,
     pub others: Vec<TableName>,
     /// Tables of the target's database whose parts are read too.
@@ -45,23 +47,44 @@ pub struct LookAsk {
     pub hurried: bool,
 }
 
-impl LookAsk {
+impl SnapshotRequest {
     /// With the parts of the target and of the candidate.
     pub fn of(names: &Names) -> Self {
         let target = TableName { database: names.database.clone(), table: names.target.clone() };
         let parts_of = vec![names.target.clone(), names.candidate.clone()];
         Self { target, others: Vec::new(), parts_of, sources: Vec::new(), hurried: false }
     }
+
+    /// Reads only the definitions, also those of these other tables.
+    pub fn without_parts(names: &Names, others: Vec<TableName>) -> Self {
+        Self { others, parts_of: Vec::new(), ..Self::of(names) }
+    }
+
+    /// Reads the same, and waits only briefly for a server that hangs.
+    pub fn hurried(names: &Names, others: Vec<TableName>) -> Self {
+        Self { hurried: true, ..Self::without_parts(names, others) }
+    }
 }
 
 /// The servers that answered, in the order of the endpoints, and those that did not.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-pub struct Look {
+pub struct TableSnapshot {
     pub servers: Vec<Server>,
     pub failures: Vec<(String, ReadFailure)>,
 }
 
-impl Look {
+impl TableSnapshot {
+    /// It fails unless every server has answered.
+    pub(crate) fn whole(self) -> Result<Self, Finding> {
+        read_failures(&self.failures).map_or(Ok(self), Err)
+    }
+
+    /// These tables, on every server that has them.
+    pub(crate) fn among<'a>(&'a self, names: &[TableName]) -> Vec<(&'a Server, &'a Table)> {
+        let all = self.servers.iter().flat_map(|server| server.tables.iter().map(move |it| (server, it)));
+        all.filter(|(_, table)| names.contains(&table.name)).collect()
+    }
+
     /// Whether the table has none of these UUIDs on any replica of some group. Its Keeper path survives a DROP and a CREATE, and a
     /// single new replica only fetches the rows of the others.
     pub(crate) fn was_recreated(&self, name: &TableName, uuids: &BTreeSet<String>) -> bool {

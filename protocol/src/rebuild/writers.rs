@@ -7,7 +7,7 @@ use crate::admission::activity::{ActivityAnswer, Inlets, RunningQuery};
 use crate::admission::preflight::hidden::hidden_definitions;
 use crate::admission::preflight::rights::DatabaseScope;
 use crate::admission::preflight::versions::line;
-use crate::observation::rebuild::{Look, Table};
+use crate::observation::rebuild::{Table, TableSnapshot};
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -68,8 +68,9 @@ pub(crate) struct Inflow<'a> {
 
 impl<'a> Inflow<'a> {
     /// `look` has the tables of `inlets`.
-    pub(crate) fn new(inlets: Inlets, look: &'a Look, is_sharded: bool) -> Self {
-        let tables = look.servers.iter().flat_map(|server| &server.tables).filter(|it| inlets.has(&it.name));
+    pub(crate) fn new(inlets: Inlets, snapshot: &'a TableSnapshot, is_sharded: bool) -> Self {
+        let tables =
+            snapshot.servers.iter().flat_map(|server| &server.tables).filter(|it| inlets.has(&it.name));
         Self { tables: tables.collect(), inlets, is_sharded }
     }
 

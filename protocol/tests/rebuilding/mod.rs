@@ -2,9 +2,9 @@
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 mod operator;
+mod port;
 mod run;
 mod servers;
-mod site;
 mod table;
 
 use crate::support::proof::number;

@@ -1,6 +1,6 @@
 //! An operator process: the controllers of the TableRebuild and of its publication, as far as they choose the next pass.
 
-use super::site::Ports;
+use super::port::Ports;
 use crate::support::build;
 use crate::support::repairing::Reader;
 use publication_protocol::admission::Terms;

@@ -2,8 +2,8 @@
 //! statements that are lost or late. Then calm, in which the rebuild must end with each row once and no table paused.
 
 use super::operator::{Objects, Operator, key};
+use super::port::Ports;
 use super::servers::{FEEDER, Servers};
-use super::site::Ports;
 use super::table::{CORRECTED, PARTITIONS, REPLICAS, Table};
 use crate::support::build::{NEW, OLD, TARGET};
 use crate::support::ports::Worker;

@@ -23,7 +23,7 @@ use publication_protocol::ports::Owners;
 use publication_protocol::publisher::Ports;
 use publication_protocol::record::Owner;
 use publication_protocol::unstable::rebuild::{
-    Ending, LookAsk, Mark, Memory, Rebuild, Report, Site, Stage, Wish, pass, rebuild_key,
+    Ending, Mark, Memory, Rebuild, RebuildPort, Report, SnapshotRequest, Stage, Wish, pass, rebuild_key,
 };
 use serde_json::json;
 use std::sync::Arc;
@@ -80,14 +80,14 @@ pub(super) async fn lift(subject: &Subject<'_>) -> Result<u8, Stop> {
         }
         tokio::time::sleep(POLL).await;
     }
-    let ask = LookAsk { parts_of: Vec::new(), ..LookAsk::of(&record.names) };
-    let look = servers.look(&ask).await;
-    if let Some((endpoint, _)) = look.failures.first() {
+    let ask = SnapshotRequest::without_parts(&record.names, Vec::new());
+    let snapshot = servers.snapshot(&ask).await;
+    if let Some((endpoint, _)) = snapshot.failures.first() {
         return Err(Stop::Unknown(format!(
             "{endpoint} does not answer, so it may still refuse inserts. Run the command again"
         )));
     }
-    for server in &look.servers {
+    for server in &snapshot.servers {
         if server
             .tables
             .iter()

@@ -39,7 +39,7 @@ use publication_protocol::ports::{
     AuthorityRead, Catalog, MemberAnswer, MembersAnswer, MembersAsk, ReadFailure, Scope,
 };
 use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
-use publication_protocol::unstable::rebuild::{Look, LookAsk};
+use publication_protocol::unstable::rebuild::{SnapshotRequest, TableSnapshot};
 use publication_protocol::unstable::{Creations, RetainedSizes};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -247,8 +247,8 @@ impl Catalog for MemberCatalog {
         aftermath::retained_sizes(self.connection(), database, target).await
     }
 
-    async fn look(&self, ask: &LookAsk) -> Look {
-        rebuild::look(&self.connection, ask).await
+    async fn snapshot(&self, ask: &SnapshotRequest) -> TableSnapshot {
+        rebuild::snapshot(&self.connection, ask).await
     }
 
     async fn creations(&self, database: &str, tables: &[&str]) -> Creations {

@@ -6,25 +6,29 @@ use crate::clickhouse::transport::Endpoint;
 use crate::clickhouse::transport::connection::Connection;
 use publication_protocol::ports::{ReadFailure, Silence};
 use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Look, LookAsk, Part, Server, Table};
+use publication_protocol::unstable::rebuild::{Part, Server, SnapshotRequest, Table, TableSnapshot};
 use std::time::Duration;
 
 type PartRow = (String, String, String, u64, u64, u64, u64, u64, u64, u64, u8, u64, u64);
 
 const HURRIED: Duration = Duration::from_secs(3);
 
-pub(in crate::clickhouse) async fn look(connection: &Connection, ask: &LookAsk) -> Look {
+pub(in crate::clickhouse) async fn snapshot(connection: &Connection, ask: &SnapshotRequest) -> TableSnapshot {
     let limit = if ask.hurried { HURRIED } else { Duration::MAX };
     let bounded = |endpoint| async move {
         let found = tokio::time::timeout(limit, one(connection, endpoint, ask)).await;
         found.unwrap_or(Err(ReadFailure::NoAnswer(Silence::TimedOut)))
     };
     let (servers, failures) = connection.at_each(bounded).await;
-    Look { servers, failures }
+    TableSnapshot { servers, failures }
 }
 
-async fn one(connection: &Connection, endpoint: &Endpoint, ask: &LookAsk) -> Result<Server, ReadFailure> {
-    let mut stack = Stack::read(connection, endpoint, &sql::look(ask)).await?;
+async fn one(
+    connection: &Connection,
+    endpoint: &Endpoint,
+    ask: &SnapshotRequest,
+) -> Result<Server, ReadFailure> {
+    let mut stack = Stack::read(connection, endpoint, &sql::snapshot(ask)).await?;
     let (now_seconds,) = stack.rows()?.pop().ok_or(ReadFailure::Malformed)?;
     let running = stack.rows::<(String, u64)>()?.into_iter().collect();
     let tables: Vec<(String, String, String, String, String, String)> = stack.rows()?;

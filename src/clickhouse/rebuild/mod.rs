@@ -28,7 +28,7 @@ use publication_protocol::ports::{Catalog, ControlTable, Ddl, Environment, ReadF
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
     Background, Both, Change, Column, Description, Effort, Logged, Method, Mutation, Order, Past,
-    PastMutation, QUERY_PREFIX, Question, Site, Statement, Table, Tally, View, Writer, Writes,
+    PastMutation, QUERY_PREFIX, Question, RebuildPort, Statement, Table, Tally, View, Writer, Writes,
 };
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -250,7 +250,7 @@ impl Environment for Servers<'_> {
     }
 }
 
-impl Site for Servers<'_> {
+impl RebuildPort for Servers<'_> {
     fn control(&self) -> &(impl ControlTable + Sync) {
         &self.control
     }

@@ -8,7 +8,7 @@ use crate::environment::kube_now;
 use crate::kubernetes::writes::write_status;
 use kube::ResourceExt;
 use publication_protocol::identity::Names;
-use publication_protocol::unstable::rebuild::{LookAsk, Report, Site, Stage, View};
+use publication_protocol::unstable::rebuild::{RebuildPort, Report, SnapshotRequest, Stage, View};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
@@ -107,13 +107,11 @@ impl<'a> Reporter<'a> {
                 if !is_paused() && (is_called_off() || alive.elapsed() > STANDSTILL) {
                     dropped.notify_one();
                 } else if !is_paused() && since.elapsed() > TICK / 2 {
-                    let look = servers
-                        .look(&LookAsk { parts_of: Vec::new(), hurried: true, ..LookAsk::of(names) })
-                        .await;
-                    if look.servers.iter().any(|server| !server.running.is_empty()) {
+                    let snapshot = servers.snapshot(&SnapshotRequest::hurried(names, Vec::new())).await;
+                    if snapshot.servers.iter().any(|server| !server.running.is_empty()) {
                         alive = Instant::now();
                     }
-                    view.add_running(&look, since.elapsed());
+                    view.add_running(&snapshot, since.elapsed());
                 }
                 // What the last pass has found stays in the status until this one gets further.
                 let has_error = self.shown().is_some_and(|it| it.error.is_some());

@@ -10,7 +10,7 @@ use crate::admission::revalidation::{Revalidation, still_admissible};
 use crate::admission::{inventory, partitions, rebuild};
 use crate::driver::intent::invariant;
 use crate::observation::database::is_replicated;
-use crate::observation::rebuild::LookAsk;
+use crate::observation::rebuild::SnapshotRequest;
 use crate::record::FullRecord;
 use crate::record::rebuild::{Rebuild, rebuild_key};
 use crate::types::code::ErrorCode;
@@ -98,9 +98,12 @@ fn sealed_rebuild(it: &Examination<'_>, record: &FullRecord) -> Result<Option<Re
 
 fn same_rebuild(it: &Examination<'_>, sealed: Option<Rebuild>) -> Result<(), Objection> {
     let Some(sealed) = sealed else { return Ok(()) };
-    let look =
-        it.facts.look.as_ref().ok_or_else(|| Objection::Needs(Read::Look(LookAsk::of(&sealed.names))))?;
-    rebuild::unchanged(&sealed, look).map_err(Objection::Changed)
+    let snapshot = it
+        .facts
+        .snapshot
+        .as_ref()
+        .ok_or_else(|| Objection::Needs(Read::Snapshot(SnapshotRequest::of(&sealed.names))))?;
+    rebuild::unchanged(&sealed, snapshot).map_err(Objection::Changed)
 }
 
 fn same_partitions(

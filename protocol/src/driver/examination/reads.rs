@@ -10,7 +10,7 @@ use crate::authority::read::AuthorityRead;
 use crate::driver::ports::{Catalog, ControlTable};
 use crate::observation::database::{DatabaseAnswer, DatabaseAsk};
 use crate::observation::members::{MembersAnswer, MembersAsk};
-use crate::observation::rebuild::{Look, LookAsk};
+use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::types::identity::Names;
 use std::collections::BTreeMap;
 
@@ -28,7 +28,7 @@ pub enum Read {
     Preflight(PreflightAsk),
     Contents(ContentAsk),
     Creations(Names),
-    Look(LookAsk),
+    Snapshot(SnapshotRequest),
 }
 
 /// The result of a [`Read`].
@@ -44,7 +44,7 @@ pub enum Answer {
     Preflight(PreflightAnswer),
     Contents(ContentAsk, ContentAnswer),
     Creations(Creations),
-    Look(Look),
+    Snapshot(TableSnapshot),
 }
 
 impl Read {
@@ -64,7 +64,7 @@ impl Read {
             Self::Creations(Names { database, target, candidate, .. }) => {
                 Answer::Creations(catalog.creations(&database, &[&target, &candidate]).await)
             }
-            Self::Look(ask) => Answer::Look(catalog.look(&ask).await),
+            Self::Snapshot(ask) => Answer::Snapshot(catalog.snapshot(&ask).await),
             Self::Contents(ask) => {
                 let contents = catalog.contents(&ask).await;
                 Answer::Contents(ask, contents)
@@ -86,7 +86,7 @@ pub struct Facts {
     pub(super) layouts: Option<LayoutAnswer>,
     pub(super) creations: Option<Creations>,
     pub(super) misplaced_rows: Option<ScanAnswer>,
-    pub(super) look: Option<Look>,
+    pub(super) snapshot: Option<TableSnapshot>,
     records: BTreeMap<String, AuthorityRead>,
     contents: Vec<(ContentAsk, ContentAnswer)>,
 }
@@ -100,7 +100,7 @@ impl Facts {
             Answer::Record(key, read) => drop(self.records.insert(key, read)),
             Answer::Partitions(partitions) => self.partitions = Some(partitions),
             Answer::Creations(creations) => self.creations = Some(creations),
-            Answer::Look(look) => self.look = Some(look),
+            Answer::Snapshot(snapshot) => self.snapshot = Some(snapshot),
             Answer::Layouts(layouts) => self.layouts = Some(layouts),
             Answer::MisplacedRows(scanned) => self.misplaced_rows = Some(scanned),
             Answer::Preflight(preflight) => self.preflight = Some(preflight),

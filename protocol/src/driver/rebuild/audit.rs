@@ -2,11 +2,10 @@
 
 use super::failure::refused;
 use super::pair::sync;
+use super::port::RebuildPort;
 use super::query_log::HiddenChanges;
-use super::site::Site;
 use super::{Run, Step, query_log};
-use crate::observation::rebuild::{Look, LookAsk, Server, Table};
-use crate::observation::unread::read_failures;
+use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::chunk::{Chunk, left};
 use crate::record::rebuild::{Ending, Group};
 use std::collections::BTreeMap;
@@ -14,22 +13,25 @@ use std::collections::BTreeMap;
 const AUTHENTICATION_FAILED: u32 = 516;
 
 /// Gives the record its ending.
-pub(super) async fn audit<S: Site>(run: &mut Run<'_, S>, before: &Look) -> Step<()> {
+pub(super) async fn audit(run: &mut Run<'_, impl RebuildPort>, before: &TableSnapshot) -> Step<()> {
     let record = &run.record;
-    let old = |look: &Look| -> Vec<(Server, Table)> {
+    let old = |snapshot: &TableSnapshot| -> Vec<(Server, Table)> {
         let own =
             |server: &Server| server.tables.iter().find(|it| record.uuids.old.contains(&it.uuid)).cloned();
-        look.servers.iter().filter_map(|server| Some((server.clone(), own(server)?))).collect()
+        snapshot.servers.iter().filter_map(|server| Some((server.clone(), own(server)?))).collect()
     };
     let tables = old(before);
-    sync(run.site, tables.iter().map(|(server, table)| (server, table)).collect()).await?;
+    sync(run.port, tables.iter().map(|(server, table)| (server, table)).collect()).await?;
     let parts_of: Vec<String> = tables.iter().map(|(_, table)| table.name.table.clone()).collect();
     let old_table = parts_of.first().cloned().unwrap_or_else(|| "the old table, which is gone,".to_owned());
-    let look = run.site.look(&LookAsk { parts_of, ..LookAsk::of(&record.names) }).await;
-    read_failures(&look.failures).map_or(Ok(()), Err)?;
-    query_log::flush(run.site).await?;
-    let has_lost_a_part = HiddenChanges::read(run.site, record).await?.fail_the_audit(record);
-    let tables = old(&look);
+    let snapshot = run
+        .port
+        .snapshot(&SnapshotRequest { parts_of, ..SnapshotRequest::of(&record.names) })
+        .await
+        .whole()?;
+    query_log::flush(run.port).await?;
+    let has_lost_a_part = HiddenChanges::read(run.port, record).await?.fail_the_audit(record);
+    let tables = old(&snapshot);
     let was_altered = tables.iter().any(|(_, table)| !record.designs.contains(&table.design()));
     let has_lost_a_part =
         has_lost_a_part || tables.iter().any(|(_, table)| table.detached_partition.is_some());
@@ -58,7 +60,11 @@ pub(super) async fn audit<S: Site>(run: &mut Run<'_, S>, before: &Look) -> Step<
     Ok(())
 }
 
-async fn is_as_sealed<S: Site>(run: &Run<'_, S>, group: &Group, replicas: &[&(Server, Table)]) -> Step<bool> {
+async fn is_as_sealed(
+    run: &Run<'_, impl RebuildPort>,
+    group: &Group,
+    replicas: &[&(Server, Table)],
+) -> Step<bool> {
     let (counted, mut tables) = (run.record.counted, replicas.iter().map(|it| &it.1));
     let Some(seal) = group.sealed.as_ref().filter(|_| !replicas.is_empty()) else { return Ok(false) };
     if tables.clone().any(|table| table.mutating || table.version(counted) != seal.versions.old) {
@@ -72,7 +78,7 @@ async fn is_as_sealed<S: Site>(run: &Run<'_, S>, group: &Group, replicas: &[&(Se
         // A replica that is behind with its merges has more gaps.
         return Ok(tables.any(|table| table.gaps().iter().zip(&seal.gaps).all(|(now, sealed)| now <= sealed)));
     }
-    match run.site.count(&server.uuid, &table.name).await {
+    match run.port.count(&server.uuid, &table.name).await {
         // A pass without the `rebuildUser` must end too. In doubt, the old table is kept.
         Err(AUTHENTICATION_FAILED) => Ok(false),
         rows => Ok(rows.map_err(|code| refused("counting the old table's rows", &server.label, code))?

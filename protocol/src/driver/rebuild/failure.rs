@@ -1,6 +1,6 @@
 //! What a server's error means for a rebuild. The code 0 stands for no answer.
 
-use super::site::{Effort, MISFIT, Question, Site};
+use super::port::{Effort, MISFIT, Question, RebuildPort};
 use crate::authority::local::LocalOutcome;
 use crate::observation::rebuild::Server;
 use crate::rebuild::chunk::Chunk;
@@ -22,7 +22,7 @@ const TRANSIENT: &[u32] = &[
     0, 32, 159, 198, 201, 202, 209, 210, 216, 225, 236, 241, 242, 279, 319, 341, 394, 439, 473, 517, 519,
     529, 571, 667, 692, 722, 999, 1000,
 ];
-/// The table was renamed, exchanged or dropped just now. The next look shows what became of it.
+/// The table was renamed, exchanged or dropped just now. The next snapshot shows what became of it.
 const MOVED: &[u32] = &[60, 81, 218, 741];
 
 pub(super) const SEE_THE_LOG: &str = "The server's message is in system.query_log, under a query_id that begins with chpub1-rebuild-. The rebuild continues when the cause is fixed.";
@@ -78,7 +78,7 @@ pub(super) fn retried(what: &str, server: &str, code: u32) -> Finding {
 
 /// Why these rows do not fit the candidate. The server's message may quote a value, so the column is found by trying each.
 pub(super) async fn misfit(
-    site: &impl Site,
+    port: &impl RebuildPort,
     method: &Method,
     server: &Server,
     chunk: &Chunk,
@@ -90,7 +90,7 @@ pub(super) async fn misfit(
         inserted.iter().filter(|it| !it.is_unchanged() && guarded.is_none_or(|guarded| guarded == *it))
     {
         let question = Question::Values { expression: column.value(), chunk: chunk.clone() };
-        if let Err(code) = site.ask(method, &server.uuid, question, Effort::default()).await
+        if let Err(code) = port.ask(method, &server.uuid, question, Effort::default()).await
             && is_about_a_row(code)
         {
             return unconverted(column, server, code);

@@ -1,12 +1,12 @@
 //! Reads and writes a rebuild's record by CAS (C-2, C-3), and sends the statements that a write allows.
 
-use super::site::{Order, QUERY_PREFIX, Site, Statement};
+use super::port::{Order, QUERY_PREFIX, RebuildPort, Statement};
 use super::{Step, Stop};
 use crate::authority::local::LocalOutcome;
 use crate::authority::{Mutation, Unverified};
 use crate::driver::cas;
 use crate::driver::ports::ControlTable;
-use crate::observation::rebuild::Look;
+use crate::observation::rebuild::TableSnapshot;
 use crate::observation::unread::read_failures;
 use crate::record::rebuild::{REBUILD_PREFIX, Rebuild};
 use crate::record::{RawRow, VersionedRow};
@@ -18,8 +18,8 @@ use crate::types::limits::{DISPATCH_PERMIT_MS_MAX, RECORD_V2_BYTES_MAX};
 use crate::types::rule::Rule;
 
 /// One server's view of the control table. What it reads is never older than what was read or written there before.
-pub(super) struct Journal<'a, S> {
-    site: &'a S,
+pub(super) struct Journal<'a, P> {
+    port: &'a P,
     server: ServerUuid,
     key: String,
     found: Option<VersionedRow>,
@@ -27,15 +27,15 @@ pub(super) struct Journal<'a, S> {
     written_ms: Option<u64>,
 }
 
-impl<'a, S: Site> Journal<'a, S> {
+impl<'a, P: RebuildPort> Journal<'a, P> {
     /// On the first server that can read the record.
-    pub(super) async fn open(site: &'a S, look: &Look, key: String) -> Step<Self> {
-        for server in &look.servers {
-            if let Some((server, found)) = site.control().read_exact(&server.uuid, &key).await {
-                return Ok(Self { site, server, key, found, written_ms: None });
+    pub(super) async fn open(port: &'a P, snapshot: &TableSnapshot, key: String) -> Step<Self> {
+        for server in &snapshot.servers {
+            if let Some((server, found)) = port.control().read_exact(&server.uuid, &key).await {
+                return Ok(Self { port, server, key, found, written_ms: None });
             }
         }
-        Err(read_failures(&look.failures).unwrap_or_else(unreadable).into())
+        Err(read_failures(&snapshot.failures).unwrap_or_else(unreadable).into())
     }
 
     pub(super) fn server(&self) -> &ServerUuid {
@@ -51,7 +51,7 @@ impl<'a, S: Site> Journal<'a, S> {
     }
 
     pub(super) async fn read(&self, key: &str) -> Result<Option<VersionedRow>, Finding> {
-        Ok(self.site.control().read_exact(&self.server, key).await.ok_or_else(unreadable)?.1)
+        Ok(self.port.control().read_exact(&self.server, key).await.ok_or_else(unreadable)?.1)
     }
 
     pub(super) async fn write(&mut self, record: &Rebuild) -> Step<()> {
@@ -61,7 +61,7 @@ impl<'a, S: Site> Journal<'a, S> {
             return Err(Rule::C9.blocks(ErrorCode::UnsupportedTopology, message).into());
         }
         self.written_ms = None;
-        let begun_ms = self.site.now().boot_ms;
+        let begun_ms = self.port.now().boot_ms;
         self.found = Some(self.swap(&self.key, self.found.as_ref(), record.stage.into(), payload).await?);
         self.written_ms = Some(begun_ms);
         Ok(())
@@ -78,29 +78,29 @@ impl<'a, S: Site> Journal<'a, S> {
             target_key: key.to_owned(),
             operation_id: String::new(),
             // Two processes that write the same record must not both take it for their own.
-            fence_token: FenceToken::draw(&self.site.random()).to_string(),
+            fence_token: FenceToken::draw(&self.port.random()).to_string(),
             phase: phase.to_owned(),
             dispatch_epoch: 0,
             payload_sha256: Digest::of_bytes(payload.as_bytes()).to_string(),
             payload,
         };
-        Ok(cas::write_row(self.site.control(), &self.server, &Mutation::over(over, row)).await?)
+        Ok(cas::write_row(self.port.control(), &self.server, &Mutation::over(over, row)).await?)
     }
 
     /// Whether the last write allows statements for a while yet.
     pub(super) fn is_fresh(&self) -> bool {
-        self.written_ms.is_some_and(|at| self.site.now().boot_ms < at + DISPATCH_PERMIT_MS_MAX / 2)
+        self.written_ms.is_some_and(|at| self.port.now().boot_ms < at + DISPATCH_PERMIT_MS_MAX / 2)
     }
 
     pub(super) fn query_id(&self) -> String {
-        format!("{QUERY_PREFIX}{}", FenceToken::draw(&self.site.random()))
+        format!("{QUERY_PREFIX}{}", FenceToken::draw(&self.port.random()))
     }
 
     /// C-12: the statements may leave for as long as a permit lives.
     pub(super) async fn send(&self, each: Vec<(ServerUuid, String, Statement)>) -> Step<Vec<LocalOutcome>> {
         let by_ms = self.written_ms.ok_or_else(cas::conflict)? + DISPATCH_PERMIT_MS_MAX;
         let order = |(server, query_id, statement)| Order { server, query_id, statement, by_ms };
-        let outcomes = self.site.send(&Vec::from_iter(each.into_iter().map(order))).await;
+        let outcomes = self.port.send(&Vec::from_iter(each.into_iter().map(order))).await;
         if outcomes.contains(&LocalOutcome::OneShotViolation) { Err(Stop::Halt) } else { Ok(outcomes) }
     }
 

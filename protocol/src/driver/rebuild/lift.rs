@@ -1,17 +1,19 @@
 //! Y-6 to Y-8: ends a pause, audits the old table, and restores the settings. Each step follows from what the servers show.
 
 use super::audit::audit;
+use super::deadline::POLL_MS;
 use super::drain::writes;
 use super::pause::named;
+use super::port::{Background, RebuildPort, Statement, Writes};
 use super::settings::{Change, alter, remembered};
-use super::site::{Background, Site, Statement, Writes};
-use super::{POLL_MS, Run, Step};
+use super::{Run, Step};
 use crate::driver::cas;
 use crate::driver::intent::{invariant, release};
-use crate::observation::rebuild::{Look, LookAsk, Server, Table};
+use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
 use crate::observation::unread::read_failures;
+use crate::record;
 use crate::record::rebuild::{Ending, Rebuild, Stage};
-use crate::record::{self, FullRecord, FullSlot};
+use crate::record::{FullRecord, FullSlot};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
@@ -39,7 +41,7 @@ pub(super) enum Fate {
 }
 
 /// With the record, if the publication holds it as `Prepared`.
-pub(super) async fn publication<S: Site>(run: &Run<'_, S>) -> Step<(Fate, Option<FullSlot>)> {
+pub(super) async fn publication(run: &Run<'_, impl RebuildPort>) -> Step<(Fate, Option<FullSlot>)> {
     let names = &run.record.names;
     let key = target_key(run.request.root, &names.cluster, &names.database, &names.target);
     let Some(found) = run.journal.read(&key.to_string()).await? else { return Ok((Fate::Unchanged, None)) };
@@ -65,28 +67,28 @@ pub(super) async fn publication<S: Site>(run: &Run<'_, S>) -> Step<(Fate, Option
 }
 
 /// Y-7: the record no longer says `Sealed`, so only a publication that is `Prepared` already could still dispatch.
-async fn fence<S: Site>(run: &Run<'_, S>) -> Step<Fate> {
+async fn fence(run: &Run<'_, impl RebuildPort>) -> Step<Fate> {
     let (fate, prepared) = publication(run).await?;
     if let Some(slot) = prepared {
-        let now = run.site.now();
+        let now = run.port.now();
         let released = release(&slot, now).ok_or_else(invariant)?;
-        cas::write(run.site.control(), run.journal.server(), Some(&slot), released, now).await?;
+        cas::write(run.port.control(), run.journal.server(), Some(&slot), released, now).await?;
     }
     Ok(fate)
 }
 
 /// Returns when no table is paused, and when all settings are restored if the rebuild has an ending.
 /// `earlier` keeps the inserts that were running at the end of the switch.
-pub(super) async fn lift<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Writes>) -> Step<()> {
+pub(super) async fn lift(run: &mut Run<'_, impl RebuildPort>, earlier: &mut Option<Writes>) -> Step<()> {
     if !matches!(run.record.stage, Stage::Lifting | Stage::Ended) {
         run.record.stage = Stage::Lifting;
         run.save().await?;
         stop_copies(run).await?;
     }
-    let until_ms = run.site.now().boot_ms + WATCH_MS;
+    let until_ms = run.port.now().boot_ms + WATCH_MS;
     let mut is_renewed = false;
     loop {
-        let begun_ms = run.site.now().boot_ms;
+        let begun_ms = run.port.now().boot_ms;
         let waits = match turn(run, earlier, std::mem::take(&mut is_renewed)).await? {
             // The next pass would have to write again, so on slow servers none would ever send.
             Turn::Renewed => {
@@ -96,15 +98,15 @@ pub(super) async fn lift<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Wri
             Turn::Done if begun_ms >= *run.late_until_ms => break,
             // The pass waits itself, because a new process would begin this wait again.
             Turn::Done => {
-                run.site.sleep(LATE_POLL_MS).await;
+                run.port.sleep(LATE_POLL_MS).await;
                 continue;
             }
             Turn::Waits(why) => why,
         };
-        if run.site.now().boot_ms > until_ms {
+        if run.port.now().boot_ms > until_ms {
             return Err(Rule::Y6.waits(ErrorCode::CandidateNotConverged, waits).into());
         }
-        run.site.sleep(POLL_MS).await;
+        run.port.sleep(POLL_MS).await;
     }
     if run.record.stage == Stage::Ended {
         return Ok(());
@@ -115,11 +117,11 @@ pub(super) async fn lift<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Wri
 }
 
 /// `CREATE TABLE … AS` a paused table copies its settings. The rebuild may have no rights on that table, so it only names it.
-async fn warn_of_copied_pauses<S: Site>(run: &mut Run<'_, S>) -> Step<()> {
+async fn warn_of_copied_pauses(run: &mut Run<'_, impl RebuildPort>) -> Step<()> {
     if run.record.pauses_ms.is_empty() || run.record.ending.is_none() {
         return Ok(());
     }
-    let paused = run.site.paused_tables().await?;
+    let paused = run.port.paused_tables().await?;
     // Otherwise the paused tables may be those of the other rebuild, which names the rest when it ends.
     if run.journal.turn().await?.1.is_none() {
         let resets = Mark::ALL.map(Mark::setting).join(", ");
@@ -130,7 +132,7 @@ async fn warn_of_copied_pauses<S: Site>(run: &mut Run<'_, S>) -> Step<()> {
     Ok(())
 }
 
-async fn stop_copies<S: Site>(run: &Run<'_, S>) -> Step<()> {
+async fn stop_copies(run: &Run<'_, impl RebuildPort>) -> Step<()> {
     let open = run
         .record
         .groups
@@ -149,27 +151,29 @@ enum Turn {
     Waits(&'static str),
 }
 
-async fn turn<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Writes>, is_renewed: bool) -> Step<Turn> {
-    let begun_ms = run.site.now().wall_ms;
+async fn turn(
+    run: &mut Run<'_, impl RebuildPort>,
+    earlier: &mut Option<Writes>,
+    is_renewed: bool,
+) -> Step<Turn> {
+    let begun_ms = run.port.now().wall_ms;
     let fate = fence(run).await?;
     let sources = run.record.routes().iter().map(|it| it.source.clone());
-    let ask = LookAsk {
-        others: run.record.feeders.iter().flatten().map(named).chain(sources).collect(),
-        parts_of: Vec::new(),
-        hurried: true,
-        ..LookAsk::of(&run.record.names)
-    };
-    let look = run.site.look(&ask).await;
+    let ask = SnapshotRequest::hurried(
+        &run.record.names,
+        run.record.feeders.iter().flatten().map(named).chain(sources).collect(),
+    );
+    let snapshot = run.port.snapshot(&ask).await;
     if fate == Fate::Abandoned && run.record.ending.is_none() {
         let message = "a verdict ended the rebuild's publication; rows that reached the new table meanwhile are still in it";
         run.record.ending = Some(Ending::failed(&Rule::J2.blocks(ErrorCode::OutcomeUnknown, message)));
     }
-    let restoring = Restoring { record: &run.record, fate, look: &look };
+    let restoring = Restoring { record: &run.record, fate, snapshot: &snapshot };
     let mut steps = restoring.steps();
     if restoring.have_all_switched()
         && let Some(rebalance) = &mut run.record.rebalance
     {
-        rebalance.switched_ms.get_or_insert(run.site.now().wall_ms);
+        rebalance.switched_ms.get_or_insert(run.port.now().wall_ms);
     }
     let lifts = |change: &Change<'_>| change.2 == Mark::Pause;
     if steps.iter().flatten().any(lifts) && run.journal.turn().await?.1.is_some() {
@@ -189,14 +193,14 @@ async fn turn<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Writes>, is_re
     }
     let is_paused =
         |server: &Server| server.tables.iter().any(|it| it.name == ask.target && it.has(Mark::Pause));
-    if !(look.servers.is_empty() || look.servers.iter().any(is_paused))
+    if !(snapshot.servers.is_empty() || snapshot.servers.iter().any(is_paused))
         && let Some(since_ms) = run.record.paused_ms.take()
     {
         run.record.pauses_ms.push(begun_ms.saturating_sub(since_ms));
         run.record.pauses_ms.drain(..run.record.pauses_ms.len().saturating_sub(PAUSES_KEPT));
         run.save().await?;
     }
-    read_failures(&look.failures).map_or(Ok(()), Err)?;
+    read_failures(&snapshot.failures).map_or(Ok(()), Err)?;
     match fate {
         Fate::Dispatched => Ok(Turn::Waits("waiting for the publication to switch every replica")),
         Fate::Switched if !matches!(run.record.ending, Some(Ending::Switched { .. })) => {
@@ -205,13 +209,13 @@ async fn turn<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Writes>, is_re
                 consumers: run.record.consumers.iter().map(named).collect(),
                 ..Background::default()
             };
-            let running = writes(run.site, &run.record.names, &background).await?;
+            let running = writes(run.port, &run.record.names, &background).await?;
             *earlier = Some(earlier.as_ref().map_or_else(|| running.clone(), |before| before & &running));
             if earlier.as_ref().is_some_and(Writes::is_empty) {
-                audit(run, &look).await?;
+                audit(run, &snapshot).await?;
                 run.save().await?;
             } else {
-                run.site.sleep(LATE_POLL_MS).await;
+                run.port.sleep(LATE_POLL_MS).await;
             }
             Ok(Turn::Waits("auditing the old table, once its running inserts have ended"))
         }
@@ -223,7 +227,7 @@ async fn turn<S: Site>(run: &mut Run<'_, S>, earlier: &mut Option<Writes>, is_re
 struct Restoring<'r, 'l> {
     record: &'r Rebuild,
     fate: Fate,
-    look: &'l Look,
+    snapshot: &'l TableSnapshot,
 }
 
 impl<'l> Restoring<'_, 'l> {
@@ -273,7 +277,7 @@ impl<'l> Restoring<'_, 'l> {
 
     fn have_all_switched(&self) -> bool {
         let has_switched = |server: &Server| server.tables.iter().any(|table| self.is_new_target(table));
-        self.look.failures.is_empty() && self.look.servers.iter().all(has_switched)
+        self.snapshot.failures.is_empty() && self.snapshot.servers.iter().all(has_switched)
     }
 
     fn is_new_target(&self, table: &Table) -> bool {
@@ -285,7 +289,7 @@ impl<'l> Restoring<'_, 'l> {
         let is_clear =
             |server: &&Server| !is_dispatched || server.tables.iter().any(|table| self.is_new_target(table));
         let mut changes = Vec::new();
-        for server in self.look.servers.iter().filter(is_clear) {
+        for server in self.snapshot.servers.iter().filter(is_clear) {
             for table in server.tables.iter().filter(|table| wanted(table)) {
                 // The publication knows the new table without these settings, so its own value has to wait.
                 let own = remembered(self.record, server, table, mark)

@@ -6,6 +6,7 @@
 
 mod audit;
 mod copy;
+mod deadline;
 mod determinism;
 mod drain;
 mod failure;
@@ -13,19 +14,18 @@ mod journal;
 mod lift;
 mod pair;
 mod pause;
+pub(crate) mod port;
 mod query_log;
 mod rehearsal;
 mod settings;
-pub(crate) mod site;
 mod sources;
 mod steps;
 mod survey;
-mod together;
 
 pub use journal::turn_key;
 
 use crate::admission::preflight::rights::DatabaseScope;
-use crate::observation::rebuild::{Both, Look, LookAsk, Table};
+use crate::observation::rebuild::{Both, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::Risk;
 use crate::rebuild::chunk::scaled;
 use crate::record::rebuild::{Attempts, Ending, Group, Proved, Rebuild, Stage, rebuild_key};
@@ -40,7 +40,7 @@ use copy::Copier;
 use journal::Journal;
 use pair::Pair;
 use pause::waits;
-use site::Site;
+use port::RebuildPort;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use steps::Steps;
@@ -49,8 +49,6 @@ use survey::first_survey;
 /// Each round leaves parts in the candidate, so a rebuild that waits for a person takes its time.
 const IDLE_MS: u64 = 5_000;
 const RETRY_MS: u64 = 500;
-/// While inserts are paused.
-const POLL_MS: u64 = 15;
 
 /// What a TableRebuild and its surroundings ask for.
 #[derive(Debug, Clone)]
@@ -154,11 +152,11 @@ pub struct View {
 
 impl View {
     /// Counts in what the open statements have written in this time.
-    pub fn add_running(&mut self, look: &Look, elapsed: Duration) {
+    pub fn add_running(&mut self, snapshot: &TableSnapshot, elapsed: Duration) {
         let open =
             self.record.iter().flat_map(|record| &record.groups).filter_map(|group| group.open.as_ref());
         let written = open.filter_map(|open| {
-            look.servers.iter().find(|it| it.uuid == open.server)?.running.get(&open.query_id)
+            snapshot.servers.iter().find(|it| it.uuid == open.server)?.running.get(&open.query_id)
         });
         let rows = written.sum::<u64>().min(self.rows_left);
         let bytes = scaled(self.bytes_left, rows, self.rows_left);
@@ -177,7 +175,7 @@ pub struct Memory {
     steps: Steps,
     /// Until then an earlier ALTER may arrive, so the record stays in [`Stage::Lifting`]. By the monotonic clock.
     late_until_ms: u64,
-    inserts_at_switch: Option<site::Writes>,
+    inserts_at_switch: Option<port::Writes>,
 }
 
 /// How a pass has ended. The rebuild is over if the record in [`Memory::view`] is in [`Stage::Ended`].
@@ -211,17 +209,17 @@ impl From<Finding> for Stop {
 type Step<T> = Result<T, Stop>;
 
 /// A pass that has the record.
-struct Run<'a, S> {
-    site: &'a S,
+struct Run<'a, P> {
+    port: &'a P,
     request: &'a Request,
-    journal: Journal<'a, S>,
+    journal: Journal<'a, P>,
     record: Rebuild,
     view: &'a mut View,
     version: &'a mut Option<u64>,
     late_until_ms: &'a mut u64,
 }
 
-impl<S: Site> Run<'_, S> {
+impl<P: RebuildPort> Run<'_, P> {
     async fn save(&mut self) -> Step<()> {
         self.journal.write(&self.record).await?;
         (*self.version, self.view.record) = (self.journal.version(), Some(self.record.clone()));
@@ -232,7 +230,7 @@ impl<S: Site> Run<'_, S> {
     fn announce(&mut self) {
         self.view.rows_copied =
             self.record.groups.iter().flat_map(|it| it.copied.values()).map(|it| it.rows).sum();
-        self.site.announce(self.view);
+        self.port.announce(self.view);
     }
 
     fn throttle(&self) -> Option<u64> {
@@ -244,14 +242,14 @@ impl<S: Site> Run<'_, S> {
 ///
 /// # Errors
 /// The first objection.
-pub async fn plan(site: &impl Site, request: &Request, view: &mut View) -> Result<(), Finding> {
-    first_survey(site, request, view).await.map(drop)
+pub async fn plan(port: &impl RebuildPort, request: &Request, view: &mut View) -> Result<(), Finding> {
+    first_survey(port, request, view).await.map(drop)
 }
 
 /// Runs one pass. Dropping the future is as safe as a crash.
-pub async fn pass(site: &impl Site, request: &Request, memory: &mut Memory) -> Report {
+pub async fn pass(port: &impl RebuildPort, request: &Request, memory: &mut Memory) -> Report {
     (memory.view.is_suspended, memory.view.is_proving) = (false, false);
-    match with_record(site, request, memory).await {
+    match with_record(port, request, memory).await {
         Ok(report) => report,
         Err(Stop::Later(ms, why)) => Report::Again(ms, why.or_else(|| memory.steps.retrying())),
         Err(Stop::Halt) => Report::Halted,
@@ -263,10 +261,9 @@ pub async fn pass(site: &impl Site, request: &Request, memory: &mut Memory) -> R
     }
 }
 
-async fn with_record<S: Site>(site: &S, request: &Request, memory: &mut Memory) -> Step<Report> {
-    let look =
-        site.look(&LookAsk { parts_of: Vec::new(), hurried: true, ..LookAsk::of(&request.names) }).await;
-    let journal = Journal::open(site, &look, rebuild_key(request.root, &request.names)).await?;
+async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut Memory) -> Step<Report> {
+    let snapshot = port.snapshot(&SnapshotRequest::hurried(&request.names, Vec::new())).await;
+    let journal = Journal::open(port, &snapshot, rebuild_key(request.root, &request.names)).await?;
     let (record, is_new) = match journal.stored()? {
         Some(own) if own.owner.uid == request.owner.uid => (own, false),
         _ if request.wish == Wish::Cancel
@@ -276,16 +273,16 @@ async fn with_record<S: Site>(site: &S, request: &Request, memory: &mut Memory) 
         }
         _ if request.wish == Wish::Lift => return Ok(Report::Again(IDLE_MS, None)),
         Some(other) if other.stage != Stage::Ended => return Ok(Report::Taken(Box::new(other))),
-        _ => (start(site, request, &journal, &mut memory.view).await?, true),
+        _ => (start(port, request, &journal, &mut memory.view).await?, true),
     };
     if !is_new && record.stage != Stage::Ended && memory.version != journal.version() {
         // Another process has written it, and its last statements may be under way.
         memory.steps.copier = Copier::default();
-        memory.late_until_ms = site.now().boot_ms + settings::LATE_MS;
+        memory.late_until_ms = port.now().boot_ms + settings::LATE_MS;
     }
     let Memory { view, version, late_until_ms, steps, inserts_at_switch } = memory;
     (*version, view.record) = (journal.version(), (!is_new).then(|| record.clone()));
-    let mut run = Run { site, request, journal, record, view, version, late_until_ms };
+    let mut run = Run { port, request, journal, record, view, version, late_until_ms };
     if is_new {
         run.save().await?;
     }
@@ -304,7 +301,7 @@ async fn with_record<S: Site>(site: &S, request: &Request, memory: &mut Memory) 
         lift::lift(&mut run, inserts_at_switch).await?;
         if !run.record.pauses_ms.is_empty() {
             // A log that cannot be read must not keep the rebuild from ending.
-            run.view.refused_inserts = query_log::refused_inserts(site, &run.record).await.ok();
+            run.view.refused_inserts = query_log::refused_inserts(port, &run.record).await.ok();
         }
     } else if run.view.record.as_ref() != Some(&run.record) {
         run.save().await?;
@@ -316,10 +313,10 @@ async fn with_record<S: Site>(site: &S, request: &Request, memory: &mut Memory) 
 }
 
 /// The first record of a rebuild that nothing refuses.
-async fn start<S: Site>(
-    site: &S,
+async fn start<P: RebuildPort>(
+    port: &P,
     request: &Request,
-    journal: &Journal<'_, S>,
+    journal: &Journal<'_, P>,
     view: &mut View,
 ) -> Step<Rebuild> {
     let names = &request.names;
@@ -338,8 +335,8 @@ async fn start<S: Site>(
             return Err(Rule::C8.waits(ErrorCode::AuthorityConflict, message).into());
         }
     }
-    let survey = first_survey(site, request, view).await?;
-    let pairs = Pair::all(names, &survey.look)?;
+    let survey = first_survey(port, request, view).await?;
+    let pairs = Pair::all(names, &survey.snapshot)?;
     let group =
         |pair: &Pair<'_>| Group { tables: pair.group(), proved: Some(Proved::default()), ..Group::default() };
     Ok(Rebuild {

@@ -1,11 +1,11 @@
 //! The two tables of a rebuild on one server, and the replicas that copy them.
 
 use super::failure::done;
-use super::site::Site;
+use super::port::RebuildPort;
 use super::{Step, Stop, settings, sources};
 use crate::authority::local::{LocalOutcome, SyncAsk};
 use crate::driver::ports::Catalog;
-use crate::observation::rebuild::{Both, Ends, Look, Server, Table};
+use crate::observation::rebuild::{Both, Ends, Server, Table, TableSnapshot};
 use crate::observation::unread::read_failures;
 use crate::record::rebuild::Rebuild;
 use crate::sql::marks::Mark;
@@ -25,8 +25,8 @@ pub(super) struct Pair<'a> {
 
 impl<'a> Pair<'a> {
     /// On every server.
-    pub(super) fn all(names: &Names, look: &'a Look) -> Result<Vec<Self>, Finding> {
-        read_failures(&look.failures).map_or(Ok(()), Err)?;
+    pub(super) fn all(names: &Names, snapshot: &'a TableSnapshot) -> Result<Vec<Self>, Finding> {
+        read_failures(&snapshot.failures).map_or(Ok(()), Err)?;
         let on = |server: &'a Server| {
             let table = |field: &str, name: &str, code: ErrorCode| {
                 let message = format!(
@@ -39,7 +39,7 @@ impl<'a> Pair<'a> {
             let new = table("candidate", &names.candidate, ErrorCode::CandidateInvalid)?;
             Ok(Self { server, tables: Both { old, new } })
         };
-        look.servers.iter().map(on).collect()
+        snapshot.servers.iter().map(on).collect()
     }
 
     /// The first server of each replica group, which copies its rows.
@@ -50,18 +50,18 @@ impl<'a> Pair<'a> {
     }
 
     /// The same in the order of the record's groups, if the tables are still the recorded ones.
-    pub(super) fn copiers(record: &Rebuild, look: &'a Look) -> Step<Vec<Self>> {
+    pub(super) fn copiers(record: &Rebuild, snapshot: &'a TableSnapshot) -> Step<Vec<Self>> {
         let changed = |what: &str| {
             let message = format!(
                 "{what} during the rebuild; the target is as it was, so start again with a new candidate"
             );
             Stop::Fail(Rule::Y3.blocks(ErrorCode::IdentityDrift, message))
         };
-        let pairs = Self::all(&record.names, look)?;
+        let pairs = Self::all(&record.names, snapshot)?;
         let is_new = |pair: &Self| record.groups.iter().all(|group| group.tables != pair.group());
         let was_recreated = |Pair { tables, .. }: &Self| {
-            look.was_recreated(&tables.old.name, &record.uuids.old)
-                || look.was_recreated(&tables.new.name, &record.uuids.new)
+            snapshot.was_recreated(&tables.old.name, &record.uuids.old)
+                || snapshot.was_recreated(&tables.new.name, &record.uuids.new)
         };
         if pairs.iter().any(is_new) || pairs.first().is_some_and(was_recreated) {
             return Err(changed("the target or the candidate was replaced, or a shard was added,"));
@@ -127,14 +127,14 @@ impl<'a> Pair<'a> {
 }
 
 /// Waits until these replicas have all that is committed.
-pub(super) async fn sync(site: &impl Site, mut tables: Vec<(&Server, &Table)>) -> Result<(), Finding> {
+pub(super) async fn sync(port: &impl RebuildPort, mut tables: Vec<(&Server, &Table)>) -> Result<(), Finding> {
     tables.retain(|(_, table)| table.keeper_path.is_some());
     let asks = tables.iter().map(|(server, table)| SyncAsk {
         server: server.uuid.clone(),
         table: table.name.clone(),
         wait_seconds: SYNC_SECONDS,
     });
-    let outcomes = site.catalog().sync(&Vec::from_iter(asks)).await;
+    let outcomes = port.catalog().sync(&Vec::from_iter(asks)).await;
     for ((server, table), outcome) in tables.iter().zip(outcomes) {
         if outcome == LocalOutcome::Failed(TIMEOUT_EXCEEDED) {
             let message = format!(
@@ -148,14 +148,18 @@ pub(super) async fn sync(site: &impl Site, mut tables: Vec<(&Server, &Table)>) -
     Ok(())
 }
 
-pub(super) async fn sync_all(site: &impl Site, record: &Rebuild, pairs: &[Pair<'_>]) -> Result<(), Finding> {
+pub(super) async fn sync_all(
+    port: &impl RebuildPort,
+    record: &Rebuild,
+    pairs: &[Pair<'_>],
+) -> Result<(), Finding> {
     let sources = pairs.iter().flat_map(|pair| pair.sources(record));
-    sync(site, sources.chain(pairs.iter().map(Pair::candidate)).collect()).await
+    sync(port, sources.chain(pairs.iter().map(Pair::candidate)).collect()).await
 }
 
 /// The lowest uncommitted block of each partition of the target and of the sources, for each pair.
 pub(super) async fn uncommitted(
-    site: &impl Site,
+    port: &impl RebuildPort,
     record: &Rebuild,
     pairs: &[Pair<'_>],
 ) -> Result<Vec<Ends>, Finding> {
@@ -170,7 +174,7 @@ pub(super) async fn uncommitted(
         }
     }
     let mut all = vec![Ends::new(); pairs.len()];
-    for ((at, prefix), found) in owners.into_iter().zip(site.uncommitted(&paths).await?) {
+    for ((at, prefix), found) in owners.into_iter().zip(port.uncommitted(&paths).await?) {
         all[at].extend(sources::prefixed(&prefix, &found));
     }
     Ok(all)

@@ -1,16 +1,15 @@
 //! Y-4 to Y-6: pauses the writers, copies the remainder, and lets the publication dispatch.
 
 use super::copy::{Copier, Round};
+use super::deadline::{POLL_MS, within};
 use super::drain::drain;
 use super::lift::{Fate, publication};
 use super::pair::{Pair, sync, sync_all, uncommitted};
-use super::site::Site;
+use super::port::RebuildPort;
 use super::survey::Survey;
-use super::together::within;
-use super::{POLL_MS, Run, Step, query_log, settings, sources};
+use super::{Run, Step, query_log, settings, sources};
 use crate::admission::rebuild::unchanged;
-use crate::observation::rebuild::{Look, LookAsk, Server, Table};
-use crate::observation::unread::read_failures;
+use crate::observation::rebuild::{SnapshotRequest, Table};
 use crate::record::rebuild::{Seal, Stage, Watermark};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
@@ -36,13 +35,8 @@ fn levels(names: &Names, feeders: &[Vec<(String, String)>]) -> Vec<Vec<TableName
     feeders.iter().chain(&own).map(|level| level.iter().map(named).collect()).collect()
 }
 
-fn among<'a>(look: &'a Look, names: &'a [TableName]) -> impl Iterator<Item = (&'a Server, &'a Table)> {
-    let all = look.servers.iter().flat_map(|server| server.tables.iter().map(move |table| (server, table)));
-    all.filter(|(_, table)| names.contains(&table.name))
-}
-
 /// Records the pause. From here on the caller must lift it.
-pub(super) async fn begin<S: Site>(run: &mut Run<'_, S>, survey: &Survey) -> Step<()> {
+pub(super) async fn begin(run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
     let (turn, other) = run.journal.turn().await?;
     if let Some(other) = other {
         let message =
@@ -50,11 +44,11 @@ pub(super) async fn begin<S: Site>(run: &mut Run<'_, S>, survey: &Survey) -> Ste
         return Err(waits(message).into());
     }
     let all = levels(&run.record.names, &survey.feeders).concat();
-    for (server, table) in among(&survey.look, &all) {
+    for (server, table) in survey.snapshot.among(&all) {
         settings::remember(&mut run.record, server, table, Mark::Pause);
     }
     let record = &mut run.record;
-    let pairs = Pair::all(&record.names, &survey.look)?;
+    let pairs = Pair::all(&record.names, &survey.snapshot)?;
     record.designs = pairs.iter().map(|pair| pair.tables.old.design()).collect();
     for pair in pairs {
         record.uuids.old.insert(pair.tables.old.uuid.clone());
@@ -63,36 +57,36 @@ pub(super) async fn begin<S: Site>(run: &mut Run<'_, S>, survey: &Survey) -> Ste
     record.feeders.clone_from(&survey.feeders);
     record.consumers = survey.consumers.keys().map(|it| (it.database.clone(), it.table.clone())).collect();
     record.stage = Stage::Paused;
-    record.paused_ms = Some(run.site.now().wall_ms);
+    record.paused_ms = Some(run.port.now().wall_ms);
     record.attempts.pauses += 1;
     run.save().await?;
-    let allowed = run.journal.take_turn(turn.as_ref()).await.and(wait_until_shown(run.site).await);
+    let allowed = run.journal.take_turn(turn.as_ref()).await.and(wait_until_shown(run.port).await);
     // No table is paused yet. So the pause counts from now, or else this was no attempt.
-    run.record.paused_ms = allowed.is_ok().then(|| run.site.now().wall_ms);
+    run.record.paused_ms = allowed.is_ok().then(|| run.port.now().wall_ms);
     run.record.attempts.pauses -= u32::from(allowed.is_err());
     allowed
 }
 
 /// If the operator dies in the pause, only the status tells people why inserts fail.
-async fn wait_until_shown(site: &impl Site) -> Step<()> {
+async fn wait_until_shown(port: &impl RebuildPort) -> Step<()> {
     let shown = async {
-        while !site.shows_the_pause() {
-            site.sleep(POLL_MS).await;
+        while !port.shows_the_pause() {
+            port.sleep(POLL_MS).await;
         }
     };
-    Ok(within(site, SHOWN_WITHIN_MS, shown)
+    Ok(within(port, SHOWN_WITHIN_MS, shown)
         .await
         .ok_or_else(|| waits("waiting until the status can be written"))?)
 }
 
 /// Returns when the publication has dispatched. `doing` names the present step, for when the time runs out.
-pub(super) async fn switch<S: Site>(
-    run: &mut Run<'_, S>,
+pub(super) async fn switch(
+    run: &mut Run<'_, impl RebuildPort>,
     copier: &mut Copier,
     survey: &Survey,
     doing: &mut &'static str,
 ) -> Step<()> {
-    let (site, names) = (run.site, run.record.names.clone());
+    let (port, names) = (run.port, run.record.names.clone());
     let mut levels = levels(&names, &survey.feeders);
     let candidate = levels.pop().unwrap_or_default();
     for level in levels {
@@ -100,65 +94,66 @@ pub(super) async fn switch<S: Site>(
         pause(run, survey, &level).await?;
         let background = survey.background(|table| level.contains(table));
         *doing = "waiting for running inserts";
-        drain(site, &names, &background).await?;
+        drain(port, &names, &background).await?;
     }
     *doing = "copying and comparing the remainder";
-    let (everywhere, groups) = (Pair::all(&names, &survey.look)?, Pair::copiers(&run.record, &survey.look)?);
-    sync(site, groups.iter().flat_map(|pair| pair.sources(&run.record)).collect()).await?;
+    let (everywhere, groups) =
+        (Pair::all(&names, &survey.snapshot)?, Pair::copiers(&run.record, &survey.snapshot)?);
+    sync(port, groups.iter().flat_map(|pair| pair.sources(&run.record)).collect()).await?;
     while !complete(run, copier, survey, (&everywhere, &groups)).await? {
-        site.sleep(POLL_MS).await;
+        port.sleep(POLL_MS).await;
     }
     *doing = "waiting for the replicas to show the same parts";
     pause(run, survey, &candidate).await?;
     // One replica may have done a merge that another has not.
-    while unchanged(&run.record, &site.look(&LookAsk::of(&names)).await).is_err() {
-        site.sleep(POLL_MS).await;
+    while unchanged(&run.record, &port.snapshot(&SnapshotRequest::of(&names)).await).is_err() {
+        port.sleep(POLL_MS).await;
         complete(run, copier, survey, (&everywhere, &groups)).await?;
     }
     *doing = "reading the query logs";
-    query_log::check_sources(site, &run.record).await?;
+    query_log::check_sources(port, &run.record).await?;
     run.record.stage = Stage::Sealed;
-    note_unswitched(run, site.now().wall_ms);
+    note_unswitched(run, port.now().wall_ms);
     run.save().await?;
     *doing = "waiting for the publication";
     loop {
-        let asked_ms = site.now().wall_ms;
+        let asked_ms = port.now().wall_ms;
         if publication(run).await?.0 != Fate::Unchanged {
             return Ok(());
         }
         note_unswitched(run, asked_ms);
-        site.sleep(POLL_MS * 2).await;
+        port.sleep(POLL_MS * 2).await;
     }
 }
 
-fn note_unswitched<S>(run: &mut Run<'_, S>, at_ms: u64) {
+fn note_unswitched<P>(run: &mut Run<'_, P>, at_ms: u64) {
     if let Some(rebalance) = &mut run.record.rebalance {
         rebalance.unswitched_ms = at_ms;
     }
 }
 
 /// Returns when the tables are paused on every replica.
-async fn pause<S: Site>(run: &mut Run<'_, S>, survey: &Survey, level: &[TableName]) -> Step<()> {
+async fn pause(run: &mut Run<'_, impl RebuildPort>, survey: &Survey, level: &[TableName]) -> Step<()> {
     if !run.journal.is_fresh() {
         run.save().await?;
     }
     let paused = |(server, table)| (server, table, Mark::Pause, Some(Mark::Pause.value().to_owned()));
-    settings::alter(run, among(&survey.look, level).map(paused).collect()).await?;
+    settings::alter(run, survey.snapshot.among(level).into_iter().map(paused).collect()).await?;
     // In a `Replicated` database the other replicas follow the log.
-    let ask = LookAsk { others: level.to_vec(), parts_of: Vec::new(), ..LookAsk::of(&run.record.names) };
-    let mut is_pending = among(&survey.look, level).any(|(_, table)| table.in_replicated_database);
+    let ask = SnapshotRequest::without_parts(&run.record.names, level.to_vec());
+    let mut is_pending =
+        survey.snapshot.among(level).into_iter().any(|(_, table)| table.in_replicated_database);
     while is_pending {
-        run.site.sleep(POLL_MS).await;
-        let look = run.site.look(&ask).await;
-        read_failures(&look.failures).map_or(Ok(()), Err)?;
-        is_pending = among(&look, level).any(|(_, table)| !table.has(Mark::Pause));
+        run.port.sleep(POLL_MS).await;
+        let snapshot = run.port.snapshot(&ask).await.whole()?;
+        is_pending = snapshot.among(level).into_iter().any(|(_, table)| !table.has(Mark::Pause));
     }
     Ok(())
 }
 
 /// Copies what is left. True if nothing more has arrived, and the record has the versions that the proof has compared.
-async fn complete<S: Site>(
-    run: &mut Run<'_, S>,
+async fn complete(
+    run: &mut Run<'_, impl RebuildPort>,
     copier: &mut Copier,
     survey: &Survey,
     (everywhere, groups): (&[Pair<'_>], &[Pair<'_>]),
@@ -166,16 +161,16 @@ async fn complete<S: Site>(
     if copier.round(run, &survey.method).await? == Round::Behind {
         return Ok(false);
     }
-    if uncommitted(run.site, &run.record, groups).await?.iter().any(|blocks| !blocks.is_empty()) {
+    if uncommitted(run.port, &run.record, groups).await?.iter().any(|blocks| !blocks.is_empty()) {
         return Ok(false);
     }
-    sync_all(run.site, &run.record, everywhere).await?;
-    let look = run.site.look(&sources::ask(&run.record.names, run.record.routes())).await;
-    let copied = sources::as_copied(&run.record, look.clone())?;
+    sync_all(run.port, &run.record, everywhere).await?;
+    let snapshot = run.port.snapshot(&sources::ask(&run.record.names, run.record.routes())).await;
+    let copied = sources::as_copied(&run.record, snapshot.clone())?;
     if !copier.is_complete(run, &survey.method, &Pair::copiers(&run.record, &copied)?).await? {
         return Ok(false);
     }
-    let pairs = Pair::copiers(&run.record, &look)?;
+    let pairs = Pair::copiers(&run.record, &snapshot)?;
     let ends = pairs.iter().map(|pair| pair.tables.old.ends.clone()).collect();
     copier.compare_history(run, &survey.method, &pairs, ends).await?;
     let counted = run.record.counted;

@@ -2,9 +2,9 @@
 
 use super::failure::done;
 use super::pause::waits;
-use super::site::{Logged, Site};
+use super::port::{Logged, RebuildPort};
 use crate::admission::activity::{Inlets, altered};
-use crate::observation::rebuild::LookAsk;
+use crate::observation::rebuild::SnapshotRequest;
 use crate::rebuild::changes::Partitions;
 use crate::record::rebuild::Rebuild;
 use crate::types::finding::Finding;
@@ -12,20 +12,20 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// A server keeps its last seconds of queries in memory.
-pub(super) async fn flush(site: &impl Site) -> Result<(), Finding> {
-    let outcomes = site.flush_logs().await;
+pub(super) async fn flush(port: &impl RebuildPort) -> Result<(), Finding> {
+    let outcomes = port.flush_logs().await;
     outcomes.into_iter().try_for_each(|(server, outcome)| done("SYSTEM FLUSH LOGS", &server, outcome))
 }
 
 /// How many inserts of each user the pauses have refused.
 pub(super) async fn refused_inserts(
-    site: &impl Site,
+    port: &impl RebuildPort,
     record: &Rebuild,
 ) -> Result<BTreeMap<String, u64>, Finding> {
-    flush(site).await?;
-    let inlets = Inlets::of(LookAsk::of(&record.names).target, &site.activity().await.members);
+    flush(port).await?;
+    let inlets = Inlets::of(SnapshotRequest::of(&record.names).target, &port.activity().await.members);
     let mut by_user = BTreeMap::new();
-    for (query, count) in site.refused_inserts(record.started_seconds).await? {
+    for (query, count) in port.refused_inserts(record.started_seconds).await? {
         if inlets.entered_by(&query).is_some() {
             *by_user.entry(query.user).or_default() += count;
         }
@@ -35,10 +35,10 @@ pub(super) async fn refused_inserts(
 
 /// Y-12: it fails if the copy has not followed all that the logs show. The audit cannot do this for a backfill, whose
 /// sources may change again once they have been read.
-pub(super) async fn check_sources(site: &impl Site, record: &Rebuild) -> Result<(), Finding> {
+pub(super) async fn check_sources(port: &impl RebuildPort, record: &Rebuild) -> Result<(), Finding> {
     let Some(backfill) = &record.backfill else { return Ok(()) };
-    flush(site).await?;
-    let hidden = HiddenChanges::read(site, record).await?;
+    flush(port).await?;
+    let hidden = HiddenChanges::read(port, record).await?;
     if hidden.of_sources != backfill.hidden_changes || hidden.count != record.hidden_changes {
         return Err(waits("a part was attached or dropped, or a mutation killed, after the proof"));
     }
@@ -61,12 +61,12 @@ pub(super) struct HiddenChanges {
 
 impl HiddenChanges {
     /// The logs must have been flushed.
-    pub(super) async fn read(site: &impl Site, record: &Rebuild) -> Result<Self, Finding> {
+    pub(super) async fn read(port: &impl RebuildPort, record: &Rebuild) -> Result<Self, Finding> {
         let names = &record.names;
         let mut all = Self::default();
         let sources = Vec::from_iter(record.routes().iter().map(|it| it.source.clone()));
         for Logged { query, verb, partitions, count } in
-            site.hidden_changes(names, &sources, record.started_seconds).await?
+            port.hidden_changes(names, &sources, record.started_seconds).await?
         {
             let alters_a_source = altered(&query).is_some_and(|it| sources.contains(&it));
             let alters = |table: &String| {

@@ -1,11 +1,11 @@
 //! Y-4: the steps of a pause, while inserts still run. What would be slow or fail in the pause does so here instead.
 
 use super::copy::Copier;
+use super::deadline::within;
 use super::drain::drain;
 use super::pair::{Pair, sync_all};
 use super::pause::waits;
-use super::site::{Background, Site};
-use super::together::within;
+use super::port::{Background, RebuildPort};
 use super::{Run, Step, query_log, sources};
 use crate::admission::preflight::PreflightAsk;
 use crate::admission::unhealthy;
@@ -45,35 +45,35 @@ impl Rehearsal {
     }
 }
 
-pub(super) async fn time_the_drain<S: Site>(run: &Run<'_, S>, background: &Background) -> Step<u64> {
-    let (site, begun_ms) = (run.site, run.site.now().boot_ms);
+pub(super) async fn time_the_drain(run: &Run<'_, impl RebuildPort>, background: &Background) -> Step<u64> {
+    let (port, begun_ms) = (run.port, run.port.now().boot_ms);
     let too_long = if background.consumers.is_empty() {
         "waiting for a long insert into the target"
     } else {
         "an insert or the cycle of a Kafka consumer lasts longer than a pause may; if that lasts, raise maxPauseSeconds above the flush interval"
     };
-    within(site, run.request.max_pause_ms, drain(site, &run.record.names, background))
+    within(port, run.request.max_pause_ms, drain(port, &run.record.names, background))
         .await
         .ok_or_else(|| waits(too_long))??;
-    Ok(site.now().boot_ms - begun_ms)
+    Ok(port.now().boot_ms - begun_ms)
 }
 
-pub(super) async fn time_the_logs<S: Site>(run: &Run<'_, S>) -> Step<u64> {
-    let begun_ms = run.site.now().boot_ms;
-    query_log::check_sources(run.site, &run.record).await?;
-    Ok(run.site.now().boot_ms - begun_ms)
+pub(super) async fn time_the_logs(run: &Run<'_, impl RebuildPort>) -> Step<u64> {
+    let begun_ms = run.port.now().boot_ms;
+    query_log::check_sources(run.port, &run.record).await?;
+    Ok(run.port.now().boot_ms - begun_ms)
 }
 
 /// Syncs all replicas, counts the rows, and reads what the publication's admission reads.
-pub(super) async fn time_the_seal<S: Site>(
-    run: &Run<'_, S>,
+pub(super) async fn time_the_seal(
+    run: &Run<'_, impl RebuildPort>,
     copier: &mut Copier,
     method: &Method,
 ) -> Step<u64> {
-    let (site, names, begun_ms) = (run.site, &run.record.names, run.site.now().boot_ms);
-    let look = sources::look(site, &run.record).await?;
-    let (everywhere, copiers) = (Pair::all(names, &look)?, Pair::copiers(&run.record, &look)?);
-    sync_all(site, &run.record, &everywhere).await?;
+    let (port, names, begun_ms) = (run.port, &run.record.names, run.port.now().boot_ms);
+    let snapshot = sources::snapshot(port, &run.record).await?;
+    let (everywhere, copiers) = (Pair::all(names, &snapshot)?, Pair::copiers(&run.record, &snapshot)?);
+    sync_all(port, &run.record, &everywhere).await?;
     copier.counter.count(run, method, &copiers).await?;
     let preflight = PreflightAsk {
         cluster: names.cluster.clone(),
@@ -84,9 +84,9 @@ pub(super) async fn time_the_seal<S: Site>(
         replaced_path: copiers[0].tables.old.keeper_path.clone(),
         backlog: false,
     };
-    site.catalog().preflight(&preflight).await;
-    check_replicas(&everywhere, &site.catalog().members(&admission_ask(names)).await)?;
-    Ok(site.now().boot_ms - begun_ms)
+    port.catalog().preflight(&preflight).await;
+    check_replicas(&everywhere, &port.catalog().members(&admission_ask(names)).await)?;
+    Ok(port.now().boot_ms - begun_ms)
 }
 
 /// Admission leaves this out while the candidate is being filled, and would wait for it in the pause.

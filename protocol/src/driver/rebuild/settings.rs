@@ -1,7 +1,7 @@
 //! Y-2, Y-4, Y-7: sets the marks, and gives the tables their own settings back.
 
 use super::failure::done;
-use super::site::{Site, Statement};
+use super::port::{RebuildPort, Statement};
 use super::{Run, Step};
 use crate::authority::local::LocalOutcome;
 use crate::observation::rebuild::{Server, Table};
@@ -31,8 +31,8 @@ pub(super) fn remembered(record: &Rebuild, server: &Server, table: &Table, mark:
 }
 
 /// True if any of these tables did not have the mark yet.
-pub(super) async fn mark<S: Site>(
-    run: &mut Run<'_, S>,
+pub(super) async fn mark(
+    run: &mut Run<'_, impl RebuildPort>,
     mark: Mark,
     tables: Vec<(&Server, &Table)>,
 ) -> Step<bool> {
@@ -44,8 +44,8 @@ pub(super) async fn mark<S: Site>(
     save_and_alter(run, changes).await
 }
 
-pub(super) async fn unmark<S: Site>(
-    run: &mut Run<'_, S>,
+pub(super) async fn unmark(
+    run: &mut Run<'_, impl RebuildPort>,
     mark: Mark,
     tables: Vec<(&Server, &Table)>,
 ) -> Step<()> {
@@ -56,7 +56,7 @@ pub(super) async fn unmark<S: Site>(
     save_and_alter(run, changes).await.map(drop)
 }
 
-async fn save_and_alter<S: Site>(run: &mut Run<'_, S>, changes: Vec<Change<'_>>) -> Step<bool> {
+async fn save_and_alter(run: &mut Run<'_, impl RebuildPort>, changes: Vec<Change<'_>>) -> Step<bool> {
     if changes.is_empty() {
         return Ok(false);
     }
@@ -65,7 +65,7 @@ async fn save_and_alter<S: Site>(run: &mut Run<'_, S>, changes: Vec<Change<'_>>)
 }
 
 /// Sends the changes side by side. In a `Replicated` database only the first for each name is sent, and the log does the rest.
-pub(super) async fn alter<S: Site>(run: &mut Run<'_, S>, changes: Vec<Change<'_>>) -> Step<()> {
+pub(super) async fn alter(run: &mut Run<'_, impl RebuildPort>, changes: Vec<Change<'_>>) -> Step<()> {
     let mut sent: Vec<Change<'_>> = Vec::new();
     for change in changes {
         let (_, table, mark, _) = &change;
@@ -80,7 +80,7 @@ pub(super) async fn alter<S: Site>(run: &mut Run<'_, S>, changes: Vec<Change<'_>
         (server.uuid.clone(), run.journal.query_id(), set)
     });
     // If this future is dropped, the statements count as unanswered.
-    let before = std::mem::replace(run.late_until_ms, run.site.now().boot_ms + LATE_MS);
+    let before = std::mem::replace(run.late_until_ms, run.port.now().boot_ms + LATE_MS);
     let outcomes = run.journal.send(statements.collect()).await?;
     if !outcomes.contains(&LocalOutcome::Unknown) {
         *run.late_until_ms = before;

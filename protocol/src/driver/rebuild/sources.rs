@@ -1,10 +1,10 @@
 //! Y-12: the tables that the copy reads. In a backfill these are the sources of the views, and the target's kept partitions.
 
 use super::pair::{Pair, sync_all};
-use super::site::Site;
+use super::port::RebuildPort;
 use super::survey::check_kept;
 use super::{Run, Step, Stop};
-use crate::observation::rebuild::{Ends, Look, LookAsk, Part, Server, Table};
+use crate::observation::rebuild::{Ends, Part, Server, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::backfill::{prefix, prefix_of, query};
 use crate::rebuild::changes::void_all;
 use crate::rebuild::chunk::committed;
@@ -15,49 +15,49 @@ use crate::types::identity::Names;
 use crate::types::rule::Rule;
 use std::collections::BTreeSet;
 
-pub(super) fn ask(names: &Names, routes: &[Route]) -> LookAsk {
-    LookAsk {
+pub(super) fn ask(names: &Names, routes: &[Route]) -> SnapshotRequest {
+    SnapshotRequest {
         others: routes.iter().map(|it| it.view.clone()).collect(),
         sources: routes.iter().map(|it| it.source.clone()).collect(),
-        ..LookAsk::of(names)
+        ..SnapshotRequest::of(names)
     }
 }
 
 /// A look in which the target has the parts that are to be copied.
-pub(super) async fn look(site: &impl Site, record: &Rebuild) -> Step<Look> {
-    as_copied(record, site.look(&ask(&record.names, record.routes())).await)
+pub(super) async fn snapshot(port: &impl RebuildPort, record: &Rebuild) -> Step<TableSnapshot> {
+    as_copied(record, port.snapshot(&ask(&record.names, record.routes())).await)
 }
 
-pub(super) fn as_copied(record: &Rebuild, mut look: Look) -> Step<Look> {
-    let Some(backfill) = &record.backfill else { return Ok(look) };
+pub(super) fn as_copied(record: &Rebuild, mut snapshot: TableSnapshot) -> Step<TableSnapshot> {
+    let Some(backfill) = &record.backfill else { return Ok(snapshot) };
     // A server that is silent, or has no tables yet, is waited for.
-    Pair::all(&record.names, &look)?;
-    let was_recreated = |it: &Route| look.was_recreated(&it.source, &backfill.source_uuids);
-    if design(&backfill.routes, &look) != backfill.design
+    Pair::all(&record.names, &snapshot)?;
+    let was_recreated = |it: &Route| snapshot.was_recreated(&it.source, &backfill.source_uuids);
+    if design(&backfill.routes, &snapshot) != backfill.design
         || (!backfill.source_uuids.is_empty() && backfill.routes.iter().any(was_recreated))
     {
         return Err(changed());
     }
-    let target = LookAsk::of(&record.names).target;
-    for server in &mut look.servers {
+    let target = SnapshotRequest::of(&record.names).target;
+    for server in &mut snapshot.servers {
         if let Some(at) = server.tables.iter().position(|it| it.name == target) {
             server.tables[at] = together(backfill, server, &server.tables[at]);
         }
     }
-    Ok(look)
+    Ok(snapshot)
 }
 
 /// For each group, where the views' sources end once its copier has every committed row.
-pub(super) async fn ends(site: &impl Site, record: &Rebuild, copiers: &[Pair<'_>]) -> Step<Vec<Ends>> {
-    sync_all(site, record, copiers).await?;
-    let look = look(site, record).await?;
+pub(super) async fn ends(port: &impl RebuildPort, record: &Rebuild, copiers: &[Pair<'_>]) -> Step<Vec<Ends>> {
+    sync_all(port, record, copiers).await?;
+    let snapshot = snapshot(port, record).await?;
     let of_sources = |pair: &Pair<'_>| {
         committed(pair.tables.old, &Ends::new())
             .into_iter()
             .filter(|(id, _)| !prefix_of(id).is_empty())
             .collect()
     };
-    Ok(Pair::copiers(record, &look)?.iter().map(of_sources).collect())
+    Ok(Pair::copiers(record, &snapshot)?.iter().map(of_sources).collect())
 }
 
 pub(super) fn changed() -> Stop {
@@ -65,14 +65,14 @@ pub(super) fn changed() -> Stop {
     Stop::Fail(Rule::Y12.blocks(ErrorCode::IdentityDrift, message))
 }
 
-pub(super) fn design(routes: &[Route], look: &Look) -> Digest {
+pub(super) fn design(routes: &[Route], snapshot: &TableSnapshot) -> Digest {
     let of = |route: &Route, server: &Server| {
         let source = server.named(&route.source)?;
         let query = query::text_of(&server.named(&route.view)?.create_query)?;
         Some(format!("{} {} {query}", source.definition(), server.group_of(source)))
     };
     let each =
-        routes.iter().flat_map(|route| BTreeSet::from_iter(look.servers.iter().map(|it| of(route, it))));
+        routes.iter().flat_map(|route| BTreeSet::from_iter(snapshot.servers.iter().map(|it| of(route, it))));
     each.fold(Canonical::new("backfill/v1"), |all, it| all.text(&it.unwrap_or_default())).digest()
 }
 
@@ -105,12 +105,15 @@ pub(super) fn together(backfill: &Backfilling, server: &Server, target: &Table) 
 }
 
 /// Y-13: a partition that is kept from now on loses its recomputed rows. For one that no longer is, every source is read again.
-pub(super) async fn follow_kept_partitions<S: Site>(run: &mut Run<'_, S>) -> Step<()> {
+pub(super) async fn follow_kept_partitions(run: &mut Run<'_, impl RebuildPort>) -> Step<()> {
     let record = &mut run.record;
     let both = record.backfill.as_mut().zip(run.request.backfill.as_ref());
     let Some((backfill, wanted)) = both.filter(|(it, wanted)| it.kept != **wanted) else { return Ok(()) };
     let added = wanted - &backfill.kept;
-    check_kept(&added, &Pair::all(&record.names, &run.site.look(&LookAsk::of(&record.names)).await)?)?;
+    check_kept(
+        &added,
+        &Pair::all(&record.names, &run.port.snapshot(&SnapshotRequest::of(&record.names)).await)?,
+    )?;
     if !backfill.kept.is_subset(wanted) {
         void_all(&mut record.groups);
     }

@@ -1,15 +1,15 @@
 //! The way of a rebuild from its record to its pause. [`Steps::advance`] lists the steps.
 
 use super::copy::{Copier, Round, Setback};
+use super::deadline::within;
 use super::drain::send_queued_inserts;
 use super::pair::Pair;
-use super::pause::{self, waits};
+use super::pause::waits;
+use super::port::RebuildPort;
 use super::query_log::HiddenChanges;
 use super::rehearsal::{Rehearsal, time_the_drain, time_the_logs, time_the_seal};
-use super::site::Site;
 use super::survey::{Survey, survey};
-use super::together::within;
-use super::{IDLE_MS, RETRY_MS, Readiness, Run, Step, Stop, Wish, sources};
+use super::{IDLE_MS, RETRY_MS, Readiness, Run, Step, Stop, Wish, pause, sources};
 use crate::rebuild::changes::void;
 use crate::rebuild::chunk::Chunk;
 use crate::rebuild::method::Method;
@@ -49,7 +49,7 @@ struct Backoff {
 
 impl Steps {
     /// One round of the copy, and the switch if it is due. The caller lifts the pause.
-    pub(super) async fn advance<S: Site>(&mut self, run: &mut Run<'_, S>) -> Step<()> {
+    pub(super) async fn advance(&mut self, run: &mut Run<'_, impl RebuildPort>) -> Step<()> {
         self.follow_the_spec(run);
         wait_for_admission(run)?;
         let method = self.method(run).await?;
@@ -82,7 +82,7 @@ impl Steps {
         Some(Rule::Y7.waits(ErrorCode::CandidateNotConverged, message).because(last.cause()))
     }
 
-    fn follow_the_spec<S>(&mut self, run: &mut Run<'_, S>) {
+    fn follow_the_spec<P>(&mut self, run: &mut Run<'_, P>) {
         let generation = run.request.generation;
         if run.record.attempts.generation != generation {
             run.record.attempts = Attempts { generation, pauses: 0 };
@@ -92,22 +92,22 @@ impl Steps {
     }
 
     /// From a survey that is at most a minute old.
-    async fn method<S: Site>(&mut self, run: &mut Run<'_, S>) -> Step<Method> {
-        let (site, request) = (run.site, run.request);
+    async fn method(&mut self, run: &mut Run<'_, impl RebuildPort>) -> Step<Method> {
+        let (port, request) = (run.port, run.request);
         let is_current =
-            |it: &&Surveyed| site.now().boot_ms < it.until_ms && it.generation == request.generation;
+            |it: &&Surveyed| port.now().boot_ms < it.until_ms && it.generation == request.generation;
         if let Some(surveyed) = self.surveyed.as_ref().filter(is_current) {
             return Ok(surveyed.method.clone());
         }
         // A table that was replaced or altered ends the rebuild, whatever else the survey would say of it.
-        Pair::copiers(&run.record, &sources::look(site, &run.record).await?)?;
+        Pair::copiers(&run.record, &sources::snapshot(port, &run.record).await?)?;
         let method = current_survey(run).await?.method;
-        let until_ms = site.now().boot_ms + SURVEY_EVERY_MS;
+        let until_ms = port.now().boot_ms + SURVEY_EVERY_MS;
         self.surveyed = Some(Surveyed { method: method.clone(), generation: request.generation, until_ms });
         Ok(method)
     }
 
-    async fn rehearse<S: Site>(&mut self, run: &mut Run<'_, S>, survey: &Survey) -> Step<()> {
+    async fn rehearse(&mut self, run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
         let mut rehearsal = self.drain_and_catch_up(run, survey).await?;
         rehearsal.seal_ms = time_the_seal(run, &mut self.copier, &survey.method).await?;
         rehearsal.log_ms = time_the_logs(run).await?;
@@ -115,15 +115,15 @@ impl Steps {
     }
 
     /// The first half of a pause. In a backfill it also compares what the target had before with the candidate.
-    async fn drain_and_catch_up<S: Site>(
+    async fn drain_and_catch_up(
         &mut self,
-        run: &mut Run<'_, S>,
+        run: &mut Run<'_, impl RebuildPort>,
         survey: &Survey,
     ) -> Step<Rehearsal> {
-        let pairs = Pair::copiers(&run.record, &survey.look)?;
+        let pairs = Pair::copiers(&run.record, &survey.snapshot)?;
         let drain_ms = time_the_drain(run, &survey.background(|_| true)).await?;
         let causes = if run.request.guards_history() {
-            sources::ends(run.site, &run.record, &pairs).await?
+            sources::ends(run.port, &run.record, &pairs).await?
         } else {
             Vec::new()
         };
@@ -144,29 +144,29 @@ impl Steps {
         {
             return Err(Stop::Later(0, None));
         }
-        let begun_ms = run.site.now().boot_ms;
+        let begun_ms = run.port.now().boot_ms;
         let ends = pairs.iter().map(|pair| pair.tables.old.ends.clone()).collect();
         self.copier.compare_history(run, &survey.method, &pairs, ends).await?;
-        let round_ms = round_ms + run.site.now().boot_ms - begun_ms;
+        let round_ms = round_ms + run.port.now().boot_ms - begun_ms;
         Ok(Rehearsal { drain_ms, round_ms, ..Rehearsal::default() })
     }
 
     /// One round, and its time. It passes if that has caught up, and was short enough for a pause to hold another.
-    async fn catch_up<S: Site>(&mut self, run: &mut Run<'_, S>, method: &Method) -> Step<u64> {
-        match self.copier.pace.wait_ms(run.throttle(), run.site.now().boot_ms) {
+    async fn catch_up(&mut self, run: &mut Run<'_, impl RebuildPort>, method: &Method) -> Step<u64> {
+        match self.copier.pace.wait_ms(run.throttle(), run.port.now().boot_ms) {
             0 => {}
-            ms if ms <= IDLE_MS => run.site.sleep(ms).await,
+            ms if ms <= IDLE_MS => run.port.sleep(ms).await,
             ms => return Err(Stop::Later(IDLE_MS.min(ms - IDLE_MS), None)),
         }
         if run.record.stage == Stage::Pending {
             run.record.stage = Stage::Copying;
         }
-        let begun = run.site.now();
-        if run.site.is_interrupted() || self.copier.round(run, method).await? == Round::Behind {
+        let begun = run.port.now();
+        if run.port.is_interrupted() || self.copier.round(run, method).await? == Round::Behind {
             return Err(Stop::Later(0, None));
         }
         run.view.caught_up_ms = Some(begun.wall_ms);
-        let round_ms = run.site.now().boot_ms - begun.boot_ms;
+        let round_ms = run.port.now().boot_ms - begun.boot_ms;
         let alone = Rehearsal { round_ms, ..Rehearsal::default() };
         // A round that has copied rows again says nothing about the pause.
         let setback = self.copier.cleaner.setback.take().map(Setback::finding);
@@ -175,7 +175,7 @@ impl Steps {
         Ok(round_ms)
     }
 
-    fn wait_until_a_pause_can_succeed<S: Site>(&self, run: &Run<'_, S>) -> Step<()> {
+    fn wait_until_a_pause_can_succeed(&self, run: &Run<'_, impl RebuildPort>) -> Step<()> {
         let blocks = |message: String| {
             Err(Rule::Y7
                 .blocks(ErrorCode::CandidateNotConverged, message)
@@ -195,14 +195,18 @@ impl Steps {
                 needed_ms.div_ceil(1_000)
             ));
         }
-        if self.backoff.as_ref().is_some_and(|it| run.site.now().boot_ms < it.until_ms) {
+        if self.backoff.as_ref().is_some_and(|it| run.port.now().boot_ms < it.until_ms) {
             return Err(Stop::Later(RETRY_MS * 2, None));
         }
         Ok(())
     }
 
-    async fn follow_hidden_changes<S: Site>(&mut self, run: &mut Run<'_, S>, method: &Method) -> Step<()> {
-        let hidden = HiddenChanges::read(run.site, &run.record).await?;
+    async fn follow_hidden_changes(
+        &mut self,
+        run: &mut Run<'_, impl RebuildPort>,
+        method: &Method,
+    ) -> Step<()> {
+        let hidden = HiddenChanges::read(run.port, &run.record).await?;
         for linked in run.record.all_linked() {
             let doubted = hidden.doubted(&run.record, linked.clone());
             self.copier
@@ -213,31 +217,31 @@ impl Steps {
         if run.record.stage == Stage::Proved { Ok(()) } else { Err(Stop::Later(0, None)) }
     }
 
-    async fn pause_and_switch<S: Site>(&mut self, run: &mut Run<'_, S>, survey: &Survey) -> Step<()> {
-        let (site, max_pause_ms) = (run.site, run.request.max_pause_ms);
-        if site.is_interrupted() {
+    async fn pause_and_switch(&mut self, run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
+        let (port, max_pause_ms) = (run.port, run.request.max_pause_ms);
+        if port.is_interrupted() {
             return Ok(());
         }
         pause::begin(run, survey).await?;
         let mut doing = "";
-        let why = match within(site, max_pause_ms, pause::switch(run, &mut self.copier, survey, &mut doing))
+        let why = match within(port, max_pause_ms, pause::switch(run, &mut self.copier, survey, &mut doing))
             .await
         {
             Some(Ok(())) => waits("the statement was not sent"),
             Some(Err(Stop::Wait(why))) => why,
             Some(Err(stop)) => return Err(stop),
-            None if site.is_interrupted() => waits("the operator is stopping, or the object has changed"),
+            None if port.is_interrupted() => waits("the operator is stopping, or the object has changed"),
             None => {
                 waits(format!("maxPauseSeconds ran out while {doing}")).because(FindingCause::PauseTooShort)
             }
         };
         self.backoff =
-            Some(Backoff { why, until_ms: site.now().boot_ms + (1_000 << run.record.attempts.pauses) });
+            Some(Backoff { why, until_ms: port.now().boot_ms + (1_000 << run.record.attempts.pauses) });
         Ok(())
     }
 }
 
-fn wait_for_admission<S>(run: &Run<'_, S>) -> Step<()> {
+fn wait_for_admission<P>(run: &Run<'_, P>) -> Step<()> {
     match &run.request.readiness {
         Readiness::Failed(why) => Err(Stop::Fail(why.clone())),
         Readiness::Objects(why) if run.record.stage == Stage::Pending => Err(why.clone().into()),
@@ -245,12 +249,12 @@ fn wait_for_admission<S>(run: &Run<'_, S>) -> Step<()> {
     }
 }
 
-fn wait_while_suspended<S>(run: &mut Run<'_, S>) -> Step<()> {
+fn wait_while_suspended<P>(run: &mut Run<'_, P>) -> Step<()> {
     run.view.is_suspended = run.request.wish == Wish::Suspend;
     if run.view.is_suspended { Err(Stop::Later(IDLE_MS, None)) } else { Ok(()) }
 }
 
-fn wait_for_checks_and_cutover<S>(run: &Run<'_, S>) -> Step<()> {
+fn wait_for_checks_and_cutover<P>(run: &Run<'_, P>) -> Step<()> {
     match &run.request.readiness {
         Readiness::Objects(why) => Err(Stop::Later(IDLE_MS, Some(why.clone()))),
         Readiness::Ready if run.request.manual => Err(Stop::Later(IDLE_MS, None)),
@@ -260,8 +264,8 @@ fn wait_for_checks_and_cutover<S>(run: &Run<'_, S>) -> Step<()> {
 }
 
 /// It fails the rebuild if the rows would now come from elsewhere, or go elsewhere.
-async fn current_survey<S: Site>(run: &mut Run<'_, S>) -> Step<Survey> {
-    let survey = survey(run.site, run.request, run.view).await?;
+async fn current_survey(run: &mut Run<'_, impl RebuildPort>) -> Step<Survey> {
+    let survey = survey(run.port, run.request, run.view).await?;
     if survey.backfill.as_ref().map(|it| it.design) != run.record.backfill.as_ref().map(|it| it.design) {
         return Err(sources::changed());
     }
@@ -272,12 +276,14 @@ async fn current_survey<S: Site>(run: &mut Run<'_, S>) -> Step<Survey> {
     Ok(survey)
 }
 
-async fn survey_for_the_pause<S: Site>(run: &mut Run<'_, S>) -> Step<Survey> {
-    let (site, request) = (run.site, run.request);
+async fn survey_for_the_pause(run: &mut Run<'_, impl RebuildPort>) -> Step<Survey> {
+    let (port, request) = (run.port, run.request);
     let survey = current_survey(run).await?;
     survey.unpausable.clone().map_or(Ok(()), Err)?;
-    Pair::all(&request.names, &survey.look)?.iter().try_for_each(|pair| pair.keeps_options(&run.record))?;
-    if site.has_backlog().await? {
+    Pair::all(&request.names, &survey.snapshot)?
+        .iter()
+        .try_for_each(|pair| pair.keeps_options(&run.record))?;
+    if port.has_backlog().await? {
         return Err(waits("the DDL queue has an unfinished entry, which the switch would wait for").into());
     }
     Ok(survey)

@@ -13,13 +13,13 @@ use super::aftermath::drop_limit;
 use super::{Inner, OWN_DATABASES, Sql, literal, literals, table};
 use publication_protocol::identity::Names;
 use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Background, LookAsk, Mark, QUERY_PREFIX};
+use publication_protocol::unstable::rebuild::{Background, Mark, QUERY_PREFIX, SnapshotRequest};
 
 const LAST_HOUR: &str = "event_date >= yesterday() AND event_time > now() - 3600";
 
 /// The clock, the tables, their databases' engines and the running statements. With `parts_of`, also paths, parts, mutations and
 /// the parts that a user has detached.
-pub(in crate::clickhouse) fn look(ask: &LookAsk) -> Vec<Inner> {
+pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
     let (database, target) = (literal(&ask.target.database), &ask.target.table);
     let all = || ask.others.iter().chain(&ask.sources).chain([&ask.target]);
     let databases = literals(all().map(|name| name.database.as_str()));

@@ -4,14 +4,15 @@
 
 use super::open;
 use super::pace::Pace;
-use super::snapshot::Snapshot;
+use super::start::RoundStart;
 use crate::driver::rebuild::determinism::try_expression;
 use crate::driver::rebuild::failure::{done, is_transient, refused};
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::site::{Change, Deletion, Question, Site, Tally};
+use crate::driver::rebuild::port::{Change, Deletion, Question, RebuildPort, Tally};
 use crate::driver::rebuild::{Run, Step, Stop};
 use crate::observation::rebuild::{Both, Table};
-use crate::rebuild::changes::{self, Partitions, Replay, is_candidate_intact};
+use crate::rebuild::changes;
+use crate::rebuild::changes::{Partitions, Replay, is_candidate_intact};
 use crate::rebuild::method::Method;
 use crate::rebuild::tails::Tails;
 use crate::record::rebuild::{Group, Rebuild, Stage};
@@ -23,7 +24,7 @@ use std::ops::Range;
 
 /// Corrections without getting further than before.
 const SETBACKS_MAX: usize = 10;
-/// A row that expires this soon after the look might be gone from one table when the count starts.
+/// A row that expires this soon after the snapshot might be gone from one table when the count starts.
 const EXPIRY_MARGIN_SECONDS: u64 = 60;
 
 #[derive(Debug, Clone, Default)]
@@ -75,15 +76,15 @@ pub(super) fn is_clean(group: &Group, method: &Method, pair: &Pair<'_>) -> bool 
 
 impl Cleaner {
     /// True if some of those rows are still there.
-    pub(super) async fn delete_unproved<S: Site>(
+    pub(super) async fn delete_unproved(
         &mut self,
-        run: &mut Run<'_, S>,
+        run: &mut Run<'_, impl RebuildPort>,
         method: &Method,
-        snapshot: &Snapshot,
+        start: &RoundStart,
         pace: &mut Pace,
         tails: &mut [Tails],
     ) -> Step<bool> {
-        let pairs = Pair::copiers(&run.record, &snapshot.look)?;
+        let pairs = Pair::copiers(&run.record, &start.snapshot)?;
         let mut conditions = Vec::new();
         for (at, pair) in pairs.iter().enumerate() {
             let linked = run.record.linked(at);
@@ -106,7 +107,7 @@ impl Cleaner {
             let partitions = group.proved.iter().flat_map(|it| it.void.clone()).collect();
             let deletion = Deletion { blocks: group.unproved(new), partitions, condition };
             if deletion != Deletion::default()
-                && !ask(run.site, method, pair, Question::Undeleted(deletion.clone()), pace).await?.is_empty()
+                && !ask(run.port, method, pair, Question::Undeleted(deletion.clone()), pace).await?.is_empty()
             {
                 group.proved.get_or_insert_default().is_deleting = true;
                 deletes.push((at, Change::Delete(deletion)));
@@ -120,7 +121,7 @@ impl Cleaner {
             return self.recount(run, method, &pairs, pace).await;
         }
         let groups = Vec::from_iter(deletes.iter().map(|(at, _)| *at));
-        let statements = open::record(run, method, snapshot, deletes).await?;
+        let statements = open::record(run, method, start, deletes).await?;
         for (at, outcome) in groups.into_iter().zip(run.journal.send(statements).await?) {
             open::answered(&mut run.record.groups[at], method, outcome);
             done("ALTER TABLE … DELETE on the candidate", &pairs[at].server.label, outcome)?;
@@ -129,9 +130,9 @@ impl Cleaner {
     }
 
     /// Voids the partitions whose copied rows have changed. Gives the condition of the DELETEs that are repeated instead.
-    async fn follow_target<S: Site>(
+    async fn follow_target(
         &mut self,
-        run: &mut Run<'_, S>,
+        run: &mut Run<'_, impl RebuildPort>,
         method: &Method,
         at: usize,
         pair: &Pair<'_>,
@@ -141,10 +142,10 @@ impl Cleaner {
         if changed.is_empty() {
             return Ok(None);
         }
-        let finished = run.site.finished_mutations(&server.uuid, &old.name).await?;
+        let finished = run.port.finished_mutations(&server.uuid, &old.name).await?;
         let mut condition = None;
         if let Some(replay) = Replay::of(group, method, old, &changed, &finished) {
-            match try_expression(run.site, method, &server.uuid, &replay.condition.old).await {
+            match try_expression(run.port, method, &server.uuid, &replay.condition.old).await {
                 Ok(()) => {
                     group
                         .copied
@@ -171,9 +172,9 @@ impl Cleaner {
     }
 
     /// Finds the partitions behind a wrong count. True if the round has to begin again.
-    async fn recount<S: Site>(
+    async fn recount(
         &mut self,
-        run: &mut Run<'_, S>,
+        run: &mut Run<'_, impl RebuildPort>,
         method: &Method,
         pairs: &[Pair<'_>],
         pace: &mut Pace,
@@ -191,7 +192,7 @@ impl Cleaner {
         for at in linked.clone() {
             let ranges = groups[at].copied.iter().map(|(id, done)| (id.clone(), 0..done.end)).collect();
             for tally in
-                ask(run.site, method, &pairs[at], Question::Miscounted { ranges, alive_at_seconds }, pace)
+                ask(run.port, method, &pairs[at], Question::Miscounted { ranges, alive_at_seconds }, pace)
                     .await?
             {
                 let sum = surplus.entry(tally.partition).or_default();
@@ -212,9 +213,9 @@ impl Cleaner {
     }
 
     /// Has proved rows copied again. Checks and an approval that have seen them no longer count.
-    pub(in crate::driver::rebuild) fn correct<S>(
+    pub(in crate::driver::rebuild) fn correct<P>(
         &mut self,
-        run: &mut Run<'_, S>,
+        run: &mut Run<'_, P>,
         linked: Range<usize>,
         cause: Setback,
         void: impl FnOnce(&mut [Group]),
@@ -259,17 +260,17 @@ fn outside_of_a_pause(record: &Rebuild) -> Result<(), Finding> {
 }
 
 async fn ask(
-    site: &impl Site,
+    port: &impl RebuildPort,
     method: &Method,
     pair: &Pair<'_>,
     question: Question,
     pace: &mut Pace,
 ) -> Step<Vec<Tally>> {
-    let begun_ms = site.now().boot_ms;
-    match site.ask(method, &pair.server.uuid, question, pace.effort(None)).await {
+    let begun_ms = port.now().boot_ms;
+    match port.ask(method, &pair.server.uuid, question, pace.effort(None)).await {
         Ok(found) => Ok(found),
         Err(code) => Err(pace
-            .failed("a query of the candidate", pair.server, code, site.now().boot_ms - begun_ms)
+            .failed("a query of the candidate", pair.server, code, port.now().boot_ms - begun_ms)
             .into()),
     }
 }

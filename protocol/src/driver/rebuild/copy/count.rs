@@ -6,12 +6,12 @@
 use crate::driver::rebuild::Run;
 use crate::driver::rebuild::failure::refused;
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::site::{Effort, Question, Site};
-use crate::driver::rebuild::together::{join, join_all};
+use crate::driver::rebuild::port::{Effort, Question, RebuildPort};
 use crate::observation::rebuild::{Both, Part, Server, Table};
 use crate::rebuild::method::Method;
 use crate::record::rebuild::Stage;
 use crate::types::finding::Finding;
+use futures_util::future::{join, join_all};
 use std::collections::BTreeMap;
 
 /// The counts hold for this long. A row that expires earlier is left out, because a merge may remove it from one table.
@@ -30,10 +30,10 @@ pub(in crate::driver::rebuild) struct Counter {
 }
 
 impl Counter {
-    /// Each group's live rows. None for a table that may have changed since the look.
+    /// Each group's live rows. None for a table that may have changed since the snapshot.
     pub(in crate::driver::rebuild) async fn count(
         &mut self,
-        run: &Run<'_, impl Site>,
+        run: &Run<'_, impl RebuildPort>,
         method: &Method,
         pairs: &[Pair<'_>],
     ) -> Result<Vec<Both<Option<u64>>>, Finding> {
@@ -48,12 +48,12 @@ impl Counter {
                 groups: vec![Both::default(); pairs.len()],
             };
         }
-        let (site, at) = (run.site, self.alive_at_seconds);
+        let (port, at) = (run.port, self.alive_at_seconds);
         let mut each = Vec::new();
         for (Both { old, new }, pair) in self.groups.iter_mut().zip(pairs) {
             each.push(join(
-                old.total(site, method, pair.target(), at),
-                new.total(site, method, pair.candidate(), at),
+                old.total(port, method, pair.target(), at),
+                new.total(port, method, pair.candidate(), at),
             ));
         }
         join_all(each).await.into_iter().map(|(old, new)| Ok(Both { old: old?, new: new? })).collect()
@@ -75,7 +75,7 @@ struct Contents {
 impl Counts {
     async fn total(
         &mut self,
-        site: &impl Site,
+        port: &impl RebuildPort,
         method: &Method,
         (server, table): (&Server, &Table),
         alive_at_seconds: u64,
@@ -97,10 +97,10 @@ impl Counts {
             let batch = take_batch(&mut unknown);
             let parts = batch.iter().map(|part| part.blocks()).collect();
             let question = Question::Alive { table: table.name.clone(), parts, alive_at_seconds };
-            let found = site.ask(method, &server.uuid, question, Effort::default()).await;
+            let found = port.ask(method, &server.uuid, question, Effort::default()).await;
             let found = found.map_err(|code| refused("the count of both tables", &server.label, code))?;
             for part in batch.into_iter().map(contents) {
-                // A part that is missing has only deleted rows if the next look still shows it. Otherwise it was merged away.
+                // A part that is missing has only deleted rows if the next snapshot still shows it. Otherwise it was merged away.
                 let rows = found.iter().find(|it| it.partition == part.blocks).map(|it| it.rows);
                 is_current &= rows.is_some();
                 self.0.insert(part, rows.unwrap_or(0));

@@ -6,7 +6,7 @@
 use super::keys::queries;
 use super::pace::Pace;
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::site::{Question, Site};
+use crate::driver::rebuild::port::{Question, RebuildPort};
 use crate::driver::rebuild::{Run, Step};
 use crate::observation::rebuild::Ends;
 use crate::rebuild::backfill::history::Loss;
@@ -30,7 +30,7 @@ pub(in crate::driver::rebuild) struct Comparison {
 
 impl Comparison {
     /// False if the bulk has not been compared yet.
-    pub(in crate::driver::rebuild) fn verdict<S>(&self, run: &Run<'_, S>) -> Result<bool, Finding> {
+    pub(in crate::driver::rebuild) fn verdict<P>(&self, run: &Run<'_, P>) -> Result<bool, Finding> {
         let is_current = self.corrections == run.record.corrections && !self.judged.is_empty();
         if !is_current || self.lost.is_empty() {
             return Ok(is_current);
@@ -53,9 +53,9 @@ impl Comparison {
     }
 
     /// The candidate must have every source row behind the target's parts below `ends`.
-    pub(super) async fn compare<S: Site>(
+    pub(super) async fn compare(
         &mut self,
-        run: &Run<'_, S>,
+        run: &Run<'_, impl RebuildPort>,
         method: &Method,
         pairs: &[Pair<'_>],
         ends: Vec<Ends>,
@@ -76,14 +76,14 @@ impl Comparison {
             for keys in queries(judged.map(|_| new_rows), old.rows() + pair.tables.new.rows(), effort) {
                 let question =
                     Question::Lost { ranges: ranges.clone(), keys, now_seconds: pair.server.now_seconds };
-                let begun_ms = run.site.now().boot_ms;
+                let begun_ms = run.port.now().boot_ms;
                 let found =
-                    run.site.ask(method, &pair.server.uuid, question, effort).await.map_err(|code| {
+                    run.port.ask(method, &pair.server.uuid, question, effort).await.map_err(|code| {
                         pace.failed(
                             "the comparison with the target",
                             pair.server,
                             code,
-                            run.site.now().boot_ms - begun_ms,
+                            run.port.now().boot_ms - begun_ms,
                         )
                     })?;
                 self.causes.extend(

@@ -4,14 +4,14 @@
 use super::pace::Pace;
 use crate::driver::rebuild::failure::{is_about_a_row, misfit};
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::site::{Effort, Keys, Question, Site};
-use crate::driver::rebuild::together::join_all;
+use crate::driver::rebuild::port::{Effort, Keys, Question, RebuildPort};
 use crate::driver::rebuild::{Run, Step, Stop};
-use crate::observation::rebuild::{Ends, LookAsk};
+use crate::observation::rebuild::{Ends, SnapshotRequest};
 use crate::rebuild::chunk::{Chunk, border_below};
 use crate::rebuild::identity::Scan;
 use crate::rebuild::method::Method;
 use crate::record::rebuild::Group;
+use futures_util::future::join_all;
 
 /// Up to so many new rows, a scan keeps their keys in memory and skips all other rows.
 const FEW_ROWS: u64 = 1 << 20;
@@ -30,8 +30,8 @@ struct Search<'a> {
 }
 
 /// Gives each group's goal as far as it is scanned.
-pub(super) async fn scan<S: Site>(
-    run: &mut Run<'_, S>,
+pub(super) async fn scan(
+    run: &mut Run<'_, impl RebuildPort>,
     method: &Method,
     pairs: &[Pair<'_>],
     goals: &[Ends],
@@ -40,7 +40,7 @@ pub(super) async fn scan<S: Site>(
     if method.scans.is_empty() {
         return Ok(goals.to_vec());
     }
-    let site = run.site;
+    let port = run.port;
     let scanned = |at: usize, group: &Group| -> Ends {
         let below = |id: &str, end: u64| {
             border_below(pairs[at].tables.old, id, end.min(group.watermark(id).scanned), method.unit)
@@ -72,21 +72,21 @@ pub(super) async fn scan<S: Site>(
     }
     run.view.is_proving = bulk.is_some();
     run.announce();
-    let results = join_all(searches.iter().map(|it| it.run(site, method)).collect()).await;
+    let results = join_all(searches.iter().map(|it| it.run(port, method))).await;
     run.view.is_proving = false;
 
     for (Search { group, pair, rows, .. }, result) in searches.into_iter().zip(results) {
         match result {
             Err((code, _)) if is_about_a_row(code) => {
-                return Err(Stop::Fail(misfit(site, method, pair.server, &rows, code).await));
+                return Err(Stop::Fail(misfit(port, method, pair.server, &rows, code).await));
             }
             Err((code, elapsed_ms)) => {
                 return Err(pace.failed("the scan of the keys", pair.server, code, elapsed_ms).into());
             }
             Ok(Some(scan)) => {
                 // A row may seem uncancelled only because a merge or a DELETE has just taken its partner away.
-                let look = site.look(&LookAsk::of(&run.record.names)).await;
-                let now = Pair::copiers(&run.record, &look)?[group].tables.old;
+                let snapshot = port.snapshot(&SnapshotRequest::of(&run.record.names)).await;
+                let now = Pair::copiers(&run.record, &snapshot)?[group].tables.old;
                 let is_mutated = now.mutating || now.mutations != pair.tables.old.mutations;
                 if !matches!(scan, Scan::Uncancelled { .. })
                     || (rows.is_intact(now, method.unit) && !is_mutated)
@@ -134,7 +134,11 @@ impl<'a> Search<'a> {
     }
 
     /// The first scan that finds rows. A query that fails gives its error code and its duration.
-    async fn run<'m>(&self, site: &impl Site, method: &'m Method) -> Result<Option<&'m Scan>, (u32, u64)> {
+    async fn run<'m>(
+        &self,
+        port: &impl RebuildPort,
+        method: &'m Method,
+    ) -> Result<Option<&'m Scan>, (u32, u64)> {
         for keys in &self.queries {
             for scan in &method.scans {
                 let question = Question::Scan {
@@ -143,9 +147,9 @@ impl<'a> Search<'a> {
                     ends: self.ends.clone(),
                     keys: *keys,
                 };
-                let begun_ms = site.now().boot_ms;
-                let found = site.ask(method, &self.pair.server.uuid, question, self.effort).await;
-                if !found.map_err(|code| (code, site.now().boot_ms - begun_ms))?.is_empty() {
+                let begun_ms = port.now().boot_ms;
+                let found = port.ask(method, &self.pair.server.uuid, question, self.effort).await;
+                if !found.map_err(|code| (code, port.now().boot_ms - begun_ms))?.is_empty() {
                     return Ok(Some(scan));
                 }
             }

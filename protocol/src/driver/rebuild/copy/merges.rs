@@ -2,9 +2,9 @@
 //! them merge.
 
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::site::Site;
+use crate::driver::rebuild::port::RebuildPort;
 use crate::driver::rebuild::{Run, Step, settings};
-use crate::observation::rebuild::{Look, Table};
+use crate::observation::rebuild::{Table, TableSnapshot};
 use crate::record::rebuild::{Group, Stage};
 use crate::sql::marks::Mark;
 use crate::types::code::ErrorCode;
@@ -31,8 +31,12 @@ struct Rest {
 
 impl Merges {
     /// True if it had to set the mark. It waits while the copy rests.
-    pub(super) async fn hold<S: Site>(&mut self, run: &mut Run<'_, S>, look: &Look) -> Step<bool> {
-        let pairs = Pair::all(&run.record.names, look)?;
+    pub(super) async fn hold(
+        &mut self,
+        run: &mut Run<'_, impl RebuildPort>,
+        snapshot: &TableSnapshot,
+    ) -> Step<bool> {
+        let pairs = Pair::all(&run.record.names, snapshot)?;
         let is_proved = |pair: &Pair<'_>| {
             let has_only_proved =
                 |it: &Group| it.tables == pair.group() && it.unproved(pair.tables.new).is_empty();
@@ -42,7 +46,7 @@ impl Merges {
             run.record.stage != Stage::Paused && Pair::first_of_groups(&pairs).iter().all(is_proved);
         let pile = pairs.iter().map(|pair| pile(pair.tables.new)).max().unwrap_or(0);
         let candidates = Vec::from_iter(pairs.iter().map(Pair::candidate));
-        if !(may_rest && self.needs_rest(pile, run.site.now().boot_ms)) {
+        if !(may_rest && self.needs_rest(pile, run.port.now().boot_ms)) {
             return settings::mark(run, Mark::Hold, candidates).await;
         }
         settings::unmark(run, Mark::Hold, candidates).await?;

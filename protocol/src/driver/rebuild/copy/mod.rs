@@ -8,12 +8,12 @@ mod merges;
 mod numbering;
 mod open;
 mod pace;
-mod snapshot;
+mod start;
 mod transfer;
 mod zones;
 
 use super::pair::Pair;
-use super::site::Site;
+use super::port::RebuildPort;
 use super::{Run, Step, sources};
 use crate::observation::rebuild::Ends;
 use crate::rebuild::chunk::{Chunk, Size, border_below, left};
@@ -27,7 +27,7 @@ use history::Comparison;
 use merges::Merges;
 use numbering::Numbering;
 use pace::Pace;
-use snapshot::Snapshot;
+use start::RoundStart;
 
 /// What the copy keeps between rounds. None of it is needed to trust a row.
 #[derive(Debug, Clone, Default)]
@@ -55,22 +55,26 @@ pub(super) enum Round {
 
 impl Copier {
     /// Copies and proves one chunk in each group, and in a backfill one for each view.
-    pub(super) async fn round<S: Site>(&mut self, run: &mut Run<'_, S>, method: &Method) -> Step<Round> {
-        let look = sources::look(run.site, &run.record).await?;
-        let pairs = Pair::copiers(&run.record, &look)?;
+    pub(super) async fn round(
+        &mut self,
+        run: &mut Run<'_, impl RebuildPort>,
+        method: &Method,
+    ) -> Step<Round> {
+        let snapshot = sources::snapshot(run.port, &run.record).await?;
+        let pairs = Pair::copiers(&run.record, &snapshot)?;
         self.record_progress(run, &pairs);
-        open::wait_for_unanswered(&mut run.record, &look)?;
-        if self.numbering.prepare(run, method, &look, &mut self.cleaner).await?
-            || self.merges.hold(run, &look).await?
+        open::wait_for_unanswered(&mut run.record, &snapshot)?;
+        if self.numbering.prepare(run, method, &snapshot, &mut self.cleaner).await?
+            || self.merges.hold(run, &snapshot).await?
         {
             return Ok(Round::Behind);
         }
-        let snapshot = Snapshot::after(run, &look).await?;
-        let pairs = Pair::copiers(&run.record, &snapshot.look)?;
-        if self.cleaner.delete_unproved(run, method, &snapshot, &mut self.pace, &mut self.tails).await? {
+        let start = RoundStart::after(run, &snapshot).await?;
+        let pairs = Pair::copiers(&run.record, &start.snapshot)?;
+        if self.cleaner.delete_unproved(run, method, &start, &mut self.pace, &mut self.tails).await? {
             return Ok(Round::Behind);
         }
-        let goals = self.goals(run, method, &pairs, &snapshot.committed);
+        let goals = self.goals(run, method, &pairs, &start.committed);
         let mut round = Round::CaughtUp;
         for method in method.each() {
             let mut sliced = run.record.groups.iter().filter_map(|group| group.sliced.as_ref());
@@ -82,7 +86,7 @@ impl Copier {
             goals.iter_mut().for_each(|goal| goal.retain(|id, _| method.copies(id)));
             let scanned = keys::scan(run, method, &pairs, &goals, &mut self.pace).await?;
             let chunks = self.next_chunks(run, method, &pairs, &scanned);
-            transfer::copy_and_prove(run, method, &snapshot, chunks, &mut self.pace).await?;
+            transfer::copy_and_prove(run, method, &start, chunks, &mut self.pace).await?;
             self.record_progress(run, &pairs);
             if self.next_chunks(run, method, &pairs, &goals).iter().any(Option::is_some) {
                 return Ok(Round::Behind);
@@ -92,9 +96,9 @@ impl Copier {
     }
 
     /// Y-13. `pairs` have the target's own parts.
-    pub(super) async fn compare_history<S: Site>(
+    pub(super) async fn compare_history(
         &mut self,
-        run: &Run<'_, S>,
+        run: &Run<'_, impl RebuildPort>,
         method: &Method,
         pairs: &[Pair<'_>],
         ends: Vec<Ends>,
@@ -113,9 +117,9 @@ impl Copier {
     }
 
     /// Whether every row of the paused target is copied and proved, and neither table has changed since.
-    pub(super) async fn is_complete<S: Site>(
+    pub(super) async fn is_complete(
         &mut self,
-        run: &Run<'_, S>,
+        run: &Run<'_, impl RebuildPort>,
         method: &Method,
         pairs: &[Pair<'_>],
     ) -> Step<bool> {
@@ -138,10 +142,10 @@ impl Copier {
         Ok(self.cleaner.miscounted.is_empty())
     }
 
-    fn record_progress<S: Site>(&mut self, run: &mut Run<'_, S>, pairs: &[Pair<'_>]) {
+    fn record_progress(&mut self, run: &mut Run<'_, impl RebuildPort>, pairs: &[Pair<'_>]) {
         self.tails.resize_with(pairs.len(), Tails::default);
         for (tails, pair) in self.tails.iter_mut().zip(pairs) {
-            tails.watch(pair.tables.old, run.site.now().boot_ms);
+            tails.watch(pair.tables.old, run.port.now().boot_ms);
         }
         let left = Vec::from_iter(
             run.record.groups.iter().zip(pairs).map(|(group, pair)| left(group, pair.tables.old)),
@@ -155,9 +159,9 @@ impl Copier {
     }
 
     /// How far each group's partitions can be copied now.
-    fn goals<S: Site>(
+    fn goals(
         &mut self,
-        run: &Run<'_, S>,
+        run: &Run<'_, impl RebuildPort>,
         method: &Method,
         pairs: &[Pair<'_>],
         committed: &[Ends],
@@ -183,9 +187,9 @@ impl Copier {
         goals
     }
 
-    fn next_chunks<S: Site>(
+    fn next_chunks(
         &self,
-        run: &Run<'_, S>,
+        run: &Run<'_, impl RebuildPort>,
         method: &Method,
         pairs: &[Pair<'_>],
         goals: &[Ends],

@@ -2,10 +2,10 @@
 
 use super::cleanup::{Cleaner, Setback};
 use crate::driver::rebuild::pair::{Pair, sync};
-use crate::driver::rebuild::query_log::{self, HiddenChanges};
-use crate::driver::rebuild::site::{Background, Site, Writes};
-use crate::driver::rebuild::{Run, Step, settings};
-use crate::observation::rebuild::{Look, Table};
+use crate::driver::rebuild::port::{Background, RebuildPort, Writes};
+use crate::driver::rebuild::query_log::HiddenChanges;
+use crate::driver::rebuild::{Run, Step, query_log, settings};
+use crate::observation::rebuild::{Table, TableSnapshot};
 use crate::rebuild::changes::void_all;
 use crate::rebuild::method::{Method, Unit};
 use crate::sql::marks::Mark;
@@ -19,15 +19,15 @@ pub(super) struct Numbering {
 }
 
 impl Numbering {
-    /// True if the copy needs a new look before it can rely on block numbers.
-    pub(super) async fn prepare<S: Site>(
+    /// True if the copy needs a new snapshot before it can rely on block numbers.
+    pub(super) async fn prepare(
         &mut self,
-        run: &mut Run<'_, S>,
+        run: &mut Run<'_, impl RebuildPort>,
         method: &Method,
-        look: &Look,
+        snapshot: &TableSnapshot,
         cleaner: &mut Cleaner,
     ) -> Step<bool> {
-        let pairs = Pair::all(&run.record.names, look)?;
+        let pairs = Pair::all(&run.record.names, snapshot)?;
         let sources = Vec::from_iter(pairs.iter().flat_map(|pair| pair.sources(&run.record)));
         // Otherwise the row counts show wrong numbers, or the copy reads whole parts.
         let is_trusted = method.counted.is_none() && method.each().any(|it| it.unit == Unit::Block);
@@ -60,13 +60,13 @@ impl Numbering {
         }
         if self.early_merges.is_none() && run.record.corrections > 0 {
             // What the logs show by now cannot have harmed a copy that is yet to begin.
-            query_log::flush(run.site).await?;
-            HiddenChanges::read(run.site, &run.record).await?.mark_as_followed(&mut run.record);
+            query_log::flush(run.port).await?;
+            HiddenChanges::read(run.port, &run.record).await?.mark_as_followed(&mut run.record);
         }
         // A replica may fetch the result of a merge that is not in its queue yet.
         let merging = pairs[0].sources(&run.record).iter().map(|(_, table)| table.name.clone()).collect();
-        sync(run.site, sources).await?;
-        let running = run.site.background_writes(&Background { merging, ..Background::default() }).await?;
+        sync(run.port, sources).await?;
+        let running = run.port.background_writes(&Background { merging, ..Background::default() }).await?;
         let early = self.early_merges.get_or_insert_with(|| running.clone());
         early.retain(|it| running.contains(it));
         early.first().map_or(Ok(true), |(_, merge)| {

@@ -1,11 +1,11 @@
 //! Y-2: the record has each statement that changes the candidate, from before it is sent until it cannot run any more.
 
-use super::snapshot::Snapshot;
+use super::start::RoundStart;
 use crate::authority::local::LocalOutcome;
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::site::{Change, Site, Statement};
+use crate::driver::rebuild::port::{Change, RebuildPort, Statement};
 use crate::driver::rebuild::{Run, Step};
-use crate::observation::rebuild::{Look, Server};
+use crate::observation::rebuild::{Server, TableSnapshot};
 use crate::rebuild::method::Method;
 use crate::record::rebuild::{Group, Open, Rebuild};
 use crate::types::code::ErrorCode;
@@ -18,14 +18,14 @@ use crate::types::rule::Rule;
 const MAY_STILL_ARRIVE: [u32; 2] = [216, 319];
 
 /// Records a change for each of these groups, and gives the statements to send.
-pub(super) async fn record<S: Site>(
-    run: &mut Run<'_, S>,
+pub(super) async fn record(
+    run: &mut Run<'_, impl RebuildPort>,
     method: &Method,
-    snapshot: &Snapshot,
+    start: &RoundStart,
     changes: Vec<(usize, Change)>,
 ) -> Step<Vec<(ServerUuid, String, Statement)>> {
-    let pairs = Pair::copiers(&run.record, &snapshot.look)?;
-    let ahead_ms = run.site.now().boot_ms - snapshot.taken_ms + DISPATCH_PERMIT_MS_MAX;
+    let pairs = Pair::copiers(&run.record, &start.snapshot)?;
+    let ahead_ms = run.port.now().boot_ms - start.taken_ms + DISPATCH_PERMIT_MS_MAX;
     let mut statements = Vec::new();
     for (at, change) in changes {
         let server = pairs[at].server.uuid.clone();
@@ -53,14 +53,14 @@ pub(super) fn answered(group: &mut Group, method: &Method, outcome: LocalOutcome
 }
 
 /// What such a statement has done need not be known: its rows are unproved, and a DELETE is repeated while its rows are there.
-pub(super) fn wait_for_unanswered(record: &mut Rebuild, look: &Look) -> Result<(), Finding> {
+pub(super) fn wait_for_unanswered(record: &mut Rebuild, snapshot: &TableSnapshot) -> Result<(), Finding> {
     for group in &mut record.groups {
         let Some(open) = &group.open else { continue };
         let may_run = |it: &&Server| {
             (it.uuid == open.server && it.now_seconds <= open.until_seconds)
                 || it.running.contains_key(&open.query_id)
         };
-        if let Some(server) = look.servers.iter().find(may_run) {
+        if let Some(server) = snapshot.servers.iter().find(may_run) {
             let message = format!("waiting for the end of query {} on {}", open.query_id, server.label);
             return Err(Rule::Y2.waits(ErrorCode::CandidateNotConverged, message));
         }

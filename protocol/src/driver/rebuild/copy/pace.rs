@@ -1,7 +1,7 @@
 //! Y-2: how much a statement may do and when the next may begin, as the spec and the last failures say.
 
 use crate::driver::rebuild::failure::{SEE_THE_LOG, retried};
-use crate::driver::rebuild::site::Effort;
+use crate::driver::rebuild::port::Effort;
 use crate::observation::rebuild::Server;
 use crate::rebuild::chunk::{Limit, Size, scaled};
 use crate::rebuild::method::Method;

@@ -2,12 +2,11 @@
 //! In a rebalance, the chunks of all groups are proved together.
 
 use super::pace::Pace;
-use super::snapshot::Snapshot;
+use super::start::RoundStart;
 use super::{open, zones};
 use crate::driver::rebuild::failure::{is_about_a_row, misfit, result_of};
 use crate::driver::rebuild::pair::{Pair, sync};
-use crate::driver::rebuild::site::{Change, Effort, Question, Site, Tally};
-use crate::driver::rebuild::together::{join, join_all};
+use crate::driver::rebuild::port::{Change, Effort, Question, RebuildPort, Tally};
 use crate::driver::rebuild::{Run, Step, Stop, sources};
 use crate::observation::rebuild::{Both, Table};
 use crate::rebuild::changes::{is_candidate_intact, set_checkpoint};
@@ -16,6 +15,7 @@ use crate::rebuild::method::Method;
 use crate::record::rebuild::Group;
 use crate::types::code::ErrorCode;
 use crate::types::rule::Rule;
+use futures_util::future::{join, join_all};
 use std::ops::Range;
 
 /// Of chunks in a row. A difference counts for half of this, or for 1 if the target's parts changed between its two reads.
@@ -49,15 +49,15 @@ impl Transfer<'_> {
 }
 
 /// A chunk that is not proved stays out of the record, so the next round deletes it.
-pub(super) async fn copy_and_prove<S: Site>(
-    run: &mut Run<'_, S>,
+pub(super) async fn copy_and_prove(
+    run: &mut Run<'_, impl RebuildPort>,
     method: &Method,
-    snapshot: &Snapshot,
+    start: &RoundStart,
     chunks: Vec<Option<Chunk>>,
     pace: &mut Pace,
 ) -> Step<()> {
-    let site = run.site;
-    let before = Pair::copiers(&run.record, &snapshot.look)?;
+    let port = run.port;
+    let before = Pair::copiers(&run.record, &start.snapshot)?;
     let each = before.iter().copied().zip(chunks).enumerate();
     let transfers = Vec::from_iter(each.filter_map(|(group, (pair, chunk))| {
         let chunk = chunk?;
@@ -71,38 +71,37 @@ pub(super) async fn copy_and_prove<S: Site>(
         return Ok(());
     }
     for Transfer { pair, chunk, effort, .. } in &transfers {
-        let begun_ms = site.now().boot_ms;
-        match zones::objection(site, method, pair, chunk, *effort).await {
+        let begun_ms = port.now().boot_ms;
+        match zones::objection(port, method, pair, chunk, *effort).await {
             Ok(None) => {}
             Ok(Some(why)) => return Err(why.into()),
             Err(code) if is_about_a_row(code) => {
-                return Err(Stop::Fail(misfit(site, method, pair.server, chunk, code).await));
+                return Err(Stop::Fail(misfit(port, method, pair.server, chunk, code).await));
             }
             Err(code) => {
-                return Err(pace.failed("the copy", pair.server, code, site.now().boot_ms - begun_ms).into());
+                return Err(pace.failed("the copy", pair.server, code, port.now().boot_ms - begun_ms).into());
             }
         }
     }
-    let begun_ms = site.now().boot_ms;
-    let read = copy(run, method, snapshot, &transfers).await?;
-    let copy_ms = site.now().boot_ms - begun_ms;
+    let begun_ms = port.now().boot_ms;
+    let read = copy(run, method, start, &transfers).await?;
+    let copy_ms = port.now().boot_ms - begun_ms;
 
     let mut batches = run.record.all_linked();
     batches.retain(|linked| transfers.iter().any(|it| linked.contains(&it.group)));
     if method.sharding.is_some() {
         // Another replica may have got the rows.
-        sync(site, before.iter().map(Pair::candidate).collect()).await?;
+        sync(port, before.iter().map(Pair::candidate).collect()).await?;
     }
-    let look = sources::look(site, &run.record).await?;
-    let after = Pair::copiers(&run.record, &look)?;
+    let snapshot = sources::snapshot(port, &run.record).await?;
+    let after = Pair::copiers(&run.record, &snapshot)?;
     let effort = pace.effort(run.throttle());
     let new_parts = |at: usize| {
         let question = Question::Landed(run.record.groups[at].unproved(after[at].tables.new));
-        site.ask(method, &after[at].server.uuid, question, effort)
+        port.ask(method, &after[at].server.uuid, question, effort)
     };
-    let landed =
-        join_all(batches.iter().map(|it| join_all(it.clone().map(new_parts).collect())).collect()).await;
-    let proof_ms = site.now().boot_ms - begun_ms - copy_ms;
+    let landed = join_all(batches.iter().map(|it| join_all(it.clone().map(new_parts)))).await;
+    let proof_ms = port.now().boot_ms - begun_ms - copy_ms;
 
     let mut bytes = 0;
     let lost_slices = pace.lost_slices;
@@ -116,7 +115,7 @@ pub(super) async fn copy_and_prove<S: Site>(
                 _ if !linked.contains(group) => continue,
                 Ok(read) => read,
                 Err(code) if is_about_a_row(*code) => {
-                    return Err(Stop::Fail(misfit(site, method, pair.server, chunk, *code).await));
+                    return Err(Stop::Fail(misfit(port, method, pair.server, chunk, *code).await));
                 }
                 Err(code) => return Err(pace.failed("the copy", pair.server, *code, copy_ms).into()),
             };
@@ -158,27 +157,26 @@ pub(super) async fn copy_and_prove<S: Site>(
     if pace.mismatches == mismatches {
         pace.mismatches = 0;
     }
-    pace.copied(bytes, begun_ms, site.now().boot_ms);
+    pace.copied(bytes, begun_ms, port.now().boot_ms);
     Ok(())
 }
 
 /// Gives the checksum of each chunk in the target, or an error code.
-async fn copy<S: Site>(
-    run: &mut Run<'_, S>,
+async fn copy(
+    run: &mut Run<'_, impl RebuildPort>,
     method: &Method,
-    snapshot: &Snapshot,
+    start: &RoundStart,
     transfers: &[Transfer<'_>],
 ) -> Step<Vec<Result<Vec<Tally>, u32>>> {
     let copies = transfers
         .iter()
         .map(|it| (it.group, Change::Copy { chunk: it.chunk.clone(), effort: it.effort }))
         .collect();
-    let statements = open::record(run, method, snapshot, copies).await?;
+    let statements = open::record(run, method, start, copies).await?;
     // A merge can remove rows. Two queries that start together nearly always read the same parts.
     let checksums = transfers
         .iter()
-        .map(|it| run.site.ask(method, &it.pair.server.uuid, Question::Source(it.chunk.clone()), it.effort))
-        .collect();
+        .map(|it| run.port.ask(method, &it.pair.server.uuid, Question::Source(it.chunk.clone()), it.effort));
     let (outcomes, checksums) = join(run.journal.send(statements), join_all(checksums)).await;
     let mut results = Vec::new();
     for ((transfer, outcome), checksum) in transfers.iter().zip(outcomes?).zip(checksums) {

@@ -1,19 +1,19 @@
 //! Y-12: a view runs in the time zone of each insert. A stored row does not show that zone, so the result must not depend on it.
 
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::site::{Effort, Question, Site};
-use crate::driver::rebuild::together::join_all;
+use crate::driver::rebuild::port::{Effort, Question, RebuildPort};
 use crate::rebuild::backfill::refused;
 use crate::rebuild::chunk::Chunk;
 use crate::rebuild::method::Method;
 use crate::types::finding::Finding;
+use futures_util::future::join_all;
 
 /// A merge between two queries can change the order in which an aggregate gets its rows, but not several times in a row.
 const TRIES: u32 = 3;
 
 /// Why the view would not give this chunk the same result in every zone of its writers.
 pub(super) async fn objection(
-    site: &impl Site,
+    port: &impl RebuildPort,
     method: &Method,
     pair: &Pair<'_>,
     chunk: &Chunk,
@@ -22,14 +22,14 @@ pub(super) async fn objection(
     let Some(feed) = &method.feed else { return Ok(None) };
     for _ in 0..TRIES {
         let checksums = feed.zones.iter().map(|zone| {
-            site.ask(
+            port.ask(
                 method,
                 &pair.server.uuid,
                 Question::InZone { chunk: chunk.clone(), zone: zone.clone() },
                 effort,
             )
         });
-        let checksums = join_all(checksums.collect()).await.into_iter().collect::<Result<Vec<_>, _>>()?;
+        let checksums = join_all(checksums).await.into_iter().collect::<Result<Vec<_>, _>>()?;
         if checksums.iter().all(|it| *it == checksums[0]) {
             return Ok(None);
         }

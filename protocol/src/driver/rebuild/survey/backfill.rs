@@ -6,9 +6,8 @@ use crate::driver::rebuild::Request;
 use crate::driver::rebuild::determinism::{NOT_DETERMINISTIC, try_function};
 use crate::driver::rebuild::failure::{is_transient, refused as failed};
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::site::{Description, Effort, Keys, Question, Site};
-use crate::observation::rebuild::{Look, LookAsk, Server, Table};
-use crate::observation::unread::read_failures;
+use crate::driver::rebuild::port::{Description, Effort, Keys, Question, RebuildPort};
+use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::Risk;
 use crate::rebuild::backfill::{Backfill, View, check_text, query, refused};
 use crate::rebuild::changes::Partitions;
@@ -70,7 +69,7 @@ pub(super) fn routes(
 
 /// Adds the views to the method.
 pub(super) async fn extend(
-    site: &impl Site,
+    port: &impl RebuildPort,
     request: &Request,
     routes: &[Route],
     pairs: &[Pair<'_>],
@@ -83,7 +82,7 @@ pub(super) async fn extend(
         let (text, source) = everywhere(route, pairs)?;
         check_text(route, text, &method.mapping.old.name)?;
         let output =
-            site.output(&server.uuid, text).await.map_err(|code| unusable(&route.view, server, code))?;
+            port.output(&server.uuid, text).await.map_err(|code| unusable(&route.view, server, code))?;
         views.push(View { route, text, source, structure, output });
     }
     let backfill = Backfill {
@@ -96,18 +95,17 @@ pub(super) async fn extend(
 
 /// The other tables that the views read, also through a plain view or a Distributed table.
 pub(super) async fn lookups(
-    site: &impl Site,
+    port: &impl RebuildPort,
     names: &Names,
     routes: &[Route],
-    look: &Look,
+    snapshot: &TableSnapshot,
 ) -> Result<Vec<TableName>, Finding> {
-    let tables = |look: &Look, names: &[TableName]| {
-        let all = look.servers.iter().flat_map(|server| &server.tables);
-        Vec::from_iter(all.filter(|it| names.contains(&it.name)).cloned())
+    let tables = |snapshot: &TableSnapshot, names: &[TableName]| {
+        Vec::from_iter(snapshot.among(names).into_iter().map(|(_, table)| table.clone()))
     };
-    let mut readers = tables(look, &Vec::from_iter(routes.iter().map(|it| it.view.clone())));
+    let mut readers = tables(snapshot, &Vec::from_iter(routes.iter().map(|it| it.view.clone())));
     let mut seen = BTreeSet::from_iter(routes.iter().flat_map(|it| [it.view.clone(), it.source.clone()]));
-    seen.insert(LookAsk::of(names).target);
+    seen.insert(SnapshotRequest::of(names).target);
     let mut found = BTreeSet::new();
     loop {
         let named = readers.iter().flat_map(|it| query::tables(&it.create_query));
@@ -115,10 +113,9 @@ pub(super) async fn lookups(
         if others.is_empty() {
             return Ok(found.into_iter().collect());
         }
-        let ask = LookAsk { others, parts_of: Vec::new(), ..LookAsk::of(names) };
-        let look = site.look(&ask).await;
-        read_failures(&look.failures).map_or(Ok(()), Err)?;
-        readers = tables(&look, &ask.others);
+        let ask = SnapshotRequest::without_parts(names, others);
+        let snapshot = port.snapshot(&ask).await.whole()?;
+        readers = tables(&snapshot, &ask.others);
         found.extend(readers.iter().map(|it| it.name.clone()));
         readers.retain(|it| !it.engine.ends_with("MergeTree"));
     }
@@ -126,13 +123,13 @@ pub(super) async fn lookups(
 
 /// A view runs in the time zone of each insert, and the backfill in that of the `rebuildUser`.
 pub(super) async fn note_zones(
-    site: &impl Site,
+    port: &impl RebuildPort,
     server: &Server,
     inlets: &Inlets,
     writers: &[(Writer, String)],
     method: &mut Method,
 ) -> Result<(), Finding> {
-    let own = site.ask(method, &server.uuid, Question::OwnZone, Effort::default()).await;
+    let own = port.ask(method, &server.uuid, Question::OwnZone, Effort::default()).await;
     let own = own.map_err(|code| failed("a query", &server.label, code))?;
     for feed in method.views.iter_mut().filter_map(|it| it.feed.as_mut()) {
         let fires_it = |writer: &Writer| {
@@ -159,10 +156,10 @@ pub(super) fn uncompared(method: &Method) -> Option<String> {
 /// Y-13: a source must not have lost rows that such a column may have counted. If the table also has a sum, this only holds back the
 /// pause, because the comparison can then name the partitions to keep.
 pub(super) async fn check_losses(
-    site: &impl Site,
+    port: &impl RebuildPort,
     request: &Request,
     method: &Method,
-    ask: &LookAsk,
+    ask: &SnapshotRequest,
     copiers: &[Pair<'_>],
 ) -> Result<Option<Finding>, Finding> {
     let Some(history) = method.history.as_ref().filter(|_| request.guards_history()) else { return Ok(None) };
@@ -175,11 +172,10 @@ pub(super) async fn check_losses(
         for (own, feed) in method.views.iter().filter_map(|it| Some((it, it.feed.as_ref()?))) {
             let name = &own.mapping.old.name;
             let Some(source) = server.named(name) else { continue };
-            let past = site.past(&server.uuid, &feed.view, source, tables.old).await?;
+            let past = port.past(&server.uuid, &feed.view, source, tables.old).await?;
             // A partition that Keeper has listed has a part on some replica by now.
-            let look = site.look(ask).await;
-            read_failures(&look.failures).map_or(Ok(()), Err)?;
-            let replicas = look.servers.iter().filter_map(|it| {
+            let snapshot = port.snapshot(ask).await.whole()?;
+            let replicas = snapshot.servers.iter().filter_map(|it| {
                 it.named(name).filter(|table| it.group_of(table) == server.group_of(source))
             });
             let Some(sign) = past.sign(&Vec::from_iter(replicas), &feed.expiry, server.now_seconds) else {
@@ -246,11 +242,15 @@ pub(in crate::driver::rebuild) fn check_kept(kept: &Partitions, pairs: &[Pair<'_
 }
 
 /// Each view's query must run over a chunk, and give a row the same result at any time.
-pub(super) async fn try_views(site: &impl Site, method: &Method, server: &Server) -> Result<(), Finding> {
+pub(super) async fn try_views(
+    port: &impl RebuildPort,
+    method: &Method,
+    server: &Server,
+) -> Result<(), Finding> {
     for (own, feed) in method.views.iter().filter_map(|it| Some((it, it.feed.as_ref()?))) {
-        let ask = |question: Question| site.ask(own, &server.uuid, question, Effort::default());
+        let ask = |question: Question| port.ask(own, &server.uuid, question, Effort::default());
         for function in &feed.functions {
-            match try_function(site, own, &server.uuid, function).await {
+            match try_function(port, own, &server.uuid, function).await {
                 Err(NOT_DETERMINISTIC) => {
                     let why = format!(
                         "it or a default of the target calls {function}(), which gives old rows another value today; take that value from a column of the source"
@@ -269,12 +269,12 @@ pub(super) async fn try_views(site: &impl Site, method: &Method, server: &Server
 
 /// Y-13: over no rows, so that the backfill does not learn after its copy that this cannot run.
 pub(super) async fn try_comparison(
-    site: &impl Site,
+    port: &impl RebuildPort,
     method: &Method,
     server: &Server,
 ) -> Result<(), Finding> {
     let question = Question::Lost { ranges: Ranges::new(), keys: Keys::OfNewRows, now_seconds: 0 };
-    let Err(code) = site.ask(method, &server.uuid, question, Effort::default()).await else { return Ok(()) };
+    let Err(code) = port.ask(method, &server.uuid, question, Effort::default()).await else { return Ok(()) };
     if is_transient(code) {
         return Err(failed("a query", &server.label, code));
     }

@@ -8,10 +8,10 @@ pub(super) use backfill::check_kept;
 use super::determinism::{NOT_DETERMINISTIC, try_expression};
 use super::failure::{is_about_a_row, is_transient, misfit, refused};
 use super::pair::Pair;
-use super::site::{Background, Effort, Keys, Question, Site};
+use super::port::{Background, Effort, Keys, Question, RebuildPort};
 use super::{Request, View, query_log, sources};
 use crate::admission::activity::Inlets;
-use crate::observation::rebuild::{Ends, Look, LookAsk, Server, Table};
+use crate::observation::rebuild::{Ends, Server, SnapshotRequest, Table, TableSnapshot};
 use crate::observation::unread::read_failures;
 use crate::rebuild::Risk;
 use crate::rebuild::chunk::{Chunk, Ranges, Size};
@@ -41,7 +41,7 @@ pub(super) struct Survey {
     /// It stands against a pause, but not against the copy.
     pub(super) unpausable: Option<Finding>,
     /// With the feeding tables.
-    pub(super) look: Look,
+    pub(super) snapshot: TableSnapshot,
     /// The tables that hold back inserts on some server.
     pub(super) holding: BTreeSet<TableName>,
     pub(super) backfill: Option<Backfilling>,
@@ -63,20 +63,24 @@ impl Survey {
 }
 
 /// Fills in the sizes and the writers, also if it refuses.
-pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View) -> Result<Survey, Finding> {
-    let (names, activity) = (&request.names, site.activity().await);
+pub(super) async fn survey(
+    port: &impl RebuildPort,
+    request: &Request,
+    view: &mut View,
+) -> Result<Survey, Finding> {
+    let (names, activity) = (&request.names, port.activity().await);
     read_failures(&activity.failures).map_or(Ok(()), Err)?;
-    let inlets = Inlets::of(LookAsk::of(names).target, &activity.members);
+    let inlets = Inlets::of(SnapshotRequest::of(names).target, &activity.members);
     let routes =
         if request.backfill.is_some() { backfill::routes(request, &inlets, &activity)? } else { Vec::new() };
-    let ask = LookAsk { others: inlets.tables().cloned().collect(), ..sources::ask(names, &routes) };
-    let look = site.look(&ask).await;
-    let pairs = Pair::all(names, &look)?;
+    let ask = SnapshotRequest { others: inlets.tables().cloned().collect(), ..sources::ask(names, &routes) };
+    let snapshot = port.snapshot(&ask).await;
+    let pairs = Pair::all(names, &snapshot)?;
     let copiers = Pair::first_of_groups(&pairs);
     let first = copiers.first().ok_or_else(crate::driver::intent::invariant)?;
     let backfill = request.backfill.clone().map(|kept| Backfilling {
-        design: sources::design(&routes, &look),
-        source_uuids: (look.servers.iter().flat_map(|server| &server.tables))
+        design: sources::design(&routes, &snapshot),
+        source_uuids: (snapshot.servers.iter().flat_map(|server| &server.tables))
             .filter(|table| ask.sources.contains(&table.name))
             .map(|table| table.uuid.clone())
             .collect(),
@@ -93,9 +97,9 @@ pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View)
     view.bytes = size.bytes;
 
     let lookups =
-        backfill::lookups(site, names, backfill.as_ref().map_or(&[], |it| &it.routes), &look).await?;
+        backfill::lookups(port, names, backfill.as_ref().map_or(&[], |it| &it.routes), &snapshot).await?;
     let others = [&ask.sources, &lookups, request.rebalance.as_slice()].concat();
-    let mut described = site.describe(names, &others).await?;
+    let mut described = port.describe(names, &others).await?;
     let terms = Terms {
         dropped: &request.dropped_columns,
         expressions: &request.expressions,
@@ -104,9 +108,9 @@ pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View)
     };
     let method = Method::of(first.tables, &described.structures, terms);
 
-    let inflow = Inflow::new(inlets.clone(), &look, copiers.len() > 1);
-    query_log::flush(site).await?;
-    let zoned_writers = site.writers(&ask.others).await?;
+    let inflow = Inflow::new(inlets.clone(), &snapshot, copiers.len() > 1);
+    query_log::flush(port).await?;
+    let zoned_writers = port.writers(&ask.others).await?;
     let writers =
         zoned_writers.as_ref().map(|all| Vec::from_iter(all.iter().map(|(writer, _)| writer.clone())));
     let mapping = method.as_ref().ok().map(|it| &it.mapping);
@@ -120,8 +124,8 @@ pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View)
     let mut method = method?;
     let mut warnings = Vec::from_iter(described.storage.values().find_map(Storage::drop_warning));
     if let Some(Backfilling { routes, .. }) = &backfill {
-        backfill::extend(site, request, routes, &pairs, &described, &mut method).await?;
-        backfill::note_zones(site, first.server, &inlets, &zoned_writers.unwrap_or_default(), &mut method)
+        backfill::extend(port, request, routes, &pairs, &described, &mut method).await?;
+        backfill::note_zones(port, first.server, &inlets, &zoned_writers.unwrap_or_default(), &mut method)
             .await?;
         described.storage.values_mut().for_each(Storage::allow_for_growth);
         warnings.extend(backfill::uncompared(&method).filter(|_| request.guards_history()));
@@ -130,7 +134,7 @@ pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View)
     let mut rebalance = None;
     if let Some(distributed) = &request.rebalance {
         rebalance =
-            Some(rebalance::extend(site, request, distributed, &copiers, &mut described, &mut method).await?);
+            Some(rebalance::extend(port, request, distributed, &copiers, &mut described, &mut method).await?);
         warnings.extend(method.sharding.iter().flat_map(|it| rebalance::warnings(it, &inlets, &activity)));
     }
     method.adapt_to(&described.profiles, &described.deduplication_settings);
@@ -158,14 +162,14 @@ pub(super) async fn survey(site: &impl Site, request: &Request, view: &mut View)
     let replaces_all = request.guards_history() && backfill.as_ref().is_some_and(|it| it.kept.is_empty());
     let unpausable =
         unpausable.or(writers.filter(|_| replaces_all).and_then(|it| inflow.past_the_views(&it)));
-    let unpausable = unpausable.or(backfill::check_losses(site, request, &method, &ask, &copiers).await?);
+    let unpausable = unpausable.or(backfill::check_losses(port, request, &method, &ask, &copiers).await?);
     Ok(Survey {
         method,
         feeders,
         has_buffer: inflow.has_buffer(),
         consumers: inflow.consumers(),
         unpausable,
-        look,
+        snapshot,
         holding: activity.members.into_iter().flat_map(|it| it.holding).collect(),
         backfill,
         rebalance,
@@ -194,12 +198,12 @@ fn listed(what: &str, tables: &BTreeSet<TableName>) -> Option<String> {
 
 /// The survey before the start, when the candidate must be empty and the proof must be able to run.
 pub(super) async fn first_survey(
-    site: &impl Site,
+    port: &impl RebuildPort,
     request: &Request,
     view: &mut View,
 ) -> Result<Survey, Finding> {
-    let found = survey(site, request, view).await?;
-    let pairs = Pair::all(&request.names, &found.look)?;
+    let found = survey(port, request, view).await?;
+    let pairs = Pair::all(&request.names, &found.snapshot)?;
     view.rows_left = found.rows;
     view.bytes_left = view.bytes;
     if let Some((server, new)) = pairs.iter().map(Pair::candidate).find(|(_, new)| new.rows() > 0) {
@@ -223,17 +227,17 @@ pub(super) async fn first_survey(
         check_kept(kept, &pairs)?;
     }
     for Pair { server, .. } in &pairs {
-        backfill::try_views(site, &found.method, server).await?;
+        backfill::try_views(port, &found.method, server).await?;
         if request.guards_history() {
-            backfill::try_comparison(site, &found.method, server).await?;
+            backfill::try_comparison(port, &found.method, server).await?;
         }
         if let Some(distributed) = &request.rebalance {
-            rebalance::try_sharding(site, distributed, &found.method, server).await?;
+            rebalance::try_sharding(port, distributed, &found.method, server).await?;
         }
-        try_expressions(site, request, &found.method, server).await?;
+        try_expressions(port, request, &found.method, server).await?;
         let copies_the_target = request.backfill.as_ref().is_none_or(|kept| !kept.is_empty());
         for method in found.method.each().skip(usize::from(!copies_the_target)) {
-            try_queries(site, method, server).await?;
+            try_queries(port, method, server).await?;
         }
     }
     Ok(found)
@@ -241,15 +245,15 @@ pub(super) async fn first_survey(
 
 /// Y-1: `spec.columns`, and the defaults of new key columns, must give a row the same value each time.
 async fn try_expressions(
-    site: &impl Site,
+    port: &impl RebuildPort,
     request: &Request,
     method: &Method,
     server: &Server,
 ) -> Result<(), Finding> {
     for (column, expression) in &request.expressions {
-        let Err(code) = try_expression(site, method, &server.uuid, expression).await else { continue };
+        let Err(code) = try_expression(port, method, &server.uuid, expression).await else { continue };
         // The login or the profile may be at fault.
-        try_expression(site, method, &server.uuid, "1")
+        try_expression(port, method, &server.uuid, "1")
             .await
             .map_err(|code| refused("a query", &server.label, code))?;
         return Err(match code {
@@ -262,7 +266,7 @@ async fn try_expressions(
         });
     }
     for (column, default) in method.key_defaults() {
-        let Err(code) = try_expression(site, method, &server.uuid, &default).await else { continue };
+        let Err(code) = try_expression(port, method, &server.uuid, &default).await else { continue };
         let message = format!(
             "candidate: the default of key column {column} is not deterministic, so rows would merge by chance; give its value in spec.columns (--set {column}=…)"
         );
@@ -275,7 +279,7 @@ async fn try_expressions(
 }
 
 /// Runs the proof and the scans over no rows, so that a rebuild does not copy for a day to learn that they cannot run.
-async fn try_queries(site: &impl Site, method: &Method, server: &Server) -> Result<(), Finding> {
+async fn try_queries(port: &impl RebuildPort, method: &Method, server: &Server) -> Result<(), Finding> {
     let mut questions = vec![Question::Source(Chunk::default()), Question::Landed(Ranges::new())];
     if method.counted.is_some() {
         questions.push(Question::Miscounted { ranges: Ranges::new(), alive_at_seconds: 0 });
@@ -289,10 +293,10 @@ async fn try_queries(site: &impl Site, method: &Method, server: &Server) -> Resu
         });
     }
     for question in questions {
-        match site.ask(method, &server.uuid, question, Effort::default()).await {
+        match port.ask(method, &server.uuid, question, Effort::default()).await {
             Ok(_) => {}
             Err(code) if is_about_a_row(code) => {
-                return Err(misfit(site, method, server, &Chunk::default(), code).await);
+                return Err(misfit(port, method, server, &Chunk::default(), code).await);
             }
             Err(code) => return Err(refused("the comparison of the two tables", &server.label, code)),
         }

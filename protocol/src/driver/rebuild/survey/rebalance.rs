@@ -10,7 +10,7 @@ use crate::driver::rebuild::Request;
 use crate::driver::rebuild::determinism::{NOT_DETERMINISTIC, try_expression};
 use crate::driver::rebuild::failure::refused as failed;
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::site::{Description, Effort, Question, Site};
+use crate::driver::rebuild::port::{Description, Effort, Question, RebuildPort};
 use crate::observation::rebuild::Server;
 use crate::observation::unread::read_failures;
 use crate::rebuild::Risk;
@@ -26,7 +26,7 @@ const MIXED_READS: &str = "the shards switch at different moments, and a Distrib
 
 /// Adds the sharding to the method, and each server's share to the description.
 pub(super) async fn extend(
-    site: &impl Site,
+    port: &impl RebuildPort,
     request: &Request,
     distributed: &TableName,
     copiers: &[Pair<'_>],
@@ -36,14 +36,14 @@ pub(super) async fn extend(
     let names = &request.names;
     request.check_access("rebalance.distributed", distributed)?;
     // The publication's admission judges internal_replication.
-    let inventory = inventory(&names.cluster, true, &site.catalog().members(&admission_ask(names)).await)?;
+    let inventory = inventory(&names.cluster, true, &port.catalog().members(&admission_ask(names)).await)?;
     let ask = LayoutAsk {
         cluster: names.cluster.clone(),
         database: distributed.database.clone(),
         distributed: distributed.table.clone(),
         candidate: names.candidate.clone(),
     };
-    let layouts = site.catalog().layouts(&ask).await;
+    let layouts = port.catalog().layouts(&ask).await;
     read_failures(&layouts.failures).map_or(Ok(()), Err)?;
     let sharding = Sharding::of(distributed, &method.mapping.old.name, &inventory, &layouts)?;
     if let Some(why) = sharding.objection(method, &described.others.pop().unwrap_or_default(), copiers.len())
@@ -76,7 +76,7 @@ pub(super) fn warnings(sharding: &Sharding, inlets: &Inlets, activity: &Activity
 
 /// The key must be deterministic, and the `rebuildUser` must reach the other shards.
 pub(super) async fn try_sharding(
-    site: &impl Site,
+    port: &impl RebuildPort,
     distributed: &TableName,
     method: &Method,
     server: &Server,
@@ -89,7 +89,7 @@ pub(super) async fn try_sharding(
         _ => failed("a query over all shards", &server.label, code),
     };
     if let Some(key) = method.sharding.as_ref().and_then(|it| it.key.as_ref()) {
-        try_expression(site, method, &server.uuid, key).await.map_err(unusable)?;
+        try_expression(port, method, &server.uuid, key).await.map_err(unusable)?;
     }
-    site.ask(method, &server.uuid, Question::Shards, Effort::default()).await.map(drop).map_err(unusable)
+    port.ask(method, &server.uuid, Question::Shards, Effort::default()).await.map(drop).map_err(unusable)
 }

@@ -18,8 +18,9 @@ use publication_protocol::ports::{
 use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
-    Background, Both, Change, Column, Description, Effort, Logged, Look, LookAsk, Method, Mutation, Order,
-    Part, Past, Question, Server, Site, Statement, Structure, Table, Tally, View, Writer, Writes,
+    Background, Both, Change, Column, Description, Effort, Logged, Method, Mutation, Order, Part, Past,
+    Question, RebuildPort, Server, SnapshotRequest, Statement, Structure, Table, TableSnapshot, Tally, View,
+    Writer, Writes,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -176,7 +177,7 @@ impl Catalog for Ports {
         ActivityAnswer { members, failures }
     }
 
-    async fn look(&self, ask: &LookAsk) -> Look {
+    async fn snapshot(&self, ask: &SnapshotRequest) -> TableSnapshot {
         let ttl = if self.expiring { "TTL toDateTime(id) " } else { "" };
         let read = |world: &Inner, servers: &Servers, at: usize| {
             let is_asked =
@@ -201,7 +202,7 @@ impl Catalog for Ports {
             }
         };
         let (servers, failures) = self.on_each(read).await;
-        Look { servers, failures }
+        TableSnapshot { servers, failures }
     }
 
     async fn sync(&self, asks: &[SyncAsk]) -> Vec<LocalOutcome> {
@@ -220,7 +221,7 @@ impl Catalog for Ports {
     }
 }
 
-impl Site for Ports {
+impl RebuildPort for Ports {
     fn control(&self) -> &(impl ControlTable + Sync) {
         &self.worker
     }

@@ -4,7 +4,7 @@ use super::View;
 use crate::admission::activity::{ActivityAnswer, RunningQuery};
 use crate::authority::local::LocalOutcome;
 use crate::driver::ports::{Catalog, ControlTable, Environment};
-use crate::observation::rebuild::{Both, Ends, Look, LookAsk, Mutation, Table};
+use crate::observation::rebuild::{Both, Ends, Mutation, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::backfill::losses::Past;
 use crate::rebuild::chunk::{Chunk, Ranges};
 use crate::rebuild::identity::Scan;
@@ -24,11 +24,11 @@ pub const QUERY_PREFIX: &str = "chpub1-rebuild-";
 pub const MISFIT: u32 = 20_000;
 
 /// The servers, and the process around the rebuild.
-pub trait Site: Environment + Sync {
+pub trait RebuildPort: Environment + Sync {
     fn control(&self) -> &(impl ControlTable + Sync);
     fn catalog(&self) -> &(impl Catalog + Sync);
-    fn look(&self, ask: &LookAsk) -> impl Future<Output = Look> + Send {
-        self.catalog().look(ask)
+    fn snapshot(&self, ask: &SnapshotRequest) -> impl Future<Output = TableSnapshot> + Send {
+        self.catalog().snapshot(ask)
     }
     fn activity(&self) -> impl Future<Output = ActivityAnswer> + Send {
         self.catalog().activity()
