@@ -20,13 +20,14 @@ pub use crate::sql::data_type;
 pub use crate::sql::lexer::{from_first_bracket, has_name, outer_parts, split_arguments};
 pub use crate::strategy::planned::{Planned, Situation, statements};
 pub use crate::types::cause::FindingCause;
+pub use crate::types::server_error;
 pub use crate::verdict::follow::{Followed, MEMBERSHIP_KEY, is_behind};
 
 /// Y: rebuilding a live table.
 pub mod rebuild {
     pub use crate::driver::rebuild::port::{
-        Background, Change, Deletion, Description, Effort, Keys, Logged, MISFIT, Order, QUERY_PREFIX,
-        Question, RebuildPort, Statement, Tally, Writes,
+        Background, Change, Deletion, Description, Effort, Keys, Logged, Order, QUERY_PREFIX, Question,
+        RebuildPort, Statement, Tally, Writes,
     };
     pub use crate::driver::rebuild::{Memory, Readiness, Report, Request, View, Wish, pass, plan, turn_key};
     pub use crate::observation::rebuild::{

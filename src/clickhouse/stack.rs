@@ -9,10 +9,9 @@ use super::transport::Endpoint;
 use super::transport::connection::Connection;
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::ports::{ReadFailure, Silence};
+use publication_protocol::unstable::server_error::TOO_MANY_ROWS_OR_BYTES;
 use serde::de::DeserializeOwned;
 use std::collections::VecDeque;
-
-const TOO_MANY_ROWS_OR_BYTES: u32 = 396;
 
 rows! {
     /// [`sql::stacked`]

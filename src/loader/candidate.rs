@@ -8,6 +8,7 @@ use super::target::{Replica, columns, groups, replicas};
 use super::{Error, Query, Result, Route, Session, Target, Upload};
 use crate::clickhouse::engine::LOOSE_DIMENSIONS;
 use publication_protocol::quoting::{identifier, literal};
+use publication_protocol::unstable::server_error::{CANNOT_GET_CREATE_TABLE_QUERY, UNKNOWN_TABLE};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,7 +38,7 @@ const ON_HOLDERS: &[(&str, &str)] =
 const PARTITION_LIMIT: &str = "max_partitions_per_insert_block";
 /// A load balancer that chooses at random then misses one server about twice in a billion loads.
 const TRIES_PER_SERVER: usize = 20;
-const NO_TABLE: [i64; 2] = [60, 390];
+const NO_TABLE: [i64; 2] = [UNKNOWN_TABLE as i64, CANNOT_GET_CREATE_TABLE_QUERY as i64];
 /// Ends the name of the table that takes the rows first when the cluster has no `internal_replication`.
 const STAGING_SUFFIX: &str = "_rows";
 

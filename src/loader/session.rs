@@ -17,6 +17,7 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use publication_protocol::identity::{CANDIDATE_INFIX, PARTITION_INFIX};
 use publication_protocol::quoting::{identifier, literal};
+use publication_protocol::unstable::server_error::*;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -66,18 +67,23 @@ const AS_JSON: &[(&str, &str)] = &[
 const PLAIN_AGGREGATES: &[(&str, &str)] =
     &[("aggregate_functions_null_for_empty", "0"), ("empty_result_for_aggregation_by_empty_set", "0")];
 
-/// Errors of a server that is busy, away or without Keeper, or has not read the changed cluster definition yet.
-const PASSING: &[u32] =
-    &[32, 159, 202, 209, 210, 225, 236, 241, 242, 252, 279, 319, 341, 371, 394, 519, 529, 999];
-/// What such an error says if the statement itself is too large, so that a repeat would fail again.
+/// What a transient error says if the statement itself is too large, so that a repeat would fail again.
 const LASTING: &[&str] = &["Too many partitions", "Memory limit (for query)", "Query memory limit"];
 /// Errors about rights and limits, whose messages quote no row.
-const WITHOUT_VALUES: &[u32] = &[158, 159, 164, 202, 243, 252, 307, 452, 497, 516];
-const TOO_MANY_BYTES: u32 = 307;
+const WITHOUT_VALUES: &[u32] = &[
+    TOO_MANY_ROWS,
+    TIMEOUT_EXCEEDED,
+    READONLY,
+    TOO_MANY_SIMULTANEOUS_QUERIES,
+    NOT_ENOUGH_SPACE,
+    TOO_MANY_PARTS,
+    TOO_MANY_BYTES,
+    SETTING_CONSTRAINT_VIOLATION,
+    ACCESS_DENIED,
+    AUTHENTICATION_FAILED,
+];
 /// What precedes a column's name in the message about a value that cannot be converted.
 const CONVERTING: [&str; 2] = ["destination column ", "CAST(__table1."];
-const THROWN: u32 = 395;
-const UNKNOWN_TABLE: u32 = 60;
 /// Stands before and after a message that a load gives to `throwIf`.
 pub(super) const OWN_MESSAGE: &str = "<publish>";
 /// The error of a load that [`only_on`] stopped.
@@ -128,7 +134,7 @@ struct Exception {
 impl Exception {
     fn kind(&self) -> fn(String) -> Error {
         let lasts = LASTING.iter().any(|words| self.message.contains(words));
-        if PASSING.contains(&self.code) && !lasts { Error::Unavailable } else { Error::Refused }
+        if QueryError::Code(self.code).is_transient() && !lasts { Error::Unavailable } else { Error::Refused }
     }
 
     /// The symbol that ends a message, such as `(CANNOT_PARSE_TEXT)`.
@@ -222,10 +228,13 @@ impl Session {
             Ok(body) => self.exception(&body, http::StatusCode::OK)?,
             Err(exception) => exception,
         };
-        if exception.code == THROWN && exception.message.contains(&ELSEWHERE.to_uppercase()) {
+        if exception.code == FUNCTION_THROW_IF_VALUE_IS_NON_ZERO
+            && exception.message.contains(&ELSEWHERE.to_uppercase())
+        {
             return Err(Error::Elsewhere);
         }
-        let is_own = |own: &&str| exception.code == THROWN || misfit(own).is_some();
+        let is_own =
+            |own: &&str| exception.code == FUNCTION_THROW_IF_VALUE_IS_NON_ZERO || misfit(own).is_some();
         if let Some(own) = exception.message.split(OWN_MESSAGE).nth(1).filter(is_own) {
             return Err(Error::Refused(own.to_owned()));
         }

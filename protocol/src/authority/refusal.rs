@@ -7,7 +7,7 @@ use crate::types::code::ErrorCode::{self, AccessDenied, CapabilityMissing, Endpo
 use crate::types::finding::Finding;
 use crate::types::identity::{CorrelationToken, ServerUuid};
 use crate::types::rule::Rule;
-use crate::types::server_error::server_error;
+use crate::types::server_error::*;
 
 const GRANTS: &str = "Run the statements that `publication-operator grants` prints on that replica.";
 const PROFILE: &str = "Fix the settings profile of the operator's user on that replica: it needs readonly = 0, \
@@ -25,17 +25,18 @@ type Listed = (u32, ErrorCode, &'static str);
 
 /// Errors that an initiator raises only before it enqueues. The acceptance suite provokes each one on every server line.
 ///
-/// 201 must stay out: a quota on result size is checked after the statement has run. The same goes for 159, 241, 341 and 999.
+/// QUOTA_EXCEEDED must stay out: a quota on result size is checked after the statement has run. The same goes for TIMEOUT_EXCEEDED,
+/// MEMORY_LIMIT_EXCEEDED, UNFINISHED and KEEPER_EXCEPTION.
 const BEFORE_ENQUEUEING: [Listed; 9] = [
-    (62, CapabilityMissing, SERVER),  // SYNTAX_ERROR
-    (115, CapabilityMissing, SERVER), // UNKNOWN_SETTING
-    (164, AccessDenied, PROFILE),     // READONLY
-    (202, EndpointUnavailable, LOAD), // TOO_MANY_SIMULTANEOUS_QUERIES
-    (392, AccessDenied, PROFILE),     // QUERY_IS_PROHIBITED
-    (452, AccessDenied, PROFILE),     // SETTING_CONSTRAINT_VIOLATION
-    (497, AccessDenied, GRANTS),      // ACCESS_DENIED
-    (516, AccessDenied, PASSWORD),    // AUTHENTICATION_FAILED
-    (529, EndpointUnavailable, LAG),  // NOT_A_LEADER
+    (SYNTAX_ERROR, CapabilityMissing, SERVER),
+    (UNKNOWN_SETTING, CapabilityMissing, SERVER),
+    (READONLY, AccessDenied, PROFILE),
+    (TOO_MANY_SIMULTANEOUS_QUERIES, EndpointUnavailable, LOAD),
+    (QUERY_IS_PROHIBITED, AccessDenied, PROFILE),
+    (SETTING_CONSTRAINT_VIOLATION, AccessDenied, PROFILE),
+    (ACCESS_DENIED, AccessDenied, GRANTS),
+    (AUTHENTICATION_FAILED, AccessDenied, PASSWORD),
+    (NOT_A_LEADER, EndpointUnavailable, LAG),
 ];
 
 /// A complete error response to a distributed statement, with ClickHouse's code.

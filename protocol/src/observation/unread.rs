@@ -5,7 +5,7 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::remedies;
 use crate::types::rule::Rule;
-use crate::types::server_error::server_error;
+use crate::types::server_error::{ALL_CONNECTION_TRIES_FAILED, NETWORK_ERROR, SOCKET_TIMEOUT, server_error};
 use std::cmp::Reverse;
 
 /// All that failed, as one finding with the heaviest first; none = all answered.
@@ -167,8 +167,7 @@ fn silent(silence: Silence) -> String {
                 "the HTTP {status} response is not from ClickHouse; use the URL of its HTTP port, with no proxy in front"
             );
         }
-        // NETWORK_ERROR, SOCKET_TIMEOUT, ALL_CONNECTION_TRIES_FAILED.
-        Silence::Server(code @ (209 | 210 | 279)) => {
+        Silence::Server(code @ (SOCKET_TIMEOUT | NETWORK_ERROR | ALL_CONNECTION_TRIES_FAILED)) => {
             return format!(
                 "the server cannot reach another replica: {}; check the replicas and the network between them",
                 server_error(code)

@@ -9,5 +9,6 @@ pub mod limits;
 pub mod phase;
 pub(crate) mod remedies;
 pub mod rule;
-pub(crate) mod server_error;
+#[doc(hidden)]
+pub mod server_error;
 pub(crate) mod text;

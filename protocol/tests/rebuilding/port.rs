@@ -22,6 +22,7 @@ use publication_protocol::unstable::rebuild::{
     Question, RebuildPort, Server, SnapshotRequest, Statement, Structure, Table, TableSnapshot, Tally, View,
     Writer, Writes,
 };
+use publication_protocol::unstable::server_error::QueryError;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
@@ -230,7 +231,7 @@ impl RebuildPort for Ports {
         self
     }
 
-    async fn output(&self, _: &ServerUuid, query: &str) -> Result<Vec<Column>, u32> {
+    async fn output(&self, _: &ServerUuid, query: &str) -> Result<Vec<Column>, QueryError> {
         panic!("only a backfill describes {query}")
     }
 
@@ -314,17 +315,20 @@ impl RebuildPort for Ports {
         server: &ServerUuid,
         question: Question,
         _: Effort,
-    ) -> Result<Vec<Tally>, u32> {
+    ) -> Result<Vec<Tally>, QueryError> {
         self.on(server, |world, servers, at| servers.answer(world, at, method, &question))
             .await
-            .unwrap_or(Err(0))
+            .unwrap_or(Err(QueryError::NoAnswer))
     }
 
-    async fn count(&self, server: &ServerUuid, table: &TableName) -> Result<u64, u32> {
+    async fn count(&self, server: &ServerUuid, table: &TableName) -> Result<u64, QueryError> {
         let rows = self.on(server, |world, servers, at| {
-            servers.replica(world, at, &table.table).map(|it| it.ids(None).len() as u64).ok_or(60)
+            servers
+                .replica(world, at, &table.table)
+                .map(|it| it.ids(None).len() as u64)
+                .ok_or(QueryError::Code(60))
         });
-        rows.await.unwrap_or(Err(0))
+        rows.await.unwrap_or(Err(QueryError::NoAnswer))
     }
 
     async fn send(&self, orders: &[Order]) -> Vec<LocalOutcome> {

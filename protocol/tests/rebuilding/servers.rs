@@ -7,6 +7,7 @@ use publication_protocol::authority::local::LocalOutcome;
 use publication_protocol::unstable::rebuild::{
     Change, Deletion, Mark, Method, Order, Question, Statement, Tally,
 };
+use publication_protocol::unstable::server_error::QueryError;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
@@ -196,8 +197,8 @@ impl Servers {
         at: usize,
         method: &Method,
         question: &Question,
-    ) -> Result<Vec<Tally>, u32> {
-        let side = |name: &str| self.replica(world, at, name).ok_or(60_u32);
+    ) -> Result<Vec<Tally>, QueryError> {
+        let side = |name: &str| self.replica(world, at, name).ok_or(QueryError::Code(60));
         let (old, new) = (side(TARGET)?, side(&method.mapping.new.name.table)?);
         let checksum = |ids: Vec<u64>| {
             vec![Tally { partition: String::new(), rows: ids.len() as u64, hash: hash(&ids) }]
@@ -231,7 +232,7 @@ impl Servers {
                     .collect()
             }
             Question::Trial(_) => Vec::new(),
-            Question::Call(function) if function == "now" => return Err(704),
+            Question::Call(function) if function == "now" => return Err(QueryError::Code(704)),
             _ => {
                 panic!("two plain tables need no {question:?}")
             }

@@ -16,6 +16,7 @@ use publication_protocol::inventory::{Inventory, Member};
 use publication_protocol::ports::Environment;
 use publication_protocol::queue::{QueueDoubt, QueueView, Sought, view};
 use publication_protocol::record::RawRow;
+use publication_protocol::unstable::server_error::TIMEOUT_EXCEEDED;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,8 +30,6 @@ const MAP: &str = "self-test: KeeperMap";
 const EXCHANGE: &str = "self-test: EXCHANGE";
 const CLEAN_UP: &str = "self-test: clean-up";
 const KEY: &str = "selftest";
-/// No refusal: it has stopped waiting for the members, which go on.
-const TIMEOUT_EXCEEDED: u32 = 159;
 
 /// What it ran, and what came of it.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]

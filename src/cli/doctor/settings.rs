@@ -8,9 +8,7 @@ use crate::clickhouse::Connection;
 use crate::clickhouse::catalog::survey::Surveyor;
 use publication_protocol::code::ErrorCode;
 use publication_protocol::rule::Rule;
-
-/// `BAD_ARGUMENTS`: how KeeperMap refuses a CREATE on a server without the prefix.
-const DISABLED: i64 = 36;
+use publication_protocol::unstable::server_error::BAD_ARGUMENTS;
 
 const CHECK: &str = "server settings";
 
@@ -25,7 +23,8 @@ pub(super) fn internal_replication(object: &ExtendedCluster) -> Option<Note> {
 /// B-4. No system table shows the setting, so the evidence is the operator's last attempt to create the control table.
 pub(super) async fn keeper_map(connection: &Connection, seen: &Seen) -> Option<Note> {
     let last = seen.entries.iter().map(|row| &row.entry).max()?;
-    seen.entries.iter().find(|row| row.entry == *last && row.exception_code == Some(DISABLED))?;
+    // KeeperMap refuses a CREATE with this code on a server without the prefix.
+    seen.entries.iter().find(|row| row.entry == *last && row.exception_code == Some(BAD_ARGUMENTS.into()))?;
     let mut servers = connection.endpoints().iter().zip(&seen.probes);
     let (endpoint, _) =
         servers.find(|(_, probe)| probe.answer.as_ref().is_ok_and(|server| server.facades.is_empty()))?;

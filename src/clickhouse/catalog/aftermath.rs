@@ -14,13 +14,13 @@ use publication_protocol::preflight::ConfiguredDictionary;
 use publication_protocol::quoting::identifier;
 use publication_protocol::rule::Rule;
 use publication_protocol::sqltext::TableName;
+use publication_protocol::unstable::server_error::ACCESS_DENIED;
 use publication_protocol::unstable::{RetainedSize, RetainedSizes, readers_of};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// How long success waits for one dictionary.
 const RELOAD_WAIT: Duration = Duration::from_secs(60);
-const ACCESS_DENIED: u32 = 497;
 
 rows! {
     /// [`sql::loaded_dictionaries`]

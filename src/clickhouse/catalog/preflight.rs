@@ -22,15 +22,13 @@ use publication_protocol::preflight::{
 };
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::FILTERED_SYSTEM_TABLE;
+use publication_protocol::unstable::server_error::{TIMEOUT_EXCEEDED, TOO_MANY_SIMULTANEOUS_QUERIES};
 
 /// What reads take: the catalogs; beside that, some have a right of their own.
 pub(in crate::clickhouse) const SELECT_SYSTEM: &[Right] = &[Right::ReadSystem];
 pub(in crate::clickhouse) const SHOW_GRANTS: &[Right] = &[Right::ShowUsers, Right::ShowRoles];
 const SHOW_POLICIES: &[Right] = &[Right::ShowRowPolicies];
 const SHOW_DICTIONARIES: &[Right] = &[Right::ShowDictionaries];
-
-const TIMEOUT_EXCEEDED: u32 = 159;
-const TOO_MANY_SIMULTANEOUS_QUERIES: u32 = 202;
 
 /// ClickHouse's own default, for a server that does not show the setting.
 const DROP_BYTES_MAX_DEFAULT: u64 = 50_000_000_000;

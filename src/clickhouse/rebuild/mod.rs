@@ -30,6 +30,7 @@ use publication_protocol::unstable::rebuild::{
     Background, Both, Change, Column, Description, Effort, Logged, Method, Mutation, Order, Past,
     PastMutation, QUERY_PREFIX, Question, RebuildPort, Statement, Table, Tally, View, Writer, Writes,
 };
+use publication_protocol::unstable::server_error::*;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,9 +43,6 @@ const LONG: Duration = Duration::from_secs(7 * 86_400);
 const ALTER_WAIT: Duration = Duration::from_secs(10);
 /// The server itself gives up after this time.
 const FLUSH_WAIT: Duration = Duration::from_secs(180);
-
-const BAD_ARGUMENTS: u32 = 36;
-const SYNTAX_ERROR: u32 = 62;
 
 /// The servers of one pass.
 pub(crate) struct Servers<'a> {
@@ -259,14 +257,14 @@ impl RebuildPort for Servers<'_> {
         &self.catalog
     }
 
-    async fn output(&self, server: &ServerUuid, query: &str) -> Result<Vec<Column>, u32> {
-        let endpoint = self.connection.endpoint_of(server).await.ok_or(0_u32)?;
-        let user = self.user.as_ref().ok_or(code(ReadFailure::Credentials))?;
+    async fn output(&self, server: &ServerUuid, query: &str) -> Result<Vec<Column>, QueryError> {
+        let endpoint = self.connection.endpoint_of(server).await.ok_or(QueryError::NoAnswer)?;
+        let user = self.user.as_ref().ok_or(query_error(ReadFailure::Credentials))?;
         let limits = QueryLimits { time: LONG, memory_bytes: self.memory_bytes };
         let rows = user
             .read_long(endpoint, &sql::output(query), limits, pinned::describing())
             .await
-            .map_err(code)?;
+            .map_err(query_error)?;
         Ok(rows
             .into_iter()
             .map(|OutputRow { name, data_type }| Column { name, data_type, ..Column::default() })
@@ -428,8 +426,8 @@ impl RebuildPort for Servers<'_> {
         server: &ServerUuid,
         question: Question,
         effort: Effort,
-    ) -> Result<Vec<Tally>, u32> {
-        let endpoint = self.connection.endpoint_of(server).await.ok_or(0_u32)?;
+    ) -> Result<Vec<Tally>, QueryError> {
+        let endpoint = self.connection.endpoint_of(server).await.ok_or(QueryError::NoAnswer)?;
         let mut more = match &question {
             Question::Trial(_) | Question::Call(_) => pinned::DETERMINISTIC.to_vec(),
             // With one thread, aggregates get their rows in the same order each time.
@@ -440,13 +438,15 @@ impl RebuildPort for Servers<'_> {
             // It allows a SETTINGS clause, and still no write.
             more.push(("readonly", "2"));
         }
-        self.tallies(endpoint, &rows::ask(method, server, &question), effort, &more).await.map_err(code)
+        self.tallies(endpoint, &rows::ask(method, server, &question), effort, &more)
+            .await
+            .map_err(query_error)
     }
 
-    async fn count(&self, server: &ServerUuid, table: &TableName) -> Result<u64, u32> {
-        let endpoint = self.connection.endpoint_of(server).await.ok_or(0_u32)?;
+    async fn count(&self, server: &ServerUuid, table: &TableName) -> Result<u64, QueryError> {
+        let endpoint = self.connection.endpoint_of(server).await.ok_or(QueryError::NoAnswer)?;
         let found = self.tallies(endpoint, &sql::count(table), Effort::default(), &[]).await;
-        Ok(found.map_err(code)?.iter().map(|row| row.rows).sum())
+        Ok(found.map_err(query_error)?.iter().map(|row| row.rows).sum())
     }
 
     async fn send(&self, orders: &[Order]) -> Vec<LocalOutcome> {
@@ -483,14 +483,13 @@ fn past_of(stack: &mut Stack) -> Result<Past, ReadFailure> {
     Ok(Past { view_seconds, target_seconds, target_zxid, mutations, partitions })
 }
 
-/// The server's error code, or 0.
-fn code(failure: ReadFailure) -> u32 {
+fn query_error(failure: ReadFailure) -> QueryError {
     match failure {
-        ReadFailure::NoAnswer(Silence::Server(code)) | ReadFailure::Lacks(code) => code,
-        ReadFailure::NoTable => 60,
-        ReadFailure::Forbidden => 452,
-        ReadFailure::AccessDenied => 497,
-        ReadFailure::Credentials => 516,
-        _ => 0,
+        ReadFailure::NoAnswer(Silence::Server(code)) | ReadFailure::Lacks(code) => QueryError::Code(code),
+        ReadFailure::NoTable => QueryError::Code(UNKNOWN_TABLE),
+        ReadFailure::Forbidden => QueryError::Code(SETTING_CONSTRAINT_VIOLATION),
+        ReadFailure::AccessDenied => QueryError::Code(ACCESS_DENIED),
+        ReadFailure::Credentials => QueryError::Code(AUTHENTICATION_FAILED),
+        _ => QueryError::NoAnswer,
     }
 }

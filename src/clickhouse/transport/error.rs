@@ -3,6 +3,7 @@
 use publication_protocol::authority::{Mutation, MutationOutcome};
 use publication_protocol::ports::{ReadFailure, Silence};
 use publication_protocol::refusal::ErrorResponse;
+use publication_protocol::unstable::server_error::*;
 
 /// What error 999 says of a strict write: conflicts and hardware errors share that code (C-5).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -26,8 +27,6 @@ pub struct ServerError {
     /// Only with code 999.
     pub keeper: Option<KeeperError>,
 }
-
-const KEEPER_EXCEPTION: u32 = 999;
 
 impl ServerError {
     /// Reads `Code: N. DB::Exception: …`, the form that a server gives its errors; none for anything else (a
@@ -79,20 +78,20 @@ fn keeper_error(message: &str) -> KeeperError {
 /// Codes that a server gives before it does anything of a strict INSERT or UPDATE. A code that is missing here may
 /// be given after the write as well: then nothing is known.
 const REFUSED_BEFORE_WRITING: &[u32] = &[
-    16,  // NO_SUCH_COLUMN_IN_TABLE
-    46,  // UNKNOWN_FUNCTION
-    47,  // UNKNOWN_IDENTIFIER
-    60,  // UNKNOWN_TABLE
-    62,  // SYNTAX_ERROR
-    81,  // UNKNOWN_DATABASE
-    115, // UNKNOWN_SETTING
-    164, // READONLY
-    192, // UNKNOWN_USER
-    193, // WRONG_PASSWORD
-    194, // REQUIRED_PASSWORD
-    452, // SETTING_CONSTRAINT_VIOLATION
-    497, // ACCESS_DENIED
-    516, // AUTHENTICATION_FAILED
+    NO_SUCH_COLUMN_IN_TABLE,
+    UNKNOWN_FUNCTION,
+    UNKNOWN_IDENTIFIER,
+    UNKNOWN_TABLE,
+    SYNTAX_ERROR,
+    UNKNOWN_DATABASE,
+    UNKNOWN_SETTING,
+    READONLY,
+    UNKNOWN_USER,
+    WRONG_PASSWORD,
+    REQUIRED_PASSWORD,
+    SETTING_CONSTRAINT_VIOLATION,
+    ACCESS_DENIED,
+    AUTHENTICATION_FAILED,
 ];
 
 /// C-5: what an exception says about a mutation.
@@ -110,24 +109,25 @@ pub fn mutation_outcome(mutation: &Mutation, error: ServerError) -> MutationOutc
 
 /// What a code says about a read, beside [`LACKS`]. Everything else is [`Silence::Server`]: it may pass.
 const READ_FAILURES: &[(u32, ReadFailure)] = &[
-    (192, ReadFailure::Credentials),
-    (193, ReadFailure::Credentials),
-    (194, ReadFailure::Credentials),
-    (516, ReadFailure::Credentials),
-    (164, ReadFailure::Forbidden), // READONLY: the user may not set the bounds of a read
-    (452, ReadFailure::Forbidden), // SETTING_CONSTRAINT_VIOLATION
-    (497, ReadFailure::AccessDenied),
-    (60, ReadFailure::NoTable),
-    (81, ReadFailure::NoTable),
-    (701, ReadFailure::UnknownCluster),    // CLUSTER_DOESNT_EXIST
-    (225, ReadFailure::KeeperUnavailable), // NO_ZOOKEEPER
-    (242, ReadFailure::KeeperUnavailable), // TABLE_IS_READ_ONLY
-    (668, ReadFailure::NotActivated), // INVALID_STATE: of a KeeperMap table, nothing else that we read has states
+    (UNKNOWN_USER, ReadFailure::Credentials),
+    (WRONG_PASSWORD, ReadFailure::Credentials),
+    (REQUIRED_PASSWORD, ReadFailure::Credentials),
+    (AUTHENTICATION_FAILED, ReadFailure::Credentials),
+    (READONLY, ReadFailure::Forbidden), // The user may not set the bounds of a read
+    (SETTING_CONSTRAINT_VIOLATION, ReadFailure::Forbidden),
+    (ACCESS_DENIED, ReadFailure::AccessDenied),
+    (UNKNOWN_TABLE, ReadFailure::NoTable),
+    (UNKNOWN_DATABASE, ReadFailure::NoTable),
+    (CLUSTER_DOESNT_EXIST, ReadFailure::UnknownCluster),
+    (NO_ZOOKEEPER, ReadFailure::KeeperUnavailable),
+    (TABLE_IS_READ_ONLY, ReadFailure::KeeperUnavailable),
+    (INVALID_STATE, ReadFailure::NotActivated), // Of a KeeperMap table, nothing else that we read has states
     (KEEPER_EXCEPTION, ReadFailure::KeeperUnavailable),
 ];
 
 /// No such column, function, identifier, syntax, setting: not a catalog that we know.
-const LACKS: &[u32] = &[16, 46, 47, 62, 115];
+const LACKS: &[u32] =
+    &[NO_SUCH_COLUMN_IN_TABLE, UNKNOWN_FUNCTION, UNKNOWN_IDENTIFIER, SYNTAX_ERROR, UNKNOWN_SETTING];
 
 /// What an exception says about a read.
 pub fn read_failure(error: ServerError) -> ReadFailure {

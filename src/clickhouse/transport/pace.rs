@@ -1,6 +1,7 @@
 //! Keeps reads within a server's limits on concurrent queries, such as `max_concurrent_queries_for_user`.
 
 use publication_protocol::ports::{ReadFailure, Silence};
+use publication_protocol::unstable::server_error::TOO_MANY_SIMULTANEOUS_QUERIES;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -10,7 +11,7 @@ use tokio::sync::Semaphore;
 const READS_AT_ONCE: usize = 3;
 /// Pauses before a refused read is sent again. Each is shortened by up to a half, so that refused reads do not return together.
 const PAUSES_MS: [u64; 7] = [25, 50, 100, 200, 400, 800, 1_600];
-const TOO_MANY_SIMULTANEOUS_QUERIES: ReadFailure = ReadFailure::NoAnswer(Silence::Server(202));
+const SERVER_IS_FULL: ReadFailure = ReadFailure::NoAnswer(Silence::Server(TOO_MANY_SIMULTANEOUS_QUERIES));
 
 /// The reads of one connection, by endpoint label.
 #[derive(Default)]
@@ -34,9 +35,7 @@ impl Pace {
             let mut pauses = PAUSES_MS.into_iter();
             loop {
                 let pause = match (read().await, pauses.next()) {
-                    (Err(TOO_MANY_SIMULTANEOUS_QUERIES), Some(pause)) => {
-                        rand::random_range(pause / 2..=pause)
-                    }
+                    (Err(SERVER_IS_FULL), Some(pause)) => rand::random_range(pause / 2..=pause),
                     (result, _) => return result,
                 };
                 tokio::time::sleep(Duration::from_millis(pause)).await;
@@ -66,7 +65,7 @@ mod tests {
 
     #[tokio::test]
     async fn only_a_read_that_a_full_server_refused_is_sent_again() {
-        let full = TOO_MANY_SIMULTANEOUS_QUERIES;
+        let full = SERVER_IS_FULL;
         assert_eq!(failing(2, full).await, (Ok(()), 3));
         assert_eq!(failing(usize::MAX, full).await, (Err(full), 8));
         let other = ReadFailure::NoAnswer(Silence::Server(241));

@@ -4,7 +4,7 @@ use super::queries::{Scan, Unmeasured};
 use crate::admission::read_failure;
 use crate::observation::failure::{ReadFailure, Silence};
 use crate::types::finding::Severity;
-use crate::types::server_error::server_error;
+use crate::types::server_error::*;
 
 const OVER_TIME: &str = "it ran longer than the PublicationCluster's checks.timeoutSeconds";
 const OVER_MEMORY: &str =
@@ -22,22 +22,25 @@ pub(crate) fn explain(why: &Unmeasured, scan: Option<&Scan>) -> (Severity, Strin
     let across = matches!(scan, Some(Scan::Duplicates(_, _, Some(_))))
         || matches!(scan, Some(Scan::Orphans(it)) if it.child.iter().chain(&it.parent).any(|keys| keys.cluster.is_some()));
     let reason = match failure {
-        ReadFailure::NoAnswer(Silence::TimedOut | Silence::Server(159 | 160)) => OVER_TIME.to_owned(),
-        ReadFailure::NoAnswer(Silence::Server(241)) => OVER_MEMORY.to_owned(),
+        ReadFailure::NoAnswer(Silence::TimedOut | Silence::Server(TIMEOUT_EXCEEDED | TOO_SLOW)) => {
+            OVER_TIME.to_owned()
+        }
+        ReadFailure::NoAnswer(Silence::Server(MEMORY_LIMIT_EXCEEDED)) => OVER_MEMORY.to_owned(),
         ReadFailure::Credentials
         | ReadFailure::AccessDenied
         | ReadFailure::BetweenMembers
-        | ReadFailure::NoAnswer(Silence::Server(32 | 210 | 279 | 519))
-            if across =>
-        {
-            BETWEEN_SHARDS.to_owned()
-        }
-        ReadFailure::Lacks(62) if sql => {
-            format!("sql is not one valid SELECT statement: {}", server_error(62))
+        | ReadFailure::NoAnswer(Silence::Server(
+            ATTEMPT_TO_READ_AFTER_EOF
+            | NETWORK_ERROR
+            | ALL_CONNECTION_TRIES_FAILED
+            | NO_REMOTE_SHARD_AVAILABLE,
+        )) if across => BETWEEN_SHARDS.to_owned(),
+        ReadFailure::Lacks(SYNTAX_ERROR) if sql => {
+            format!("sql is not one valid SELECT statement: {}", server_error(SYNTAX_ERROR))
         }
         ReadFailure::Lacks(code) => format!("the query names something unknown: {}", server_error(code)),
         ReadFailure::NoTable => "the query names a table or database that does not exist".to_owned(),
-        ReadFailure::NoAnswer(Silence::Server(456)) => {
+        ReadFailure::NoAnswer(Silence::Server(UNKNOWN_QUERY_PARAMETER)) => {
             "sql can use only the parameters {candidate:Identifier} and {target:Identifier}".to_owned()
         }
         ReadFailure::Credentials if sql => "ClickHouse refused the checkUser's name or password".to_owned(),
@@ -47,7 +50,11 @@ pub(crate) fn explain(why: &Unmeasured, scan: Option<&Scan>) -> (Severity, Strin
         }
         ReadFailure::NoAnswer(Silence::Server(code)) => {
             // The server was full, or was stopping.
-            let severity = if matches!(code, 202 | 236 | 394) { Severity::Wait } else { Severity::Block };
+            let severity = if matches!(code, TOO_MANY_SIMULTANEOUS_QUERIES | ABORTED | QUERY_WAS_CANCELLED) {
+                Severity::Wait
+            } else {
+                Severity::Block
+            };
             return (severity, format!("{} on {member}", server_error(code)));
         }
         _ => {

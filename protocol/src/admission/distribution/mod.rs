@@ -20,6 +20,7 @@ use crate::types::finding::Finding;
 use crate::types::identity::Names;
 use crate::types::remedies::SAME_VIEW;
 use crate::types::rule::Rule;
+use crate::types::server_error::TIMEOUT_EXCEEDED;
 
 const FIX_TABLE: &str = "Create that Distributed table over the target on every replica, with a supported sharding key (docs/guides/shards.md), or create a new object with another `spec.distributeBy`.";
 const FIX_COLUMN: &str = "Give the candidate the columns of the sharding key as stored columns, with the types that the Distributed table has.";
@@ -30,7 +31,6 @@ const TOO_SLOW: &str = "The operator retries. If the scan never ends in time, pu
 /// The Distributed engine accepts no other type of key.
 const KEY_TYPES: [&str; 9] =
     ["Bool", "Int8", "Int16", "Int32", "Int64", "UInt8", "UInt16", "UInt32", "UInt64"];
-const TIMEOUT_EXCEEDED: u32 = 159;
 
 /// What to read, if the publication asks for the proof.
 pub fn ask(names: &Names, terms: &Terms) -> Option<LayoutAsk> {

@@ -16,7 +16,7 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Action, CorrelationToken, RootId};
 use crate::types::rule::Rule;
-use crate::types::server_error::server_error;
+use crate::types::server_error::{ACCESS_DENIED, QUERY_IS_PROHIBITED, READONLY, server_error};
 
 /// One pass waits about ten seconds for the entry.
 const SCANS_MAX: u32 = 40;
@@ -232,9 +232,6 @@ pub(super) fn unreadable_queue(failure: ReadFailure) -> Finding {
 
 /// A server that rejects the statement puts nothing into the DDL queue, so only its error code says why.
 fn not_queued(code: Option<u32>) -> Finding {
-    const ACCESS_DENIED: u32 = 497;
-    const READONLY: u32 = 164;
-    const QUERY_IS_PROHIBITED: u32 = 392;
     let denied = |why: &str| {
         Rule::B6
             .blocks(ErrorCode::AccessDenied, format!("ClickHouse refused to create the control table: {why}"))

@@ -21,6 +21,7 @@ use crate::record::Owner;
 use crate::types::canonical::Digest;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{Action, CorrelationToken, ServerUuid};
+use crate::types::server_error::TIMEOUT_EXCEEDED;
 use look::Held;
 use record::Change;
 use std::collections::{BTreeMap, BTreeSet};
@@ -258,7 +259,7 @@ impl<C: ControlTable, K: Catalog, D: Ddl, E: Environment> Run<'_, '_, C, K, D, E
             return false;
         }
         let outcomes = self.ports.catalog.sync(&asks).await;
-        let lags = !round.filling && outcomes.contains(&LocalOutcome::Failed(outcome::TIMEOUT_EXCEEDED));
+        let lags = !round.filling && outcomes.contains(&LocalOutcome::Failed(TIMEOUT_EXCEEDED));
         *timeouts = if lags { SYNC_DOUBLINGS_MAX.min(*timeouts + 1) } else { 0 };
         for (at, sent) in open.into_iter().zip(outcomes) {
             match sent {
@@ -267,7 +268,7 @@ impl<C: ControlTable, K: Catalog, D: Ddl, E: Environment> Run<'_, '_, C, K, D, E
                     continue;
                 }
                 // The wait itself has paced the pass.
-                LocalOutcome::Failed(outcome::TIMEOUT_EXCEEDED) => self.outcome.advanced = true,
+                LocalOutcome::Failed(TIMEOUT_EXCEEDED) => self.outcome.advanced = true,
                 _ => self.fail(survey, &at.0, "SYSTEM SYNC REPLICA", sent),
             }
             self.tried.unsynced.insert(at);

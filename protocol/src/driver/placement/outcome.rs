@@ -9,7 +9,7 @@ use crate::types::canonical::Digest;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
-use crate::types::server_error::server_error;
+use crate::types::server_error::*;
 use std::cmp::Reverse;
 
 const FIRST_PAUSE_MS: u64 = 100;
@@ -20,11 +20,9 @@ const BLOCKED_MS: u64 = 60_000;
 /// How often a settled table is looked at. A replica may have lost it.
 const SETTLED_MS: u64 = 300_000;
 
-pub(super) const TIMEOUT_EXCEEDED: u32 = 159;
-const TABLE_TOO_LARGE: u32 = 359;
-const ACCESS_DENIED: u32 = 497;
-/// Errors of a busy or restarting server, and of a statement that a late one got ahead of.
-const PASSING: [u32; 11] = [57, 60, 159, 202, 236, 241, 242, 253, 305, 394, 999];
+/// Errors of a statement that a late one got ahead of.
+const OVERTAKEN: [u32; 4] =
+    [TABLE_ALREADY_EXISTS, UNKNOWN_TABLE, REPLICA_ALREADY_EXISTS, TABLE_WAS_NOT_DROPPED];
 
 pub(super) const LACKS_GRANT: &str =
     "the operator's user lacks a privilege; run the statements of `kubectl publication grants --placement`";
@@ -181,11 +179,13 @@ pub(super) fn failure(verb: &str, member: &str, sent: LocalOutcome) -> Finding {
     let failed = |then: &str| format!("{verb} failed on {member}: {}; {then}", server_error(code));
     match code {
         ACCESS_DENIED => Rule::V1.blocks(ErrorCode::AccessDenied, failed(LACKS_GRANT)),
-        TABLE_TOO_LARGE => {
+        TABLE_SIZE_EXCEEDS_MAX_DROP_SIZE_LIMIT => {
             let then = "raise max_table_size_to_drop in the profile of the operator's user";
             Rule::V3.blocks(ErrorCode::PlacementBlocked, failed(then))
         }
-        _ if PASSING.contains(&code) => Rule::V2.waits(ErrorCode::PlacementBlocked, failed("retrying")),
+        _ if QueryError::Code(code).is_transient() || OVERTAKEN.contains(&code) => {
+            Rule::V2.waits(ErrorCode::PlacementBlocked, failed("retrying"))
+        }
         _ => Rule::V2.blocks(ErrorCode::PlacementBlocked, failed("its system.query_log has the reason")),
     }
 }

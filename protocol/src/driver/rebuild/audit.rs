@@ -8,9 +8,9 @@ use super::{Run, Step, query_log};
 use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::chunk::{Chunk, left};
 use crate::record::rebuild::{Ending, Group};
+use crate::types::server_error::AUTHENTICATION_FAILED;
+use crate::types::server_error::QueryError::Code;
 use std::collections::BTreeMap;
-
-const AUTHENTICATION_FAILED: u32 = 516;
 
 /// Gives the record its ending.
 pub(super) async fn audit(run: &mut Run<'_, impl RebuildPort>, before: &TableSnapshot) -> Step<()> {
@@ -80,8 +80,8 @@ async fn is_as_sealed(
     }
     match run.port.count(&server.uuid, &table.name).await {
         // A pass without the `rebuildUser` must end too. In doubt, the old table is kept.
-        Err(AUTHENTICATION_FAILED) => Ok(false),
-        rows => Ok(rows.map_err(|code| refused("counting the old table's rows", &server.label, code))?
+        Err(Code(AUTHENTICATION_FAILED)) => Ok(false),
+        rows => Ok(rows.map_err(|error| refused("counting the old table's rows", &server.label, error))?
             == seal.rows.new),
     }
 }

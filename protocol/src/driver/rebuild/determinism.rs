@@ -5,9 +5,11 @@ use crate::rebuild::backfill::query::functions;
 use crate::rebuild::expression::names;
 use crate::rebuild::method::Method;
 use crate::types::identity::ServerUuid;
+use crate::types::server_error::QueryError::Code;
+use crate::types::server_error::{QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS, QueryError};
 
 /// The query cache gives it for a function that is not deterministic.
-pub(super) const NOT_DETERMINISTIC: u32 = 704;
+pub(super) const NOT_DETERMINISTIC: QueryError = Code(QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS);
 
 /// It fails unless this is a deterministic expression over a row of the target.
 pub(super) async fn try_expression(
@@ -15,7 +17,7 @@ pub(super) async fn try_expression(
     method: &Method,
     server: &ServerUuid,
     expression: &str,
-) -> Result<(), u32> {
+) -> Result<(), QueryError> {
     port.ask(method, server, Question::Trial(expression.to_owned()), Effort::default()).await?;
     // A function such as CURRENT_DATE needs no brackets.
     let bare = names(expression)
@@ -31,7 +33,7 @@ pub(super) async fn try_function(
     method: &Method,
     server: &ServerUuid,
     function: &str,
-) -> Result<(), u32> {
+) -> Result<(), QueryError> {
     port.ask(method, server, Question::Call(function.to_owned()), Effort::default()).await?;
     without_the_cache(port, method, server, vec![function.to_owned()]).await
 }
@@ -42,7 +44,7 @@ async fn without_the_cache(
     method: &Method,
     server: &ServerUuid,
     functions: Vec<String>,
-) -> Result<(), u32> {
+) -> Result<(), QueryError> {
     match port.ask(method, server, Question::Call("now".to_owned()), Effort::default()).await {
         Err(NOT_DETERMINISTIC) => return Ok(()),
         answer => answer?,

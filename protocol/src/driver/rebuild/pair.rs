@@ -13,9 +13,9 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::Names;
 use crate::types::rule::Rule;
+use crate::types::server_error::TIMEOUT_EXCEEDED;
 
 const SYNC_SECONDS: u64 = 10;
-const TIMEOUT_EXCEEDED: u32 = 159;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Pair<'a> {

@@ -16,12 +16,11 @@ use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
 use crate::types::identity::{Names, ServerUuid};
+use crate::types::server_error::QueryError;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How the query ids of a rebuild's statements begin.
 pub const QUERY_PREFIX: &str = "chpub1-rebuild-";
-/// A copy fails with this code plus the column's place among the inserted ones if a value does not fit its new type.
-pub const MISFIT: u32 = 20_000;
 
 /// The servers, and the process around the rebuild.
 pub trait RebuildPort: Environment + Sync {
@@ -38,12 +37,12 @@ pub trait RebuildPort: Environment + Sync {
         names: &Names,
         others: &[TableName],
     ) -> impl Future<Output = Result<Description, Finding>> + Send;
-    /// Y-12: the columns of a query's result, as the `rebuildUser`. It fails as [`Self::ask`] does.
+    /// Y-12: the columns of a query's result, as the `rebuildUser`.
     fn output(
         &self,
         server: &ServerUuid,
         query: &str,
-    ) -> impl Future<Output = Result<Vec<Column>, u32>> + Send;
+    ) -> impl Future<Output = Result<Vec<Column>, QueryError>> + Send;
     /// Flushes the query log on every server, with the name of each.
     fn flush_logs(&self) -> impl Future<Output = Vec<(String, LocalOutcome)>> + Send;
     /// Y-3: the logged statements since this time that kill a mutation, or that mention the target or a source and move parts
@@ -89,16 +88,20 @@ pub trait RebuildPort: Environment + Sync {
         &self,
         paths: &[(ServerUuid, String)],
     ) -> impl Future<Output = Result<Vec<BTreeMap<String, u64>>, Finding>> + Send;
-    /// Reads rows as the `rebuildUser`. It fails with the code of the server's error, or with 0 if there was no answer.
+    /// Reads rows as the `rebuildUser`.
     fn ask(
         &self,
         method: &Method,
         server: &ServerUuid,
         question: Question,
         effort: Effort,
-    ) -> impl Future<Output = Result<Vec<Tally>, u32>> + Send;
-    /// Y-8: the rows that a SELECT sees, or an error code as above.
-    fn count(&self, server: &ServerUuid, table: &TableName) -> impl Future<Output = Result<u64, u32>> + Send;
+    ) -> impl Future<Output = Result<Vec<Tally>, QueryError>> + Send;
+    /// Y-8: the rows that a SELECT sees.
+    fn count(
+        &self,
+        server: &ServerUuid,
+        table: &TableName,
+    ) -> impl Future<Output = Result<u64, QueryError>> + Send;
     /// Sends each statement once.
     fn send(&self, orders: &[Order]) -> impl Future<Output = Vec<LocalOutcome>> + Send;
     fn sleep(&self, ms: u64) -> impl Future<Output = ()> + Send;

@@ -18,12 +18,11 @@ use crate::types::finding::Finding;
 use crate::types::identity::{Action, CorrelationToken, RootId};
 use crate::types::limits::Deadlines;
 use crate::types::rule::Rule;
-use crate::types::server_error::server_error;
+use crate::types::server_error::{ACCESS_DENIED, server_error};
 use crate::verdict::follow::{Followed, MEMBERSHIP_KEY, next_write, rebound};
 
 /// Two writes, and the read that confirms them.
 const ROUNDS: usize = 3;
-const ACCESS_DENIED: u32 = 497;
 
 /// Binds the control table to the inventory. No write is trusted until every server reads it.
 ///

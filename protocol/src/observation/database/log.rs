@@ -13,7 +13,7 @@ use crate::observation::queue::{Binding, ExceptionText, HostResult, QueueRow, Qu
 use crate::sql::lexer::quoted;
 
 /// Every replica's result of an entry that was not committed: `UNFINISHED`. The log does not keep the actual error.
-pub const NOT_COMMITTED: u32 = 341;
+pub const NOT_COMMITTED: u32 = crate::types::server_error::UNFINISHED;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fate {

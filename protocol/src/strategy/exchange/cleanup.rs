@@ -12,9 +12,16 @@ use crate::strategy::exchange::classify::{Cause, Classification, CleanupBlock};
 use crate::strategy::exchange::replica::MemberState;
 use crate::types::identity::Action;
 use crate::types::limits::CLEANUP_EPOCHS_MAX;
+use crate::types::server_error::*;
 
 /// G-4: errors of a busy host (timeout, query limit, memory limit, lock timeout, Keeper). A DROP that got one is retried.
-const TRANSIENT_ERRORS: [u32; 5] = [159, 202, 241, 473, 999];
+const RETRIED_ERRORS: [u32; 5] = [
+    TIMEOUT_EXCEEDED,
+    TOO_MANY_SIMULTANEOUS_QUERIES,
+    MEMORY_LIMIT_EXCEEDED,
+    DEADLOCK_AVOIDED,
+    KEEPER_EXCEPTION,
+];
 /// Cleanup epochs that those retries leave unused, so that a person can still ask for another DROP.
 const EPOCHS_RESERVED: u64 = 2;
 
@@ -139,7 +146,7 @@ impl Cleanup<'_> {
         };
         // Epoch 1 is the publication, so the next cleanup statement has the number of the present epoch.
         let may_retry = self.record.epoch <= CLEANUP_EPOCHS_MAX - EPOCHS_RESERVED;
-        let blocks = |code: &u32| *code != 0 && !(may_retry && TRANSIENT_ERRORS.contains(code));
+        let blocks = |code: &u32| *code != 0 && !(may_retry && RETRIED_ERRORS.contains(code));
         let failed = self.evidence.states.iter().any(|(server, state)| {
             *state == MemberState::Retired(from.clone()) && codes.get(server).is_some_and(blocks)
         });

@@ -35,7 +35,7 @@ use crate::types::identity::{
 };
 use crate::types::limits::STALLED_REOBSERVE_MS;
 use crate::types::rule::Rule;
-use crate::types::server_error::error_names;
+use crate::types::server_error::{ACCESS_DENIED, error_names};
 use std::collections::BTreeMap;
 
 /// How long a replica may take to catch up before the pass ends.
@@ -44,7 +44,6 @@ const SYNC_SECONDS: u64 = 5;
 const REPEAT_PAUSE_MS: u64 = 1_000;
 /// After so many repeats the outcome is Blocked. The operator still goes on trying.
 const REPEATS_QUIET: u32 = 3;
-const ACCESS_DENIED: u32 = 497;
 /// Partitions of the target in one statement.
 const BATCH: usize = 32;
 

@@ -4,7 +4,7 @@
 //! twin is renamed before it is verified.
 
 use super::replace::mark;
-use super::{ACCESS_DENIED, Groups, Replacement, Stop, Write, identity};
+use super::{Groups, Replacement, Stop, Write, identity};
 use crate::authority::local::{Local, LocalOutcome};
 use crate::observation::inventory::Member;
 use crate::observation::members::MembersAnswer;
@@ -16,6 +16,7 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::{Random, TableUuid};
 use crate::types::rule::Rule;
+use crate::types::server_error::ACCESS_DENIED;
 
 const UNCHANGED: Classification = Classification::FailedUnchanged;
 

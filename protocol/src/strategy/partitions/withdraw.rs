@@ -10,10 +10,27 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::phase::Phase;
 use crate::types::rule::Rule;
-use crate::types::server_error::server_error;
+use crate::types::server_error::*;
 
 /// A server's judgement of the statement, the two tables or the user's settings. Waiting changes none of them.
-const FINAL_ERRORS: [u32; 16] = [36, 43, 44, 46, 47, 48, 49, 62, 80, 115, 122, 248, 344, 359, 452, 455];
+const FINAL_ERRORS: [u32; 16] = [
+    BAD_ARGUMENTS,
+    ILLEGAL_TYPE_OF_ARGUMENT,
+    ILLEGAL_COLUMN,
+    UNKNOWN_FUNCTION,
+    UNKNOWN_IDENTIFIER,
+    NOT_IMPLEMENTED,
+    LOGICAL_ERROR,
+    SYNTAX_ERROR,
+    INCORRECT_QUERY,
+    UNKNOWN_SETTING,
+    INCOMPATIBLE_COLUMNS,
+    INVALID_PARTITION_VALUE,
+    SUPPORT_IS_DISABLED,
+    TABLE_SIZE_EXCEEDS_MAX_DROP_SIZE_LIMIT,
+    SETTING_CONSTRAINT_VIOLATION,
+    SUSPICIOUS_TYPE_FOR_LOW_CARDINALITY,
+];
 
 impl Replacement<'_> {
     pub(super) fn final_error(&self) -> Option<u32> {

@@ -13,10 +13,8 @@ use publication_protocol::identity::{CorrelationToken, ServerUuid};
 use publication_protocol::ports::ReadFailure;
 use publication_protocol::preflight::Backlog;
 use publication_protocol::queue::QueueRow;
+use publication_protocol::unstable::server_error::SYNTAX_ERROR;
 use std::sync::atomic::{AtomicU64, Ordering};
-
-/// ClickHouse before 25.6 fails with this code when it cannot parse somebody else's entry.
-const SYNTAX_ERROR: u32 = 62;
 
 /// Which of the operator's entries to read.
 #[derive(Debug, Clone, Copy)]

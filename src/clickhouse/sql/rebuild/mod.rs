@@ -14,6 +14,7 @@ use super::{Inner, OWN_DATABASES, Sql, literal, literals, table};
 use publication_protocol::identity::Names;
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{Background, Mark, QUERY_PREFIX, SnapshotRequest};
+use publication_protocol::unstable::server_error::{TABLE_UUID_MISMATCH, TOO_MANY_PARTS};
 
 const LAST_HOUR: &str = "event_date >= yesterday() AND event_time > now() - 3600";
 
@@ -210,7 +211,7 @@ pub(in crate::clickhouse) fn refused_inserts(since_seconds: u64) -> Inner {
          {} AS called, count() FROM system.query_log \
          WHERE event_date >= toDate(toDateTime({since_seconds})) - 1 AND event_time >= toDateTime({since_seconds}) AND is_initial_query \
          AND (query_kind = 'Insert' OR Settings['wait_for_async_insert'] IN ('0', 'false')) \
-         AND (exception_code = 741 OR (exception_code = 252 AND position(exception, '{}') > 0)) GROUP BY who, place, head, called",
+         AND (exception_code = {TABLE_UUID_MISMATCH} OR (exception_code = {TOO_MANY_PARTS} AND position(exception, '{}') > 0)) GROUP BY who, place, head, called",
         called(),
         Mark::Pause.setting(),
     ))

@@ -9,12 +9,11 @@ use publication_protocol::identity::ServerUuid;
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::data_type::Type;
 use publication_protocol::unstable::rebuild::{
-    Both, Chunk, Deletion, Expiry, Inserted, MISFIT, Method, QUERY_PREFIX, Question, Ranges, Sharding, Source,
+    Both, Chunk, Deletion, Expiry, Inserted, Method, QUERY_PREFIX, Question, Ranges, Sharding, Source,
 };
+use publication_protocol::unstable::server_error::{MISFIT, TIMEOUT_EXCEEDED};
 use std::ops::Range;
 
-/// TIMEOUT_EXCEEDED.
-const TOO_LATE: u32 = 159;
 /// Their states finalize to the same value after they are written and read again. Other states are only counted.
 const STABLE_STATES: [&str; 11] =
     ["count", "sum", "avg", "min", "max", "any", "anyLast", "argMin", "argMax", "uniq", "uniqExact"];
@@ -29,7 +28,7 @@ pub(in crate::clickhouse) fn copy(method: &Method, chunk: &Chunk, until_seconds:
     let inserted = &method.mapping.inserted;
     let names = Vec::from_iter(inserted.iter().map(|it| identifier(&it.column.name))).join(", ");
     let mut guards =
-        vec![format!("NOT throwIf(NOT {}, 'too late', toInt32({TOO_LATE}))", in_time(until_seconds))];
+        vec![format!("NOT throwIf(NOT {}, 'too late', toInt32({TIMEOUT_EXCEEDED}))", in_time(until_seconds))];
     for (code, column) in (MISFIT..).zip(inserted) {
         guards.extend(
             changes(column).iter().map(|it| format!("NOT throwIf({it}, 'does not fit', toInt32({code}))")),

@@ -13,8 +13,8 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::{Action, CorrelationToken, Random};
 use crate::types::rule::Rule;
+use crate::types::server_error::SYNTAX_ERROR;
 
-const SYNTAX_ERROR: u32 = 62;
 const UNPARSABLE_ENTRY: &str = "SELECT from system.distributed_ddl_queue as the operator's user: the error names the entry. \
     If it is too long, raise that user's max_query_size. Otherwise delete it from Keeper once every host has finished it.";
 

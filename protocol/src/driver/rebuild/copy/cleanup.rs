@@ -6,7 +6,7 @@ use super::open;
 use super::pace::Pace;
 use super::start::RoundStart;
 use crate::driver::rebuild::determinism::try_expression;
-use crate::driver::rebuild::failure::{done, is_transient, refused};
+use crate::driver::rebuild::failure::{done, refused};
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Change, Deletion, Question, RebuildPort, Tally};
 use crate::driver::rebuild::{Run, Step, Stop};
@@ -154,7 +154,9 @@ impl Cleaner {
                     changed = &changed - &replay.explained;
                     condition = Some(replay.condition.new);
                 }
-                Err(code) if is_transient(code) => return Err(refused("a query", &server.label, code).into()),
+                Err(error) if error.is_transient() => {
+                    return Err(refused("a query", &server.label, error).into());
+                }
                 Err(_) => {}
             }
         }
@@ -269,8 +271,8 @@ async fn ask(
     let begun_ms = port.now().boot_ms;
     match port.ask(method, &pair.server.uuid, question, pace.effort(None)).await {
         Ok(found) => Ok(found),
-        Err(code) => Err(pace
-            .failed("a query of the candidate", pair.server, code, port.now().boot_ms - begun_ms)
+        Err(error) => Err(pace
+            .failed("a query of the candidate", pair.server, error, port.now().boot_ms - begun_ms)
             .into()),
     }
 }

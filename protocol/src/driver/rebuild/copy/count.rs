@@ -98,7 +98,7 @@ impl Counts {
             let parts = batch.iter().map(|part| part.blocks()).collect();
             let question = Question::Alive { table: table.name.clone(), parts, alive_at_seconds };
             let found = port.ask(method, &server.uuid, question, Effort::default()).await;
-            let found = found.map_err(|code| refused("the count of both tables", &server.label, code))?;
+            let found = found.map_err(|error| refused("the count of both tables", &server.label, error))?;
             for part in batch.into_iter().map(contents) {
                 // A part that is missing has only deleted rows if the next snapshot still shows it. Otherwise it was merged away.
                 let rows = found.iter().find(|it| it.partition == part.blocks).map(|it| it.rows);

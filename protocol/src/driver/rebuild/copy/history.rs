@@ -78,11 +78,11 @@ impl Comparison {
                     Question::Lost { ranges: ranges.clone(), keys, now_seconds: pair.server.now_seconds };
                 let begun_ms = run.port.now().boot_ms;
                 let found =
-                    run.port.ask(method, &pair.server.uuid, question, effort).await.map_err(|code| {
+                    run.port.ask(method, &pair.server.uuid, question, effort).await.map_err(|error| {
                         pace.failed(
                             "the comparison with the target",
                             pair.server,
-                            code,
+                            error,
                             run.port.now().boot_ms - begun_ms,
                         )
                     })?;

@@ -2,7 +2,7 @@
 //! row that the scan has not seen.
 
 use super::pace::Pace;
-use crate::driver::rebuild::failure::{is_about_a_row, misfit};
+use crate::driver::rebuild::failure::misfit;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Effort, Keys, Question, RebuildPort};
 use crate::driver::rebuild::{Run, Step, Stop};
@@ -11,6 +11,7 @@ use crate::rebuild::chunk::{Chunk, border_below};
 use crate::rebuild::identity::Scan;
 use crate::rebuild::method::Method;
 use crate::record::rebuild::Group;
+use crate::types::server_error::QueryError;
 use futures_util::future::join_all;
 
 /// Up to so many new rows, a scan keeps their keys in memory and skips all other rows.
@@ -77,11 +78,11 @@ pub(super) async fn scan(
 
     for (Search { group, pair, rows, .. }, result) in searches.into_iter().zip(results) {
         match result {
-            Err((code, _)) if is_about_a_row(code) => {
-                return Err(Stop::Fail(misfit(port, method, pair.server, &rows, code).await));
+            Err((error, _)) if error.is_about_a_row() => {
+                return Err(Stop::Fail(misfit(port, method, pair.server, &rows, error).await));
             }
-            Err((code, elapsed_ms)) => {
-                return Err(pace.failed("the scan of the keys", pair.server, code, elapsed_ms).into());
+            Err((error, elapsed_ms)) => {
+                return Err(pace.failed("the scan of the keys", pair.server, error, elapsed_ms).into());
             }
             Ok(Some(scan)) => {
                 // A row may seem uncancelled only because a merge or a DELETE has just taken its partner away.
@@ -138,7 +139,7 @@ impl<'a> Search<'a> {
         &self,
         port: &impl RebuildPort,
         method: &'m Method,
-    ) -> Result<Option<&'m Scan>, (u32, u64)> {
+    ) -> Result<Option<&'m Scan>, (QueryError, u64)> {
         for keys in &self.queries {
             for scan in &method.scans {
                 let question = Question::Scan {
@@ -149,7 +150,7 @@ impl<'a> Search<'a> {
                 };
                 let begun_ms = port.now().boot_ms;
                 let found = port.ask(method, &self.pair.server.uuid, question, self.effort).await;
-                if !found.map_err(|code| (code, port.now().boot_ms - begun_ms))?.is_empty() {
+                if !found.map_err(|error| (error, port.now().boot_ms - begun_ms))?.is_empty() {
                     return Ok(Some(scan));
                 }
             }

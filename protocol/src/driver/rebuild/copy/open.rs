@@ -13,9 +13,10 @@ use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
 use crate::types::limits::DISPATCH_PERMIT_MS_MAX;
 use crate::types::rule::Rule;
+use crate::types::server_error::{QUERY_WITH_SAME_ID_IS_ALREADY_RUNNING, UNKNOWN_STATUS_OF_INSERT};
 
 /// A proxy has sent the statement twice, or the server does not know whether Keeper has committed its part.
-const MAY_STILL_ARRIVE: [u32; 2] = [216, 319];
+const MAY_STILL_ARRIVE: [u32; 2] = [QUERY_WITH_SAME_ID_IS_ALREADY_RUNNING, UNKNOWN_STATUS_OF_INSERT];
 
 /// Records a change for each of these groups, and gives the statements to send.
 pub(super) async fn record(

@@ -8,7 +8,8 @@ use crate::rebuild::method::Method;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
-use crate::types::server_error::server_error;
+use crate::types::server_error::QueryError::NoAnswer;
+use crate::types::server_error::{MEMORY_LIMIT_EXCEEDED, QueryError, TOO_MANY_BYTES, TOO_MANY_ROWS};
 
 const CHUNK: Size = Size { rows: 8 << 20, bytes: 1 << 30 };
 /// An ordered chunk is sorted in memory.
@@ -21,8 +22,7 @@ const READS_PER_ROW: u64 = 3;
 const CHUNK_SECONDS: u64 = 10;
 /// Small copies are all overhead, and say nothing about the speed of a large one.
 const BYTES_PER_SECOND_MIN: u64 = 10_000_000;
-/// The limits on rows, memory and bytes.
-const TOO_LARGE: [u32; 3] = [158, 241, 307];
+const TOO_LARGE: [u32; 3] = [TOO_MANY_ROWS, MEMORY_LIMIT_EXCEEDED, TOO_MANY_BYTES];
 const HALVINGS_MAX: u32 = 8;
 /// After so many chunks without a failure, the size is doubled again.
 const RECOVERY_CHUNKS: u32 = 64;
@@ -95,26 +95,31 @@ impl Pace {
     }
 
     /// Learns from a statement that has failed after this time.
-    pub(super) fn failed(&mut self, what: &str, server: &Server, code: u32, elapsed_ms: u64) -> Finding {
+    pub(super) fn failed(
+        &mut self,
+        what: &str,
+        server: &Server,
+        error: QueryError,
+        elapsed_ms: u64,
+    ) -> Finding {
         self.failures += 1;
         self.successes = 0;
-        if code == 0 && elapsed_ms > HEARTBEAT_MS_MIN {
+        if error == NoAnswer && elapsed_ms > HEARTBEAT_MS_MIN {
             // A proxy may have closed the silent connection. Others cannot take many headers, so there are none until then.
             self.effort.heartbeat_ms = Some(HEARTBEAT_MS_MIN.max(elapsed_ms / 4));
         }
-        let error = if code == 0 { "no answer".to_owned() } else { server_error(code).to_string() };
         let message = format!(
             "{what} has failed {} times in a row on {}, the last with {error}",
             self.failures, server.label
         );
         let blocks = Rule::Y2.blocks(ErrorCode::CapabilityMissing, message);
-        if TOO_LARGE.contains(&code) && self.effort.halvings == HALVINGS_MAX {
+        if error.is_among(&TOO_LARGE) && self.effort.halvings == HALVINGS_MAX {
             return blocks.remedied(
                 "Smaller statements did not help. Raise the limits in the rebuildUser's profile, or checks.maxMemoryBytes of the PublicationCluster.",
             );
         }
-        self.effort.halvings += u32::from(TOO_LARGE.contains(&code));
-        match retried(what, &server.label, code) {
+        self.effort.halvings += u32::from(error.is_among(&TOO_LARGE));
+        match retried(what, &server.label, error) {
             why if why.severity == Severity::Block || self.failures < FAILURES_MAX => why,
             _ => blocks.remedied(SEE_THE_LOG),
         }

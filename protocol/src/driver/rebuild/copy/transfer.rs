@@ -4,7 +4,7 @@
 use super::pace::Pace;
 use super::start::RoundStart;
 use super::{open, zones};
-use crate::driver::rebuild::failure::{is_about_a_row, misfit, result_of};
+use crate::driver::rebuild::failure::{misfit, result_of};
 use crate::driver::rebuild::pair::{Pair, sync};
 use crate::driver::rebuild::port::{Change, Effort, Question, RebuildPort, Tally};
 use crate::driver::rebuild::{Run, Step, Stop, sources};
@@ -15,6 +15,7 @@ use crate::rebuild::method::Method;
 use crate::record::rebuild::Group;
 use crate::types::code::ErrorCode;
 use crate::types::rule::Rule;
+use crate::types::server_error::QueryError;
 use futures_util::future::{join, join_all};
 use std::ops::Range;
 
@@ -75,11 +76,13 @@ pub(super) async fn copy_and_prove(
         match zones::objection(port, method, pair, chunk, *effort).await {
             Ok(None) => {}
             Ok(Some(why)) => return Err(why.into()),
-            Err(code) if is_about_a_row(code) => {
-                return Err(Stop::Fail(misfit(port, method, pair.server, chunk, code).await));
+            Err(error) if error.is_about_a_row() => {
+                return Err(Stop::Fail(misfit(port, method, pair.server, chunk, error).await));
             }
-            Err(code) => {
-                return Err(pace.failed("the copy", pair.server, code, port.now().boot_ms - begun_ms).into());
+            Err(error) => {
+                return Err(pace
+                    .failed("the copy", pair.server, error, port.now().boot_ms - begun_ms)
+                    .into());
             }
         }
     }
@@ -114,10 +117,10 @@ pub(super) async fn copy_and_prove(
             let read = match read {
                 _ if !linked.contains(group) => continue,
                 Ok(read) => read,
-                Err(code) if is_about_a_row(*code) => {
-                    return Err(Stop::Fail(misfit(port, method, pair.server, chunk, *code).await));
+                Err(error) if error.is_about_a_row() => {
+                    return Err(Stop::Fail(misfit(port, method, pair.server, chunk, *error).await));
                 }
-                Err(code) => return Err(pace.failed("the copy", pair.server, *code, copy_ms).into()),
+                Err(error) => return Err(pace.failed("the copy", pair.server, *error, copy_ms).into()),
             };
             bytes = bytes.max(transfer.bytes(method, &run.record.groups[*group], read));
             add(&mut tallies.old, read);
@@ -126,7 +129,7 @@ pub(super) async fn copy_and_prove(
         for (at, landed) in linked.clone().zip(landed) {
             add(
                 &mut tallies.new,
-                &landed.map_err(|code| pace.failed("the proof", after[at].server, code, proof_ms))?,
+                &landed.map_err(|error| pace.failed("the proof", after[at].server, error, proof_ms))?,
             );
         }
         let groups = &mut run.record.groups;
@@ -167,7 +170,7 @@ async fn copy(
     method: &Method,
     start: &RoundStart,
     transfers: &[Transfer<'_>],
-) -> Step<Vec<Result<Vec<Tally>, u32>>> {
+) -> Step<Vec<Result<Vec<Tally>, QueryError>>> {
     let copies = transfers
         .iter()
         .map(|it| (it.group, Change::Copy { chunk: it.chunk.clone(), effort: it.effort }))

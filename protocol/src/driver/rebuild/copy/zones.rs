@@ -6,6 +6,7 @@ use crate::rebuild::backfill::refused;
 use crate::rebuild::chunk::Chunk;
 use crate::rebuild::method::Method;
 use crate::types::finding::Finding;
+use crate::types::server_error::QueryError;
 use futures_util::future::join_all;
 
 /// A merge between two queries can change the order in which an aggregate gets its rows, but not several times in a row.
@@ -18,7 +19,7 @@ pub(super) async fn objection(
     pair: &Pair<'_>,
     chunk: &Chunk,
     effort: Effort,
-) -> Result<Option<Finding>, u32> {
+) -> Result<Option<Finding>, QueryError> {
     let Some(feed) = &method.feed else { return Ok(None) };
     for _ in 0..TRIES {
         let checksums = feed.zones.iter().map(|zone| {

@@ -4,7 +4,7 @@ use super::listed;
 use crate::admission::activity::{ActivityAnswer, Inlets};
 use crate::driver::rebuild::Request;
 use crate::driver::rebuild::determinism::{NOT_DETERMINISTIC, try_function};
-use crate::driver::rebuild::failure::{is_transient, refused as failed};
+use crate::driver::rebuild::failure::refused as failed;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Description, Effort, Keys, Question, RebuildPort};
 use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
@@ -20,12 +20,12 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::Names;
 use crate::types::rule::Rule;
-use crate::types::server_error::server_error;
+use crate::types::server_error::QueryError::Code;
+use crate::types::server_error::{QueryError, SYNTAX_ERROR};
 use std::collections::BTreeSet;
 
 /// The pause copies a remainder for each.
 const VIEWS_MAX: usize = 16;
-const SYNTAX_ERROR: u32 = 62;
 
 /// The views that write to the target.
 pub(super) fn routes(
@@ -82,7 +82,7 @@ pub(super) async fn extend(
         let (text, source) = everywhere(route, pairs)?;
         check_text(route, text, &method.mapping.old.name)?;
         let output =
-            port.output(&server.uuid, text).await.map_err(|code| unusable(&route.view, server, code))?;
+            port.output(&server.uuid, text).await.map_err(|error| unusable(&route.view, server, error))?;
         views.push(View { route, text, source, structure, output });
     }
     let backfill = Backfill {
@@ -130,7 +130,7 @@ pub(super) async fn note_zones(
     method: &mut Method,
 ) -> Result<(), Finding> {
     let own = port.ask(method, &server.uuid, Question::OwnZone, Effort::default()).await;
-    let own = own.map_err(|code| failed("a query", &server.label, code))?;
+    let own = own.map_err(|error| failed("a query", &server.label, error))?;
     for feed in method.views.iter_mut().filter_map(|it| it.feed.as_mut()) {
         let fires_it = |writer: &Writer| {
             inlets
@@ -258,11 +258,11 @@ pub(super) async fn try_views(
                     return Err(refused(&feed.view, why));
                 }
                 // A keyword, or a function with a syntax of its own.
-                Ok(()) | Err(SYNTAX_ERROR) => {}
-                Err(code) => return Err(unusable(&feed.view, server, code)),
+                Ok(()) | Err(Code(SYNTAX_ERROR)) => {}
+                Err(error) => return Err(unusable(&feed.view, server, error)),
             }
         }
-        ask(Question::Source(Chunk::default())).await.map_err(|code| unusable(&feed.view, server, code))?;
+        ask(Question::Source(Chunk::default())).await.map_err(|error| unusable(&feed.view, server, error))?;
     }
     Ok(())
 }
@@ -274,25 +274,23 @@ pub(super) async fn try_comparison(
     server: &Server,
 ) -> Result<(), Finding> {
     let question = Question::Lost { ranges: Ranges::new(), keys: Keys::OfNewRows, now_seconds: 0 };
-    let Err(code) = port.ask(method, &server.uuid, question, Effort::default()).await else { return Ok(()) };
-    if is_transient(code) {
-        return Err(failed("a query", &server.label, code));
+    let Err(error) = port.ask(method, &server.uuid, question, Effort::default()).await else { return Ok(()) };
+    if error.is_transient() {
+        return Err(failed("a query", &server.label, error));
     }
     let message = format!(
-        "backfill: the candidate cannot be compared with the target ({}); keep the types of its keys and totals, or add LostHistory to spec.accept",
-        server_error(code)
+        "backfill: the candidate cannot be compared with the target ({error}); keep the types of its keys and totals, or add LostHistory to spec.accept"
     );
     Err(Rule::Y13.blocks(ErrorCode::RowCountMismatch, message))
 }
 
-fn unusable(view: &TableName, server: &Server, code: u32) -> Finding {
-    if is_transient(code) {
-        return failed("a query", &server.label, code);
+fn unusable(view: &TableName, server: &Server, error: QueryError) -> Finding {
+    if error.is_transient() {
+        return failed("a query", &server.label, error);
     }
     let why = format!(
-        "its query fails on {} with {}; the rebuildUser needs SELECT or dictGet on all that it reads, and it may use no PREWHERE or virtual column",
-        server.label,
-        server_error(code)
+        "its query fails on {} with {error}; the rebuildUser needs SELECT or dictGet on all that it reads, and it may use no PREWHERE or virtual column",
+        server.label
     );
     refused(view, why)
 }

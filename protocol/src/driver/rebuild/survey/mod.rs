@@ -6,7 +6,7 @@ mod rebalance;
 pub(super) use backfill::check_kept;
 
 use super::determinism::{NOT_DETERMINISTIC, try_expression};
-use super::failure::{is_about_a_row, is_transient, misfit, refused};
+use super::failure::{misfit, refused};
 use super::pair::Pair;
 use super::port::{Background, Effort, Keys, Question, RebuildPort};
 use super::{Request, View, query_log, sources};
@@ -24,7 +24,6 @@ use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
-use crate::types::server_error::server_error;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Over all shards. The record has an entry for each.
@@ -251,28 +250,25 @@ async fn try_expressions(
     server: &Server,
 ) -> Result<(), Finding> {
     for (column, expression) in &request.expressions {
-        let Err(code) = try_expression(port, method, &server.uuid, expression).await else { continue };
+        let Err(error) = try_expression(port, method, &server.uuid, expression).await else { continue };
         // The login or the profile may be at fault.
         try_expression(port, method, &server.uuid, "1")
             .await
-            .map_err(|code| refused("a query", &server.label, code))?;
-        return Err(match code {
+            .map_err(|error| refused("a query", &server.label, error))?;
+        return Err(match error {
             NOT_DETERMINISTIC => invalid_expression(column, "it is not deterministic"),
-            _ if is_transient(code) => refused("a query", &server.label, code),
-            _ => invalid_expression(
-                column,
-                &format!("{} refuses it with {}", server.label, server_error(code)),
-            ),
+            _ if error.is_transient() => refused("a query", &server.label, error),
+            _ => invalid_expression(column, &format!("{} refuses it with {error}", server.label)),
         });
     }
     for (column, default) in method.key_defaults() {
-        let Err(code) = try_expression(port, method, &server.uuid, &default).await else { continue };
+        let Err(error) = try_expression(port, method, &server.uuid, &default).await else { continue };
         let message = format!(
             "candidate: the default of key column {column} is not deterministic, so rows would merge by chance; give its value in spec.columns (--set {column}=…)"
         );
-        return Err(match code {
+        return Err(match error {
             NOT_DETERMINISTIC => Rule::Y11.blocks(ErrorCode::CandidateInvalid, message),
-            _ => refused("a query", &server.label, code),
+            _ => refused("a query", &server.label, error),
         });
     }
     Ok(())
@@ -295,10 +291,10 @@ async fn try_queries(port: &impl RebuildPort, method: &Method, server: &Server) 
     for question in questions {
         match port.ask(method, &server.uuid, question, Effort::default()).await {
             Ok(_) => {}
-            Err(code) if is_about_a_row(code) => {
-                return Err(misfit(port, method, server, &Chunk::default(), code).await);
+            Err(error) if error.is_about_a_row() => {
+                return Err(misfit(port, method, server, &Chunk::default(), error).await);
             }
-            Err(code) => return Err(refused("the comparison of the two tables", &server.label, code)),
+            Err(error) => return Err(refused("the comparison of the two tables", &server.label, error)),
         }
     }
     Ok(())

@@ -21,6 +21,7 @@ use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
+use crate::types::server_error::QueryError;
 
 const MIXED_READS: &str = "the shards switch at different moments, and a Distributed query in between counts moved rows twice or not at all";
 
@@ -81,12 +82,12 @@ pub(super) async fn try_sharding(
     method: &Method,
     server: &Server,
 ) -> Result<(), Finding> {
-    let unusable = |code: u32| match code {
+    let unusable = |error: QueryError| match error {
         NOT_DETERMINISTIC => refused(
             distributed,
             "has a sharding key that is neither deterministic nor rand(); choose another key",
         ),
-        _ => failed("a query over all shards", &server.label, code),
+        _ => failed("a query over all shards", &server.label, error),
     };
     if let Some(key) = method.sharding.as_ref().and_then(|it| it.key.as_ref()) {
         try_expression(port, method, &server.uuid, key).await.map_err(unusable)?;
