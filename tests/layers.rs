@@ -114,6 +114,17 @@ fn protocol_folders_import_only_earlier_ones() {
 }
 
 #[test]
+fn files_of_the_rebuild_import_only_earlier_ones() {
+    let order = "stop request view port deadline journal run failure determinism settings pair sources query_log survey \
+                 drain copy rehearsal fate audit lift pause steps";
+    assert_order(
+        "protocol/src/driver/rebuild",
+        "crate::driver::rebuild::",
+        &Vec::from_iter(order.split(' ')),
+    );
+}
+
+#[test]
 fn operator_folders_import_only_earlier_ones() {
     let order = [
         "environment",

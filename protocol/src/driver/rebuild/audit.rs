@@ -3,8 +3,10 @@
 use super::failure::refused;
 use super::pair::sync;
 use super::port::RebuildPort;
+use super::query_log;
 use super::query_log::HiddenChanges;
-use super::{Run, Step, query_log};
+use super::run::Run;
+use super::stop::Step;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::chunk::{Chunk, left};
 use crate::record::rebuild::{Ending, Group};

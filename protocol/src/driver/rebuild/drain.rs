@@ -3,8 +3,9 @@
 use super::deadline::POLL_MS;
 use super::failure::done;
 use super::port::{Background, RebuildPort, Statement, Writes};
+use super::run::Run;
+use super::stop::Step;
 use super::survey::Survey;
-use super::{Run, Step};
 use crate::admission::activity::Inlets;
 use crate::observation::rebuild::{SnapshotRequest, Table};
 use crate::observation::unread::read_failures;

@@ -1,9 +1,9 @@
 //! Reads and writes a rebuild's record by CAS (C-2, C-3), and sends the statements that a write allows.
 
 use super::port::{Order, QUERY_PREFIX, RebuildPort, Statement};
-use super::{Step, Stop};
+use super::stop::{Step, Stop};
+use crate::authority::Mutation;
 use crate::authority::local::LocalOutcome;
-use crate::authority::{Mutation, Unverified};
 use crate::driver::cas;
 use crate::driver::ports::ControlTable;
 use crate::observation::rebuild::TableSnapshot;
@@ -118,12 +118,6 @@ impl<'a, P: RebuildPort> Journal<'a, P> {
     /// The own record says `Paused` by now, so whoever reads this write waits.
     pub(super) async fn take_turn(&self, over: Option<&VersionedRow>) -> Step<()> {
         self.swap(&turn_key(), over, "REBUILD_TURN", self.key.clone()).await.map(drop)
-    }
-}
-
-impl From<Unverified> for Stop {
-    fn from(why: Unverified) -> Self {
-        cas::reason_to_wait(why).map_or(Self::Halt, Self::Wait)
     }
 }
 

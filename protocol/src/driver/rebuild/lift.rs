@@ -3,22 +3,17 @@
 use super::audit::audit;
 use super::deadline::POLL_MS;
 use super::drain::writes;
-use super::pause::named;
+use super::fate::{Fate, fence};
 use super::port::{Background, RebuildPort, Statement, Writes};
-use super::settings::{Change, alter, remembered};
-use super::{Run, Step};
-use crate::driver::cas;
-use crate::driver::intent::{invariant, release};
+use super::run::Run;
+use super::settings::{Change, alter};
+use super::stop::{Step, waits};
 use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
 use crate::observation::unread::read_failures;
-use crate::record;
-use crate::record::rebuild::{Ending, Rebuild, Stage};
-use crate::record::{FullRecord, FullSlot};
+use crate::record::rebuild::{Ending, Rebuild, Stage, table_names};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
-use crate::types::identity::target_key;
-use crate::types::phase::Phase;
 use crate::types::rule::Rule;
 
 /// One pass watches a switch for this long.
@@ -28,68 +23,19 @@ const PAUSES_KEPT: usize = 16;
 /// The status has room for few warnings.
 const COPIES_NAMED: usize = 5;
 
-/// What the target's record says of the rebuild's publication.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Fate {
-    /// It has dispatched nothing that can take effect.
-    Unchanged,
-    /// An EXCHANGE can still arrive, or the old table is not retired yet.
-    Dispatched,
-    Switched,
-    /// A verdict has ended it with the old table as the target.
-    Abandoned,
-}
-
-/// With the record, if the publication holds it as `Prepared`.
-pub(super) async fn publication(run: &Run<'_, impl RebuildPort>) -> Step<(Fate, Option<FullSlot>)> {
-    let names = &run.record.names;
-    let key = target_key(run.request.root, &names.cluster, &names.database, &names.target);
-    let Some(found) = run.journal.read(&key.to_string()).await? else { return Ok((Fate::Unchanged, None)) };
-    let record = FullRecord::decode(&found.row)
-        .map_err(|error| Rule::C9.blocks(ErrorCode::AuthorityMalformed, error.to_string()))?;
-    let is_own = record.extension.rebuild.as_ref().is_some_and(|it| it.uid == run.record.owner.uid);
-    if is_own && record.phase == Phase::Prepared {
-        return Ok((Fate::Unchanged, Some(FullSlot { record, version: found.version })));
-    }
-    if is_own && !record.phase.is_final() {
-        return Ok((Fate::Dispatched, None));
-    }
-    // Only a sealed rebuild can have been published.
-    let was_sealed = run.record.groups.iter().all(|group| group.sealed.is_some());
-    let history = record.recent_with_self(found.version);
-    let ended = history
-        .iter()
-        .rfind(|it| was_sealed && it.candidate == names.candidate && it.ending != record::Ending::Released);
-    let fate = |it: &record::Recent| {
-        if it.ending == record::Ending::Completed { Fate::Switched } else { Fate::Abandoned }
-    };
-    Ok((ended.map_or(Fate::Unchanged, fate), None))
-}
-
-/// Y-7: the record no longer says `Sealed`, so only a publication that is `Prepared` already could still dispatch.
-async fn fence(run: &Run<'_, impl RebuildPort>) -> Step<Fate> {
-    let (fate, prepared) = publication(run).await?;
-    if let Some(slot) = prepared {
-        let now = run.port.now();
-        let released = release(&slot, now).ok_or_else(invariant)?;
-        cas::write(run.port.control(), run.journal.server(), Some(&slot), released, now).await?;
-    }
-    Ok(fate)
-}
-
 /// Returns when no table is paused, and when all settings are restored if the rebuild has an ending.
 /// `earlier` keeps the inserts that were running at the end of the switch.
 pub(super) async fn lift(run: &mut Run<'_, impl RebuildPort>, earlier: &mut Option<Writes>) -> Step<()> {
     if !matches!(run.record.stage, Stage::Lifting | Stage::Ended) {
-        run.record.stage = Stage::Lifting;
+        run.record.begin_lifting();
         run.save().await?;
         stop_copies(run).await?;
     }
-    let until_ms = run.port.now().boot_ms + WATCH_MS;
+    let until_ms = run.now_ms() + WATCH_MS;
     let mut is_renewed = false;
     loop {
-        let begun_ms = run.port.now().boot_ms;
-        let waits = match turn(run, earlier, std::mem::take(&mut is_renewed)).await? {
+        let begun_ms = run.now_ms();
+        let why = match turn(run, earlier, std::mem::take(&mut is_renewed)).await? {
             // The next pass would have to write again, so on slow servers none would ever send.
             Turn::Renewed => {
                 is_renewed = true;
@@ -103,8 +49,8 @@ pub(super) async fn lift(run: &mut Run<'_, impl RebuildPort>, earlier: &mut Opti
             }
             Turn::Waits(why) => why,
         };
-        if run.port.now().boot_ms > until_ms {
-            return Err(Rule::Y6.waits(ErrorCode::CandidateNotConverged, waits).into());
+        if run.now_ms() > until_ms {
+            return Err(waits(Rule::Y6, why).into());
         }
         run.port.sleep(POLL_MS).await;
     }
@@ -112,7 +58,7 @@ pub(super) async fn lift(run: &mut Run<'_, impl RebuildPort>, earlier: &mut Opti
         return Ok(());
     }
     warn_of_copied_pauses(run).await?;
-    run.record.stage = if run.record.ending.is_some() { Stage::Ended } else { Stage::Proved };
+    run.record.finish_lifting();
     run.save().await
 }
 
@@ -161,7 +107,7 @@ async fn turn(
     let sources = run.record.routes().iter().map(|it| it.source.clone());
     let ask = SnapshotRequest::hurried(
         &run.record.names,
-        run.record.feeders.iter().flatten().map(named).chain(sources).collect(),
+        run.record.feeding_levels().into_iter().flatten().chain(sources).collect(),
     );
     let snapshot = run.port.snapshot(&ask).await;
     if fate == Fate::Abandoned && run.record.ending.is_none() {
@@ -205,10 +151,8 @@ async fn turn(
         Fate::Dispatched => Ok(Turn::Waits("waiting for the publication to switch every replica")),
         Fate::Switched if !matches!(run.record.ending, Some(Ending::Switched { .. })) => {
             // An insert that found the old table by name may start on it as soon as that is no longer paused.
-            let background = Background {
-                consumers: run.record.consumers.iter().map(named).collect(),
-                ..Background::default()
-            };
+            let background =
+                Background { consumers: table_names(&run.record.consumers), ..Background::default() };
             let running = writes(run.port, &run.record.names, &background).await?;
             *earlier = Some(earlier.as_ref().map_or_else(|| running.clone(), |before| before & &running));
             if earlier.as_ref().is_some_and(Writes::is_empty) {
@@ -292,7 +236,9 @@ impl<'l> Restoring<'_, 'l> {
         for server in self.snapshot.servers.iter().filter(is_clear) {
             for table in server.tables.iter().filter(|table| wanted(table)) {
                 // The publication knows the new table without these settings, so its own value has to wait.
-                let own = remembered(self.record, server, table, mark)
+                let own = self
+                    .record
+                    .remembered(server, table, mark)
                     .filter(|_| !(is_dispatched && self.is_new_target(table)));
                 let is_missing = own.is_some()
                     && mark.value_in(&table.engine_full).is_none()

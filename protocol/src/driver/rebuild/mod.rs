@@ -10,6 +10,7 @@ mod deadline;
 mod determinism;
 mod drain;
 mod failure;
+mod fate;
 mod journal;
 mod lift;
 mod pair;
@@ -17,154 +18,35 @@ mod pause;
 pub(crate) mod port;
 mod query_log;
 mod rehearsal;
+mod request;
+mod run;
 mod settings;
 mod sources;
 mod steps;
+mod stop;
 mod survey;
+mod view;
 
 pub use journal::turn_key;
+pub use request::{Readiness, Request, Wish};
+pub use view::View;
 
-use crate::admission::preflight::rights::DatabaseScope;
-use crate::observation::rebuild::{Both, SnapshotRequest, Table, TableSnapshot};
-use crate::rebuild::Risk;
-use crate::rebuild::chunk::scaled;
+use crate::observation::rebuild::{Both, SnapshotRequest, Table};
+use crate::record::Record;
 use crate::record::rebuild::{Attempts, Ending, Group, Proved, Rebuild, Stage, rebuild_key};
-use crate::record::{Owner, Record};
-use crate::sql::parse::TableName;
-use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
-use crate::types::identity::{Names, RootId, target_key};
+use crate::types::identity::target_key;
 use crate::types::rule::Rule;
 use copy::Copier;
 use journal::Journal;
 use pair::Pair;
-use pause::waits;
-use port::RebuildPort;
+use port::{RebuildPort, Writes};
+use run::Run;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 use steps::Steps;
+use stop::{IDLE_MS, RETRY_MS, Step, Stop};
 use survey::first_survey;
-
-/// Each round leaves parts in the candidate, so a rebuild that waits for a person takes its time.
-const IDLE_MS: u64 = 5_000;
-const RETRY_MS: u64 = 500;
-
-/// What a TableRebuild and its surroundings ask for.
-#[derive(Debug, Clone)]
-pub struct Request {
-    pub root: RootId,
-    pub names: Names,
-    pub owner: Owner,
-    pub generation: i64,
-    pub wish: Wish,
-    /// The name of the rebuild's ClusterPublication.
-    pub publication: String,
-    pub readiness: Readiness,
-    /// Where the owner's namespace may publish.
-    pub databases: Vec<DatabaseScope>,
-    pub dropped_columns: Vec<String>,
-    /// `spec.columns`.
-    pub expressions: BTreeMap<String, String>,
-    pub accepted: BTreeSet<Risk>,
-    pub max_pause_ms: u64,
-    pub bytes_per_second: Option<u64>,
-    pub max_chunk_rows: Option<u64>,
-    /// `cutover: Manual`.
-    pub manual: bool,
-    /// With the partitions to keep.
-    pub backfill: Option<BTreeSet<String>>,
-    /// The Distributed table.
-    pub rebalance: Option<TableName>,
-}
-
-impl Request {
-    fn guards_history(&self) -> bool {
-        self.backfill.is_some() && !self.accepted.contains(&Risk::LostHistory)
-    }
-
-    fn check_access(&self, field: &str, TableName { database, table }: &TableName) -> Result<(), Finding> {
-        if self.databases.iter().any(|scope| scope.covers(database)) {
-            return Ok(());
-        }
-        let message = format!(
-            "{field}: it needs {database}.{table}, but this namespace has no access to {database} with a rebuildUser; the platform grants that in spec.access"
-        );
-        Err(Rule::Y1.blocks(ErrorCode::ReferenceDenied, message))
-    }
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Wish {
-    Run,
-    /// Takes the record and surveys the tables, but sends nothing new.
-    Suspend,
-    /// Only ends a pause.
-    Lift,
-    /// Restores the settings and ends the rebuild, unless it has been switched.
-    Cancel,
-}
-
-/// How far the publication's admission has come. The publication checks everything itself, so this only avoids useless work.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Readiness {
-    /// It has not passed the stages that need no rows.
-    Objects(Finding),
-    /// It waits for the copy.
-    Admissible,
-    /// It waits for the pause.
-    Ready,
-    Failed(Finding),
-}
-
-impl Readiness {
-    /// From the cause and the error in the status of a publication that has not failed.
-    pub fn of(cause: Option<FindingCause>, error: Option<Finding>) -> Self {
-        match cause {
-            Some(FindingCause::AwaitsCopy) => Self::Admissible,
-            Some(FindingCause::AwaitsPause) => Self::Ready,
-            _ => Self::Objects(error.unwrap_or_else(|| waits("waiting for the publication's admission"))),
-        }
-    }
-}
-
-/// What people see of a rebuild. Bytes are uncompressed.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct View {
-    /// None before the record is taken.
-    pub record: Option<Rebuild>,
-    pub bytes: u64,
-    pub rows_copied: u64,
-    pub rows_left: u64,
-    pub bytes_left: u64,
-    pub bytes_per_second: Option<u64>,
-    pub is_proving: bool,
-    /// Nothing refuses the rebuild, and it waits to be resumed.
-    pub is_suspended: bool,
-    /// When the last round that caught up began, by the wall clock.
-    pub caught_up_ms: Option<u64>,
-    /// The writers, each with what it will notice.
-    pub writers: Vec<String>,
-    pub warnings: Vec<String>,
-    /// By user. None until the query logs have been read after a pause.
-    pub refused_inserts: Option<BTreeMap<String, u64>>,
-}
-
-impl View {
-    /// Counts in what the open statements have written in this time.
-    pub fn add_running(&mut self, snapshot: &TableSnapshot, elapsed: Duration) {
-        let open =
-            self.record.iter().flat_map(|record| &record.groups).filter_map(|group| group.open.as_ref());
-        let written = open.filter_map(|open| {
-            snapshot.servers.iter().find(|it| it.uuid == open.server)?.running.get(&open.query_id)
-        });
-        let rows = written.sum::<u64>().min(self.rows_left);
-        let bytes = scaled(self.bytes_left, rows, self.rows_left);
-        (self.rows_copied, self.rows_left) = (self.rows_copied + rows, self.rows_left - rows);
-        self.bytes_left -= bytes;
-        self.bytes_per_second = self.bytes_per_second.or(bytes.checked_div(elapsed.as_secs()));
-    }
-}
 
 /// What one pass leaves to the next. A new process starts with the default.
 #[derive(Debug, Clone, Default)]
@@ -175,7 +57,7 @@ pub struct Memory {
     steps: Steps,
     /// Until then an earlier ALTER may arrive, so the record stays in [`Stage::Lifting`]. By the monotonic clock.
     late_until_ms: u64,
-    inserts_at_switch: Option<port::Writes>,
+    inserts_at_switch: Option<Writes>,
 }
 
 /// How a pass has ended. The rebuild is over if the record in [`Memory::view`] is in [`Stage::Ended`].
@@ -189,53 +71,6 @@ pub enum Report {
     Taken(Box<Rebuild>),
     /// C-4.
     Halted,
-}
-
-enum Stop {
-    /// Nothing is wrong. The next pass follows after so many milliseconds.
-    Later(u64, Option<Finding>),
-    Wait(Finding),
-    /// The rebuild cannot succeed.
-    Fail(Finding),
-    Halt,
-}
-
-impl From<Finding> for Stop {
-    fn from(finding: Finding) -> Self {
-        Self::Wait(finding)
-    }
-}
-
-type Step<T> = Result<T, Stop>;
-
-/// A pass that has the record.
-struct Run<'a, P> {
-    port: &'a P,
-    request: &'a Request,
-    journal: Journal<'a, P>,
-    record: Rebuild,
-    view: &'a mut View,
-    version: &'a mut Option<u64>,
-    late_until_ms: &'a mut u64,
-}
-
-impl<P: RebuildPort> Run<'_, P> {
-    async fn save(&mut self) -> Step<()> {
-        self.journal.write(&self.record).await?;
-        (*self.version, self.view.record) = (self.journal.version(), Some(self.record.clone()));
-        self.announce();
-        Ok(())
-    }
-
-    fn announce(&mut self) {
-        self.view.rows_copied =
-            self.record.groups.iter().flat_map(|it| it.copied.values()).map(|it| it.rows).sum();
-        self.port.announce(self.view);
-    }
-
-    fn throttle(&self) -> Option<u64> {
-        self.request.bytes_per_second.filter(|_| self.record.stage != Stage::Paused)
-    }
 }
 
 /// What a rebuild would refuse, without its record or its publication. It changes nothing.

@@ -2,12 +2,14 @@
 
 use super::failure::done;
 use super::port::RebuildPort;
-use super::{Step, Stop, settings, sources};
+use super::stop::{Step, Stop, waits};
 use crate::authority::local::{LocalOutcome, SyncAsk};
 use crate::driver::ports::Catalog;
 use crate::observation::rebuild::{Both, Ends, Server, Table, TableSnapshot};
 use crate::observation::unread::read_failures;
-use crate::record::rebuild::Rebuild;
+use crate::rebuild::backfill::prefix;
+use crate::rebuild::changes::Partitions;
+use crate::record::rebuild::{Rebuild, Route};
 use crate::sql::marks::Mark;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -111,8 +113,7 @@ impl<'a> Pair<'a> {
     pub(super) fn keeps_options(&self, record: &Rebuild) -> Result<(), Finding> {
         let Both { old, new } = self.tables;
         let mut unequal = old.unequal_options(new);
-        if settings::remembered(record, self.server, new, Mark::Hold) == Mark::Hold.value_in(&old.engine_full)
-        {
+        if record.remembered(self.server, new, Mark::Hold) == Mark::Hold.value_in(&old.engine_full) {
             unequal.remove(Mark::Hold.setting());
         }
         unequal.difference(&record.unequal_options).next().map_or(Ok(()), |option| {
@@ -141,7 +142,7 @@ pub(super) async fn sync(port: &impl RebuildPort, mut tables: Vec<(&Server, &Tab
                 "waiting for {}, which is behind: it has not fetched all parts of {}",
                 server.label, table.name.table
             );
-            return Err(Rule::Y4.waits(ErrorCode::CandidateNotConverged, message));
+            return Err(waits(Rule::Y4, message));
         }
         done(&format!("SYSTEM SYNC REPLICA {}", table.name.table), &server.label, outcome)?;
     }
@@ -166,7 +167,7 @@ pub(super) async fn uncommitted(
     let mut paths = Vec::new();
     let mut owners = Vec::new();
     for (at, pair) in pairs.iter().enumerate() {
-        for (prefix, table) in sources::on(record.routes(), pair.server, pair.tables.old) {
+        for (prefix, table) in on(record.routes(), pair.server, pair.tables.old) {
             // A table that is not replicated numbers a block as it commits it.
             let Some(path) = &table.keeper_path else { continue };
             paths.push((pair.server.uuid.clone(), path.clone()));
@@ -175,7 +176,27 @@ pub(super) async fn uncommitted(
     }
     let mut all = vec![Ends::new(); pairs.len()];
     for ((at, prefix), found) in owners.into_iter().zip(port.uncommitted(&paths).await?) {
-        all[at].extend(sources::prefixed(&prefix, &found));
+        all[at].extend(prefixed(&prefix, &found));
     }
     Ok(all)
+}
+
+/// The target and the source of each view, with the prefixes of their partitions.
+pub(super) fn on<'a>(routes: &[Route], server: &'a Server, target: &'a Table) -> Vec<(String, &'a Table)> {
+    let sources =
+        routes.iter().enumerate().filter_map(|(at, it)| Some((prefix(at), server.named(&it.source)?)));
+    [(String::new(), target)].into_iter().chain(sources).collect()
+}
+
+pub(super) fn prefixed(prefix: &str, ends: &Ends) -> Ends {
+    ends.iter().map(|(id, end)| (format!("{prefix}{id}"), *end)).collect()
+}
+
+/// Y-13: a mistyped id would keep nothing, so the target must have each of these partitions.
+pub(super) fn check_kept(kept: &Partitions, pairs: &[Pair<'_>]) -> Result<(), Finding> {
+    let unknown = kept.iter().find(|id| pairs.iter().all(|it| it.tables.old.parts_of(id).is_empty()));
+    unknown.map_or(Ok(()), |id| {
+        let message = format!("backfill.keepPartitions: the target has no partition {id}; give the partition_id from system.parts");
+        Err(Rule::Y13.blocks(ErrorCode::SpecInvalid, message))
+    })
 }

@@ -3,36 +3,29 @@
 use super::copy::{Copier, Round};
 use super::deadline::{POLL_MS, within};
 use super::drain::drain;
-use super::lift::{Fate, publication};
+use super::fate::{Fate, read_fate};
 use super::pair::{Pair, sync, sync_all, uncommitted};
 use super::port::RebuildPort;
+use super::run::Run;
+use super::stop::{Step, waits};
 use super::survey::Survey;
-use super::{Run, Step, query_log, settings, sources};
+use super::{query_log, settings, sources};
 use crate::admission::rebuild::unchanged;
 use crate::observation::rebuild::{SnapshotRequest, Table};
-use crate::record::rebuild::{Seal, Stage, Watermark};
+use crate::record::rebuild::{Rebuild, Seal, Watermark};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
-use crate::types::code::ErrorCode;
-use crate::types::finding::Finding;
 use crate::types::identity::Names;
 use crate::types::rule::Rule;
 
 /// How long the status may take to show the pause.
 const SHOWN_WITHIN_MS: u64 = 5_000;
 
-pub(super) fn waits(message: impl Into<String>) -> Finding {
-    Rule::Y4.waits(ErrorCode::CandidateNotConverged, message)
-}
-
-pub(super) fn named((database, table): &(String, String)) -> TableName {
-    TableName { database: database.clone(), table: table.clone() }
-}
-
-/// The levels of feeding tables, then the target, and last the candidate.
-fn levels(names: &Names, feeders: &[Vec<(String, String)>]) -> Vec<Vec<TableName>> {
-    let own = [&names.target, &names.candidate].map(|table| vec![(names.database.clone(), table.clone())]);
-    feeders.iter().chain(&own).map(|level| level.iter().map(named).collect()).collect()
+/// The tables in the order in which they are paused: each level of feeding tables, then the target, and last the candidate.
+fn levels(record: &Rebuild) -> Vec<Vec<TableName>> {
+    let Names { database, target, candidate, .. } = &record.names;
+    let own = [target, candidate].map(|it| vec![TableName { database: database.clone(), table: it.clone() }]);
+    record.feeding_levels().into_iter().chain(own).collect()
 }
 
 /// Records the pause. From here on the caller must lift it.
@@ -41,29 +34,28 @@ pub(super) async fn begin(run: &mut Run<'_, impl RebuildPort>, survey: &Survey) 
     if let Some(other) = other {
         let message =
             format!("waiting for the pause of rebuild {}/{}", other.owner.namespace, other.owner.name);
-        return Err(waits(message).into());
-    }
-    let all = levels(&run.record.names, &survey.feeders).concat();
-    for (server, table) in survey.snapshot.among(&all) {
-        settings::remember(&mut run.record, server, table, Mark::Pause);
+        return Err(waits(Rule::Y4, message).into());
     }
     let record = &mut run.record;
+    record.feeders.clone_from(&survey.feeders);
+    for (server, table) in survey.snapshot.among(&levels(record).concat()) {
+        record.remember(server, table, Mark::Pause);
+    }
     let pairs = Pair::all(&record.names, &survey.snapshot)?;
     record.designs = pairs.iter().map(|pair| pair.tables.old.design()).collect();
     for pair in pairs {
         record.uuids.old.insert(pair.tables.old.uuid.clone());
         record.uuids.new.insert(pair.tables.new.uuid.clone());
     }
-    record.feeders.clone_from(&survey.feeders);
     record.consumers = survey.consumers.keys().map(|it| (it.database.clone(), it.table.clone())).collect();
-    record.stage = Stage::Paused;
-    record.paused_ms = Some(run.port.now().wall_ms);
-    record.attempts.pauses += 1;
+    record.begin_pause(run.port.now().wall_ms);
     run.save().await?;
     let allowed = run.journal.take_turn(turn.as_ref()).await.and(wait_until_shown(run.port).await);
     // No table is paused yet. So the pause counts from now, or else this was no attempt.
     run.record.paused_ms = allowed.is_ok().then(|| run.port.now().wall_ms);
-    run.record.attempts.pauses -= u32::from(allowed.is_err());
+    if allowed.is_err() {
+        run.record.attempts.pauses -= 1;
+    }
     allowed
 }
 
@@ -76,7 +68,7 @@ async fn wait_until_shown(port: &impl RebuildPort) -> Step<()> {
     };
     Ok(within(port, SHOWN_WITHIN_MS, shown)
         .await
-        .ok_or_else(|| waits("waiting until the status can be written"))?)
+        .ok_or_else(|| waits(Rule::Y4, "waiting until the status can be written"))?)
 }
 
 /// Returns when the publication has dispatched. `doing` names the present step, for when the time runs out.
@@ -87,7 +79,7 @@ pub(super) async fn switch(
     doing: &mut &'static str,
 ) -> Step<()> {
     let (port, names) = (run.port, run.record.names.clone());
-    let mut levels = levels(&names, &survey.feeders);
+    let mut levels = levels(&run.record);
     let candidate = levels.pop().unwrap_or_default();
     for level in levels {
         *doing = "pausing the tables";
@@ -112,13 +104,13 @@ pub(super) async fn switch(
     }
     *doing = "reading the query logs";
     query_log::check_sources(port, &run.record).await?;
-    run.record.stage = Stage::Sealed;
+    run.record.seal();
     note_unswitched(run, port.now().wall_ms);
     run.save().await?;
     *doing = "waiting for the publication";
     loop {
         let asked_ms = port.now().wall_ms;
-        if publication(run).await?.0 != Fate::Unchanged {
+        if read_fate(run).await?.0 != Fate::Unchanged {
             return Ok(());
         }
         note_unswitched(run, asked_ms);

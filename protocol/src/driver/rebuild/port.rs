@@ -1,6 +1,6 @@
 //! The port of a rebuild. Each method that takes a list works on its servers side by side, and answers in the same order.
 
-use super::View;
+use super::view::View;
 use crate::admission::activity::{ActivityAnswer, RunningQuery};
 use crate::authority::local::LocalOutcome;
 use crate::driver::ports::{Catalog, ControlTable, Environment};

@@ -1,13 +1,14 @@
 //! Y-3, Y-9: what only the servers' query logs show.
 
 use super::failure::done;
-use super::pause::waits;
 use super::port::{Logged, RebuildPort};
+use super::stop::waits;
 use crate::admission::activity::{Inlets, altered};
 use crate::observation::rebuild::SnapshotRequest;
 use crate::rebuild::changes::Partitions;
 use crate::record::rebuild::Rebuild;
 use crate::types::finding::Finding;
+use crate::types::rule::Rule;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -40,7 +41,7 @@ pub(super) async fn check_sources(port: &impl RebuildPort, record: &Rebuild) -> 
     flush(port).await?;
     let hidden = HiddenChanges::read(port, record).await?;
     if hidden.of_sources != backfill.hidden_changes || hidden.count != record.hidden_changes {
-        return Err(waits("a part was attached or dropped, or a mutation killed, after the proof"));
+        return Err(waits(Rule::Y4, "a part was attached or dropped, or a mutation killed, after the proof"));
     }
     Ok(())
 }

@@ -4,9 +4,10 @@ use super::copy::Copier;
 use super::deadline::within;
 use super::drain::drain;
 use super::pair::{Pair, sync_all};
-use super::pause::waits;
 use super::port::{Background, RebuildPort};
-use super::{Run, Step, query_log, sources};
+use super::run::Run;
+use super::stop::{Step, waits};
+use super::{query_log, sources};
 use crate::admission::preflight::PreflightAsk;
 use crate::admission::unhealthy;
 use crate::driver::examination::admission_ask;
@@ -16,6 +17,7 @@ use crate::observation::unread::read_failures;
 use crate::rebuild::method::Method;
 use crate::types::cause::FindingCause;
 use crate::types::finding::Finding;
+use crate::types::rule::Rule;
 
 /// How long each step has taken.
 #[derive(Debug, Clone, Copy, Default)]
@@ -41,12 +43,12 @@ impl Rehearsal {
             "the switch needs a pause of {} s, mostly for {slowest}; if that lasts, raise maxPauseSeconds",
             needed_ms.div_ceil(1_000)
         );
-        Err(waits(message).because(FindingCause::PauseTooShort))
+        Err(waits(Rule::Y4, message).because(FindingCause::PauseTooShort))
     }
 }
 
 pub(super) async fn time_the_drain(run: &Run<'_, impl RebuildPort>, background: &Background) -> Step<u64> {
-    let (port, begun_ms) = (run.port, run.port.now().boot_ms);
+    let (port, begun_ms) = (run.port, run.now_ms());
     let too_long = if background.consumers.is_empty() {
         "waiting for a long insert into the target"
     } else {
@@ -54,14 +56,14 @@ pub(super) async fn time_the_drain(run: &Run<'_, impl RebuildPort>, background: 
     };
     within(port, run.request.max_pause_ms, drain(port, &run.record.names, background))
         .await
-        .ok_or_else(|| waits(too_long))??;
+        .ok_or_else(|| waits(Rule::Y4, too_long))??;
     Ok(port.now().boot_ms - begun_ms)
 }
 
 pub(super) async fn time_the_logs(run: &Run<'_, impl RebuildPort>) -> Step<u64> {
-    let begun_ms = run.port.now().boot_ms;
+    let begun_ms = run.now_ms();
     query_log::check_sources(run.port, &run.record).await?;
-    Ok(run.port.now().boot_ms - begun_ms)
+    Ok(run.now_ms() - begun_ms)
 }
 
 /// Syncs all replicas, counts the rows, and reads what the publication's admission reads.
@@ -70,7 +72,7 @@ pub(super) async fn time_the_seal(
     copier: &mut Copier,
     method: &Method,
 ) -> Step<u64> {
-    let (port, names, begun_ms) = (run.port, &run.record.names, run.port.now().boot_ms);
+    let (port, names, begun_ms) = (run.port, &run.record.names, run.now_ms());
     let snapshot = sources::snapshot(port, &run.record).await?;
     let (everywhere, copiers) = (Pair::all(names, &snapshot)?, Pair::copiers(&run.record, &snapshot)?);
     sync_all(port, &run.record, &everywhere).await?;
@@ -105,7 +107,7 @@ fn check_replicas(everywhere: &[Pair<'_>], answer: &MembersAnswer) -> Result<(),
         } else {
             continue;
         };
-        return Err(waits(format!("waiting for {}, which is behind: {why}", pair.server.label)));
+        return Err(waits(Rule::Y4, format!("waiting for {}, which is behind: {why}", pair.server.label)));
     }
     Ok(())
 }

@@ -2,10 +2,10 @@
 
 use super::failure::done;
 use super::port::{RebuildPort, Statement};
-use super::{Run, Step};
+use super::run::Run;
+use super::stop::Step;
 use crate::authority::local::LocalOutcome;
 use crate::observation::rebuild::{Server, Table};
-use crate::record::rebuild::{Rebuild, Replaced};
 use crate::sql::marks::Mark;
 use crate::types::limits::DISPATCH_PERMIT_MS_MAX;
 
@@ -15,21 +15,6 @@ pub(super) const LATE_MS: u64 = DISPATCH_PERMIT_MS_MAX + 2_000;
 /// A table on a server, and the value that one of its settings is to get.
 pub(super) type Change<'a> = (&'a Server, &'a Table, Mark, Option<String>);
 
-/// Keeps the table's own value of the setting, before a mark replaces it.
-pub(super) fn remember(record: &mut Rebuild, server: &Server, table: &Table, mark: Mark) {
-    if !table.has(mark) {
-        record.replaced.retain(|it| (&it.server, &it.uuid, it.mark) != (&server.uuid, &table.uuid, mark));
-        let replaced =
-            |value| Replaced { server: server.uuid.clone(), uuid: table.uuid.clone(), mark, value };
-        record.replaced.extend(mark.value_in(&table.engine_full).map(replaced));
-    }
-}
-
-pub(super) fn remembered(record: &Rebuild, server: &Server, table: &Table, mark: Mark) -> Option<String> {
-    let is_it = |it: &&Replaced| (&it.server, &it.uuid, it.mark) == (&server.uuid, &table.uuid, mark);
-    record.replaced.iter().find(is_it).map(|it| it.value.clone())
-}
-
 /// True if any of these tables did not have the mark yet.
 pub(super) async fn mark(
     run: &mut Run<'_, impl RebuildPort>,
@@ -38,7 +23,7 @@ pub(super) async fn mark(
 ) -> Step<bool> {
     let mut changes = Vec::new();
     for (server, table) in tables.into_iter().filter(|(_, table)| !table.has(mark)) {
-        remember(&mut run.record, server, table, mark);
+        run.record.remember(server, table, mark);
         changes.push((server, table, mark, Some(mark.value().to_owned())));
     }
     save_and_alter(run, changes).await
@@ -51,7 +36,7 @@ pub(super) async fn unmark(
 ) -> Step<()> {
     let marked = tables.into_iter().filter(|(_, table)| table.has(mark));
     let changes = marked
-        .map(|(server, table)| (server, table, mark, remembered(&run.record, server, table, mark)))
+        .map(|(server, table)| (server, table, mark, run.record.remembered(server, table, mark)))
         .collect();
     save_and_alter(run, changes).await.map(drop)
 }
@@ -80,7 +65,7 @@ pub(super) async fn alter(run: &mut Run<'_, impl RebuildPort>, changes: Vec<Chan
         (server.uuid.clone(), run.journal.query_id(), set)
     });
     // If this future is dropped, the statements count as unanswered.
-    let before = std::mem::replace(run.late_until_ms, run.port.now().boot_ms + LATE_MS);
+    let before = std::mem::replace(run.late_until_ms, run.now_ms() + LATE_MS);
     let outcomes = run.journal.send(statements.collect()).await?;
     if !outcomes.contains(&LocalOutcome::Unknown) {
         *run.late_until_ms = before;

@@ -1,14 +1,12 @@
 //! Y-12: the tables that the copy reads. In a backfill these are the sources of the views, and the target's kept partitions.
 
-use super::pair::{Pair, sync_all};
+use super::pair::{Pair, on, prefixed, sync_all};
 use super::port::RebuildPort;
-use super::survey::check_kept;
-use super::{Run, Step, Stop};
+use super::stop::{Step, Stop};
 use crate::observation::rebuild::{Ends, Part, Server, SnapshotRequest, Table, TableSnapshot};
-use crate::rebuild::backfill::{prefix, prefix_of, query};
-use crate::rebuild::changes::void_all;
+use crate::rebuild::backfill::{prefix_of, query};
 use crate::rebuild::chunk::committed;
-use crate::record::rebuild::{Backfilling, Rebuild, Route, Stage};
+use crate::record::rebuild::{Backfilling, Rebuild, Route};
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::identity::Names;
@@ -76,17 +74,6 @@ pub(super) fn design(routes: &[Route], snapshot: &TableSnapshot) -> Digest {
     each.fold(Canonical::new("backfill/v1"), |all, it| all.text(&it.unwrap_or_default())).digest()
 }
 
-/// The target and the source of each view, with the prefixes of their partitions.
-pub(super) fn on<'a>(routes: &[Route], server: &'a Server, target: &'a Table) -> Vec<(String, &'a Table)> {
-    let sources =
-        routes.iter().enumerate().filter_map(|(at, it)| Some((prefix(at), server.named(&it.source)?)));
-    [(String::new(), target)].into_iter().chain(sources).collect()
-}
-
-pub(super) fn prefixed(prefix: &str, ends: &Ends) -> Ends {
-    ends.iter().map(|(id, end)| (format!("{prefix}{id}"), *end)).collect()
-}
-
 pub(super) fn together(backfill: &Backfilling, server: &Server, target: &Table) -> Table {
     let mut all = Table { parts: Vec::new(), ..target.clone() };
     for (prefix, table) in on(&backfill.routes, server, target) {
@@ -102,26 +89,4 @@ pub(super) fn together(backfill: &Backfilling, server: &Server, target: &Table) 
     all.parts.sort_by(|one, other| one.partition.cmp(&other.partition));
     all.ends.retain(|id, _| is_copied(id));
     all
-}
-
-/// Y-13: a partition that is kept from now on loses its recomputed rows. For one that no longer is, every source is read again.
-pub(super) async fn follow_kept_partitions(run: &mut Run<'_, impl RebuildPort>) -> Step<()> {
-    let record = &mut run.record;
-    let both = record.backfill.as_mut().zip(run.request.backfill.as_ref());
-    let Some((backfill, wanted)) = both.filter(|(it, wanted)| it.kept != **wanted) else { return Ok(()) };
-    let added = wanted - &backfill.kept;
-    check_kept(
-        &added,
-        &Pair::all(&record.names, &run.port.snapshot(&SnapshotRequest::of(&record.names)).await)?,
-    )?;
-    if !backfill.kept.is_subset(wanted) {
-        void_all(&mut record.groups);
-    }
-    for group in &mut record.groups {
-        group.proved.get_or_insert_default().void.extend(added.clone());
-    }
-    backfill.kept.clone_from(wanted);
-    record.corrections += 1;
-    record.stage = Stage::Copying;
-    Ok(())
 }

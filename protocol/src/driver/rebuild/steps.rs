@@ -3,14 +3,17 @@
 use super::copy::{Copier, Round, Setback};
 use super::deadline::within;
 use super::drain::send_queued_inserts;
-use super::pair::Pair;
-use super::pause::waits;
+use super::pair::{Pair, check_kept};
 use super::port::RebuildPort;
 use super::query_log::HiddenChanges;
 use super::rehearsal::{Rehearsal, time_the_drain, time_the_logs, time_the_seal};
+use super::request::{Readiness, Wish};
+use super::run::Run;
+use super::stop::{IDLE_MS, RETRY_MS, Step, Stop, waits};
 use super::survey::{Survey, survey};
-use super::{IDLE_MS, RETRY_MS, Readiness, Run, Step, Stop, Wish, pause, sources};
-use crate::rebuild::changes::void;
+use super::{pause, sources};
+use crate::observation::rebuild::SnapshotRequest;
+use crate::rebuild::changes::{void, void_all};
 use crate::rebuild::chunk::Chunk;
 use crate::rebuild::method::Method;
 use crate::record::rebuild::{Attempts, Stage};
@@ -54,7 +57,7 @@ impl Steps {
         wait_for_admission(run)?;
         let method = self.method(run).await?;
         wait_while_suspended(run)?;
-        sources::follow_kept_partitions(run).await?;
+        follow_kept_partitions(run).await?;
         self.catch_up(run, &method).await?;
         if run.request.guards_history() && !self.copier.history.verdict(run)? {
             let survey = current_survey(run).await?;
@@ -79,7 +82,7 @@ impl Steps {
         let last = &self.backoff.as_ref()?.why;
         let why = last.message.trim_end_matches("; retrying");
         let message = format!("the last pause ended without a switch, because {why}; retrying");
-        Some(Rule::Y7.waits(ErrorCode::CandidateNotConverged, message).because(last.cause()))
+        Some(waits(Rule::Y7, message).because(last.cause()))
     }
 
     fn follow_the_spec<P>(&mut self, run: &mut Run<'_, P>) {
@@ -144,34 +147,32 @@ impl Steps {
         {
             return Err(Stop::Later(0, None));
         }
-        let begun_ms = run.port.now().boot_ms;
+        let begun_ms = run.now_ms();
         let ends = pairs.iter().map(|pair| pair.tables.old.ends.clone()).collect();
         self.copier.compare_history(run, &survey.method, &pairs, ends).await?;
-        let round_ms = round_ms + run.port.now().boot_ms - begun_ms;
+        let round_ms = round_ms + run.now_ms() - begun_ms;
         Ok(Rehearsal { drain_ms, round_ms, ..Rehearsal::default() })
     }
 
     /// One round, and its time. It passes if that has caught up, and was short enough for a pause to hold another.
     async fn catch_up(&mut self, run: &mut Run<'_, impl RebuildPort>, method: &Method) -> Step<u64> {
-        match self.copier.pace.wait_ms(run.throttle(), run.port.now().boot_ms) {
+        match self.copier.pace.wait_ms(run.throttle(), run.now_ms()) {
             0 => {}
             ms if ms <= IDLE_MS => run.port.sleep(ms).await,
             ms => return Err(Stop::Later(IDLE_MS.min(ms - IDLE_MS), None)),
         }
-        if run.record.stage == Stage::Pending {
-            run.record.stage = Stage::Copying;
-        }
+        run.record.begin_copy();
         let begun = run.port.now();
         if run.port.is_interrupted() || self.copier.round(run, method).await? == Round::Behind {
             return Err(Stop::Later(0, None));
         }
         run.view.caught_up_ms = Some(begun.wall_ms);
-        let round_ms = run.port.now().boot_ms - begun.boot_ms;
+        let round_ms = run.now_ms() - begun.boot_ms;
         let alone = Rehearsal { round_ms, ..Rehearsal::default() };
         // A round that has copied rows again says nothing about the pause.
         let setback = self.copier.cleaner.setback.take().map(Setback::finding);
         alone.fits(run.request.max_pause_ms).map_err(|why| Stop::Later(0, setback.or(Some(why))))?;
-        run.record.stage = Stage::Proved;
+        run.record.catch_up();
         Ok(round_ms)
     }
 
@@ -195,7 +196,7 @@ impl Steps {
                 needed_ms.div_ceil(1_000)
             ));
         }
-        if self.backoff.as_ref().is_some_and(|it| run.port.now().boot_ms < it.until_ms) {
+        if self.backoff.as_ref().is_some_and(|it| run.now_ms() < it.until_ms) {
             return Err(Stop::Later(RETRY_MS * 2, None));
         }
         Ok(())
@@ -227,13 +228,14 @@ impl Steps {
         let why = match within(port, max_pause_ms, pause::switch(run, &mut self.copier, survey, &mut doing))
             .await
         {
-            Some(Ok(())) => waits("the statement was not sent"),
+            Some(Ok(())) => waits(Rule::Y4, "the statement was not sent"),
             Some(Err(Stop::Wait(why))) => why,
             Some(Err(stop)) => return Err(stop),
-            None if port.is_interrupted() => waits("the operator is stopping, or the object has changed"),
-            None => {
-                waits(format!("maxPauseSeconds ran out while {doing}")).because(FindingCause::PauseTooShort)
+            None if port.is_interrupted() => {
+                waits(Rule::Y4, "the operator is stopping, or the object has changed")
             }
+            None => waits(Rule::Y4, format!("maxPauseSeconds ran out while {doing}"))
+                .because(FindingCause::PauseTooShort),
         };
         self.backoff =
             Some(Backoff { why, until_ms: port.now().boot_ms + (1_000 << run.record.attempts.pauses) });
@@ -252,6 +254,27 @@ fn wait_for_admission<P>(run: &Run<'_, P>) -> Step<()> {
 fn wait_while_suspended<P>(run: &mut Run<'_, P>) -> Step<()> {
     run.view.is_suspended = run.request.wish == Wish::Suspend;
     if run.view.is_suspended { Err(Stop::Later(IDLE_MS, None)) } else { Ok(()) }
+}
+
+/// Y-13: a partition that is kept from now on loses its recomputed rows. For one that no longer is, every source is read again.
+async fn follow_kept_partitions(run: &mut Run<'_, impl RebuildPort>) -> Step<()> {
+    let record = &mut run.record;
+    let both = record.backfill.as_mut().zip(run.request.backfill.as_ref());
+    let Some((backfill, wanted)) = both.filter(|(it, wanted)| it.kept != **wanted) else { return Ok(()) };
+    let added = wanted - &backfill.kept;
+    check_kept(
+        &added,
+        &Pair::all(&record.names, &run.port.snapshot(&SnapshotRequest::of(&record.names)).await)?,
+    )?;
+    if !backfill.kept.is_subset(wanted) {
+        void_all(&mut record.groups);
+    }
+    for group in &mut record.groups {
+        group.proved.get_or_insert_default().void.extend(added.clone());
+    }
+    backfill.kept.clone_from(wanted);
+    record.set_back();
+    Ok(())
 }
 
 fn wait_for_checks_and_cutover<P>(run: &Run<'_, P>) -> Step<()> {
@@ -284,7 +307,11 @@ async fn survey_for_the_pause(run: &mut Run<'_, impl RebuildPort>) -> Step<Surve
         .iter()
         .try_for_each(|pair| pair.keeps_options(&run.record))?;
     if port.has_backlog().await? {
-        return Err(waits("the DDL queue has an unfinished entry, which the switch would wait for").into());
+        return Err(waits(
+            Rule::Y4,
+            "the DDL queue has an unfinished entry, which the switch would wait for",
+        )
+        .into());
     }
     Ok(survey)
 }

@@ -8,8 +8,9 @@ pub(crate) use group::{Checkpoint, Group, Open, Proved, Seal, Sliced, Watermark}
 pub(crate) use variants::{Backfilling, Rebalancing, Route};
 
 use super::{Owner, RawRow};
-use crate::observation::rebuild::{Both, Ends};
+use crate::observation::rebuild::{Both, Ends, Server, Table};
 use crate::sql::marks::Mark;
+use crate::sql::parse::TableName;
 use crate::types::canonical::{Canonical, Digest};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -184,6 +185,61 @@ pub(crate) struct Rebuilt {
 }
 
 impl Rebuild {
+    pub(crate) fn begin_copy(&mut self) {
+        if self.stage == Stage::Pending {
+            self.stage = Stage::Copying;
+        }
+    }
+
+    pub(crate) fn catch_up(&mut self) {
+        self.stage = Stage::Proved;
+    }
+
+    /// Proved rows are copied again, so the checks and the approval that have seen them no longer count.
+    pub(crate) fn set_back(&mut self) {
+        self.corrections += 1;
+        self.stage = Stage::Copying;
+    }
+
+    pub(crate) fn begin_pause(&mut self, now_ms: u64) {
+        self.stage = Stage::Paused;
+        self.paused_ms = Some(now_ms);
+        self.attempts.pauses += 1;
+    }
+
+    pub(crate) fn seal(&mut self) {
+        self.stage = Stage::Sealed;
+    }
+
+    pub(crate) fn begin_lifting(&mut self) {
+        self.stage = Stage::Lifting;
+    }
+
+    /// No table is paused any more. Without an ending, the rebuild tries again.
+    pub(crate) fn finish_lifting(&mut self) {
+        self.stage = if self.ending.is_some() { Stage::Ended } else { Stage::Proved };
+    }
+
+    /// The tables that are paused before the target, the farthest level first.
+    pub(crate) fn feeding_levels(&self) -> Vec<Vec<TableName>> {
+        self.feeders.iter().map(|level| table_names(level)).collect()
+    }
+
+    /// Keeps the table's own value of the setting, before a mark replaces it.
+    pub(crate) fn remember(&mut self, server: &Server, table: &Table, mark: Mark) {
+        if !table.has(mark) {
+            self.replaced.retain(|it| (&it.server, &it.uuid, it.mark) != (&server.uuid, &table.uuid, mark));
+            let replaced =
+                |value| Replaced { server: server.uuid.clone(), uuid: table.uuid.clone(), mark, value };
+            self.replaced.extend(mark.value_in(&table.engine_full).map(replaced));
+        }
+    }
+
+    pub(crate) fn remembered(&self, server: &Server, table: &Table, mark: Mark) -> Option<String> {
+        let is_it = |it: &&Replaced| (&it.server, &it.uuid, it.mark) == (&server.uuid, &table.uuid, mark);
+        self.replaced.iter().find(is_it).map(|it| it.value.clone())
+    }
+
     pub(crate) fn routes(&self) -> &[Route] {
         self.backfill.as_ref().map_or(&[], |it| &it.routes)
     }
@@ -232,4 +288,9 @@ impl Rebuild {
             Rule::C9.blocks(ErrorCode::AuthorityMalformed, message)
         })
     }
+}
+
+/// The record has each name as a list of its database and its table.
+pub(crate) fn table_names(stored: &[(String, String)]) -> Vec<TableName> {
+    stored.iter().cloned().map(|(database, table)| TableName { database, table }).collect()
 }

@@ -9,7 +9,8 @@ use crate::driver::rebuild::determinism::try_expression;
 use crate::driver::rebuild::failure::{done, refused};
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Change, Deletion, Question, RebuildPort, Tally};
-use crate::driver::rebuild::{Run, Step, Stop};
+use crate::driver::rebuild::run::Run;
+use crate::driver::rebuild::stop::{Step, Stop, waits};
 use crate::observation::rebuild::{Both, Table};
 use crate::rebuild::changes;
 use crate::rebuild::changes::{Partitions, Replay, is_candidate_intact};
@@ -59,7 +60,7 @@ impl Setback {
     pub(in crate::driver::rebuild) fn finding(self) -> Finding {
         let message =
             format!("rows are copied again after {self}; if that keeps coming, stop it until the switch");
-        Rule::Y3.waits(ErrorCode::CandidateNotConverged, message)
+        waits(Rule::Y3, message)
     }
 }
 
@@ -236,8 +237,7 @@ impl Cleaner {
             }
             self.setbacks += 1;
             self.setback = Some(cause);
-            record.corrections += 1;
-            record.stage = Stage::Copying;
+            record.set_back();
         }
         record.groups.splice(linked, groups);
         // One mutation sets every shard back.
@@ -253,10 +253,7 @@ impl Cleaner {
 
 fn outside_of_a_pause(record: &Rebuild) -> Result<(), Finding> {
     if record.stage == Stage::Paused {
-        return Err(Rule::Y3.waits(
-            ErrorCode::CandidateNotConverged,
-            "copied rows have changed, and have to be copied again",
-        ));
+        return Err(waits(Rule::Y3, "copied rows have changed, and have to be copied again"));
     }
     Ok(())
 }

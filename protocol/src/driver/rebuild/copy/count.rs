@@ -3,10 +3,10 @@
 //!
 //! Each part is counted once, so the pause reads only those that are new since its rehearsal.
 
-use crate::driver::rebuild::Run;
 use crate::driver::rebuild::failure::refused;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Effort, Question, RebuildPort};
+use crate::driver::rebuild::run::Run;
 use crate::observation::rebuild::{Both, Part, Server, Table};
 use crate::rebuild::method::Method;
 use crate::record::rebuild::Stage;

@@ -7,7 +7,8 @@ use super::keys::queries;
 use super::pace::Pace;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Question, RebuildPort};
-use crate::driver::rebuild::{Run, Step};
+use crate::driver::rebuild::run::Run;
+use crate::driver::rebuild::stop::Step;
 use crate::observation::rebuild::Ends;
 use crate::rebuild::backfill::history::Loss;
 use crate::rebuild::changes::Partitions;
@@ -76,14 +77,14 @@ impl Comparison {
             for keys in queries(judged.map(|_| new_rows), old.rows() + pair.tables.new.rows(), effort) {
                 let question =
                     Question::Lost { ranges: ranges.clone(), keys, now_seconds: pair.server.now_seconds };
-                let begun_ms = run.port.now().boot_ms;
+                let begun_ms = run.now_ms();
                 let found =
                     run.port.ask(method, &pair.server.uuid, question, effort).await.map_err(|error| {
                         pace.failed(
                             "the comparison with the target",
                             pair.server,
                             error,
-                            run.port.now().boot_ms - begun_ms,
+                            run.now_ms() - begun_ms,
                         )
                     })?;
                 self.causes.extend(

@@ -3,11 +3,12 @@
 
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::RebuildPort;
-use crate::driver::rebuild::{Run, Step, settings};
+use crate::driver::rebuild::run::Run;
+use crate::driver::rebuild::settings;
+use crate::driver::rebuild::stop::{Step, waits};
 use crate::observation::rebuild::{Table, TableSnapshot};
 use crate::record::rebuild::{Group, Stage};
 use crate::sql::marks::Mark;
-use crate::types::code::ErrorCode;
 use crate::types::rule::Rule;
 
 /// The copy rests when the pile has grown by this much, until half of that is gone.
@@ -46,13 +47,11 @@ impl Merges {
             run.record.stage != Stage::Paused && Pair::first_of_groups(&pairs).iter().all(is_proved);
         let pile = pairs.iter().map(|pair| pile(pair.tables.new)).max().unwrap_or(0);
         let candidates = Vec::from_iter(pairs.iter().map(Pair::candidate));
-        if !(may_rest && self.needs_rest(pile, run.port.now().boot_ms)) {
+        if !(may_rest && self.needs_rest(pile, run.now_ms())) {
             return settings::mark(run, Mark::Hold, candidates).await;
         }
         settings::unmark(run, Mark::Hold, candidates).await?;
-        Err(Rule::Y2
-            .waits(ErrorCode::CandidateNotConverged, "waiting for the candidate's parts to merge")
-            .into())
+        Err(waits(Rule::Y2, "waiting for the candidate's parts to merge").into())
     }
 
     fn needs_rest(&mut self, pile: usize, now_ms: u64) -> bool {

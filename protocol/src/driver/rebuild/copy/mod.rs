@@ -14,7 +14,9 @@ mod zones;
 
 use super::pair::Pair;
 use super::port::RebuildPort;
-use super::{Run, Step, sources};
+use super::run::Run;
+use super::sources;
+use super::stop::Step;
 use crate::observation::rebuild::Ends;
 use crate::rebuild::chunk::{Chunk, Size, border_below, left};
 use crate::rebuild::method::Method;
@@ -145,7 +147,7 @@ impl Copier {
     fn record_progress(&mut self, run: &mut Run<'_, impl RebuildPort>, pairs: &[Pair<'_>]) {
         self.tails.resize_with(pairs.len(), Tails::default);
         for (tails, pair) in self.tails.iter_mut().zip(pairs) {
-            tails.watch(pair.tables.old, run.port.now().boot_ms);
+            tails.watch(pair.tables.old, run.now_ms());
         }
         let left = Vec::from_iter(
             run.record.groups.iter().zip(pairs).map(|(group, pair)| left(group, pair.tables.old)),

@@ -4,12 +4,13 @@ use super::cleanup::{Cleaner, Setback};
 use crate::driver::rebuild::pair::{Pair, sync};
 use crate::driver::rebuild::port::{Background, RebuildPort, Writes};
 use crate::driver::rebuild::query_log::HiddenChanges;
-use crate::driver::rebuild::{Run, Step, query_log, settings};
+use crate::driver::rebuild::run::Run;
+use crate::driver::rebuild::stop::{Step, waits};
+use crate::driver::rebuild::{query_log, settings};
 use crate::observation::rebuild::{Table, TableSnapshot};
 use crate::rebuild::changes::void_all;
 use crate::rebuild::method::{Method, Unit};
 use crate::sql::marks::Mark;
-use crate::types::code::ErrorCode;
 use crate::types::rule::Rule;
 
 #[derive(Debug, Clone, Default)]
@@ -74,7 +75,7 @@ impl Numbering {
                 Some(cause) => format!("rows are copied again after {cause}, once {merge} is written; if merges are stopped, start them"),
                 None => format!("waiting for the merge {merge}, which began before the rebuild; if merges are stopped, start them"),
             };
-            Err(Rule::Y2.waits(ErrorCode::CandidateNotConverged, message).into())
+            Err(waits(Rule::Y2, message).into())
         })
     }
 }

@@ -4,11 +4,11 @@ use super::start::RoundStart;
 use crate::authority::local::LocalOutcome;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Change, RebuildPort, Statement};
-use crate::driver::rebuild::{Run, Step};
+use crate::driver::rebuild::run::Run;
+use crate::driver::rebuild::stop::{Step, waits};
 use crate::observation::rebuild::{Server, TableSnapshot};
 use crate::rebuild::method::Method;
 use crate::record::rebuild::{Group, Open, Rebuild};
-use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::identity::ServerUuid;
 use crate::types::limits::DISPATCH_PERMIT_MS_MAX;
@@ -26,7 +26,7 @@ pub(super) async fn record(
     changes: Vec<(usize, Change)>,
 ) -> Step<Vec<(ServerUuid, String, Statement)>> {
     let pairs = Pair::copiers(&run.record, &start.snapshot)?;
-    let ahead_ms = run.port.now().boot_ms - start.taken_ms + DISPATCH_PERMIT_MS_MAX;
+    let ahead_ms = run.now_ms() - start.taken_ms + DISPATCH_PERMIT_MS_MAX;
     let mut statements = Vec::new();
     for (at, change) in changes {
         let server = pairs[at].server.uuid.clone();
@@ -63,7 +63,7 @@ pub(super) fn wait_for_unanswered(record: &mut Rebuild, snapshot: &TableSnapshot
         };
         if let Some(server) = snapshot.servers.iter().find(may_run) {
             let message = format!("waiting for the end of query {} on {}", open.query_id, server.label);
-            return Err(Rule::Y2.waits(ErrorCode::CandidateNotConverged, message));
+            return Err(waits(Rule::Y2, message));
         }
         group.open = None;
     }

@@ -2,10 +2,11 @@
 
 use crate::driver::rebuild::pair::{Pair, sync, uncommitted};
 use crate::driver::rebuild::port::RebuildPort;
-use crate::driver::rebuild::{Run, Step, sources};
+use crate::driver::rebuild::run::Run;
+use crate::driver::rebuild::sources;
+use crate::driver::rebuild::stop::{Step, waits};
 use crate::observation::rebuild::{Ends, TableSnapshot};
 use crate::rebuild::chunk::committed;
-use crate::types::code::ErrorCode;
 use crate::types::rule::Rule;
 
 /// Most mutations of a few rows end within these snapshots.
@@ -49,7 +50,7 @@ impl RoundStart {
             earlier = snapshot;
             port.sleep(POLL_MS).await;
         }
-        Err(Rule::Y3.waits(ErrorCode::CandidateNotConverged, message).into())
+        Err(waits(Rule::Y3, message).into())
     }
 }
 

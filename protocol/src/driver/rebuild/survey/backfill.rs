@@ -2,15 +2,14 @@
 
 use super::listed;
 use crate::admission::activity::{ActivityAnswer, Inlets};
-use crate::driver::rebuild::Request;
 use crate::driver::rebuild::determinism::{NOT_DETERMINISTIC, try_function};
 use crate::driver::rebuild::failure::refused as failed;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Description, Effort, Keys, Question, RebuildPort};
+use crate::driver::rebuild::request::Request;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::Risk;
 use crate::rebuild::backfill::{Backfill, View, check_text, query, refused};
-use crate::rebuild::changes::Partitions;
 use crate::rebuild::chunk::{Chunk, Ranges};
 use crate::rebuild::method::Method;
 use crate::rebuild::writers::Writer;
@@ -230,15 +229,6 @@ fn everywhere<'a>(route: &Route, pairs: &[Pair<'a>]) -> Result<(&'a str, &'a Tab
         return Err(refused(view, "its source must replicate between the same servers as the target"));
     }
     Ok((text, source))
-}
-
-/// A mistyped id would keep nothing.
-pub(in crate::driver::rebuild) fn check_kept(kept: &Partitions, pairs: &[Pair<'_>]) -> Result<(), Finding> {
-    let unknown = kept.iter().find(|id| pairs.iter().all(|it| it.tables.old.parts_of(id).is_empty()));
-    unknown.map_or(Ok(()), |id| {
-        let message = format!("backfill.keepPartitions: the target has no partition {id}; give the partition_id from system.parts");
-        Err(Rule::Y13.blocks(ErrorCode::SpecInvalid, message))
-    })
 }
 
 /// Each view's query must run over a chunk, and give a row the same result at any time.

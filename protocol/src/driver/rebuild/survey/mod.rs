@@ -3,13 +3,13 @@
 mod backfill;
 mod rebalance;
 
-pub(super) use backfill::check_kept;
-
 use super::determinism::{NOT_DETERMINISTIC, try_expression};
 use super::failure::{misfit, refused};
-use super::pair::Pair;
+use super::pair::{Pair, check_kept};
 use super::port::{Background, Effort, Keys, Question, RebuildPort};
-use super::{Request, View, query_log, sources};
+use super::request::Request;
+use super::view::View;
+use super::{query_log, sources};
 use crate::admission::activity::Inlets;
 use crate::observation::rebuild::{Ends, Server, SnapshotRequest, Table, TableSnapshot};
 use crate::observation::unread::read_failures;

@@ -1,0 +1,99 @@
+//! What the controller asks of a pass.
+
+use super::stop::waits;
+use crate::admission::preflight::rights::DatabaseScope;
+use crate::rebuild::Risk;
+use crate::record::Owner;
+use crate::sql::parse::TableName;
+use crate::types::cause::FindingCause;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::identity::{Names, RootId};
+use crate::types::rule::Rule;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What a TableRebuild and its surroundings ask for.
+#[derive(Debug, Clone)]
+pub struct Request {
+    pub root: RootId,
+    pub names: Names,
+    pub owner: Owner,
+    pub generation: i64,
+    pub wish: Wish,
+    /// The name of the rebuild's ClusterPublication.
+    pub publication: String,
+    pub readiness: Readiness,
+    /// Where the owner's namespace may publish.
+    pub databases: Vec<DatabaseScope>,
+    pub dropped_columns: Vec<String>,
+    /// `spec.columns`.
+    pub expressions: BTreeMap<String, String>,
+    pub accepted: BTreeSet<Risk>,
+    pub max_pause_ms: u64,
+    pub bytes_per_second: Option<u64>,
+    pub max_chunk_rows: Option<u64>,
+    /// `cutover: Manual`.
+    pub manual: bool,
+    /// With the partitions to keep.
+    pub backfill: Option<BTreeSet<String>>,
+    /// The Distributed table.
+    pub rebalance: Option<TableName>,
+}
+
+impl Request {
+    /// Whether a backfill must compare the target with the candidate before it replaces any row.
+    pub(super) fn guards_history(&self) -> bool {
+        self.backfill.is_some() && !self.accepted.contains(&Risk::LostHistory)
+    }
+
+    /// It fails unless the namespace may use this table. `field` is the part of the spec that needs it.
+    pub(super) fn check_access(
+        &self,
+        field: &str,
+        TableName { database, table }: &TableName,
+    ) -> Result<(), Finding> {
+        if self.databases.iter().any(|scope| scope.covers(database)) {
+            return Ok(());
+        }
+        let message = format!(
+            "{field}: it needs {database}.{table}, but this namespace has no access to {database} with a rebuildUser; the platform grants that in spec.access"
+        );
+        Err(Rule::Y1.blocks(ErrorCode::ReferenceDenied, message))
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Wish {
+    Run,
+    /// Takes the record and surveys the tables, but sends nothing new.
+    Suspend,
+    /// Only ends a pause.
+    Lift,
+    /// Restores the settings and ends the rebuild, unless it has been switched.
+    Cancel,
+}
+
+/// How far the publication's admission has come. The publication checks everything itself, so this only avoids useless work.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Readiness {
+    /// It has not passed the stages that need no rows.
+    Objects(Finding),
+    /// It waits for the copy.
+    Admissible,
+    /// It waits for the pause.
+    Ready,
+    Failed(Finding),
+}
+
+impl Readiness {
+    /// From the cause and the error in the status of a publication that has not failed.
+    pub fn of(cause: Option<FindingCause>, error: Option<Finding>) -> Self {
+        match cause {
+            Some(FindingCause::AwaitsCopy) => Self::Admissible,
+            Some(FindingCause::AwaitsPause) => Self::Ready,
+            _ => Self::Objects(
+                error.unwrap_or_else(|| waits(Rule::Y4, "waiting for the publication's admission")),
+            ),
+        }
+    }
+}

@@ -1,0 +1,49 @@
+//! What all steps of one pass share.
+
+use super::journal::Journal;
+use super::port::RebuildPort;
+use super::request::Request;
+use super::stop::Step;
+use super::view::View;
+use crate::record::rebuild::{Rebuild, Stage};
+
+/// A pass that has the record.
+pub(super) struct Run<'a, P> {
+    pub(super) port: &'a P,
+    pub(super) request: &'a Request,
+    pub(super) journal: Journal<'a, P>,
+    /// Steps change it here, and [`Self::save`] writes it to Keeper.
+    pub(super) record: Rebuild,
+    pub(super) view: &'a mut View,
+    /// The version of the record that this process has last read or written.
+    pub(super) version: &'a mut Option<u64>,
+    /// An ALTER without an answer may still arrive until this time, by the monotonic clock.
+    pub(super) late_until_ms: &'a mut u64,
+}
+
+impl<P: RebuildPort> Run<'_, P> {
+    pub(super) async fn save(&mut self) -> Step<()> {
+        self.journal.write(&self.record).await?;
+        *self.version = self.journal.version();
+        self.view.record = Some(self.record.clone());
+        self.announce();
+        Ok(())
+    }
+
+    /// Lets the controller show the progress while the pass runs.
+    pub(super) fn announce(&mut self) {
+        self.view.rows_copied =
+            self.record.groups.iter().flat_map(|it| it.copied.values()).map(|it| it.rows).sum();
+        self.port.announce(self.view);
+    }
+
+    /// The limit in bytes per second. It does not apply while inserts are paused.
+    pub(super) fn throttle(&self) -> Option<u64> {
+        self.request.bytes_per_second.filter(|_| self.record.stage != Stage::Paused)
+    }
+
+    /// Reads the monotonic clock.
+    pub(super) fn now_ms(&self) -> u64 {
+        self.port.now().boot_ms
+    }
+}

@@ -1,0 +1,45 @@
+//! What a pass tells the controller, which turns it into the status.
+
+use crate::observation::rebuild::TableSnapshot;
+use crate::rebuild::chunk::scaled;
+use crate::record::rebuild::Rebuild;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// What people see of a rebuild. Bytes are uncompressed.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct View {
+    /// None before the record is taken.
+    pub record: Option<Rebuild>,
+    pub bytes: u64,
+    pub rows_copied: u64,
+    pub rows_left: u64,
+    pub bytes_left: u64,
+    pub bytes_per_second: Option<u64>,
+    pub is_proving: bool,
+    /// Nothing refuses the rebuild, and it waits to be resumed.
+    pub is_suspended: bool,
+    /// When the last round that caught up began, by the wall clock.
+    pub caught_up_ms: Option<u64>,
+    /// The writers, each with what it will notice.
+    pub writers: Vec<String>,
+    pub warnings: Vec<String>,
+    /// By user. None until the query logs have been read after a pause.
+    pub refused_inserts: Option<BTreeMap<String, u64>>,
+}
+
+impl View {
+    /// Counts in what the open statements have written in this time.
+    pub fn add_running(&mut self, snapshot: &TableSnapshot, elapsed: Duration) {
+        let open =
+            self.record.iter().flat_map(|record| &record.groups).filter_map(|group| group.open.as_ref());
+        let written = open.filter_map(|open| {
+            snapshot.servers.iter().find(|it| it.uuid == open.server)?.running.get(&open.query_id)
+        });
+        let rows = written.sum::<u64>().min(self.rows_left);
+        let bytes = scaled(self.bytes_left, rows, self.rows_left);
+        (self.rows_copied, self.rows_left) = (self.rows_copied + rows, self.rows_left - rows);
+        self.bytes_left -= bytes;
+        self.bytes_per_second = self.bytes_per_second.or(bytes.checked_div(elapsed.as_secs()));
+    }
+}
