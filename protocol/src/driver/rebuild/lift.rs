@@ -5,12 +5,12 @@ use super::deadline::POLL_MS;
 use super::drain::writes;
 use super::fate::{Fate, fence};
 use super::port::{Background, RebuildPort, Statement, Writes};
+use super::restoring::Restoring;
 use super::run::Run;
 use super::settings::{Change, alter};
 use super::stop::{Step, waits};
-use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
-use crate::observation::unread::read_failures;
-use crate::record::rebuild::{Ending, Rebuild, Stage, table_names};
+use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
+use crate::record::rebuild::{Ending, Stage, table_names};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
@@ -32,27 +32,18 @@ pub(super) async fn lift(run: &mut Run<'_, impl RebuildPort>, earlier: &mut Opti
         stop_copies(run).await?;
     }
     let until_ms = run.now_ms() + WATCH_MS;
-    let mut is_renewed = false;
+    let mut was_saved = false;
     loop {
         let begun_ms = run.now_ms();
-        let why = match turn(run, earlier, std::mem::take(&mut is_renewed)).await? {
+        match advance(run, earlier, std::mem::take(&mut was_saved)).await? {
             // The next pass would have to write again, so on slow servers none would ever send.
-            Turn::Renewed => {
-                is_renewed = true;
-                continue;
-            }
-            Turn::Done if begun_ms >= *run.late_until_ms => break,
+            Progress::Saved => was_saved = true,
+            Progress::Done if begun_ms >= *run.late_until_ms => break,
             // The pass waits itself, because a new process would begin this wait again.
-            Turn::Done => {
-                run.port.sleep(LATE_POLL_MS).await;
-                continue;
-            }
-            Turn::Waits(why) => why,
-        };
-        if run.now_ms() > until_ms {
-            return Err(waits(Rule::Y6, why).into());
+            Progress::Done => run.port.sleep(LATE_POLL_MS).await,
+            Progress::Waits(why) if run.now_ms() > until_ms => return Err(waits(Rule::Y6, why).into()),
+            Progress::Waits(_) => run.port.sleep(POLL_MS).await,
         }
-        run.port.sleep(POLL_MS).await;
     }
     if run.record.stage == Stage::Ended {
         return Ok(());
@@ -90,164 +81,111 @@ async fn stop_copies(run: &Run<'_, impl RebuildPort>) -> Step<()> {
     run.journal.send(kills.collect()).await.map(drop)
 }
 
-enum Turn {
+enum Progress {
     Done,
-    /// It has written the record, so that the next turn may send statements.
-    Renewed,
+    /// The record was written, so that the next call may send statements.
+    Saved,
     Waits(&'static str),
 }
 
-async fn turn(
+/// Reads the publication's record and the tables, and does the one thing that is due.
+async fn advance(
     run: &mut Run<'_, impl RebuildPort>,
     earlier: &mut Option<Writes>,
-    is_renewed: bool,
-) -> Step<Turn> {
+    was_saved: bool,
+) -> Step<Progress> {
     let begun_ms = run.port.now().wall_ms;
     let fate = fence(run).await?;
     let sources = run.record.routes().iter().map(|it| it.source.clone());
-    let ask = SnapshotRequest::hurried(
-        &run.record.names,
-        run.record.feeding_levels().into_iter().flatten().chain(sources).collect(),
-    );
-    let snapshot = run.port.snapshot(&ask).await;
+    let others = run.record.feeding_levels().into_iter().flatten().chain(sources).collect();
+    let snapshot = run.port.snapshot(&SnapshotRequest::hurried(&run.record.names, others)).await;
+    note_the_outcome(run, fate, &snapshot);
+    let steps = due_changes(run, fate, &snapshot).await?;
+    if !steps.is_empty() {
+        return restore(run, steps, was_saved).await;
+    }
+    note_the_end_of_the_pause(run, &snapshot, begun_ms).await?;
+    let snapshot = snapshot.whole()?;
+    match fate {
+        Fate::Dispatched => Ok(Progress::Waits("waiting for the publication to switch every replica")),
+        Fate::Switched if !matches!(run.record.ending, Some(Ending::Switched { .. })) => {
+            audit_once_idle(run, earlier, &snapshot).await?;
+            Ok(Progress::Waits("auditing the old table, once its running inserts have ended"))
+        }
+        _ => Ok(Progress::Done),
+    }
+}
+
+fn note_the_outcome(run: &mut Run<'_, impl RebuildPort>, fate: Fate, snapshot: &TableSnapshot) {
     if fate == Fate::Abandoned && run.record.ending.is_none() {
         let message = "a verdict ended the rebuild's publication; rows that reached the new table meanwhile are still in it";
         run.record.ending = Some(Ending::failed(&Rule::J2.blocks(ErrorCode::OutcomeUnknown, message)));
     }
-    let restoring = Restoring { record: &run.record, fate, snapshot: &snapshot };
-    let mut steps = restoring.steps();
-    if restoring.have_all_switched()
+    if (Restoring { record: &run.record, fate, snapshot }).have_all_switched()
         && let Some(rebalance) = &mut run.record.rebalance
     {
         rebalance.switched_ms.get_or_insert(run.port.now().wall_ms);
     }
-    let lifts = |change: &Change<'_>| change.2 == Mark::Pause;
-    if steps.iter().flatten().any(lifts) && run.journal.turn().await?.1.is_some() {
-        steps.iter_mut().for_each(|step| step.retain(|change| !lifts(change)));
-    }
-    if steps.iter().any(|step| !step.is_empty()) {
-        if !(is_renewed || run.journal.is_fresh()) {
-            // Only a write shows that nobody has gone on with the rebuild. All that was read before it is read again.
-            return run.save().await.map(|()| Turn::Renewed);
-        }
-        let mut result = Ok(());
-        for step in steps.into_iter().filter(|step| !step.is_empty()) {
-            // One server that fails must not keep the feeding tables of the others paused.
-            result = result.and(alter(run, step).await);
-        }
-        return result.map(|()| Turn::Waits("restoring the tables' settings"));
-    }
-    let is_paused =
-        |server: &Server| server.tables.iter().any(|it| it.name == ask.target && it.has(Mark::Pause));
-    if !(snapshot.servers.is_empty() || snapshot.servers.iter().any(is_paused))
-        && let Some(since_ms) = run.record.paused_ms.take()
-    {
-        run.record.pauses_ms.push(begun_ms.saturating_sub(since_ms));
-        run.record.pauses_ms.drain(..run.record.pauses_ms.len().saturating_sub(PAUSES_KEPT));
-        run.save().await?;
-    }
-    read_failures(&snapshot.failures).map_or(Ok(()), Err)?;
-    match fate {
-        Fate::Dispatched => Ok(Turn::Waits("waiting for the publication to switch every replica")),
-        Fate::Switched if !matches!(run.record.ending, Some(Ending::Switched { .. })) => {
-            // An insert that found the old table by name may start on it as soon as that is no longer paused.
-            let background =
-                Background { consumers: table_names(&run.record.consumers), ..Background::default() };
-            let running = writes(run.port, &run.record.names, &background).await?;
-            *earlier = Some(earlier.as_ref().map_or_else(|| running.clone(), |before| before & &running));
-            if earlier.as_ref().is_some_and(Writes::is_empty) {
-                audit(run, &snapshot).await?;
-                run.save().await?;
-            } else {
-                run.port.sleep(LATE_POLL_MS).await;
-            }
-            Ok(Turn::Waits("auditing the old table, once its running inserts have ended"))
-        }
-        _ => Ok(Turn::Done),
-    }
 }
 
-/// Which settings may be restored now.
-struct Restoring<'r, 'l> {
-    record: &'r Rebuild,
+/// Leaves out the pauses while another rebuild has paused tables, because the two can share a feeding table.
+async fn due_changes<'a>(
+    run: &Run<'_, impl RebuildPort>,
     fate: Fate,
-    snapshot: &'l TableSnapshot,
+    snapshot: &'a TableSnapshot,
+) -> Step<Vec<Vec<Change<'a>>>> {
+    let mut steps = Restoring { record: &run.record, fate, snapshot }.steps();
+    if steps.iter().flatten().any(|it| it.mark == Mark::Pause) && run.journal.turn().await?.1.is_some() {
+        steps.iter_mut().for_each(|step| step.retain(|it| it.mark != Mark::Pause));
+    }
+    steps.retain(|step| !step.is_empty());
+    Ok(steps)
 }
 
-impl<'l> Restoring<'_, 'l> {
-    /// The target first, then each level of feeding tables from the nearest, and last the block numbers.
-    fn steps(&self) -> Vec<Vec<Change<'l>>> {
-        let Self { record, fate, .. } = *self;
-        let is_feeder = |level: &[(String, String)], table: &Table| {
-            level.iter().any(|(database, name)| (database, name) == (&table.name.database, &table.name.table))
-        };
-        let is_old = |table: &Table| record.uuids.old.contains(&table.uuid);
-        let audit = match &record.ending {
-            Some(Ending::Switched { late_rows, .. }) => Some(late_rows.is_none()),
-            _ => None,
-        };
-        let own = |table: &Table| match fate {
-            _ if is_feeder(&record.feeders.concat(), table) => false,
-            Fate::Dispatched => self.is_new_target(table),
-            Fate::Switched => !is_old(table) || audit.is_some(),
-            Fate::Unchanged | Fate::Abandoned => true,
-        };
-        let mut steps = vec![self.changes(Mark::Pause, own)];
-        // A live table must merge, however long the other replicas take.
-        steps[0].extend(self.changes(Mark::Hold, |table| self.is_new_target(table)));
-        steps.extend(
-            record
-                .feeders
-                .iter()
-                .rev()
-                .map(|level| self.changes(Mark::Pause, |table| is_feeder(level, table))),
-        );
-        if record.ending.is_some() && fate != Fate::Dispatched && (fate != Fate::Switched || audit.is_some())
-        {
-            let is_own = |table: &Table| is_old(table) || record.uuids.new.contains(&table.uuid);
-            steps.push(self.changes(Mark::Hold, |table| is_own(table) && !self.is_new_target(table)));
-            steps.push(self.changes(Mark::Numbering, |table| {
-                (is_own(table) || self.is_marked_source(table)) && !(is_old(table) && audit == Some(false))
-            }));
-        }
-        steps
+async fn restore(
+    run: &mut Run<'_, impl RebuildPort>,
+    steps: Vec<Vec<Change<'_>>>,
+    was_saved: bool,
+) -> Step<Progress> {
+    if !(was_saved || run.journal.is_fresh()) {
+        // Only a write shows that nobody has gone on with the rebuild. All that was read before it is read again.
+        return run.save().await.map(|()| Progress::Saved);
     }
+    let mut result = Ok(());
+    for step in steps {
+        // One server that fails must not keep the feeding tables of the others paused.
+        result = result.and(alter(run, step).await);
+    }
+    result.map(|()| Progress::Waits("restoring the tables' settings"))
+}
 
-    /// After the end, the mark could be that of a later rebuild.
-    fn is_marked_source(&self, table: &Table) -> bool {
-        self.record.stage != Stage::Ended
-            && self.record.backfill.as_ref().is_some_and(|it| it.marked.contains(&table.uuid))
-    }
+async fn note_the_end_of_the_pause(
+    run: &mut Run<'_, impl RebuildPort>,
+    snapshot: &TableSnapshot,
+    at_ms: u64,
+) -> Step<()> {
+    let targets = snapshot.among(&[SnapshotRequest::of(&run.record.names).target]);
+    let is_over = !snapshot.servers.is_empty() && targets.iter().all(|(_, it)| !it.has(Mark::Pause));
+    let Some(since_ms) = run.record.paused_ms.take_if(|_| is_over) else { return Ok(()) };
+    run.record.pauses_ms.push(at_ms.saturating_sub(since_ms));
+    run.record.pauses_ms.drain(..run.record.pauses_ms.len().saturating_sub(PAUSES_KEPT));
+    run.save().await
+}
 
-    fn have_all_switched(&self) -> bool {
-        let has_switched = |server: &Server| server.tables.iter().any(|table| self.is_new_target(table));
-        self.snapshot.failures.is_empty() && self.snapshot.servers.iter().all(has_switched)
+/// An insert that has found the old table by name may start on it as soon as that is no longer paused. So the audit waits for it.
+async fn audit_once_idle(
+    run: &mut Run<'_, impl RebuildPort>,
+    earlier: &mut Option<Writes>,
+    snapshot: &TableSnapshot,
+) -> Step<()> {
+    let background = Background { consumers: table_names(&run.record.consumers), ..Background::default() };
+    let running = writes(run.port, &run.record.names, &background).await?;
+    let earlier = earlier.get_or_insert_with(|| running.clone());
+    earlier.retain(|it| running.contains(it));
+    if !earlier.is_empty() {
+        run.port.sleep(LATE_POLL_MS).await;
+        return Ok(());
     }
-
-    fn is_new_target(&self, table: &Table) -> bool {
-        table.name.table == self.record.names.target && self.record.uuids.new.contains(&table.uuid)
-    }
-
-    fn changes(&self, mark: Mark, wanted: impl Fn(&Table) -> bool) -> Vec<Change<'l>> {
-        let is_dispatched = self.fate == Fate::Dispatched;
-        let is_clear =
-            |server: &&Server| !is_dispatched || server.tables.iter().any(|table| self.is_new_target(table));
-        let mut changes = Vec::new();
-        for server in self.snapshot.servers.iter().filter(is_clear) {
-            for table in server.tables.iter().filter(|table| wanted(table)) {
-                // The publication knows the new table without these settings, so its own value has to wait.
-                let own = self
-                    .record
-                    .remembered(server, table, mark)
-                    .filter(|_| !(is_dispatched && self.is_new_target(table)));
-                let is_missing = own.is_some()
-                    && mark.value_in(&table.engine_full).is_none()
-                    && self.record.stage != Stage::Ended;
-                if table.has(mark) || is_missing {
-                    changes.push((server, table, mark, own));
-                }
-            }
-        }
-        changes
-    }
+    audit(run, snapshot).await?;
+    run.save().await
 }

@@ -19,6 +19,7 @@ pub(crate) mod port;
 mod query_log;
 mod rehearsal;
 mod request;
+mod restoring;
 mod run;
 mod settings;
 mod sources;

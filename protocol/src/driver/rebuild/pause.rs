@@ -7,6 +7,7 @@ use super::fate::{Fate, read_fate};
 use super::pair::{Pair, sync, sync_all, uncommitted};
 use super::port::RebuildPort;
 use super::run::Run;
+use super::settings::Change;
 use super::stop::{Step, waits};
 use super::survey::Survey;
 use super::{query_log, settings, sources};
@@ -129,7 +130,8 @@ async fn pause(run: &mut Run<'_, impl RebuildPort>, survey: &Survey, level: &[Ta
     if !run.journal.is_fresh() {
         run.save().await?;
     }
-    let paused = |(server, table)| (server, table, Mark::Pause, Some(Mark::Pause.value().to_owned()));
+    let mark = Mark::Pause;
+    let paused = |(server, table)| Change { server, table, mark, value: Some(mark.value().to_owned()) };
     settings::alter(run, survey.snapshot.among(level).into_iter().map(paused).collect()).await?;
     // In a `Replicated` database the other replicas follow the log.
     let ask = SnapshotRequest::without_parts(&run.record.names, level.to_vec());

@@ -12,8 +12,14 @@ use crate::types::limits::DISPATCH_PERMIT_MS_MAX;
 /// How long an ALTER without an answer is expected to arrive.
 pub(super) const LATE_MS: u64 = DISPATCH_PERMIT_MS_MAX + 2_000;
 
-/// A table on a server, and the value that one of its settings is to get.
-pub(super) type Change<'a> = (&'a Server, &'a Table, Mark, Option<String>);
+/// The value that one setting of a table on one server is to get.
+pub(super) struct Change<'a> {
+    pub(super) server: &'a Server,
+    pub(super) table: &'a Table,
+    pub(super) mark: Mark,
+    /// Without a value, the setting is reset.
+    pub(super) value: Option<String>,
+}
 
 /// True if any of these tables did not have the mark yet.
 pub(super) async fn mark(
@@ -24,7 +30,7 @@ pub(super) async fn mark(
     let mut changes = Vec::new();
     for (server, table) in tables.into_iter().filter(|(_, table)| !table.has(mark)) {
         run.record.remember(server, table, mark);
-        changes.push((server, table, mark, Some(mark.value().to_owned())));
+        changes.push(Change { server, table, mark, value: Some(mark.value().to_owned()) });
     }
     save_and_alter(run, changes).await
 }
@@ -35,9 +41,9 @@ pub(super) async fn unmark(
     tables: Vec<(&Server, &Table)>,
 ) -> Step<()> {
     let marked = tables.into_iter().filter(|(_, table)| table.has(mark));
-    let changes = marked
-        .map(|(server, table)| (server, table, mark, run.record.remembered(server, table, mark)))
-        .collect();
+    let own =
+        |(server, table)| Change { server, table, mark, value: run.record.remembered(server, table, mark) };
+    let changes = marked.map(own).collect();
     save_and_alter(run, changes).await.map(drop)
 }
 
@@ -53,14 +59,12 @@ async fn save_and_alter(run: &mut Run<'_, impl RebuildPort>, changes: Vec<Change
 pub(super) async fn alter(run: &mut Run<'_, impl RebuildPort>, changes: Vec<Change<'_>>) -> Step<()> {
     let mut sent: Vec<Change<'_>> = Vec::new();
     for change in changes {
-        let (_, table, mark, _) = &change;
-        if !(table.in_replicated_database
-            && sent.iter().any(|other| other.1.name == table.name && other.2 == *mark))
-        {
+        let is_same = |other: &Change<'_>| other.table.name == change.table.name && other.mark == change.mark;
+        if !(change.table.in_replicated_database && sent.iter().any(is_same)) {
             sent.push(change);
         }
     }
-    let statements = sent.iter().map(|(server, table, mark, value)| {
+    let statements = sent.iter().map(|Change { server, table, mark, value }| {
         let set = Statement::Set { table: table.name.clone(), mark: *mark, value: value.clone() };
         (server.uuid.clone(), run.journal.query_id(), set)
     });
@@ -70,7 +74,7 @@ pub(super) async fn alter(run: &mut Run<'_, impl RebuildPort>, changes: Vec<Chan
     if !outcomes.contains(&LocalOutcome::Unknown) {
         *run.late_until_ms = before;
     }
-    for ((server, table, ..), outcome) in sent.iter().zip(outcomes) {
+    for (Change { server, table, .. }, outcome) in sent.iter().zip(outcomes) {
         done(&format!("ALTER TABLE {} MODIFY SETTING", table.name.table), &server.label, outcome)?;
     }
     Ok(())

@@ -3,7 +3,7 @@
 //! A DELETE counts as done only when a query finds none of its rows, so it does not matter what became of the statement.
 
 use super::open;
-use super::pace::Pace;
+use super::pace::{Pace, timed};
 use super::start::RoundStart;
 use crate::driver::rebuild::determinism::try_expression;
 use crate::driver::rebuild::failure::{done, refused};
@@ -265,11 +265,6 @@ async fn ask(
     question: Question,
     pace: &mut Pace,
 ) -> Step<Vec<Tally>> {
-    let begun_ms = port.now().boot_ms;
-    match port.ask(method, &pair.server.uuid, question, pace.effort(None)).await {
-        Ok(found) => Ok(found),
-        Err(error) => Err(pace
-            .failed("a query of the candidate", pair.server, error, port.now().boot_ms - begun_ms)
-            .into()),
-    }
+    let answer = timed(port, port.ask(method, &pair.server.uuid, question, pace.effort(None))).await;
+    Ok(answer.map_err(|failure| pace.failed("a query of the candidate", pair.server, failure))?)
 }

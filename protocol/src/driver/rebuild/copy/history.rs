@@ -4,7 +4,7 @@
 //! pause reads only the keys of the newest parts.
 
 use super::keys::queries;
-use super::pace::Pace;
+use super::pace::{Pace, timed};
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Question, RebuildPort};
 use crate::driver::rebuild::run::Run;
@@ -77,16 +77,9 @@ impl Comparison {
             for keys in queries(judged.map(|_| new_rows), old.rows() + pair.tables.new.rows(), effort) {
                 let question =
                     Question::Lost { ranges: ranges.clone(), keys, now_seconds: pair.server.now_seconds };
-                let begun_ms = run.now_ms();
+                let found = timed(run.port, run.port.ask(method, &pair.server.uuid, question, effort)).await;
                 let found =
-                    run.port.ask(method, &pair.server.uuid, question, effort).await.map_err(|error| {
-                        pace.failed(
-                            "the comparison with the target",
-                            pair.server,
-                            error,
-                            run.now_ms() - begun_ms,
-                        )
-                    })?;
+                    found.map_err(|it| pace.failed("the comparison with the target", pair.server, it))?;
                 self.causes.extend(
                     found.iter().filter_map(|it| Loss::ALL.get(it.hash as usize)).map(Loss::to_string),
                 );

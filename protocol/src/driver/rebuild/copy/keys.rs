@@ -1,7 +1,7 @@
 //! Y-11: scans the keys of all uncopied rows before any of them is copied. Merges only remove rows, so the copy then finds no
 //! row that the scan has not seen.
 
-use super::pace::Pace;
+use super::pace::{Failure, Pace, timed};
 use crate::driver::rebuild::failure::misfit;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Effort, Keys, Question, RebuildPort};
@@ -12,7 +12,6 @@ use crate::rebuild::chunk::{Chunk, border_below};
 use crate::rebuild::identity::Scan;
 use crate::rebuild::method::Method;
 use crate::record::rebuild::Group;
-use crate::types::server_error::QueryError;
 use futures_util::future::join_all;
 
 /// Up to so many new rows, a scan keeps their keys in memory and skips all other rows.
@@ -79,12 +78,10 @@ pub(super) async fn scan(
 
     for (Search { group, pair, rows, .. }, result) in searches.into_iter().zip(results) {
         match result {
-            Err((error, _)) if error.is_about_a_row() => {
+            Err(Failure { error, .. }) if error.is_about_a_row() => {
                 return Err(Stop::Fail(misfit(port, method, pair.server, &rows, error).await));
             }
-            Err((error, elapsed_ms)) => {
-                return Err(pace.failed("the scan of the keys", pair.server, error, elapsed_ms).into());
-            }
+            Err(failure) => return Err(pace.failed("the scan of the keys", pair.server, failure).into()),
             Ok(Some(scan)) => {
                 // A row may seem uncancelled only because a merge or a DELETE has just taken its partner away.
                 let snapshot = port.snapshot(&SnapshotRequest::of(&run.record.names)).await;
@@ -135,12 +132,12 @@ impl<'a> Search<'a> {
         self.queries != [Keys::OfNewRows]
     }
 
-    /// The first scan that finds rows. A query that fails gives its error code and its duration.
+    /// The first scan that finds rows.
     async fn run<'m>(
         &self,
         port: &impl RebuildPort,
         method: &'m Method,
-    ) -> Result<Option<&'m Scan>, (QueryError, u64)> {
+    ) -> Result<Option<&'m Scan>, Failure> {
         for keys in &self.queries {
             for scan in &method.scans {
                 let question = Question::Scan {
@@ -149,9 +146,10 @@ impl<'a> Search<'a> {
                     ends: self.ends.clone(),
                     keys: *keys,
                 };
-                let begun_ms = port.now().boot_ms;
-                let found = port.ask(method, &self.pair.server.uuid, question, self.effort).await;
-                if !found.map_err(|error| (error, port.now().boot_ms - begun_ms))?.is_empty() {
+                if !timed(port, port.ask(method, &self.pair.server.uuid, question, self.effort))
+                    .await?
+                    .is_empty()
+                {
                     return Ok(Some(scan));
                 }
             }

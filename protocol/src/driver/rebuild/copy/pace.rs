@@ -1,7 +1,7 @@
 //! Y-2: how much a statement may do and when the next may begin, as the spec and the last failures say.
 
 use crate::driver::rebuild::failure::{SEE_THE_LOG, retried};
-use crate::driver::rebuild::port::Effort;
+use crate::driver::rebuild::port::{Effort, RebuildPort};
 use crate::observation::rebuild::Server;
 use crate::rebuild::chunk::{Limit, Size, scaled};
 use crate::rebuild::method::Method;
@@ -28,6 +28,21 @@ const HALVINGS_MAX: u32 = 8;
 const RECOVERY_CHUNKS: u32 = 64;
 const FAILURES_MAX: u32 = 16;
 const HEARTBEAT_MS_MIN: u64 = 1_000;
+
+/// A statement has failed after this time.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Failure {
+    pub(super) error: QueryError,
+    pub(super) elapsed_ms: u64,
+}
+
+pub(super) async fn timed<T>(
+    port: &impl RebuildPort,
+    statement: impl Future<Output = Result<T, QueryError>>,
+) -> Result<T, Failure> {
+    let begun_ms = port.now().boot_ms;
+    statement.await.map_err(|error| Failure { error, elapsed_ms: port.now().boot_ms - begun_ms })
+}
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct Pace {
@@ -94,14 +109,9 @@ impl Pace {
         self.failures = 0;
     }
 
-    /// Learns from a statement that has failed after this time.
-    pub(super) fn failed(
-        &mut self,
-        what: &str,
-        server: &Server,
-        error: QueryError,
-        elapsed_ms: u64,
-    ) -> Finding {
+    /// Learns from a statement that has failed, and says what the rebuild waits for.
+    pub(super) fn failed(&mut self, what: &str, server: &Server, failure: Failure) -> Finding {
+        let Failure { error, elapsed_ms } = failure;
         self.failures += 1;
         self.successes = 0;
         if error == NoAnswer && elapsed_ms > HEARTBEAT_MS_MIN {

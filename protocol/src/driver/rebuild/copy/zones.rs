@@ -1,7 +1,7 @@
 //! Y-12: a view runs in the time zone of each insert. A stored row does not show that zone, so the result must not depend on it.
 
-use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Effort, Question, RebuildPort};
+use crate::observation::rebuild::Server;
 use crate::rebuild::backfill::refused;
 use crate::rebuild::chunk::Chunk;
 use crate::rebuild::method::Method;
@@ -16,7 +16,7 @@ const TRIES: u32 = 3;
 pub(super) async fn objection(
     port: &impl RebuildPort,
     method: &Method,
-    pair: &Pair<'_>,
+    server: &Server,
     chunk: &Chunk,
     effort: Effort,
 ) -> Result<Option<Finding>, QueryError> {
@@ -25,7 +25,7 @@ pub(super) async fn objection(
         let checksums = feed.zones.iter().map(|zone| {
             port.ask(
                 method,
-                &pair.server.uuid,
+                &server.uuid,
                 Question::InZone { chunk: chunk.clone(), zone: zone.clone() },
                 effort,
             )

@@ -1,0 +1,91 @@
+//! Y-6, Y-7: which settings the tables may get back now, and in which order.
+
+use super::fate::Fate;
+use super::settings::Change;
+use crate::observation::rebuild::{Server, Table, TableSnapshot};
+use crate::record::rebuild::{Ending, Rebuild, Stage};
+use crate::sql::marks::Mark;
+
+pub(super) struct Restoring<'r, 'l> {
+    pub(super) record: &'r Rebuild,
+    pub(super) fate: Fate,
+    pub(super) snapshot: &'l TableSnapshot,
+}
+
+impl<'l> Restoring<'_, 'l> {
+    /// The target comes first, then each level of feeding tables from the nearest, and last the block numbers.
+    pub(super) fn steps(&self) -> Vec<Vec<Change<'l>>> {
+        let Self { record, fate, .. } = *self;
+        let is_feeder = |level: &[(String, String)], table: &Table| {
+            level.iter().any(|(database, name)| (database, name) == (&table.name.database, &table.name.table))
+        };
+        let is_old = |table: &Table| record.uuids.old.contains(&table.uuid);
+        let audit = match &record.ending {
+            Some(Ending::Switched { late_rows, .. }) => Some(late_rows.is_none()),
+            _ => None,
+        };
+        let own = |table: &Table| match fate {
+            _ if is_feeder(&record.feeders.concat(), table) => false,
+            Fate::Dispatched => self.is_new_target(table),
+            Fate::Switched => !is_old(table) || audit.is_some(),
+            Fate::Unchanged | Fate::Abandoned => true,
+        };
+        let mut steps = vec![self.changes(Mark::Pause, own)];
+        // A live table must merge, however long the other replicas take.
+        steps[0].extend(self.changes(Mark::Hold, |table| self.is_new_target(table)));
+        steps.extend(
+            record
+                .feeders
+                .iter()
+                .rev()
+                .map(|level| self.changes(Mark::Pause, |table| is_feeder(level, table))),
+        );
+        if record.ending.is_some() && fate != Fate::Dispatched && (fate != Fate::Switched || audit.is_some())
+        {
+            let is_own = |table: &Table| is_old(table) || record.uuids.new.contains(&table.uuid);
+            steps.push(self.changes(Mark::Hold, |table| is_own(table) && !self.is_new_target(table)));
+            steps.push(self.changes(Mark::Numbering, |table| {
+                (is_own(table) || self.is_marked_source(table)) && !(is_old(table) && audit == Some(false))
+            }));
+        }
+        steps
+    }
+
+    /// After the end, the mark could be that of a later rebuild.
+    fn is_marked_source(&self, table: &Table) -> bool {
+        self.record.stage != Stage::Ended
+            && self.record.backfill.as_ref().is_some_and(|it| it.marked.contains(&table.uuid))
+    }
+
+    pub(super) fn have_all_switched(&self) -> bool {
+        let has_switched = |server: &Server| server.tables.iter().any(|table| self.is_new_target(table));
+        self.snapshot.failures.is_empty() && self.snapshot.servers.iter().all(has_switched)
+    }
+
+    fn is_new_target(&self, table: &Table) -> bool {
+        table.name.table == self.record.names.target && self.record.uuids.new.contains(&table.uuid)
+    }
+
+    fn changes(&self, mark: Mark, wanted: impl Fn(&Table) -> bool) -> Vec<Change<'l>> {
+        let is_dispatched = self.fate == Fate::Dispatched;
+        let is_clear =
+            |server: &&Server| !is_dispatched || server.tables.iter().any(|table| self.is_new_target(table));
+        let mut changes = Vec::new();
+        for server in self.snapshot.servers.iter().filter(is_clear) {
+            for table in server.tables.iter().filter(|table| wanted(table)) {
+                // The publication knows the new table without these settings, so its own value has to wait.
+                let own = self
+                    .record
+                    .remembered(server, table, mark)
+                    .filter(|_| !(is_dispatched && self.is_new_target(table)));
+                let is_missing = own.is_some()
+                    && mark.value_in(&table.engine_full).is_none()
+                    && self.record.stage != Stage::Ended;
+                if table.has(mark) || is_missing {
+                    changes.push(Change { server, table, mark, value: own });
+                }
+            }
+        }
+        changes
+    }
+}
