@@ -30,9 +30,8 @@ pub mod rebuild {
         RebuildPort, Statement, Tally, Writes,
     };
     pub use crate::driver::rebuild::{Memory, Readiness, Report, Request, View, Wish, pass, plan, turn_key};
-    pub use crate::observation::rebuild::{
-        Both, Ends, Mutation, Part, Server, SnapshotRequest, Table, TableSnapshot,
-    };
+    pub use crate::observation::parts::{Ends, Part, Parts};
+    pub use crate::observation::rebuild::{Both, Mutation, Server, SnapshotRequest, Table, TableSnapshot};
     pub use crate::rebuild::Risk;
     pub use crate::rebuild::backfill::Feed;
     pub use crate::rebuild::backfill::history::{History, Loss, Total};
@@ -45,6 +44,6 @@ pub mod rebuild {
     pub use crate::rebuild::side::{Column, Expiry, Family, Side, Structure};
     pub use crate::rebuild::storage::{Storage, Volume};
     pub use crate::rebuild::writers::{Profile, Writer};
-    pub use crate::record::rebuild::{Ending, REBUILD_PREFIX, Rebuild, Stage, rebuild_key};
+    pub use crate::record::rebuild::{Ending, REBUILD_PREFIX, Rebuild, Stage, Variant, rebuild_key};
     pub use crate::sql::marks::Mark;
 }

@@ -4,7 +4,7 @@ use super::credentials::{Asker, connect_rebuild_user};
 use super::{checks, not_admitted, scope, selected_labels};
 use crate::api::{
     ClusterPublication, ClusterPublicationSpec, Cutover, ExtendedCluster, ExtendedPublication,
-    PublicationAdditions, RebuildRef, RebuildRisk, RowExpectation, TableRebuild,
+    PublicationAdditions, RebuildRef, RebuildRisk, RowExpectation, TableRebuild, TableRebuildSpec,
 };
 use crate::clickhouse::Authority;
 use crate::clickhouse::rebuild::Servers;
@@ -18,7 +18,8 @@ use publication_protocol::ports::ControlTable;
 use publication_protocol::record::Owner;
 use publication_protocol::rule::Rule;
 use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Readiness, Rebuild, Request, Risk, Wish};
+use publication_protocol::unstable::rebuild::{Readiness, Rebuild, Request, Risk, Variant, Wish};
+use std::collections::BTreeSet;
 
 const PAUSE_SECONDS: u64 = 10;
 
@@ -96,12 +97,20 @@ pub(crate) fn request(
         bytes_per_second: spec.max_bytes_per_second.as_ref().and_then(bytes),
         max_chunk_rows: spec.max_chunk_rows.and_then(|it| it.try_into().ok()),
         manual: spec.cutover == Some(Cutover::Manual),
-        backfill: spec.backfill.as_ref().map(|it| it.keep_partitions.iter().cloned().collect()),
-        rebalance: spec.rebalance.clone().map(|it| TableName {
+        variant: variant(spec),
+    })
+}
+
+/// The CRD allows only one of the two fields.
+fn variant(spec: &TableRebuildSpec) -> Variant<BTreeSet<String>, TableName> {
+    match (&spec.backfill, spec.rebalance.clone()) {
+        (Some(backfill), _) => Variant::Backfill(backfill.keep_partitions.iter().cloned().collect()),
+        (None, Some(it)) => Variant::Rebalance(TableName {
             database: it.database.unwrap_or_else(|| spec.database.clone()),
             table: it.distributed,
         }),
-    })
+        (None, None) => Variant::Plain,
+    }
 }
 
 fn bytes(quantity: &IntOrString) -> Option<u64> {
@@ -138,7 +147,7 @@ pub(crate) async fn permit(
         let message = format!("clusterRef: the access entry for database {database} has no rebuildUser; ask the platform to add one");
         Rule::Y1.blocks(ErrorCode::ReferenceDenied, message)
     })?;
-    if request.rebalance.is_some() && cluster.additions().accept.internal_replication_off {
+    if request.variant.crosses_shards() && cluster.additions().accept.internal_replication_off {
         let message = "rebalance: without internal_replication, each replica would store every moved row again; turn it on, and remove accept.internalReplicationOff";
         return Err(Rule::Y14.blocks(ErrorCode::UnsupportedTopology, message));
     }
@@ -171,8 +180,7 @@ pub(crate) fn from_record(record: &Rebuild, root: RootId, wish: Wish) -> Request
         bytes_per_second: None,
         max_chunk_rows: None,
         manual: true,
-        backfill: None,
-        rebalance: None,
+        variant: Variant::Plain,
     }
 }
 

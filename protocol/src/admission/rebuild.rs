@@ -134,9 +134,9 @@ pub(crate) fn unchanged(record: &Rebuild, snapshot: &TableSnapshot) -> Result<()
             let group =
                 record.groups.iter().find(|group| group.tables == tables.map(|it| server.group_of(it)));
             let sealed = group.and_then(|group| group.sealed.as_ref()).map(|seal| seal.versions);
-            [old, new].iter().all(|table| table.has(Mark::Pause) && !table.mutating)
+            [old, new].iter().all(|table| table.has(Mark::Pause) && !table.parts.mutating)
                 && tables.map(Table::definition) == record.definitions
-                && sealed == Some(tables.map(|table| table.version(record.counted)))
+                && sealed == Some(tables.map(|table| table.parts.version(record.counted)))
         });
         if !is_sealed {
             let message =

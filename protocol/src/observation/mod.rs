@@ -9,6 +9,7 @@ pub(crate) mod members;
 pub(crate) mod no_generation;
 pub(crate) mod others;
 pub(crate) mod partitions;
+pub(crate) mod parts;
 pub mod queue;
 pub(crate) mod rebuild;
 pub(crate) mod unread;

@@ -6,7 +6,8 @@
 use super::chunk::is_border;
 use super::expression::{objection, reads};
 use super::method::{Method, Unit};
-use crate::observation::rebuild::{Both, Ends, Mutation, Part, Table};
+use crate::observation::parts::{Ends, Part, Parts};
+use crate::observation::rebuild::{Both, Mutation, Table};
 use crate::record::rebuild::{Checkpoint, Group, Proved, Watermark};
 use crate::sql::marks::settings;
 use crate::sql::quoting::literal;
@@ -55,12 +56,12 @@ pub(crate) fn set_checkpoint(groups: &mut [Group]) {
 }
 
 /// Whether the candidate's proved rows are as the proofs have left them.
-pub(crate) fn is_candidate_intact(group: &Group, method: &Method, new: &Table) -> bool {
+pub(crate) fn is_candidate_intact(group: &Group, method: &Method, new: &Parts) -> bool {
     // Release 0.1.2 has recorded what it copied, but not what it proved.
     let Some(proved) = &group.proved else { return false };
     let side = &method.mapping.new;
     let blocks: u64 = proved.ends.iter().map(|(id, end)| new.blocks_below(id, *end)).sum();
-    let below = new.parts.iter().filter(|part| proved.ends.get(&part.partition) > Some(&part.max_block));
+    let below = new.list.iter().filter(|part| proved.ends.get(&part.partition) > Some(&part.max_block));
     let may_lose = proved.is_deleting || (side.may_empty_parts() && blocks > 0);
     let is_mixed = proved.ends.iter().any(|(id, end)| new.has_part_across(id, *end));
     new.foreign_mutation <= proved.foreign_mutation
@@ -71,7 +72,7 @@ pub(crate) fn is_candidate_intact(group: &Group, method: &Method, new: &Table) -
 
 /// Takes back the slices of a part that has been merged or has lost rows, because their offsets mean nothing any more.
 /// True if there were any.
-pub(crate) fn undo_lost_slices(groups: &mut [Group], method: &Method, tables: &[Both<&Table>]) -> bool {
+pub(crate) fn undo_lost_slices(groups: &mut [Group], method: &Method, tables: &[Both<&Parts>]) -> bool {
     let each = || groups.iter().zip(tables);
     let lost =
         each().filter_map(|(group, its)| group.sliced.as_ref().filter(|it| it.part_in(its.old).is_none()));
@@ -79,7 +80,7 @@ pub(crate) fn undo_lost_slices(groups: &mut [Group], method: &Method, tables: &[
     if lost.is_empty() {
         return false;
     }
-    let can_delete = |(group, its): (&Group, &Both<&Table>)| {
+    let can_delete = |(group, its): (&Group, &Both<&Parts>)| {
         let own = group.sliced.as_ref().filter(|_| tables.len() == 1).map(|it| &it.candidate_ends);
         let ends = own.or(group.checkpoint.as_ref().map(|it| &it.candidate_ends));
         let is_mixed = |ends: &Ends| ends.iter().any(|(id, end)| its.new.has_part_across(id, *end));
@@ -115,25 +116,25 @@ fn undo_slices(group: &mut Group) {
 }
 
 /// The partitions in which copied and uncopied rows can no longer be told apart.
-pub(crate) fn mixed(group: &Group, method: &Method, old: &Table) -> Partitions {
+pub(crate) fn mixed(group: &Group, method: &Method, old: &Parts) -> Partitions {
     let mixed =
         group.copied.iter().filter(|(id, done)| !is_border(old, id, done.end, method.of_partition(id).unit));
     mixed.map(|(id, _)| id.clone()).collect()
 }
 
 /// The partitions whose copied or scanned rows were mutated or dropped. `before` is the target when they last had not.
-pub(crate) fn changed(group: &Group, old: &Table, before: Option<&Table>, now_seconds: u64) -> Partitions {
+pub(crate) fn changed(group: &Group, old: &Parts, before: Option<&Parts>, now_seconds: u64) -> Partitions {
     let has_changed = |(id, done): &(&String, &Watermark)| {
         let is_mutated = old.mutations.get(*id) > Some(&done.mutation);
-        let is_kept = |part: &Part| match old.parts_in(id, &(part.min_block..part.max_block + 1)) {
+        let is_kept = |part: &Part| match old.within(id, &(part.min_block..part.max_block + 1)) {
             [] => (1..=now_seconds).contains(&part.expires_seconds),
             // A mutation renames the parts that it does not change.
-            [now] if is_mutated => now.checksum == part.checksum && !old.may_have_patches(),
+            [now] if is_mutated => now.checksum == part.checksum && !old.has_patches,
             [now] => now.min_block <= part.min_block && part.max_block <= now.max_block,
             _ => false,
         };
         let reached = 0..done.end.max(done.scanned);
-        let is_harmless = || before.is_some_and(|it| it.parts_in(id, &reached).iter().all(is_kept));
+        let is_harmless = || before.is_some_and(|it| it.within(id, &reached).iter().all(is_kept));
         (is_mutated || old.blocks_below(id, done.end) < done.blocks) && !is_harmless()
     };
     group.copied.iter().filter(has_changed).map(|(id, _)| id.clone()).collect()
@@ -166,18 +167,19 @@ impl Replay {
     pub(crate) fn of(
         group: &Group,
         method: &Method,
-        old: &Table,
+        target: &Table,
         changed: &Partitions,
         finished: &[Mutation],
     ) -> Option<Self> {
         // The candidate has other rows than the table that got the DELETE.
-        if method.sharding.is_some() || !method.views.is_empty() {
+        if !method.variant.keeps_rows_in_place() {
             return None;
         }
+        let old = &target.parts;
         let new = mutations_since(group, changed, finished);
         let kept =
-            settings(&old.engine_full).get("finished_mutations_to_keep").and_then(|it| it.parse().ok());
-        if new.is_empty() || new.len() >= kept.unwrap_or(MUTATIONS_KEPT) || old.may_have_patches() {
+            settings(&target.engine_full).get("finished_mutations_to_keep").and_then(|it| it.parse().ok());
+        if new.is_empty() || new.len() >= kept.unwrap_or(MUTATIONS_KEPT) || target.may_have_patches() {
             return None;
         }
         // It would also delete the rows that were inserted after it.
@@ -201,7 +203,7 @@ impl Replay {
             let remaining = if method.unit == Unit::Block { 0..end } else { end.saturating_sub(1)..end };
             let is_last =
                 |it: &&Mutation| is_new_in(group, it, id) && it.block(id) >= old.mutations.get(*id).copied();
-            new.iter().any(is_last) && (end == 0 || !old.parts_in(id, &remaining).is_empty())
+            new.iter().any(is_last) && (end == 0 || !old.within(id, &remaining).is_empty())
         };
         let explained = changed.iter().filter(is_explained).cloned().collect();
         Some(Self { condition, explained })

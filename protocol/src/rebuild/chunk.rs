@@ -1,7 +1,8 @@
 //! Y-2: which rows the next statement copies, and what the record says once they are proved.
 
 use super::method::Unit;
-use crate::observation::rebuild::{Both, Ends, Part, Table};
+use crate::observation::parts::{Ends, Part, Parts};
+use crate::observation::rebuild::Both;
 use crate::record::rebuild::{Group, Sliced, Watermark};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -59,10 +60,10 @@ pub(crate) struct Limit {
 
 impl Limit {
     /// How many rows of this part fill a chunk.
-    fn rows_of(self, part: &Part, old: &Table, done: Watermark) -> u64 {
+    fn rows_of(self, part: &Part, source: &Parts, done: Watermark) -> u64 {
         let mut written = self.written.rows_like(part);
         if part.spans(done.end) {
-            let new_rows = old.rows_below(&part.partition, done.end).saturating_sub(done.rows);
+            let new_rows = source.rows_below(&part.partition, done.end).saturating_sub(done.rows);
             written = scaled(written, part.rows, new_rows);
         }
         self.read.rows_like(part).min(written).max(1)
@@ -77,17 +78,22 @@ impl Chunk {
     }
 
     /// The first rows of that: whole parts, or one slice of a part that is too large.
-    pub(crate) fn next(group: &Group, old: &Table, goal: &Ends, unit: Unit, limit: Limit) -> Option<Self> {
+    pub(crate) fn next(group: &Group, source: &Parts, goal: &Ends, unit: Unit, limit: Limit) -> Option<Self> {
         if let Some(sliced) = &group.sliced {
-            let part = sliced.part_in(old)?;
+            let part = sliced.part_in(source)?;
             let blocks = sliced.before.end..group.watermark(&part.partition).end;
-            return Some(Self::slice(part, blocks, sliced.offset, limit.rows_of(part, old, sliced.before)));
+            return Some(Self::slice(
+                part,
+                blocks,
+                sliced.offset,
+                limit.rows_of(part, source, sliced.before),
+            ));
         }
         let mut chunk = Self::default();
         let mut load = 0;
         for (id, range) in Self::all(group, goal).ranges.into_iter().take(PARTITIONS_MAX) {
-            for part in old.parts_in(&id, &range) {
-                let rows_max = limit.rows_of(part, old, group.watermark(&id));
+            for part in source.within(&id, &range) {
+                let rows_max = limit.rows_of(part, source, group.watermark(&id));
                 let blocks = range.start..range.end.min(part.max_block + 1);
                 let own_load = scaled(FULL, part.rows, rows_max);
                 // A large part would otherwise wait for ever behind a partition that always has a few new rows.
@@ -114,35 +120,35 @@ impl Chunk {
         Self { ranges: [(part.partition.clone(), blocks)].into(), slice: Some(slice) }
     }
 
-    pub(crate) fn parts<'a>(&'a self, old: &'a Table) -> impl Iterator<Item = &'a Part> {
-        self.ranges.iter().flat_map(|(id, range)| old.parts_in(id, range))
+    pub(crate) fn parts<'a>(&'a self, source: &'a Parts) -> impl Iterator<Item = &'a Part> {
+        self.ranges.iter().flat_map(|(id, range)| source.within(id, range))
     }
 
     /// About how many of its rows are not copied yet.
-    pub(crate) fn new_rows(&self, group: &Group, old: &Table) -> u64 {
+    pub(crate) fn new_rows(&self, group: &Group, source: &Parts) -> u64 {
         let each = self
             .ranges
             .iter()
-            .map(|(id, range)| old.rows_below(id, range.end).saturating_sub(group.watermark(id).rows));
+            .map(|(id, range)| source.rows_below(id, range.end).saturating_sub(group.watermark(id).rows));
         each.sum::<u64>().min(self.slice.as_ref().map_or(u64::MAX, |it| it.offsets.end - it.offsets.start))
     }
 
     /// Whether the target still has these rows apart from all others. Then it had when they were read.
-    pub(crate) fn is_intact(&self, old: &Table, unit: Unit) -> bool {
-        let has_part = |slice: &Slice| self.parts(old).any(|part| part.rows_id() == slice.part.rows_id());
+    pub(crate) fn is_intact(&self, source: &Parts, unit: Unit) -> bool {
+        let has_part = |slice: &Slice| self.parts(source).any(|part| part.rows_id() == slice.part.rows_id());
         let has_borders = |(id, range): (&String, &Range<u64>)| {
-            is_border(old, id, range.start, unit) && is_border(old, id, range.end, unit)
+            is_border(source, id, range.start, unit) && is_border(source, id, range.end, unit)
         };
         self.slice.as_ref().is_none_or(has_part) && self.ranges.iter().all(has_borders)
     }
 
-    /// Moves the watermarks past the proved chunk. `old` is the target before the copy.
-    pub(crate) fn commit(&self, group: &mut Group, old: &Table, now: Both<&Table>) {
+    /// Moves the watermarks past the proved chunk. `source` has the parts from before the copy.
+    pub(crate) fn commit(&self, group: &mut Group, source: &Parts, now: Both<&Parts>) {
         for (id, range) in &self.ranges {
             let before = group.watermark(id);
-            let mut after = Watermark { end: range.end, rows: old.rows_below(id, range.end), ..before };
+            let mut after = Watermark { end: range.end, rows: source.rows_below(id, range.end), ..before };
             after.is_inferred |= now.old.has_part_across(id, range.start);
-            after.accept(old, id);
+            after.accept(source, id);
             if let Some(Slice { part, offsets }) = &self.slice {
                 let mut sliced = group.sliced.take().unwrap_or_else(|| Sliced::new(part, before));
                 for (id, blocks) in group.unproved(now.new) {
@@ -158,31 +164,31 @@ impl Chunk {
 }
 
 /// Whether the copy can tell the rows below this block from the others.
-pub(crate) fn is_border(old: &Table, id: &str, block: u64, unit: Unit) -> bool {
+pub(crate) fn is_border(source: &Parts, id: &str, block: u64, unit: Unit) -> bool {
     match unit {
         Unit::Block => true,
-        Unit::Part => !old.has_part_across(id, block),
-        Unit::Partition => block == 0 || old.parts_of(id).iter().all(|part| part.max_block < block),
+        Unit::Part => !source.has_part_across(id, block),
+        Unit::Partition => block == 0 || source.of(id).iter().all(|part| part.max_block < block),
     }
 }
 
 /// The highest border up to this block.
-pub(crate) fn border_below(old: &Table, id: &str, block: u64, unit: Unit) -> u64 {
-    let ends = old.parts_in(id, &(0..block)).iter().map(|part| block.min(part.max_block + 1));
-    ends.rev().find(|end| is_border(old, id, *end, unit)).unwrap_or(0)
+pub(crate) fn border_below(source: &Parts, id: &str, block: u64, unit: Unit) -> u64 {
+    let ends = source.within(id, &(0..block)).iter().map(|part| block.min(part.max_block + 1));
+    ends.rev().find(|end| is_border(source, id, *end, unit)).unwrap_or(0)
 }
 
 /// For each partition, the end of its parts below the first block that an insert has not committed.
-pub(crate) fn committed(old: &Table, uncommitted: &Ends) -> Ends {
+pub(crate) fn committed(source: &Parts, uncommitted: &Ends) -> Ends {
     let is_below =
         |part: &&Part| uncommitted.get(&part.partition).is_none_or(|first| part.max_block < *first);
-    old.parts.iter().filter(is_below).map(|part| (part.partition.clone(), part.max_block + 1)).collect()
+    source.list.iter().filter(is_below).map(|part| (part.partition.clone(), part.max_block + 1)).collect()
 }
 
 /// What is not copied yet. It is an estimate where merges remove rows, but 0 only if nothing is left.
-pub(crate) fn left(group: &Group, old: &Table) -> Size {
+pub(crate) fn left(group: &Group, source: &Parts) -> Size {
     let mut left = Size::default();
-    for (id, now) in old.partitions() {
+    for (id, now) in source.partitions() {
         let done = group.watermark(id);
         if now.end > done.end || group.sliced.as_ref().is_some_and(|it| it.partition == id) {
             let rows = now.rows.saturating_sub(done.rows).max(1);
@@ -201,18 +207,17 @@ pub(crate) fn scaled(value: u64, times: u64, by: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sql::parse::TableName;
 
     // proves: Y-2
     #[test]
     fn a_large_part_is_copied_although_an_earlier_partition_always_has_new_rows() {
         let size = Size { rows: 100, bytes: u64::MAX };
         for rows in [100, 1_000] {
-            let mut old = Table::named(TableName { database: "db".into(), table: "events".into() });
-            old.add_part(Part { partition: "b".into(), rows, bytes: rows, ..Part::default() }, 0);
+            let mut source = Parts::default();
+            source.add(Part { partition: "b".into(), rows, bytes: rows, ..Part::default() }, 0);
             let mut group = Group::default();
             for block in 0..20 {
-                old.add_part(
+                source.add(
                     Part {
                         partition: "a".into(),
                         min_block: block,
@@ -223,11 +228,16 @@ mod tests {
                     },
                     block,
                 );
-                let chunk =
-                    Chunk::next(&group, &old, &old.ends, Unit::Block, Limit { read: size, written: size });
-                chunk.unwrap().commit(&mut group, &old, Both { old: &old, new: &old });
+                let chunk = Chunk::next(
+                    &group,
+                    &source,
+                    &source.ends,
+                    Unit::Block,
+                    Limit { read: size, written: size },
+                );
+                chunk.unwrap().commit(&mut group, &source, Both { old: &source, new: &source });
             }
-            assert_eq!(left(&group, &old).rows, 0, "a part of {rows} rows");
+            assert_eq!(left(&group, &source).rows, 0, "a part of {rows} rows");
         }
     }
 }

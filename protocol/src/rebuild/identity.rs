@@ -54,7 +54,7 @@ impl Scan {
             Self::Unordered { .. } => format!(
                 "a view gives different rows with the same key and version, and the order of their inserts is unknown; use a version that tells them apart, or {accept}"
             ),
-            Self::Joined { .. } if method.sharding.is_some() => format!(
+            Self::Joined { .. } if method.variant.crosses_shards() => format!(
                 "several shards have rows with the same key; to keep the highest version of each, {accept}"
             ),
             Self::Joined { .. } if mapping.new.sign().is_some() => {

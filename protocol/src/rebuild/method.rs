@@ -1,16 +1,17 @@
 //! Y-2, Y-5: how the rows of one table are copied into another, or why that cannot be exact.
 
-use super::backfill::history::History;
-use super::backfill::{Feed, prefix_of};
+use super::backfill::{Feed, Recomputation};
 use super::expression::reads;
 use super::identity::{Identities, Scan};
 use super::inserts::unfilled;
 use super::mapping::Mapping;
 use super::rebalance::Sharding;
 use super::side::{Column, Expiry, Family, Side, Structure};
+use super::sources::prefix_of;
 use super::writers::Profile;
 use crate::admission::preflight::versions::line;
 use crate::observation::rebuild::{Both, Table};
+use crate::record::rebuild::Variant;
 use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -35,7 +36,7 @@ pub(crate) struct Terms<'a> {
     pub(crate) dropped: &'a [String],
     pub(crate) expressions: &'a BTreeMap<String, String>,
     pub(crate) deduplicates: bool,
-    pub(crate) is_backfill: bool,
+    pub(crate) runs_views: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -50,12 +51,10 @@ pub struct Method {
     /// If both tables must have the same number of rows: the TTLs of both, over the columns of each.
     pub counted: Option<Both<Vec<Expiry>>>,
     pub(crate) warnings: Vec<String>,
-    /// Y-12: a backfill has a further method for each view, and each of those has a feed.
-    pub views: Vec<Method>,
+    /// The method of a backfill itself copies only the kept partitions. It has a further method for each view.
+    pub variant: Variant<Recomputation, Sharding>,
+    /// The rows pass through this view on their way.
     pub feed: Option<Feed>,
-    pub history: Option<History>,
-    /// Y-14.
-    pub sharding: Option<Sharding>,
     /// Some server cannot read offsets while it hides the rows of a lightweight DELETE, so a query of offsets skips those itself.
     pub skips_deleted_rows: bool,
     /// The copy turns these off. A server refuses a setting that it does not know, so each has its own list.
@@ -71,10 +70,8 @@ impl Method {
             old_partition: None,
             counted: None,
             warnings: Vec::new(),
-            views: Vec::new(),
+            variant: Variant::Plain,
             feed: None,
-            history: None,
-            sharding: None,
             skips_deleted_rows: false,
             deduplication_settings: BTreeMap::new(),
         }
@@ -87,7 +84,9 @@ impl Method {
     ) {
         self.deduplication_settings.clone_from(deduplication_settings);
         self.skips_deleted_rows = servers.iter().any(|it| line(&it.version) < Some((25, 8)));
-        self.views.iter_mut().for_each(|view| view.adapt_to(servers, deduplication_settings));
+        if let Variant::Backfill(backfill) = &mut self.variant {
+            backfill.views.iter_mut().for_each(|view| view.adapt_to(servers, deduplication_settings));
+        }
     }
 
     pub(crate) fn of(
@@ -98,7 +97,7 @@ impl Method {
         let old = Side::of(tables.old, &structures.old, ErrorCode::TargetInvalid)?;
         let new = Side::of(tables.new, &structures.new, ErrorCode::CandidateInvalid)?;
         let mapping = Mapping::of(old, new, terms.dropped, terms.expressions)?;
-        if !terms.is_backfill {
+        if !terms.runs_views {
             check_engines(&mapping)?;
         }
         let identities = Identities::of(&mapping, terms.deduplicates);
@@ -121,9 +120,14 @@ impl Method {
         })
     }
 
+    /// The method of each view of a backfill, with that view.
+    pub fn feeds(&self) -> impl Iterator<Item = (&Self, &Feed)> {
+        self.each().filter_map(|method| Some((method, method.feed.as_ref()?)))
+    }
+
     /// This one, and those of the views.
     pub(crate) fn each(&self) -> impl Iterator<Item = &Self> {
-        [self].into_iter().chain(&self.views)
+        [self].into_iter().chain(self.variant.backfill().into_iter().flat_map(|it| &it.views))
     }
 
     pub(crate) fn copies(&self, partition: &str) -> bool {
@@ -131,7 +135,7 @@ impl Method {
     }
 
     pub(crate) fn of_partition(&self, id: &str) -> &Self {
-        self.views.iter().find(|it| it.copies(id)).unwrap_or(self)
+        self.each().find(|it| it.copies(id)).unwrap_or(self)
     }
 
     /// Whether no merge changes the row count of either table.

@@ -12,6 +12,7 @@ pub(crate) mod mapping;
 pub(crate) mod method;
 pub(crate) mod rebalance;
 pub(crate) mod side;
+pub(crate) mod sources;
 pub(crate) mod storage;
 pub(crate) mod tails;
 pub(crate) mod writers;

@@ -10,6 +10,7 @@ use crate::admission::distribution::{Layout, LayoutAnswer};
 use crate::observation::inventory::Inventory;
 use crate::observation::rebuild::Both;
 use crate::rebuild::chunk::scaled;
+use crate::record::rebuild::Variant;
 use crate::sql::distributed::Distributed;
 use crate::sql::parentheses::without_redundant;
 use crate::sql::parse::{TableName, Token, render};
@@ -156,7 +157,7 @@ impl Sharding {
                 Scan::Joined { identity }
             });
         }
-        method.sharding = Some(self);
+        method.variant = Variant::Rebalance(self);
     }
 
     /// The Distributed tables that send the target's rows elsewhere, and the other tables that are sharded alike.

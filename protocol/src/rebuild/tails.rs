@@ -2,7 +2,7 @@
 //! rows would void the partition, they are left for the pause.
 
 use super::method::Unit;
-use crate::observation::rebuild::{Ends, Table};
+use crate::observation::parts::{Ends, Parts};
 use std::collections::BTreeMap;
 
 /// A partition counts as written to for this long after its last insert.
@@ -21,16 +21,16 @@ pub(crate) struct Tails {
 }
 
 impl Tails {
-    pub(crate) fn watch(&mut self, old: &Table, now_ms: u64) {
-        if let Some(before) = self.ends.replace(old.ends.clone()) {
-            let grown = old.ends.iter().filter(|(id, end)| before.get(*id) < Some(end));
+    pub(crate) fn watch(&mut self, source: &Parts, now_ms: u64) {
+        if let Some(before) = self.ends.replace(source.ends.clone()) {
+            let grown = source.ends.iter().filter(|(id, end)| before.get(*id) < Some(end));
             self.written_ms.extend(grown.map(|(id, _)| (id.clone(), now_ms)));
         }
         self.written_ms.retain(|_, at_ms| now_ms < *at_ms + WRITTEN_MS);
     }
 
     /// The first block of a partition that is left for the pause.
-    pub(crate) fn start(&self, old: &Table, id: &str, unit: Unit) -> Option<u64> {
+    pub(crate) fn start(&self, source: &Parts, id: &str, unit: Unit) -> Option<u64> {
         let mut room = match unit {
             _ if !self.written_ms.contains_key(id) => return None,
             Unit::Block => return None,
@@ -39,7 +39,7 @@ impl Tails {
             }
             Unit::Partition => u64::MAX,
         };
-        let fitting = old.parts_of(id).iter().rev().map_while(|part| {
+        let fitting = source.of(id).iter().rev().map_while(|part| {
             room = room.checked_sub(part.bytes)?;
             Some(part.min_block)
         });
@@ -50,8 +50,7 @@ impl Tails {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::observation::rebuild::Part;
-    use crate::sql::parse::TableName;
+    use crate::observation::parts::Part;
 
     #[test]
     fn a_partition_is_left_for_the_pause_until_it_has_been_quiet_for_a_minute() {
@@ -59,10 +58,10 @@ mod tests {
         for (now_ms, max_block, is_left) in
             [(0, 1, false), (10, 2, true), (60_009, 2, true), (60_010, 2, false)]
         {
-            let mut table = Table::named(TableName { database: "db".into(), table: "events".into() });
+            let mut table = Parts::default();
             let part = Part { partition: "all".into(), rows: 1, ..Part::default() };
-            table.add_part(Part { bytes: BYTES, ..part.clone() }, 0);
-            table.add_part(Part { min_block: 1, max_block, bytes: 7, ..part }, 1);
+            table.add(Part { bytes: BYTES, ..part.clone() }, 0);
+            table.add(Part { min_block: 1, max_block, bytes: 7, ..part }, 1);
             tails.watch(&table, now_ms);
             let starts =
                 [Unit::Block, Unit::Part, Unit::Partition].map(|unit| tails.start(&table, "all", unit));

@@ -32,6 +32,8 @@ pub struct Writer {
     pub queues_all_shards: bool,
     /// `input_format_skip_unknown_fields = 0`.
     pub refuses_unknown_fields: bool,
+    /// Its `session_timezone`, or else the zone of the server.
+    pub zone: String,
 }
 
 /// What applies to the inserts that a server makes by itself.

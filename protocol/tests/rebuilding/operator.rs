@@ -9,7 +9,9 @@ use publication_protocol::intent::Intent;
 use publication_protocol::ports::{ControlTable, Environment};
 use publication_protocol::preflight::rights::DatabaseScope;
 use publication_protocol::publisher;
-use publication_protocol::unstable::rebuild::{Memory, Readiness, Report, Request, Wish, pass, rebuild_key};
+use publication_protocol::unstable::rebuild::{
+    Memory, Readiness, Report, Request, Variant, Wish, pass, rebuild_key,
+};
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
@@ -77,8 +79,7 @@ impl Objects {
             max_pause_ms: self.max_pause_ms,
             bytes_per_second: None,
             manual: false,
-            backfill: None,
-            rebalance: None,
+            variant: Variant::Plain,
         }
     }
 

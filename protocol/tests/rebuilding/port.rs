@@ -18,9 +18,9 @@ use publication_protocol::ports::{
 use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
-    Background, Both, Change, Column, Description, Effort, Logged, Method, Mutation, Order, Part, Past,
-    Question, RebuildPort, Server, SnapshotRequest, Statement, Structure, Table, TableSnapshot, Tally, View,
-    Writer, Writes,
+    Background, Both, Change, Column, Description, Effort, Logged, Method, Mutation, Order, Part, Parts,
+    Past, Question, RebuildPort, Server, SnapshotRequest, Statement, Structure, Table, TableSnapshot, Tally,
+    View, Writer, Writes,
 };
 use publication_protocol::unstable::server_error::QueryError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -123,7 +123,7 @@ fn shown((name, number): (&str, u64), ttl: &str, replica: &Replica, with_parts: 
         create_query: format!("CREATE TABLE db.{name} (`id` UInt64) ENGINE = {engine_full}"),
         engine_full,
         keeper_path: Some(format!("/{number}")),
-        mutating: replica.is_mutating(),
+        parts: Parts { mutating: replica.is_mutating(), ..Parts::default() },
         ..Table::named(table("db", name))
     };
     for part in replica.parts.iter().filter(|_| with_parts) {
@@ -138,7 +138,7 @@ fn shown((name, number): (&str, u64), ttl: &str, replica: &Replica, with_parts: 
             checksum: hash(&part.rows),
             ..Part::default()
         };
-        shown.add_part(listed, part.mutation.max(min_block));
+        shown.parts.add(listed, part.mutation.max(min_block));
     }
     shown
 }
@@ -268,7 +268,7 @@ impl RebuildPort for Ports {
         found.ok_or_else(|| read_failure("h1", ReadFailure::Unavailable))
     }
 
-    async fn writers(&self, _: &[TableName]) -> Result<Option<Vec<(Writer, String)>>, Finding> {
+    async fn writers(&self, _: &[TableName]) -> Result<Option<Vec<Writer>>, Finding> {
         Ok(Some(Vec::new()))
     }
 

@@ -9,8 +9,6 @@ use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{Part, Server, SnapshotRequest, Table, TableSnapshot};
 use std::time::Duration;
 
-type PartRow = (String, String, String, u64, u64, u64, u64, u64, u64, u64, u8, u64, u64);
-
 const HURRIED: Duration = Duration::from_secs(3);
 
 pub(in crate::clickhouse) async fn snapshot(connection: &Connection, ask: &SnapshotRequest) -> TableSnapshot {
@@ -34,7 +32,7 @@ async fn one(
     let tables: Vec<(String, String, String, String, String, String)> = stack.rows()?;
     let replicated: Vec<(String,)> = stack.rows()?;
     let paths: Vec<(String, String, String)> = stack.rows()?;
-    let parts: Vec<PartRow> = stack.rows()?;
+    let parts: Vec<(String, String, u64, Part)> = stack.rows()?;
     let mutations: Vec<(String, String, u8, u64)> = stack.rows()?;
     let detached: Vec<(String, String, String)> = stack.rows()?;
     let table = |(database, name, uuid, engine, engine_full, create_query): (String, String, _, _, _, _)| {
@@ -47,45 +45,16 @@ async fn one(
             create_query,
             keeper_path: paths.iter().find(|(of, table, _)| is_own(of, table)).map(|(.., path)| path.clone()),
             in_replicated_database: replicated.iter().any(|it| it.0 == database),
-            mutating: mutations.is_some_and(|(.., all_done, _)| *all_done == 0),
-            foreign_mutation: mutations.map_or(0, |(.., foreign)| *foreign),
             detached_partition: detached
                 .iter()
                 .find(|(of, table, _)| is_own(of, table))
                 .map(|(.., id)| id.clone()),
             ..Table::named(TableName { database: database.clone(), table: name.clone() })
         };
-        for (
-            _,
-            _,
-            partition,
-            min_block,
-            max_block,
-            version,
-            rows,
-            bytes,
-            checksum,
-            expires_seconds,
-            masked,
-            level,
-            written_seconds,
-        ) in parts.iter().filter(|(of, table, ..)| is_own(of, table)).cloned()
-        {
-            table.add_part(
-                Part {
-                    partition,
-                    min_block,
-                    max_block,
-                    rows,
-                    bytes,
-                    checksum,
-                    expires_seconds,
-                    is_masked: masked != 0,
-                    is_merged: level > 0,
-                    written_seconds,
-                },
-                version,
-            );
+        table.parts.mutating = mutations.is_some_and(|(.., all_done, _)| *all_done == 0);
+        table.parts.foreign_mutation = mutations.map_or(0, |(.., foreign)| *foreign);
+        for (.., data_version, part) in parts.iter().filter(|(of, table, ..)| is_own(of, table)) {
+            table.parts.add(part.clone(), *data_version);
         }
         table
     };

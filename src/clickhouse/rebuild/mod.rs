@@ -356,21 +356,19 @@ impl RebuildPort for Servers<'_> {
         Ok(each.map(|(database, table)| TableName { database, table }).collect())
     }
 
-    async fn writers(&self, tables: &[TableName]) -> Result<Option<Vec<(Writer, String)>>, Finding> {
+    async fn writers(&self, tables: &[TableName]) -> Result<Option<Vec<Writer>>, Finding> {
         let recent = self.logged::<(String,)>(sql::logs_queries).await?;
         if recent.iter().any(|rows| rows.as_ref().is_none_or(Vec::is_empty)) {
             return Ok(None);
         }
         let writer =
-            |(user, database, head, function, unwaited, ignores, queues, strict, zone): WriterRow| {
-                let writer = Writer {
-                    query: RunningQuery { id: String::new(), user, database, head, function },
-                    unwaited: unwaited != 0,
-                    ignores_view_errors: ignores != 0,
-                    queues_all_shards: queues != 0,
-                    refuses_unknown_fields: strict != 0,
-                };
-                (writer, zone)
+            |(user, database, head, function, unwaited, ignores, queues, strict, zone): WriterRow| Writer {
+                query: RunningQuery { id: String::new(), user, database, head, function },
+                unwaited: unwaited != 0,
+                ignores_view_errors: ignores != 0,
+                queues_all_shards: queues != 0,
+                refuses_unknown_fields: strict != 0,
+                zone,
             };
         let each: Option<Vec<_>> = self.logged(|| sql::writers(tables)).await?.into_iter().collect();
         Ok(each.map(|all| all.into_iter().flatten().map(writer).collect()))

@@ -75,7 +75,7 @@ pub(super) fn copying(method: &Method, effort: Effort, server: &ServerUuid) -> S
         ("parts_to_throw_insert", 100_000),
         ("allow_custom_error_code_in_throwif", 1),
     ]));
-    if method.sharding.is_some() {
+    if method.variant.crosses_shards() {
         all.extend(numbers(&[
             ("distributed_foreground_insert", 1),
             ("distributed_background_insert_timeout", 0),

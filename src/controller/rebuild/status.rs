@@ -129,7 +129,7 @@ pub(in crate::controller) fn project(
         Some(why) if status.paused_since.is_some() => (why.code.into(), &paused),
         None if status.paused_since.is_some() => (Word::Progressing.into(), &paused),
         Some(why) => (why.code.into(), &why.message),
-        None if has_ended && object.spec.backfill.is_some() => (
+        None if has_ended && record.is_some_and(|it| it.variant.runs_views()) => (
             Word::Published.into(),
             "every replica serves the new table, with what the views give for every row of their sources",
         ),

@@ -49,10 +49,10 @@ pub(super) async fn audit(run: &mut Run<'_, impl RebuildPort>, before: &TableSna
         let ends = group.sealed.as_ref().and_then(|seal| seal.target.as_ref());
         let group = &Group { copied: ends.unwrap_or(&group.copied).clone(), ..Group::default() };
         let rows = late_rows.get_or_insert(0);
-        let late = own.iter().map(|(server, table)| (left(group, table).rows, server, table));
+        let late = own.iter().map(|(server, table)| (left(group, &table.parts).rows, server, table));
         if let Some((more @ 1.., server, table)) = late.max_by_key(|(rows, ..)| *rows) {
             *rows += more;
-            let ranges = Chunk::all(group, &table.ends).ranges;
+            let ranges = Chunk::all(group, &table.parts.ends).ranges;
             late_blocks
                 .insert(server.label.clone(), ranges.into_iter().map(|(id, it)| (id, it.start)).collect());
         }
@@ -69,16 +69,18 @@ async fn is_as_sealed(
 ) -> Step<bool> {
     let (counted, mut tables) = (run.record.counted, replicas.iter().map(|it| &it.1));
     let Some(seal) = group.sealed.as_ref().filter(|_| !replicas.is_empty()) else { return Ok(false) };
-    if tables.clone().any(|table| table.mutating || table.version(counted) != seal.versions.old) {
+    if tables.clone().any(|table| table.parts.mutating || table.parts.version(counted) != seal.versions.old) {
         return Ok(false);
     }
     // Either a merge has removed rows, or a part between two others was dropped.
-    let Some((server, table)) = replicas.iter().find(|(_, table)| table.rows() != seal.rows.old) else {
+    let Some((server, table)) = replicas.iter().find(|(_, table)| table.parts.rows() != seal.rows.old) else {
         return Ok(true);
     };
     if !counted {
         // A replica that is behind with its merges has more gaps.
-        return Ok(tables.any(|table| table.gaps().iter().zip(&seal.gaps).all(|(now, sealed)| now <= sealed)));
+        return Ok(
+            tables.any(|table| table.parts.gaps().iter().zip(&seal.gaps).all(|(now, sealed)| now <= sealed))
+        );
     }
     match run.port.count(&server.uuid, &table.name).await {
         // A pass without the `rebuildUser` must end too. In doubt, the old table is kept.

@@ -50,7 +50,7 @@ pub(super) async fn drain(
 /// Y-14: an insert that was queued before the shards changed would reach the wrong one after the switch.
 pub(super) async fn send_queued_inserts(run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
     let mut queues = Vec::new();
-    for server in survey.snapshot.servers.iter().filter(|_| survey.rebalance.is_some()) {
+    for server in survey.snapshot.servers.iter().filter(|_| survey.variant.crosses_shards()) {
         let is_queue = |it: &&Table| it.engine == "Distributed" && survey.holding.contains(&it.name);
         queues.extend(server.tables.iter().filter(is_queue).map(|table| (server, &table.name)));
     }

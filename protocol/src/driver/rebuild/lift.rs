@@ -10,7 +10,7 @@ use super::run::Run;
 use super::settings::{Change, alter};
 use super::stop::{Step, waits};
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
-use crate::record::rebuild::{Ending, Stage, table_names};
+use crate::record::rebuild::{Ending, Stage, Variant, table_names};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
@@ -96,7 +96,7 @@ async fn advance(
 ) -> Step<Progress> {
     let begun_ms = run.port.now().wall_ms;
     let fate = fence(run).await?;
-    let sources = run.record.routes().iter().map(|it| it.source.clone());
+    let sources = run.record.variant.routes().iter().map(|it| it.source.clone());
     let others = run.record.feeding_levels().into_iter().flatten().chain(sources).collect();
     let snapshot = run.port.snapshot(&SnapshotRequest::hurried(&run.record.names, others)).await;
     note_the_outcome(run, fate, &snapshot);
@@ -122,7 +122,7 @@ fn note_the_outcome(run: &mut Run<'_, impl RebuildPort>, fate: Fate, snapshot: &
         run.record.ending = Some(Ending::failed(&Rule::J2.blocks(ErrorCode::OutcomeUnknown, message)));
     }
     if (Restoring { record: &run.record, fate, snapshot }).have_all_switched()
-        && let Some(rebalance) = &mut run.record.rebalance
+        && let Variant::Rebalance(rebalance) = &mut run.record.variant
     {
         rebalance.switched_ms.get_or_insert(run.port.now().wall_ms);
     }

@@ -5,6 +5,7 @@
 #![allow(missing_docs)]
 
 mod audit;
+mod copier;
 mod copy;
 mod deadline;
 mod determinism;
@@ -22,7 +23,6 @@ mod request;
 mod restoring;
 mod run;
 mod settings;
-mod sources;
 mod steps;
 mod stop;
 mod survey;
@@ -39,7 +39,7 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::target_key;
 use crate::types::rule::Rule;
-use copy::Copier;
+use copy::CopyState;
 use journal::Journal;
 use pair::Pair;
 use port::{RebuildPort, Writes};
@@ -113,7 +113,7 @@ async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut M
     };
     if !is_new && record.stage != Stage::Ended && memory.version != journal.version() {
         // Another process has written it, and its last statements may be under way.
-        memory.steps.copier = Copier::default();
+        memory.steps.copy = CopyState::default();
         memory.late_until_ms = port.now().boot_ms + settings::LATE_MS;
     }
     let Memory { view, version, late_until_ms, steps, inserts_at_switch } = memory;
@@ -187,7 +187,7 @@ async fn start<P: RebuildPort>(
             old: pairs.iter().map(|pair| pair.tables.old.uuid.clone()).collect(),
             new: pairs.iter().map(|pair| pair.tables.new.uuid.clone()).collect(),
         },
-        counted: survey.method.keeps_row_counts() && survey.rebalance.is_none(),
+        counted: survey.method.keeps_row_counts() && !survey.variant.crosses_shards(),
         groups: Pair::first_of_groups(&pairs).iter().map(group).collect(),
         corrections: 0,
         started_seconds: pairs.iter().map(|pair| pair.server.now_seconds).min().unwrap_or(0),
@@ -200,7 +200,6 @@ async fn start<P: RebuildPort>(
         attempts: Attempts { generation: request.generation, pauses: 0 },
         ending: None,
         late_blocks: BTreeMap::new(),
-        backfill: survey.backfill,
-        rebalance: survey.rebalance,
+        variant: survey.variant,
     })
 }

@@ -1,15 +1,14 @@
-//! The two tables of a rebuild on one server, and the replicas that copy them.
+//! The two tables of a rebuild on one server, and how to wait until replicas have all their rows.
 
 use super::failure::done;
 use super::port::RebuildPort;
-use super::stop::{Step, Stop, waits};
+use super::stop::waits;
 use crate::authority::local::{LocalOutcome, SyncAsk};
 use crate::driver::ports::Catalog;
-use crate::observation::rebuild::{Both, Ends, Server, Table, TableSnapshot};
+use crate::observation::rebuild::{Both, Server, Table, TableSnapshot};
 use crate::observation::unread::read_failures;
-use crate::rebuild::backfill::prefix;
 use crate::rebuild::changes::Partitions;
-use crate::record::rebuild::{Rebuild, Route};
+use crate::record::rebuild::Rebuild;
 use crate::sql::marks::Mark;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -26,7 +25,7 @@ pub(super) struct Pair<'a> {
 }
 
 impl<'a> Pair<'a> {
-    /// On every server.
+    /// It fails unless every server has answered, and has both tables.
     pub(super) fn all(names: &Names, snapshot: &'a TableSnapshot) -> Result<Vec<Self>, Finding> {
         read_failures(&snapshot.failures).map_or(Ok(()), Err)?;
         let on = |server: &'a Server| {
@@ -51,33 +50,6 @@ impl<'a> Pair<'a> {
         all.iter().enumerate().filter(is_first).map(|(_, pair)| *pair).collect()
     }
 
-    /// The same in the order of the record's groups, if the tables are still the recorded ones.
-    pub(super) fn copiers(record: &Rebuild, snapshot: &'a TableSnapshot) -> Step<Vec<Self>> {
-        let changed = |what: &str| {
-            let message = format!(
-                "{what} during the rebuild; the target is as it was, so start again with a new candidate"
-            );
-            Stop::Fail(Rule::Y3.blocks(ErrorCode::IdentityDrift, message))
-        };
-        let pairs = Self::all(&record.names, snapshot)?;
-        let is_new = |pair: &Self| record.groups.iter().all(|group| group.tables != pair.group());
-        let was_recreated = |Pair { tables, .. }: &Self| {
-            snapshot.was_recreated(&tables.old.name, &record.uuids.old)
-                || snapshot.was_recreated(&tables.new.name, &record.uuids.new)
-        };
-        if pairs.iter().any(is_new) || pairs.first().is_some_and(was_recreated) {
-            return Err(changed("the target or the candidate was replaced, or a shard was added,"));
-        }
-        if pairs.iter().any(|pair| pair.tables.map(Table::definition) != record.definitions) {
-            return Err(changed(
-                "a column, index, projection, constraint, key or TTL of the target or the candidate changed",
-            ));
-        }
-        let first =
-            record.groups.iter().map(|group| pairs.iter().find(|pair| pair.group() == group.tables).copied());
-        first.collect::<Option<_>>().ok_or_else(|| changed("a shard was removed"))
-    }
-
     pub(super) fn group(&self) -> Both<String> {
         self.tables.map(|table| self.server.group_of(table))
     }
@@ -88,7 +60,7 @@ impl<'a> Pair<'a> {
 
     /// The target and the sources of a backfill, each once.
     pub(super) fn sources(&self, record: &Rebuild) -> Vec<(&'a Server, &'a Table)> {
-        let is_source = |table: &&Table| record.routes().iter().any(|it| it.source == table.name);
+        let is_source = |table: &&Table| record.variant.routes().iter().any(|it| it.source == table.name);
         let sources = self.server.tables.iter().filter(is_source).map(|table| (self.server, table));
         sources.chain([self.target()]).collect()
     }
@@ -158,43 +130,9 @@ pub(super) async fn sync_all(
     sync(port, sources.chain(pairs.iter().map(Pair::candidate)).collect()).await
 }
 
-/// The lowest uncommitted block of each partition of the target and of the sources, for each pair.
-pub(super) async fn uncommitted(
-    port: &impl RebuildPort,
-    record: &Rebuild,
-    pairs: &[Pair<'_>],
-) -> Result<Vec<Ends>, Finding> {
-    let mut paths = Vec::new();
-    let mut owners = Vec::new();
-    for (at, pair) in pairs.iter().enumerate() {
-        for (prefix, table) in on(record.routes(), pair.server, pair.tables.old) {
-            // A table that is not replicated numbers a block as it commits it.
-            let Some(path) = &table.keeper_path else { continue };
-            paths.push((pair.server.uuid.clone(), path.clone()));
-            owners.push((at, prefix));
-        }
-    }
-    let mut all = vec![Ends::new(); pairs.len()];
-    for ((at, prefix), found) in owners.into_iter().zip(port.uncommitted(&paths).await?) {
-        all[at].extend(prefixed(&prefix, &found));
-    }
-    Ok(all)
-}
-
-/// The target and the source of each view, with the prefixes of their partitions.
-pub(super) fn on<'a>(routes: &[Route], server: &'a Server, target: &'a Table) -> Vec<(String, &'a Table)> {
-    let sources =
-        routes.iter().enumerate().filter_map(|(at, it)| Some((prefix(at), server.named(&it.source)?)));
-    [(String::new(), target)].into_iter().chain(sources).collect()
-}
-
-pub(super) fn prefixed(prefix: &str, ends: &Ends) -> Ends {
-    ends.iter().map(|(id, end)| (format!("{prefix}{id}"), *end)).collect()
-}
-
 /// Y-13: a mistyped id would keep nothing, so the target must have each of these partitions.
 pub(super) fn check_kept(kept: &Partitions, pairs: &[Pair<'_>]) -> Result<(), Finding> {
-    let unknown = kept.iter().find(|id| pairs.iter().all(|it| it.tables.old.parts_of(id).is_empty()));
+    let unknown = kept.iter().find(|id| pairs.iter().all(|it| it.tables.old.parts.of(id).is_empty()));
     unknown.map_or(Ok(()), |id| {
         let message = format!("backfill.keepPartitions: the target has no partition {id}; give the partition_id from system.parts");
         Err(Rule::Y13.blocks(ErrorCode::SpecInvalid, message))

@@ -1,19 +1,22 @@
 //! Y-4 to Y-6: pauses the writers, copies the remainder, and lets the publication dispatch.
 
-use super::copy::{Copier, Round};
+use super::copier::{Copier, uncommitted};
+use super::copy::{CopyState, Round};
 use super::deadline::{POLL_MS, within};
 use super::drain::drain;
 use super::fate::{Fate, read_fate};
-use super::pair::{Pair, sync, sync_all, uncommitted};
+use super::pair::{Pair, sync, sync_all};
 use super::port::RebuildPort;
 use super::run::Run;
 use super::settings::Change;
 use super::stop::{Step, waits};
 use super::survey::Survey;
-use super::{query_log, settings, sources};
+use super::{query_log, settings};
 use crate::admission::rebuild::unchanged;
-use crate::observation::rebuild::{SnapshotRequest, Table};
-use crate::record::rebuild::{Rebuild, Seal, Watermark};
+use crate::observation::parts::Parts;
+use crate::observation::rebuild::SnapshotRequest;
+use crate::rebuild::method::Method;
+use crate::record::rebuild::{Rebuild, Seal, Variant, Watermark};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::identity::Names;
@@ -75,7 +78,7 @@ async fn wait_until_shown(port: &impl RebuildPort) -> Step<()> {
 /// Returns when the publication has dispatched. `doing` names the present step, for when the time runs out.
 pub(super) async fn switch(
     run: &mut Run<'_, impl RebuildPort>,
-    copier: &mut Copier,
+    copy: &mut CopyState,
     survey: &Survey,
     doing: &mut &'static str,
 ) -> Step<()> {
@@ -90,10 +93,10 @@ pub(super) async fn switch(
         drain(port, &names, &background).await?;
     }
     *doing = "copying and comparing the remainder";
-    let (everywhere, groups) =
-        (Pair::all(&names, &survey.snapshot)?, Pair::copiers(&run.record, &survey.snapshot)?);
-    sync(port, groups.iter().flat_map(|pair| pair.sources(&run.record)).collect()).await?;
-    while !complete(run, copier, survey, (&everywhere, &groups)).await? {
+    let everywhere = Pair::all(&names, &survey.snapshot)?;
+    let copiers = Copier::all(&run.record, &survey.snapshot)?;
+    sync(port, copiers.iter().flat_map(|it| it.pair().sources(&run.record)).collect()).await?;
+    while !complete(run, copy, &survey.method, &everywhere, &copiers).await? {
         port.sleep(POLL_MS).await;
     }
     *doing = "waiting for the replicas to show the same parts";
@@ -101,7 +104,7 @@ pub(super) async fn switch(
     // One replica may have done a merge that another has not.
     while unchanged(&run.record, &port.snapshot(&SnapshotRequest::of(&names)).await).is_err() {
         port.sleep(POLL_MS).await;
-        complete(run, copier, survey, (&everywhere, &groups)).await?;
+        complete(run, copy, &survey.method, &everywhere, &copiers).await?;
     }
     *doing = "reading the query logs";
     query_log::check_sources(port, &run.record).await?;
@@ -120,7 +123,7 @@ pub(super) async fn switch(
 }
 
 fn note_unswitched<P>(run: &mut Run<'_, P>, at_ms: u64) {
-    if let Some(rebalance) = &mut run.record.rebalance {
+    if let Variant::Rebalance(rebalance) = &mut run.record.variant {
         rebalance.unswitched_ms = at_ms;
     }
 }
@@ -145,35 +148,33 @@ async fn pause(run: &mut Run<'_, impl RebuildPort>, survey: &Survey, level: &[Ta
     Ok(())
 }
 
-/// Copies what is left. True if nothing more has arrived, and the record has the versions that the proof has compared.
+/// Copies what is left. It is true if nothing more has arrived, and each group of the record then has its seal.
 async fn complete(
     run: &mut Run<'_, impl RebuildPort>,
-    copier: &mut Copier,
-    survey: &Survey,
-    (everywhere, groups): (&[Pair<'_>], &[Pair<'_>]),
+    copy: &mut CopyState,
+    method: &Method,
+    everywhere: &[Pair<'_>],
+    copiers: &[Copier<'_>],
 ) -> Step<bool> {
-    if copier.round(run, &survey.method).await? == Round::Behind {
-        return Ok(false);
-    }
-    if uncommitted(run.port, &run.record, groups).await?.iter().any(|blocks| !blocks.is_empty()) {
+    if copy.round(run, method).await? == Round::Behind
+        || uncommitted(run, copiers).await?.iter().any(|blocks| !blocks.is_empty())
+    {
         return Ok(false);
     }
     sync_all(run.port, &run.record, everywhere).await?;
-    let snapshot = run.port.snapshot(&sources::ask(&run.record.names, run.record.routes())).await;
-    let copied = sources::as_copied(&run.record, snapshot.clone())?;
-    if !copier.is_complete(run, &survey.method, &Pair::copiers(&run.record, &copied)?).await? {
+    let snapshot = run.snapshot().await;
+    let copiers = Copier::all(&run.record, &snapshot)?;
+    if !copy.is_complete(run, method, &copiers).await? {
         return Ok(false);
     }
-    let pairs = Pair::copiers(&run.record, &snapshot)?;
-    let ends = pairs.iter().map(|pair| pair.tables.old.ends.clone()).collect();
-    copier.compare_history(run, &survey.method, &pairs, ends).await?;
-    let counted = run.record.counted;
-    for (group, pair) in run.record.groups.iter_mut().zip(&pairs) {
+    copy.compare_history(run, method, &copiers).await?;
+    for (group, copier) in run.record.groups.iter_mut().zip(&copiers) {
+        let parts = copier.tables.map(|table| &table.parts);
         group.sealed = Some(Seal {
-            versions: pair.tables.map(|table| table.version(counted)),
-            rows: pair.tables.map(Table::rows),
-            gaps: pair.tables.old.gaps(),
-            target: run.record.backfill.is_some().then(|| Watermark::at_the_end(pair.tables.old)),
+            versions: parts.map(|it| it.version(run.record.counted)),
+            rows: parts.map(Parts::rows),
+            gaps: parts.old.gaps(),
+            target: run.record.variant.runs_views().then(|| Watermark::at_the_end(parts.old)),
         });
     }
     Ok(true)

@@ -4,7 +4,8 @@ use super::view::View;
 use crate::admission::activity::{ActivityAnswer, RunningQuery};
 use crate::authority::local::LocalOutcome;
 use crate::driver::ports::{Catalog, ControlTable, Environment};
-use crate::observation::rebuild::{Both, Ends, Mutation, SnapshotRequest, Table, TableSnapshot};
+use crate::observation::parts::Ends;
+use crate::observation::rebuild::{Both, Mutation, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::backfill::losses::Past;
 use crate::rebuild::chunk::{Chunk, Ranges};
 use crate::rebuild::identity::Scan;
@@ -69,11 +70,11 @@ pub trait RebuildPort: Environment + Sync {
     ) -> impl Future<Output = Result<Past, Finding>> + Send;
     /// Y-6: the tables that have the mark of a pause, in every database of every server.
     fn paused_tables(&self) -> impl Future<Output = Result<BTreeSet<TableName>, Finding>> + Send;
-    /// Y-9: recent inserts that name one of the tables, each with its time zone. None if a server logs no queries.
+    /// Y-9: recent inserts that name one of the tables. None if a server logs no queries.
     fn writers(
         &self,
         tables: &[TableName],
-    ) -> impl Future<Output = Result<Option<Vec<(Writer, String)>>, Finding>> + Send;
+    ) -> impl Future<Output = Result<Option<Vec<Writer>>, Finding>> + Send;
     /// Y-4: whether the DDL queue has an unfinished entry.
     fn has_backlog(&self) -> impl Future<Output = Result<bool, Finding>> + Send;
     /// Y-4.

@@ -6,7 +6,7 @@ use super::stop::waits;
 use crate::admission::activity::{Inlets, altered};
 use crate::observation::rebuild::SnapshotRequest;
 use crate::rebuild::changes::Partitions;
-use crate::record::rebuild::Rebuild;
+use crate::record::rebuild::{Rebuild, Variant};
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 use std::collections::BTreeMap;
@@ -37,7 +37,7 @@ pub(super) async fn refused_inserts(
 /// Y-12: it fails if the copy has not followed all that the logs show. The audit cannot do this for a backfill, whose
 /// sources may change again once they have been read.
 pub(super) async fn check_sources(port: &impl RebuildPort, record: &Rebuild) -> Result<(), Finding> {
-    let Some(backfill) = &record.backfill else { return Ok(()) };
+    let Some(backfill) = record.variant.backfill() else { return Ok(()) };
     flush(port).await?;
     let hidden = HiddenChanges::read(port, record).await?;
     if hidden.of_sources != backfill.hidden_changes || hidden.count != record.hidden_changes {
@@ -65,7 +65,7 @@ impl HiddenChanges {
     pub(super) async fn read(port: &impl RebuildPort, record: &Rebuild) -> Result<Self, Finding> {
         let names = &record.names;
         let mut all = Self::default();
-        let sources = Vec::from_iter(record.routes().iter().map(|it| it.source.clone()));
+        let sources = Vec::from_iter(record.variant.routes().iter().map(|it| it.source.clone()));
         for Logged { query, verb, partitions, count } in
             port.hidden_changes(names, &sources, record.started_seconds).await?
         {
@@ -97,7 +97,7 @@ impl HiddenChanges {
     /// The partitions of these groups whose copy they may have made wrong, unless the record has followed them.
     pub(super) fn doubted(&self, record: &Rebuild, groups: Range<usize>) -> Partitions {
         let has_other_sources =
-            record.backfill.as_ref().is_some_and(|it| it.hidden_changes != self.of_sources);
+            record.variant.backfill().is_some_and(|it| it.hidden_changes != self.of_sources);
         let doubted = record.groups[groups].iter().flat_map(|group| &group.copied).filter(|(id, done)| {
             let is_hit = self.doubts_all
                 || self.partitions.contains(*id)
@@ -115,7 +115,7 @@ impl HiddenChanges {
 
     pub(super) fn mark_as_followed(&self, record: &mut Rebuild) {
         record.hidden_changes = self.count;
-        if let Some(backfill) = &mut record.backfill {
+        if let Variant::Backfill(backfill) = &mut record.variant {
             backfill.hidden_changes = self.of_sources;
         }
     }

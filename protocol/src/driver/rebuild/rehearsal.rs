@@ -1,13 +1,14 @@
 //! Y-4: the steps of a pause, while inserts still run. What would be slow or fail in the pause does so here instead.
 
-use super::copy::Copier;
+use super::copier::Copier;
+use super::copy::CopyState;
 use super::deadline::within;
 use super::drain::drain;
 use super::pair::{Pair, sync_all};
 use super::port::{Background, RebuildPort};
+use super::query_log;
 use super::run::Run;
 use super::stop::{Step, waits};
-use super::{query_log, sources};
 use crate::admission::preflight::PreflightAsk;
 use crate::admission::unhealthy;
 use crate::driver::examination::admission_ask;
@@ -15,6 +16,7 @@ use crate::driver::ports::Catalog;
 use crate::observation::members::MembersAnswer;
 use crate::observation::unread::read_failures;
 use crate::rebuild::method::Method;
+use crate::record::rebuild::Rebuild;
 use crate::types::cause::FindingCause;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -69,14 +71,14 @@ pub(super) async fn time_the_logs(run: &Run<'_, impl RebuildPort>) -> Step<u64> 
 /// Syncs all replicas, counts the rows, and reads what the publication's admission reads.
 pub(super) async fn time_the_seal(
     run: &Run<'_, impl RebuildPort>,
-    copier: &mut Copier,
+    copy: &mut CopyState,
     method: &Method,
 ) -> Step<u64> {
     let (port, names, begun_ms) = (run.port, &run.record.names, run.now_ms());
-    let snapshot = sources::snapshot(port, &run.record).await?;
-    let (everywhere, copiers) = (Pair::all(names, &snapshot)?, Pair::copiers(&run.record, &snapshot)?);
+    let snapshot = run.snapshot().await;
+    let (everywhere, copiers) = (Pair::all(names, &snapshot)?, Copier::all(&run.record, &snapshot)?);
     sync_all(port, &run.record, &everywhere).await?;
-    copier.counter.count(run, method, &copiers).await?;
+    copy.counter.count(run, method, &copiers).await?;
     let preflight = PreflightAsk {
         cluster: names.cluster.clone(),
         database: names.database.clone(),
@@ -87,18 +89,18 @@ pub(super) async fn time_the_seal(
         backlog: false,
     };
     port.catalog().preflight(&preflight).await;
-    check_replicas(&everywhere, &port.catalog().members(&admission_ask(names)).await)?;
+    check_replicas(&run.record, &everywhere, &port.catalog().members(&admission_ask(names)).await)?;
     Ok(port.now().boot_ms - begun_ms)
 }
 
 /// Admission leaves this out while the candidate is being filled, and would wait for it in the pause.
-fn check_replicas(everywhere: &[Pair<'_>], answer: &MembersAnswer) -> Result<(), Finding> {
+fn check_replicas(record: &Rebuild, everywhere: &[Pair<'_>], answer: &MembersAnswer) -> Result<(), Finding> {
     read_failures(&answer.failures).map_or(Ok(()), Err)?;
     let member = |pair: &Pair<'_>| answer.members.iter().find(|it| it.server_uuid == pair.server.uuid);
     let rows = |pair: &Pair<'_>| member(pair)?.count;
     for pair in everywhere {
         let health = member(pair).and_then(|it| it.health.as_ref());
-        let why = if pair.tables.old.mutating {
+        let why = if pair.sources(record).iter().any(|(_, table)| table.parts.mutating) {
             "it has not finished a mutation of the target".to_owned()
         } else if let Some(field) = health.and_then(|it| unhealthy(it, it.total_replicas)) {
             format!("its candidate has {field}")

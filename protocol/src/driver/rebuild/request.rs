@@ -3,7 +3,9 @@
 use super::stop::waits;
 use crate::admission::preflight::rights::DatabaseScope;
 use crate::rebuild::Risk;
+use crate::rebuild::method::Terms;
 use crate::record::Owner;
+use crate::record::rebuild::Variant;
 use crate::sql::parse::TableName;
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
@@ -34,16 +36,23 @@ pub struct Request {
     pub max_chunk_rows: Option<u64>,
     /// `cutover: Manual`.
     pub manual: bool,
-    /// With the partitions to keep.
-    pub backfill: Option<BTreeSet<String>>,
-    /// The Distributed table.
-    pub rebalance: Option<TableName>,
+    /// A backfill has the partitions to keep, and a rebalance its Distributed table.
+    pub variant: Variant<BTreeSet<String>, TableName>,
 }
 
 impl Request {
     /// Whether a backfill must compare the target with the candidate before it replaces any row.
     pub(super) fn guards_history(&self) -> bool {
-        self.backfill.is_some() && !self.accepted.contains(&Risk::LostHistory)
+        self.variant.runs_views() && !self.accepted.contains(&Risk::LostHistory)
+    }
+
+    pub(super) fn terms(&self) -> Terms<'_> {
+        Terms {
+            dropped: &self.dropped_columns,
+            expressions: &self.expressions,
+            deduplicates: self.accepted.contains(&Risk::Deduplication),
+            runs_views: self.variant.runs_views(),
+        }
     }
 
     /// It fails unless the namespace may use this table. `field` is the part of the spec that needs it.

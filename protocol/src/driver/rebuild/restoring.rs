@@ -54,7 +54,7 @@ impl<'l> Restoring<'_, 'l> {
     /// After the end, the mark could be that of a later rebuild.
     fn is_marked_source(&self, table: &Table) -> bool {
         self.record.stage != Stage::Ended
-            && self.record.backfill.as_ref().is_some_and(|it| it.marked.contains(&table.uuid))
+            && self.record.variant.backfill().is_some_and(|it| it.marked.contains(&table.uuid))
     }
 
     pub(super) fn have_all_switched(&self) -> bool {

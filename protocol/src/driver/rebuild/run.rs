@@ -5,6 +5,8 @@ use super::port::RebuildPort;
 use super::request::Request;
 use super::stop::Step;
 use super::view::View;
+use crate::observation::rebuild::TableSnapshot;
+use crate::rebuild::sources;
 use crate::record::rebuild::{Rebuild, Stage};
 
 /// A pass that has the record.
@@ -35,6 +37,11 @@ impl<P: RebuildPort> Run<'_, P> {
         self.view.rows_copied =
             self.record.groups.iter().flat_map(|it| it.copied.values()).map(|it| it.rows).sum();
         self.port.announce(self.view);
+    }
+
+    /// Reads both tables, and the views and sources of a backfill, on every server.
+    pub(super) async fn snapshot(&self) -> TableSnapshot {
+        self.port.snapshot(&sources::request(&self.record.names, self.record.variant.routes())).await
     }
 
     /// The limit in bytes per second. It does not apply while inserts are paused.

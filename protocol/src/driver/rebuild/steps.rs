@@ -1,9 +1,11 @@
 //! The way of a rebuild from its record to its pause. [`Steps::advance`] lists the steps.
 
-use super::copy::{Copier, Round, Setback};
+use super::copier::{Copier, VIEW_CHANGED, changed, ends_of_views};
+use super::copy::{CopyState, Round, Setback};
 use super::deadline::within;
 use super::drain::send_queued_inserts;
 use super::pair::{Pair, check_kept};
+use super::pause;
 use super::port::RebuildPort;
 use super::query_log::HiddenChanges;
 use super::rehearsal::{Rehearsal, time_the_drain, time_the_logs, time_the_seal};
@@ -11,12 +13,11 @@ use super::request::{Readiness, Wish};
 use super::run::Run;
 use super::stop::{IDLE_MS, RETRY_MS, Step, Stop, waits};
 use super::survey::{Survey, survey};
-use super::{pause, sources};
 use crate::observation::rebuild::SnapshotRequest;
 use crate::rebuild::changes::{void, void_all};
 use crate::rebuild::chunk::Chunk;
 use crate::rebuild::method::Method;
-use crate::record::rebuild::{Attempts, Stage};
+use crate::record::rebuild::{Attempts, Stage, Variant};
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -31,7 +32,7 @@ const SURVEY_EVERY_MS: u64 = 60_000;
 /// What the steps keep between passes.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Steps {
-    pub(super) copier: Copier,
+    pub(super) copy: CopyState,
     surveyed: Option<Surveyed>,
     backoff: Option<Backoff>,
 }
@@ -59,14 +60,14 @@ impl Steps {
         wait_while_suspended(run)?;
         follow_kept_partitions(run).await?;
         self.catch_up(run, &method).await?;
-        if run.request.guards_history() && !self.copier.history.verdict(run)? {
+        if run.request.guards_history() && !self.copy.history.verdict(run)? {
             let survey = current_survey(run).await?;
             self.drain_and_catch_up(run, &survey).await?;
         }
         wait_for_checks_and_cutover(run)?;
         self.wait_until_a_pause_can_succeed(run)?;
         // The first count may take minutes, which would outdate the survey.
-        time_the_seal(run, &mut self.copier, &method).await?;
+        time_the_seal(run, &mut self.copy, &method).await?;
         let survey = survey_for_the_pause(run).await?;
         self.follow_hidden_changes(run, &method).await?;
         send_queued_inserts(run, &survey).await?;
@@ -76,7 +77,7 @@ impl Steps {
 
     /// What the status says while rows are copied again, or between two pauses.
     pub(super) fn retrying(&self) -> Option<Finding> {
-        if let Some(setback) = self.copier.cleaner.setback {
+        if let Some(setback) = self.copy.cleaner.setback {
             return Some(setback.finding());
         }
         let last = &self.backoff.as_ref()?.why;
@@ -90,7 +91,7 @@ impl Steps {
         if run.record.attempts.generation != generation {
             run.record.attempts = Attempts { generation, pauses: 0 };
             self.backoff = None;
-            self.copier.start_afresh();
+            self.copy.start_afresh();
         }
     }
 
@@ -103,7 +104,7 @@ impl Steps {
             return Ok(surveyed.method.clone());
         }
         // A table that was replaced or altered ends the rebuild, whatever else the survey would say of it.
-        Pair::copiers(&run.record, &sources::snapshot(port, &run.record).await?)?;
+        Copier::all(&run.record, &run.snapshot().await)?;
         let method = current_survey(run).await?.method;
         let until_ms = port.now().boot_ms + SURVEY_EVERY_MS;
         self.surveyed = Some(Surveyed { method: method.clone(), generation: request.generation, until_ms });
@@ -112,7 +113,7 @@ impl Steps {
 
     async fn rehearse(&mut self, run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
         let mut rehearsal = self.drain_and_catch_up(run, survey).await?;
-        rehearsal.seal_ms = time_the_seal(run, &mut self.copier, &survey.method).await?;
+        rehearsal.seal_ms = time_the_seal(run, &mut self.copy, &survey.method).await?;
         rehearsal.log_ms = time_the_logs(run).await?;
         Ok(rehearsal.fits(run.request.max_pause_ms)?)
     }
@@ -123,13 +124,11 @@ impl Steps {
         run: &mut Run<'_, impl RebuildPort>,
         survey: &Survey,
     ) -> Step<Rehearsal> {
-        let pairs = Pair::copiers(&run.record, &survey.snapshot)?;
+        let copiers = Copier::all(&run.record, &survey.snapshot)?;
         let drain_ms = time_the_drain(run, &survey.background(|_| true)).await?;
-        let causes = if run.request.guards_history() {
-            sources::ends(run.port, &run.record, &pairs).await?
-        } else {
-            Vec::new()
-        };
+        // The source rows behind the target's parts in the survey are all below these blocks.
+        let needed =
+            if run.request.guards_history() { ends_of_views(run, &copiers).await? } else { Vec::new() };
         // More than a chunk may have arrived since the last round, and would again after the next survey.
         let mut round = self.catch_up(run, &survey.method).await;
         for _ in 1..REHEARSAL_ROUNDS_MAX {
@@ -138,39 +137,33 @@ impl Steps {
             }
         }
         let round_ms = round?;
-        if run
-            .record
-            .groups
-            .iter()
-            .zip(&causes)
-            .any(|(group, ends)| !Chunk::all(group, ends).ranges.is_empty())
-        {
+        let is_copied = |(group, ends)| Chunk::all(group, ends).ranges.is_empty();
+        if !run.record.groups.iter().zip(&needed).all(is_copied) {
             return Err(Stop::Later(0, None));
         }
         let begun_ms = run.now_ms();
-        let ends = pairs.iter().map(|pair| pair.tables.old.ends.clone()).collect();
-        self.copier.compare_history(run, &survey.method, &pairs, ends).await?;
+        self.copy.compare_history(run, &survey.method, &copiers).await?;
         let round_ms = round_ms + run.now_ms() - begun_ms;
         Ok(Rehearsal { drain_ms, round_ms, ..Rehearsal::default() })
     }
 
     /// One round, and its time. It passes if that has caught up, and was short enough for a pause to hold another.
     async fn catch_up(&mut self, run: &mut Run<'_, impl RebuildPort>, method: &Method) -> Step<u64> {
-        match self.copier.pace.wait_ms(run.throttle(), run.now_ms()) {
+        match self.copy.pace.wait_ms(run.throttle(), run.now_ms()) {
             0 => {}
             ms if ms <= IDLE_MS => run.port.sleep(ms).await,
             ms => return Err(Stop::Later(IDLE_MS.min(ms - IDLE_MS), None)),
         }
         run.record.begin_copy();
         let begun = run.port.now();
-        if run.port.is_interrupted() || self.copier.round(run, method).await? == Round::Behind {
+        if run.port.is_interrupted() || self.copy.round(run, method).await? == Round::Behind {
             return Err(Stop::Later(0, None));
         }
         run.view.caught_up_ms = Some(begun.wall_ms);
         let round_ms = run.now_ms() - begun.boot_ms;
         let alone = Rehearsal { round_ms, ..Rehearsal::default() };
         // A round that has copied rows again says nothing about the pause.
-        let setback = self.copier.cleaner.setback.take().map(Setback::finding);
+        let setback = self.copy.cleaner.setback.take().map(Setback::finding);
         alone.fits(run.request.max_pause_ms).map_err(|why| Stop::Later(0, setback.or(Some(why))))?;
         run.record.catch_up();
         Ok(round_ms)
@@ -189,7 +182,7 @@ impl Steps {
                 "{ATTEMPTS_MAX} pauses ended without a switch, the last because {last}; change maxPauseSeconds to try again"
             ));
         }
-        let needed_ms = 2 * self.copier.pace.estimate_ms(self.copier.tail_bytes);
+        let needed_ms = 2 * self.copy.pace.estimate_ms(self.copy.tail_bytes);
         if needed_ms > run.request.max_pause_ms {
             return blocks(format!(
                 "the rows that merge with new inserts are copied during the pause, which needs about {} s; raise maxPauseSeconds, or stop their writers",
@@ -210,7 +203,7 @@ impl Steps {
         let hidden = HiddenChanges::read(run.port, &run.record).await?;
         for linked in run.record.all_linked() {
             let doubted = hidden.doubted(&run.record, linked.clone());
-            self.copier
+            self.copy
                 .cleaner
                 .correct(run, linked, Setback::MovedPart, |groups| void(groups, method, &doubted))?;
         }
@@ -225,18 +218,17 @@ impl Steps {
         }
         pause::begin(run, survey).await?;
         let mut doing = "";
-        let why = match within(port, max_pause_ms, pause::switch(run, &mut self.copier, survey, &mut doing))
-            .await
-        {
-            Some(Ok(())) => waits(Rule::Y4, "the statement was not sent"),
-            Some(Err(Stop::Wait(why))) => why,
-            Some(Err(stop)) => return Err(stop),
-            None if port.is_interrupted() => {
-                waits(Rule::Y4, "the operator is stopping, or the object has changed")
-            }
-            None => waits(Rule::Y4, format!("maxPauseSeconds ran out while {doing}"))
-                .because(FindingCause::PauseTooShort),
-        };
+        let why =
+            match within(port, max_pause_ms, pause::switch(run, &mut self.copy, survey, &mut doing)).await {
+                Some(Ok(())) => waits(Rule::Y4, "the statement was not sent"),
+                Some(Err(Stop::Wait(why))) => why,
+                Some(Err(stop)) => return Err(stop),
+                None if port.is_interrupted() => {
+                    waits(Rule::Y4, "the operator is stopping, or the object has changed")
+                }
+                None => waits(Rule::Y4, format!("maxPauseSeconds ran out while {doing}"))
+                    .because(FindingCause::PauseTooShort),
+            };
         self.backoff =
             Some(Backoff { why, until_ms: port.now().boot_ms + (1_000 << run.record.attempts.pauses) });
         Ok(())
@@ -258,14 +250,14 @@ fn wait_while_suspended<P>(run: &mut Run<'_, P>) -> Step<()> {
 
 /// Y-13: a partition that is kept from now on loses its recomputed rows. For one that no longer is, every source is read again.
 async fn follow_kept_partitions(run: &mut Run<'_, impl RebuildPort>) -> Step<()> {
-    let record = &mut run.record;
-    let both = record.backfill.as_mut().zip(run.request.backfill.as_ref());
-    let Some((backfill, wanted)) = both.filter(|(it, wanted)| it.kept != **wanted) else { return Ok(()) };
+    let (record, Some(wanted)) = (&mut run.record, run.request.variant.backfill()) else { return Ok(()) };
+    let Variant::Backfill(backfill) = &mut record.variant else { return Ok(()) };
+    if backfill.kept == *wanted {
+        return Ok(());
+    }
     let added = wanted - &backfill.kept;
-    check_kept(
-        &added,
-        &Pair::all(&record.names, &run.port.snapshot(&SnapshotRequest::of(&record.names)).await)?,
-    )?;
+    let snapshot = run.port.snapshot(&SnapshotRequest::of(&record.names)).await;
+    check_kept(&added, &Pair::all(&record.names, &snapshot)?)?;
     if !backfill.kept.is_subset(wanted) {
         void_all(&mut record.groups);
     }
@@ -289,14 +281,16 @@ fn wait_for_checks_and_cutover<P>(run: &Run<'_, P>) -> Step<()> {
 /// It fails the rebuild if the rows would now come from elsewhere, or go elsewhere.
 async fn current_survey(run: &mut Run<'_, impl RebuildPort>) -> Step<Survey> {
     let survey = survey(run.port, run.request, run.view).await?;
-    if survey.backfill.as_ref().map(|it| it.design) != run.record.backfill.as_ref().map(|it| it.design) {
-        return Err(sources::changed());
+    match (&survey.variant, &run.record.variant) {
+        (Variant::Backfill(now), Variant::Backfill(first)) if now.design != first.design => {
+            Err(changed(Rule::Y12, VIEW_CHANGED))
+        }
+        (Variant::Rebalance(now), Variant::Rebalance(first)) if now.design != first.design => Err(changed(
+            Rule::Y14,
+            "the sharding key, the weights or the shards changed during the rebalance",
+        )),
+        _ => Ok(survey),
     }
-    if survey.rebalance.as_ref().map(|it| it.design) != run.record.rebalance.as_ref().map(|it| it.design) {
-        let message = "the sharding key, the weights or the shards changed during the rebalance; the target is as it was, so start again with a new candidate";
-        return Err(Stop::Fail(Rule::Y14.blocks(ErrorCode::IdentityDrift, message)));
-    }
-    Ok(survey)
 }
 
 async fn survey_for_the_pause(run: &mut Run<'_, impl RebuildPort>) -> Step<Survey> {

@@ -2,7 +2,8 @@
 //!
 //! The comparison of totals shows such a loss for sums and counts. For other aggregates, these signs are all that is left of it.
 
-use crate::observation::rebuild::{Part, Table};
+use crate::observation::parts::Part;
+use crate::observation::rebuild::Table;
 use crate::rebuild::side::Expiry;
 use std::collections::BTreeMap;
 
@@ -50,7 +51,7 @@ impl Past {
     /// `replicas` has the source on every server of one replica group, as it was after this was read.
     pub(crate) fn sign(&self, replicas: &[&Table], expiry: &[Expiry], now_seconds: u64) -> Option<Sign> {
         let since = self.target_seconds.min(self.view_seconds);
-        let parts = Vec::from_iter(replicas.iter().flat_map(|it| &it.parts));
+        let parts = Vec::from_iter(replicas.iter().flat_map(|it| &it.parts.list));
         let mut recent = parts.iter().filter(|part| part.written_seconds >= since);
         if self.mutations.iter().any(|it| it.deletes && it.seconds >= since)
             // The server forgets old mutations, and a lightweight DELETE still shows in its parts.
@@ -83,9 +84,9 @@ impl Past {
 
     /// A table that is not replicated numbers all its inserts and mutations from 1.
     fn has_gap(&self, source: &Table, since: u64) -> bool {
-        let earlier = source.parts.iter().filter(|part| part.written_seconds < since);
+        let earlier = source.parts.list.iter().filter(|part| part.written_seconds < since);
         let mut next = earlier.map(|part| part.max_block + 1).max().unwrap_or(1);
-        let mut used = Vec::from_iter(source.parts.iter().map(|part| (part.min_block, part.max_block)));
+        let mut used = Vec::from_iter(source.parts.list.iter().map(|part| (part.min_block, part.max_block)));
         used.extend(self.mutations.iter().flat_map(|it| &it.blocks).map(|block| (*block, *block)));
         used.sort_unstable();
         for (first, last) in used {
@@ -95,7 +96,7 @@ impl Past {
             next = next.max(last + 1);
         }
         // A dropped partition leaves empty parts for a while.
-        source.ends.values().any(|end| *end > next)
+        source.parts.ends.values().any(|end| *end > next)
     }
 }
 
@@ -113,7 +114,7 @@ mod tests {
         table.keeper_path = is_replicated.then(|| "/events".into());
         for (partition, min_block, max_block, written_seconds) in parts.iter().copied() {
             let part = Part { partition: partition.into(), min_block, max_block, rows: 1, ..Part::default() };
-            table.add_part(
+            table.parts.add(
                 Part { written_seconds, expires_seconds: written_seconds + 30 * DAY, ..part },
                 min_block,
             );

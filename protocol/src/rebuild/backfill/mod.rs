@@ -1,6 +1,4 @@
 //! Y-12: a backfill copies the rows of the views' sources, each through its view's query.
-//!
-//! The copy takes the sources' partitions for further partitions of the target. Their ids begin with the number of the view.
 
 mod grouping;
 pub(crate) mod history;
@@ -13,8 +11,9 @@ use super::identity::{Scan, Value};
 use super::mapping::{Inserted, Mapping, Source};
 use super::method::{Method, Unit, check_engines};
 use super::side::{Column, Expiry, Family, Side, Structure};
+use super::sources::prefix;
 use crate::observation::rebuild::Table;
-use crate::record::rebuild::Route;
+use crate::record::rebuild::{Route, Variant};
 use crate::sql::data_type::{Kind, Type};
 use crate::sql::parse::{TableName, tokenize};
 use crate::sql::quoting::{identifier, literal};
@@ -28,6 +27,14 @@ use std::collections::BTreeSet;
 
 /// The query cache calls them not deterministic, but they read only the row, a setting, or a table's present values.
 const STEADY_FUNCTIONS: [&str; 5] = ["arrayjoin", "dict", "joinget", "timezone", "region"];
+
+/// How a backfill computes the target's rows again.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Recomputation {
+    /// Each of these methods has a feed.
+    pub(crate) views: Vec<Method>,
+    pub history: History,
+}
 
 /// The way of a source's rows into the candidate.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,17 +50,8 @@ pub struct Feed {
     pub is_recomputed: String,
     /// Of the query, and of the defaults that it leaves to the candidate. Only a server knows whether they are deterministic.
     pub(crate) functions: BTreeSet<String>,
-    /// The time zone of the `rebuildUser` and those of the source's writers, unless they are all the same.
+    /// The time zone of the `rebuildUser` and those of the source's writers.
     pub(crate) zones: BTreeSet<String>,
-}
-
-pub(crate) fn prefix(view: usize) -> String {
-    format!("{view}/")
-}
-
-/// Empty for a partition of the target itself.
-pub(crate) fn prefix_of(partition: &str) -> &str {
-    &partition[..partition.find('/').map_or(0, |at| at + 1)]
 }
 
 pub(crate) fn refused(view: &TableName, why: impl std::fmt::Display) -> Finding {
@@ -76,6 +74,8 @@ pub(crate) struct View<'a> {
     pub(crate) structure: &'a Structure,
     /// The columns of its query's result.
     pub(crate) output: Vec<Column>,
+    /// As in [`Feed`].
+    pub(crate) zones: BTreeSet<String>,
 }
 
 /// What all views of one backfill have in common.
@@ -91,24 +91,26 @@ impl Backfill<'_> {
     /// `method` copies the target's own rows, which only the kept partitions need.
     pub(crate) fn extend(&self, method: &mut Method, views: &[View<'_>]) -> Result<(), Finding> {
         self.check_tables(method)?;
+        let mut methods = Vec::new();
         for (at, view) in views.iter().enumerate() {
             let source = Side::of(view.source, view.structure, ErrorCode::TargetInvalid)?;
             let own = self.method(view, source, &method.mapping.new, prefix(at));
-            method.views.push(own.map_err(|why| refused(&view.route.view, why))?);
+            methods.push(own.map_err(|why| refused(&view.route.view, why))?);
         }
-        method.history = Some(History::of(&method.mapping, self.kept));
         method.counted = None;
         method.scans.clear();
         let names = Vec::from_iter(views.iter().map(|it| it.route.view.table.as_str())).join(", ");
         method.warnings =
             vec![format!("the table's present values are replaced by what these views give: {names}")];
-        method.warnings.extend(method.views.iter().flat_map(|it| it.warnings.clone()).take(1));
+        method.warnings.extend(methods.iter().flat_map(|it| it.warnings.clone()).take(1));
         method.warnings.extend(arbitrary(&method.mapping.new));
         if views.iter().any(|it| looks_up(it.text)) {
             method.warnings.push(
                 "a JOIN, a subquery or a dictionary gives today's values, also for old rows".to_owned(),
             );
         }
+        let history = History::of(&method.mapping, self.kept);
+        method.variant = Variant::Backfill(Recomputation { views: methods, history });
         Ok(())
     }
 
@@ -171,7 +173,7 @@ impl Backfill<'_> {
             expiry,
             is_recomputed: self.is_recomputed(&mapping),
             functions,
-            zones: BTreeSet::new(),
+            zones: view.zones.clone(),
         };
         let mut scans = vec![Scan::Renumbered];
         if new.family == Family::Replacing && !self.deduplicates {

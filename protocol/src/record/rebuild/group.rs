@@ -1,6 +1,7 @@
 //! Y-2: how far the copy has come in one replica group.
 
-use crate::observation::rebuild::{Both, Ends, Part, RowsId, Table};
+use crate::observation::parts::{Ends, Part, Parts, RowsId};
+use crate::observation::rebuild::Both;
 use crate::types::canonical::Digest;
 use crate::types::identity::ServerUuid;
 use serde::{Deserialize, Serialize};
@@ -33,14 +34,14 @@ impl Group {
     }
 
     /// The blocks of the candidate that no proof covers.
-    pub(crate) fn unproved(&self, new: &Table) -> BTreeMap<String, Range<u64>> {
+    pub(crate) fn unproved(&self, new: &Parts) -> BTreeMap<String, Range<u64>> {
         let proved = |id: &String| self.proved.as_ref().and_then(|it| it.ends.get(id)).copied().unwrap_or(0);
         let ranges = new.ends.iter().map(|(id, end)| (id.clone(), proved(id)..*end));
         ranges.filter(|(_, range)| !range.is_empty()).collect()
     }
 
     /// Every row of this candidate is proved.
-    pub(crate) fn accept_candidate(&mut self, new: &Table) {
+    pub(crate) fn accept_candidate(&mut self, new: &Parts) {
         self.proved = Some(Proved {
             ends: new.ends.clone(),
             rows: new.rows(),
@@ -70,14 +71,14 @@ pub(crate) struct Watermark {
 }
 
 impl Watermark {
-    pub(crate) fn at_the_end(table: &Table) -> BTreeMap<String, Self> {
+    pub(crate) fn at_the_end(table: &Parts) -> BTreeMap<String, Self> {
         let each = table.partitions().into_iter();
         each.map(|(id, it)| (id.to_owned(), Self { end: it.end, rows: it.rows, ..Self::default() })).collect()
     }
 
     /// The copy agrees with the target as it is now.
-    pub(crate) fn accept(&mut self, old: &Table, id: &str) {
-        let first_block = old.parts_of(id).first().map(|part| part.min_block);
+    pub(crate) fn accept(&mut self, old: &Parts, id: &str) {
+        let first_block = old.of(id).first().map(|part| part.min_block);
         self.blocks = old.blocks_below(id, self.end);
         self.mutation = old.mutations.get(id).copied().max(first_block).unwrap_or(0).max(self.mutation);
         if self.scanned <= self.end {
@@ -146,8 +147,8 @@ impl Sliced {
         }
     }
 
-    pub(crate) fn part_in<'a>(&self, old: &'a Table) -> Option<&'a Part> {
-        old.parts_of(&self.partition).iter().find(|part| part.rows_id() == self.part)
+    pub(crate) fn part_in<'a>(&self, old: &'a Parts) -> Option<&'a Part> {
+        old.of(&self.partition).iter().find(|part| part.rows_id() == self.part)
     }
 }
 

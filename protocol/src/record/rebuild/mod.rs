@@ -5,10 +5,12 @@ mod group;
 mod variants;
 
 pub(crate) use group::{Checkpoint, Group, Open, Proved, Seal, Sliced, Watermark};
+pub use variants::Variant;
 pub(crate) use variants::{Backfilling, Rebalancing, Route};
 
 use super::{Owner, RawRow};
-use crate::observation::rebuild::{Both, Ends, Server, Table};
+use crate::observation::parts::Ends;
+use crate::observation::rebuild::{Both, Server, Table};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
 use crate::types::canonical::{Canonical, Digest};
@@ -75,10 +77,8 @@ pub struct Rebuild {
     /// After a failed audit: a server of each shard whose old table has late rows, and their first block in each partition.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub late_blocks: BTreeMap<String, Ends>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) backfill: Option<Backfilling>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) rebalance: Option<Rebalancing>,
+    #[serde(flatten)]
+    pub variant: Variant<Backfilling, Rebalancing>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, strum::IntoStaticStr)]
@@ -240,13 +240,9 @@ impl Rebuild {
         self.replaced.iter().find(is_it).map(|it| it.value.clone())
     }
 
-    pub(crate) fn routes(&self) -> &[Route] {
-        self.backfill.as_ref().map_or(&[], |it| &it.routes)
-    }
-
     /// The groups whose candidates can have rows of this one. What is proved or undone holds for them together.
     pub(crate) fn linked(&self, group: usize) -> Range<usize> {
-        if self.rebalance.is_some() { 0..self.groups.len() } else { group..group + 1 }
+        if self.variant.crosses_shards() { 0..self.groups.len() } else { group..group + 1 }
     }
 
     /// Each such set once.
@@ -258,7 +254,7 @@ impl Rebuild {
 
     /// Y-14: for at most this long, some servers had switched and others had not.
     pub fn mixed_reads_ms(&self) -> Option<u64> {
-        let rebalance = self.rebalance.as_ref()?;
+        let rebalance = self.variant.rebalance()?;
         Some(rebalance.switched_ms?.saturating_sub(rebalance.unswitched_ms))
     }
 
@@ -276,7 +272,7 @@ impl Rebuild {
     pub(crate) fn rebuilt(&self) -> Rebuilt {
         let groups = serde_json::to_string(&self.groups).unwrap_or_default();
         let proof = Canonical::new("rebuild-proof/v1").bytes(self.binding().bytes()).text(&groups).digest();
-        Rebuilt { uid: self.owner.uid.clone(), proof, rebalanced: self.rebalance.is_some() }
+        Rebuilt { uid: self.owner.uid.clone(), proof, rebalanced: self.variant.crosses_shards() }
     }
 
     /// # Errors

@@ -1,13 +1,88 @@
-//! Y-12, Y-14: what the record of a backfill or of a rebalance has besides.
+//! Y-12, Y-14: the three variants of a rebuild, and what the record of a backfill or of a rebalance has besides.
 
 use crate::sql::parse::TableName;
 use crate::types::canonical::Digest;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
+/// Where the rows of a rebuild come from, and where they go.
+///
+/// The request, the record and the method each have their own data for a backfill (`B`) and for a rebalance (`R`).
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(try_from = "Stored<B, R>", into = "Stored<B, R>")]
+#[serde(bound(serialize = "B: Clone + Serialize, R: Clone + Serialize"))]
+#[non_exhaustive]
+pub enum Variant<B, R> {
+    /// Each shard copies the target's rows into its own candidate.
+    Plain,
+    /// The rows are what the target's materialized views give for their sources.
+    Backfill(B),
+    /// Each row goes to the shard that a Distributed table selects.
+    Rebalance(R),
+}
+
+impl<B, R> Variant<B, R> {
+    /// Whether the copy reads the sources of views, instead of the target.
+    pub fn runs_views(&self) -> bool {
+        matches!(self, Self::Backfill(_))
+    }
+
+    /// Whether a shard's candidate can get the rows of another shard.
+    pub fn crosses_shards(&self) -> bool {
+        matches!(self, Self::Rebalance(_))
+    }
+
+    /// Whether each shard's candidate has the rows of its target, so that a DELETE means the same for both.
+    pub(crate) fn keeps_rows_in_place(&self) -> bool {
+        matches!(self, Self::Plain)
+    }
+
+    pub fn backfill(&self) -> Option<&B> {
+        if let Self::Backfill(it) = self { Some(it) } else { None }
+    }
+
+    pub fn rebalance(&self) -> Option<&R> {
+        if let Self::Rebalance(it) = self { Some(it) } else { None }
+    }
+}
+
+impl<R> Variant<Backfilling, R> {
+    pub(crate) fn routes(&self) -> &[Route] {
+        self.backfill().map_or(&[], |it| &it.routes)
+    }
+}
+
+/// A record has one of these two fields, or none.
+#[derive(Serialize, Deserialize)]
+struct Stored<B, R> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    backfill: Option<B>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rebalance: Option<R>,
+}
+
+impl<B: Clone, R: Clone> From<Variant<B, R>> for Stored<B, R> {
+    fn from(variant: Variant<B, R>) -> Self {
+        Self { backfill: variant.backfill().cloned(), rebalance: variant.rebalance().cloned() }
+    }
+}
+
+impl<B, R> TryFrom<Stored<B, R>> for Variant<B, R> {
+    type Error = &'static str;
+
+    fn try_from(Stored { backfill, rebalance }: Stored<B, R>) -> Result<Self, Self::Error> {
+        match (backfill, rebalance) {
+            (Some(_), Some(_)) => Err("a backfill cannot be a rebalance too"),
+            (backfill, rebalance) => {
+                Ok(backfill.map(Self::Backfill).or(rebalance.map(Self::Rebalance)).unwrap_or(Self::Plain))
+            }
+        }
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(crate) struct Backfilling {
+pub struct Backfilling {
     /// A view's place here is its number in the ids of partitions.
     pub(crate) routes: Vec<Route>,
     /// Of the views' queries, and of the sources' definitions and replica groups.
@@ -33,7 +108,7 @@ pub(crate) struct Route {
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(crate) struct Rebalancing {
+pub struct Rebalancing {
     /// Of the sharding key, and of each shard's remainders.
     pub(crate) design: Digest,
     /// By the wall clock: when no server had switched yet, and when all had.

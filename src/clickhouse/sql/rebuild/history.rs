@@ -51,8 +51,7 @@ pub(super) fn lost(
     };
     let new = other("new", &key.new, totals(history, |it| &it.value.new), format!("{} WHERE 1", tables.new));
     let mut sides = vec![old, new];
-    for view in method.views.iter().filter(|_| keys != Keys::OfNewRows) {
-        let Some(feed) = view.feed.as_ref().filter(|it| !it.expiry.is_empty()) else { continue };
+    for (view, feed) in method.feeds().filter(|(_, it)| keys != Keys::OfNewRows && !it.expiry.is_empty()) {
         let own_key = Vec::from_iter(history.key.iter().map(|it| view.mapping.on_old(&it.new)));
         let expiring = format!(
             "{} WHERE {}",

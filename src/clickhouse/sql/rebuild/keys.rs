@@ -113,7 +113,7 @@ impl Rows<'_> {
     fn of_target(&self, ends: &Ends, identity: &Both<Vec<String>>, value: &str) -> String {
         let ranges =
             ends.iter().filter(|(_, end)| **end > 0).map(|(id, end)| (id.clone(), 0..*end)).collect();
-        let all = match &self.method.sharding {
+        let all = match self.method.variant.rebalance() {
             Some(sharding) => {
                 format!("cluster({}) WHERE 1", on_shards(sharding, &self.method.mapping.old.name))
             }
@@ -155,7 +155,7 @@ impl Rows<'_> {
             }
             // Only IN uses the primary key.
             Keys::OfNewRows => {
-                let test = if self.method.sharding.is_some() { "globalIn" } else { "in" };
+                let test = if self.method.variant.crosses_shards() { "globalIn" } else { "in" };
                 // A set leaves out the keys that have a NULL.
                 let form = |key: &str| {
                     if self.method.has_nullable_key() {

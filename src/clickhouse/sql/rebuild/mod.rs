@@ -48,8 +48,8 @@ pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
         let own = ask.parts_of.iter().map(|it| TableName { table: it.clone(), ..ask.target.clone() });
         let these = among("table", &Vec::from_iter(own.chain(ask.sources.clone())));
         reads.push(format!(
-            "SELECT database, table, partition_id, min_block_number, max_block_number, data_version, rows, data_uncompressed_bytes, \
-             cityHash64(hash_of_all_files), toUInt64(delete_ttl_info_max), toUInt8(has_lightweight_delete), level, toUInt64(modification_time) \
+            "SELECT database, table, data_version, (partition_id, min_block_number, max_block_number, rows, data_uncompressed_bytes, \
+             cityHash64(hash_of_all_files), toUInt64(delete_ttl_info_max), toBool(has_lightweight_delete), toBool(level), toUInt64(modification_time)) \
              FROM system.parts WHERE {these} AND active"
         ));
         reads.push(format!(

@@ -49,7 +49,7 @@ fn destination(method: &Method) -> String {
     let name = &method.mapping.new.name;
     let sent =
         |it: &Sharding| format!("FUNCTION cluster({}, {})", on_shards(it, name), sharding_key(method, it));
-    method.sharding.as_ref().map_or_else(|| table(name), sent)
+    method.variant.rebalance().map_or_else(|| table(name), sent)
 }
 
 /// The first arguments of `cluster()`.
@@ -63,7 +63,7 @@ fn sharding_key(method: &Method, sharding: &Sharding) -> String {
 
 /// Of a row of the candidate, or 0 if that belongs to another shard.
 fn landed_hash(method: &Method, server: &ServerUuid) -> String {
-    let Some(sharding) = &method.sharding else { return new_hash(method) };
+    let Some(sharding) = method.variant.rebalance() else { return new_hash(method) };
     let remainder = remainder(&sharding_key(method, sharding), sharding.total_weight());
     let Range { start, end } = sharding.remainders(server);
     format!(
@@ -151,9 +151,12 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
         }
         // The query cache judges a function by its name, and the server never resolves an unused alias.
         Question::Call(function) => format!("WITH {}() AS __unused SELECT {FOUND}", identifier(function)),
-        Question::Lost { ranges, keys, now_seconds } => {
-            method.history.iter().map(|it| history::lost(method, it, ranges, *keys, *now_seconds)).collect()
-        }
+        Question::Lost { ranges, keys, now_seconds } => String::from_iter(
+            method
+                .variant
+                .backfill()
+                .map(|it| history::lost(method, &it.history, ranges, *keys, *now_seconds)),
+        ),
         // A server without the column calls no function deterministic.
         Question::Unsteady(names) => format!(
             "SELECT {FOUND} FROM system.functions WHERE lower(name) IN ({}) AND NOT is_aggregate \
@@ -169,8 +172,9 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
             &chunk_of(method, chunk, ""),
         ),
         Question::Shards => {
-            let arguments =
-                String::from_iter(method.sharding.iter().map(|it| on_shards(it, &method.mapping.new.name)));
+            let arguments = String::from_iter(
+                method.variant.rebalance().into_iter().map(|it| on_shards(it, &method.mapping.new.name)),
+            );
             checksum("toUInt64(0)", &format!("cluster({arguments})"))
         }
         // WHERE takes no aggregate or window function.

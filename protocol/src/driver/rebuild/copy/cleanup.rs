@@ -5,13 +5,14 @@
 use super::open;
 use super::pace::{Pace, timed};
 use super::start::RoundStart;
+use crate::driver::rebuild::copier::Copier;
 use crate::driver::rebuild::determinism::try_expression;
 use crate::driver::rebuild::failure::{done, refused};
-use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Change, Deletion, Question, RebuildPort, Tally};
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::stop::{Step, Stop, waits};
-use crate::observation::rebuild::{Both, Table};
+use crate::observation::parts::Parts;
+use crate::observation::rebuild::Both;
 use crate::rebuild::changes;
 use crate::rebuild::changes::{Partitions, Replay, is_candidate_intact};
 use crate::rebuild::method::Method;
@@ -30,8 +31,8 @@ const EXPIRY_MARGIN_SECONDS: u64 = 60;
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct Cleaner {
-    /// By group: the target when the candidate last agreed with it.
-    agreed: BTreeMap<usize, Table>,
+    /// Each group's source, as it was when the candidate last agreed with it.
+    agreed: BTreeMap<usize, Parts>,
     /// The first of any linked groups whose tables had different row counts in a pause.
     pub(super) miscounted: BTreeSet<usize>,
     setbacks: usize,
@@ -65,8 +66,8 @@ impl Setback {
 }
 
 /// Whether neither table has changed since the last round.
-pub(super) fn is_clean(group: &Group, method: &Method, pair: &Pair<'_>) -> bool {
-    let Both { old, new } = pair.tables;
+pub(super) fn is_clean(group: &Group, method: &Method, copier: &Copier<'_>) -> bool {
+    let Both { old, new } = copier.parts();
     !(old.mutating || new.mutating)
         && group.open.is_none()
         && group.proved.as_ref().is_some_and(|it| it.void.is_empty() && !it.is_deleting)
@@ -85,30 +86,32 @@ impl Cleaner {
         pace: &mut Pace,
         tails: &mut [Tails],
     ) -> Step<bool> {
-        let pairs = Pair::copiers(&run.record, &start.snapshot)?;
+        let copiers = Copier::all(&run.record, &start.snapshot)?;
         let mut conditions = Vec::new();
-        for (at, pair) in pairs.iter().enumerate() {
+        for (at, copier) in copiers.iter().enumerate() {
             let linked = run.record.linked(at);
-            if !is_candidate_intact(&run.record.groups[at], method, pair.tables.new) {
+            if !is_candidate_intact(&run.record.groups[at], method, &copier.tables.new.parts) {
                 self.correct(run, linked.clone(), Setback::Candidate, changes::void_all)?;
             }
             let groups = &mut run.record.groups;
-            let tables = Vec::from_iter(pairs[linked.clone()].iter().map(|it| it.tables));
+            let tables = Vec::from_iter(copiers[linked.clone()].iter().map(Copier::parts));
             pace.lost_slices +=
                 u32::from(changes::undo_lost_slices(&mut groups[linked.clone()], method, &tables));
-            let mixed = changes::mixed(&groups[at], method, pair.tables.old);
+            let mixed = changes::mixed(&groups[at], method, &copier.source);
             tails[at].overruns += u32::from(!mixed.is_empty());
             changes::void(&mut groups[linked], method, &mixed);
-            conditions.push(self.follow_target(run, method, at, pair).await?);
+            conditions.push(self.follow_target(run, method, at, copier).await?);
         }
         let mut deletes = Vec::new();
-        for (at, (pair, condition)) in pairs.iter().zip(conditions).enumerate() {
-            let Both { old, new } = pair.tables;
+        for (at, (copier, condition)) in copiers.iter().zip(conditions).enumerate() {
+            let Both { old, new } = copier.parts();
             let group = &mut run.record.groups[at];
             let partitions = group.proved.iter().flat_map(|it| it.void.clone()).collect();
             let deletion = Deletion { blocks: group.unproved(new), partitions, condition };
             if deletion != Deletion::default()
-                && !ask(run.port, method, pair, Question::Undeleted(deletion.clone()), pace).await?.is_empty()
+                && !ask(run.port, method, copier, Question::Undeleted(deletion.clone()), pace)
+                    .await?
+                    .is_empty()
             {
                 group.proved.get_or_insert_default().is_deleting = true;
                 deletes.push((at, Change::Delete(deletion)));
@@ -119,13 +122,13 @@ impl Cleaner {
             self.agreed.insert(at, old.clone());
         }
         if deletes.is_empty() {
-            return self.recount(run, method, &pairs, pace).await;
+            return self.recount(run, method, &copiers, pace).await;
         }
         let groups = Vec::from_iter(deletes.iter().map(|(at, _)| *at));
         let statements = open::record(run, method, start, deletes).await?;
         for (at, outcome) in groups.into_iter().zip(run.journal.send(statements).await?) {
             open::answered(&mut run.record.groups[at], method, outcome);
-            done("ALTER TABLE … DELETE on the candidate", &pairs[at].server.label, outcome)?;
+            done("ALTER TABLE … DELETE on the candidate", &copiers[at].server.label, outcome)?;
         }
         Ok(true)
     }
@@ -136,16 +139,16 @@ impl Cleaner {
         run: &mut Run<'_, impl RebuildPort>,
         method: &Method,
         at: usize,
-        pair: &Pair<'_>,
+        copier: &Copier<'_>,
     ) -> Step<Option<String>> {
-        let (group, old, server) = (&mut run.record.groups[at], pair.tables.old, pair.server);
+        let (group, old, server) = (&mut run.record.groups[at], &copier.source, copier.server);
         let mut changed = changes::changed(group, old, self.agreed.get(&at), server.now_seconds);
         if changed.is_empty() {
             return Ok(None);
         }
-        let finished = run.port.finished_mutations(&server.uuid, &old.name).await?;
+        let finished = run.port.finished_mutations(&server.uuid, &copier.tables.old.name).await?;
         let mut condition = None;
-        if let Some(replay) = Replay::of(group, method, old, &changed, &finished) {
+        if let Some(replay) = Replay::of(group, method, copier.tables.old, &changed, &finished) {
             match try_expression(run.port, method, &server.uuid, &replay.condition.old).await {
                 Ok(()) => {
                     group
@@ -179,7 +182,7 @@ impl Cleaner {
         &mut self,
         run: &mut Run<'_, impl RebuildPort>,
         method: &Method,
-        pairs: &[Pair<'_>],
+        copiers: &[Copier<'_>],
         pace: &mut Pace,
     ) -> Step<bool> {
         let groups = &run.record.groups;
@@ -190,12 +193,12 @@ impl Cleaner {
             return Ok(false);
         };
         outside_of_a_pause(&run.record)?;
-        let alive_at_seconds = pairs[linked.start].server.now_seconds + EXPIRY_MARGIN_SECONDS;
+        let alive_at_seconds = copiers[linked.start].server.now_seconds + EXPIRY_MARGIN_SECONDS;
         let mut surplus: BTreeMap<String, u64> = BTreeMap::new();
         for at in linked.clone() {
             let ranges = groups[at].copied.iter().map(|(id, done)| (id.clone(), 0..done.end)).collect();
             for tally in
-                ask(run.port, method, &pairs[at], Question::Miscounted { ranges, alive_at_seconds }, pace)
+                ask(run.port, method, &copiers[at], Question::Miscounted { ranges, alive_at_seconds }, pace)
                     .await?
             {
                 let sum = surplus.entry(tally.partition).or_default();
@@ -261,10 +264,10 @@ fn outside_of_a_pause(record: &Rebuild) -> Result<(), Finding> {
 async fn ask(
     port: &impl RebuildPort,
     method: &Method,
-    pair: &Pair<'_>,
+    copier: &Copier<'_>,
     question: Question,
     pace: &mut Pace,
 ) -> Step<Vec<Tally>> {
-    let answer = timed(port, port.ask(method, &pair.server.uuid, question, pace.effort(None))).await;
-    Ok(answer.map_err(|failure| pace.failed("a query of the candidate", pair.server, failure))?)
+    let answer = timed(port, port.ask(method, &copier.server.uuid, question, pace.effort(None))).await;
+    Ok(answer.map_err(|failure| pace.failed("a query of the candidate", copier.server, failure))?)
 }

@@ -3,11 +3,12 @@
 //!
 //! Each part is counted once, so the pause reads only those that are new since its rehearsal.
 
+use crate::driver::rebuild::copier::Copier;
 use crate::driver::rebuild::failure::refused;
-use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Effort, Question, RebuildPort};
 use crate::driver::rebuild::run::Run;
-use crate::observation::rebuild::{Both, Part, Server, Table};
+use crate::observation::parts::Part;
+use crate::observation::rebuild::{Both, Server, Table};
 use crate::rebuild::method::Method;
 use crate::record::rebuild::Stage;
 use crate::types::finding::Finding;
@@ -35,25 +36,25 @@ impl Counter {
         &mut self,
         run: &Run<'_, impl RebuildPort>,
         method: &Method,
-        pairs: &[Pair<'_>],
+        copiers: &[Copier<'_>],
     ) -> Result<Vec<Both<Option<u64>>>, Finding> {
         if method.counted.is_none() {
             return Ok(Vec::new());
         }
-        let now_seconds = pairs.iter().map(|pair| pair.server.now_seconds).max().unwrap_or(0);
+        let now_seconds = copiers.iter().map(|copier| copier.server.now_seconds).max().unwrap_or(0);
         let margin = if run.record.stage == Stage::Paused { PAUSE_MARGIN_SECONDS } else { VALID_SECONDS / 4 };
         if now_seconds + margin >= self.alive_at_seconds {
             *self = Self {
                 alive_at_seconds: now_seconds + VALID_SECONDS,
-                groups: vec![Both::default(); pairs.len()],
+                groups: vec![Both::default(); copiers.len()],
             };
         }
         let (port, at) = (run.port, self.alive_at_seconds);
         let mut each = Vec::new();
-        for (Both { old, new }, pair) in self.groups.iter_mut().zip(pairs) {
+        for (Both { old, new }, copier) in self.groups.iter_mut().zip(copiers) {
             each.push(join(
-                old.total(port, method, pair.target(), at),
-                new.total(port, method, pair.candidate(), at),
+                old.total(port, method, copier.pair().target(), at),
+                new.total(port, method, copier.pair().candidate(), at),
             ));
         }
         join_all(each).await.into_iter().map(|(old, new)| Ok(Both { old: old?, new: new? })).collect()
@@ -83,15 +84,15 @@ impl Counts {
         let contents = |part: &Part| Contents {
             blocks: part.blocks(),
             checksum: part.checksum,
-            patch: table.mutations.get(&part.partition).copied().filter(|_| table.has_patches),
+            patch: table.parts.mutations.get(&part.partition).copied().filter(|_| table.parts.has_patches),
         };
         let known = |part: &Part| {
-            let hides_rows = part.is_masked || table.has_patches || !method.keeps_row_counts();
+            let hides_rows = part.is_masked || table.parts.has_patches || !method.keeps_row_counts();
             Some((contents(part), if hides_rows { *self.0.get(&contents(part))? } else { part.rows }))
         };
-        self.0 = table.parts.iter().filter_map(known).collect();
+        self.0 = table.parts.list.iter().filter_map(known).collect();
         let mut unknown =
-            Vec::from_iter(table.parts.iter().filter(|part| !self.0.contains_key(&contents(part))));
+            Vec::from_iter(table.parts.list.iter().filter(|part| !self.0.contains_key(&contents(part))));
         let mut is_current = true;
         while !unknown.is_empty() {
             let batch = take_batch(&mut unknown);

@@ -5,11 +5,11 @@
 
 use super::keys::queries;
 use super::pace::{Pace, timed};
-use crate::driver::rebuild::pair::Pair;
+use crate::driver::rebuild::copier::Copier;
 use crate::driver::rebuild::port::{Question, RebuildPort};
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::stop::Step;
-use crate::observation::rebuild::Ends;
+use crate::observation::parts::Ends;
 use crate::rebuild::backfill::history::Loss;
 use crate::rebuild::changes::Partitions;
 use crate::rebuild::chunk::{Ranges, Size};
@@ -53,40 +53,41 @@ impl Comparison {
         }
     }
 
-    /// The candidate must have every source row behind the target's parts below `ends`.
+    /// The candidate must have every source row behind the target's parts in this snapshot.
     pub(super) async fn compare(
         &mut self,
         run: &Run<'_, impl RebuildPort>,
         method: &Method,
-        pairs: &[Pair<'_>],
-        ends: Vec<Ends>,
+        copiers: &[Copier<'_>],
         pace: &mut Pace,
     ) -> Step<()> {
         if !self.verdict(run)? {
             *self = Self { corrections: run.record.corrections, ..Self::default() };
         }
-        for (at, (pair, ends)) in pairs.iter().zip(&ends).enumerate() {
-            let (old, judged) = (pair.tables.old, self.judged.get(at));
+        for (at, copier) in copiers.iter().enumerate() {
+            let (old, judged) = (&copier.tables.old.parts, self.judged.get(at));
             let start = |id: &String| judged.and_then(|it| it.get(id)).copied().unwrap_or(0);
-            let ranges = Ranges::from_iter(ends.iter().map(|(id, end)| (id.clone(), start(id)..*end)));
-            let new_rows = Size::of(ranges.iter().flat_map(|(id, range)| old.parts_in(id, range))).rows;
+            let ranges = Ranges::from_iter(old.ends.iter().map(|(id, end)| (id.clone(), start(id)..*end)));
+            let new_rows = Size::of(ranges.iter().flat_map(|(id, range)| old.within(id, range))).rows;
             let effort = pace.effort(run.throttle().filter(|_| judged.is_none()));
             if new_rows == 0 {
                 continue;
             }
-            for keys in queries(judged.map(|_| new_rows), old.rows() + pair.tables.new.rows(), effort) {
+            for keys in queries(judged.map(|_| new_rows), old.rows() + copier.tables.new.parts.rows(), effort)
+            {
                 let question =
-                    Question::Lost { ranges: ranges.clone(), keys, now_seconds: pair.server.now_seconds };
-                let found = timed(run.port, run.port.ask(method, &pair.server.uuid, question, effort)).await;
+                    Question::Lost { ranges: ranges.clone(), keys, now_seconds: copier.server.now_seconds };
                 let found =
-                    found.map_err(|it| pace.failed("the comparison with the target", pair.server, it))?;
+                    timed(run.port, run.port.ask(method, &copier.server.uuid, question, effort)).await;
+                let found =
+                    found.map_err(|it| pace.failed("the comparison with the target", copier.server, it))?;
                 self.causes.extend(
                     found.iter().filter_map(|it| Loss::ALL.get(it.hash as usize)).map(Loss::to_string),
                 );
                 self.lost.extend(found.into_iter().map(|it| it.partition));
             }
         }
-        self.judged = ends;
+        self.judged = copiers.iter().map(|it| it.tables.old.parts.ends.clone()).collect();
         Ok(self.verdict(run).map(drop)?)
     }
 }

@@ -40,7 +40,7 @@ impl Merges {
         let pairs = Pair::all(&run.record.names, snapshot)?;
         let is_proved = |pair: &Pair<'_>| {
             let has_only_proved =
-                |it: &Group| it.tables == pair.group() && it.unproved(pair.tables.new).is_empty();
+                |it: &Group| it.tables == pair.group() && it.unproved(&pair.tables.new.parts).is_empty();
             run.record.groups.iter().any(has_only_proved)
         };
         let may_rest =
@@ -72,7 +72,7 @@ impl Merges {
 
 /// The parts of the fullest partition, or a sixteenth of those that all partitions have beyond their first 8.
 fn pile(table: &Table) -> usize {
-    let counts = table.parts.chunk_by(|one, next| one.partition == next.partition).map(<[_]>::len);
+    let counts = table.parts.list.chunk_by(|one, next| one.partition == next.partition).map(<[_]>::len);
     let surplus: usize = counts.clone().map(|parts| parts.saturating_sub(8)).sum();
     counts.max().unwrap_or(0).max(surplus / 16)
 }

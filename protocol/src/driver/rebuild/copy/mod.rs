@@ -1,4 +1,4 @@
-//! Y-2, Y-3, Y-5, Y-11: the copy, on all replica groups at once. [`Copier::round`] lists its steps.
+//! Y-2, Y-3, Y-5, Y-11: the copy, on all replica groups at once. [`CopyState::round`] lists its steps.
 
 mod cleanup;
 mod count;
@@ -12,12 +12,11 @@ mod start;
 mod transfer;
 mod zones;
 
-use super::pair::Pair;
+use super::copier::Copier;
 use super::port::RebuildPort;
 use super::run::Run;
-use super::sources;
 use super::stop::Step;
-use crate::observation::rebuild::Ends;
+use crate::observation::parts::Ends;
 use crate::rebuild::chunk::{Chunk, Size, border_below, left};
 use crate::rebuild::method::Method;
 use crate::rebuild::tails::Tails;
@@ -33,7 +32,7 @@ use start::RoundStart;
 
 /// What the copy keeps between rounds. None of it is needed to trust a row.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Copier {
+pub(super) struct CopyState {
     pub(super) cleaner: Cleaner,
     pub(super) counter: Counter,
     pub(super) pace: Pace,
@@ -55,16 +54,16 @@ pub(super) enum Round {
     CaughtUp,
 }
 
-impl Copier {
+impl CopyState {
     /// Copies and proves one chunk in each group, and in a backfill one for each view.
     pub(super) async fn round(
         &mut self,
         run: &mut Run<'_, impl RebuildPort>,
         method: &Method,
     ) -> Step<Round> {
-        let snapshot = sources::snapshot(run.port, &run.record).await?;
-        let pairs = Pair::copiers(&run.record, &snapshot)?;
-        self.record_progress(run, &pairs);
+        let snapshot = run.snapshot().await;
+        let copiers = Copier::all(&run.record, &snapshot)?;
+        self.record_progress(run, &copiers);
         open::wait_for_unanswered(&mut run.record, &snapshot)?;
         if self.numbering.prepare(run, method, &snapshot, &mut self.cleaner).await?
             || self.merges.hold(run, &snapshot).await?
@@ -72,11 +71,11 @@ impl Copier {
             return Ok(Round::Behind);
         }
         let start = RoundStart::after(run, &snapshot).await?;
-        let pairs = Pair::copiers(&run.record, &start.snapshot)?;
+        let copiers = Copier::all(&run.record, &start.snapshot)?;
         if self.cleaner.delete_unproved(run, method, &start, &mut self.pace, &mut self.tails).await? {
             return Ok(Round::Behind);
         }
-        let goals = self.goals(run, method, &pairs, &start.committed);
+        let goals = self.goals(run, method, &copiers, &start.committed);
         let mut round = Round::CaughtUp;
         for method in method.each() {
             let mut sliced = run.record.groups.iter().filter_map(|group| group.sliced.as_ref());
@@ -86,29 +85,28 @@ impl Copier {
             }
             let mut goals = goals.clone();
             goals.iter_mut().for_each(|goal| goal.retain(|id, _| method.copies(id)));
-            let scanned = keys::scan(run, method, &pairs, &goals, &mut self.pace).await?;
-            let chunks = self.next_chunks(run, method, &pairs, &scanned);
+            let scanned = keys::scan(run, method, &copiers, &goals, &mut self.pace).await?;
+            let chunks = self.next_chunks(run, method, &copiers, &scanned);
             transfer::copy_and_prove(run, method, &start, chunks, &mut self.pace).await?;
-            self.record_progress(run, &pairs);
-            if self.next_chunks(run, method, &pairs, &goals).iter().any(Option::is_some) {
+            self.record_progress(run, &copiers);
+            if self.next_chunks(run, method, &copiers, &goals).iter().any(Option::is_some) {
                 return Ok(Round::Behind);
             }
         }
         Ok(round)
     }
 
-    /// Y-13. `pairs` have the target's own parts.
+    /// Y-13: compares what the target has in this snapshot with the candidate, unless the user has accepted its loss.
     pub(super) async fn compare_history(
         &mut self,
         run: &Run<'_, impl RebuildPort>,
         method: &Method,
-        pairs: &[Pair<'_>],
-        ends: Vec<Ends>,
+        copiers: &[Copier<'_>],
     ) -> Step<()> {
         if !run.request.guards_history() {
             return Ok(());
         }
-        self.history.compare(run, method, pairs, ends, &mut self.pace).await
+        self.history.compare(run, method, copiers, &mut self.pace).await
     }
 
     /// The spec has changed, so what was learned under the old one may not hold.
@@ -123,15 +121,15 @@ impl Copier {
         &mut self,
         run: &Run<'_, impl RebuildPort>,
         method: &Method,
-        pairs: &[Pair<'_>],
+        copiers: &[Copier<'_>],
     ) -> Step<bool> {
-        let is_copied = |(group, pair): (&Group, &Pair<'_>)| {
-            left(group, pair.tables.old).rows == 0 && cleanup::is_clean(group, method, pair)
+        let is_copied = |(group, copier): (&Group, &Copier<'_>)| {
+            left(group, &copier.source).rows == 0 && cleanup::is_clean(group, method, copier)
         };
-        if !run.record.groups.iter().zip(pairs).all(is_copied) {
+        if !run.record.groups.iter().zip(copiers).all(is_copied) {
             return Ok(false);
         }
-        let counts = self.counter.count(run, method, pairs).await?;
+        let counts = self.counter.count(run, method, copiers).await?;
         for linked in run.record.all_linked().into_iter().filter(|_| !counts.is_empty()) {
             let old: Option<u64> = counts[linked.clone()].iter().map(|rows| rows.old).sum();
             let new: Option<u64> = counts[linked.clone()].iter().map(|rows| rows.new).sum();
@@ -144,19 +142,19 @@ impl Copier {
         Ok(self.cleaner.miscounted.is_empty())
     }
 
-    fn record_progress(&mut self, run: &mut Run<'_, impl RebuildPort>, pairs: &[Pair<'_>]) {
-        self.tails.resize_with(pairs.len(), Tails::default);
-        for (tails, pair) in self.tails.iter_mut().zip(pairs) {
-            tails.watch(pair.tables.old, run.now_ms());
+    fn record_progress(&mut self, run: &mut Run<'_, impl RebuildPort>, copiers: &[Copier<'_>]) {
+        self.tails.resize_with(copiers.len(), Tails::default);
+        for (tails, copier) in self.tails.iter_mut().zip(copiers) {
+            tails.watch(&copier.source, run.now_ms());
         }
         let left = Vec::from_iter(
-            run.record.groups.iter().zip(pairs).map(|(group, pair)| left(group, pair.tables.old)),
+            run.record.groups.iter().zip(copiers).map(|(group, copier)| left(group, &copier.source)),
         );
         run.view.rows_left = left.iter().map(|it| it.rows).sum();
         run.view.bytes_left = left.iter().map(|it| it.bytes).sum();
-        run.view.bytes = Size::of(pairs.iter().flat_map(|pair| &pair.tables.old.parts)).bytes;
+        run.view.bytes = Size::of(copiers.iter().flat_map(|copier| &copier.source.list)).bytes;
         run.view.bytes_per_second =
-            self.pace.bytes_per_second(run.throttle()).map(|it| it * pairs.len() as u64);
+            self.pace.bytes_per_second(run.throttle()).map(|it| it * copiers.len() as u64);
         run.announce();
     }
 
@@ -165,24 +163,24 @@ impl Copier {
         &mut self,
         run: &Run<'_, impl RebuildPort>,
         method: &Method,
-        pairs: &[Pair<'_>],
+        copiers: &[Copier<'_>],
         committed: &[Ends],
     ) -> Vec<Ends> {
         let mut goals = committed.to_vec();
         self.tail_bytes = 0;
         for (at, goal) in goals.iter_mut().enumerate() {
-            let old = pairs[at].tables.old;
+            let source = &copiers[at].source;
             let mut tail_bytes = 0;
             for (id, end) in goal {
                 let unit = method.of_partition(id).unit;
                 if let Some(start) =
-                    self.tails[at].start(old, id, unit).filter(|_| run.record.stage != Stage::Paused)
+                    self.tails[at].start(source, id, unit).filter(|_| run.record.stage != Stage::Paused)
                 {
                     let uncopied = start.max(run.record.groups[at].watermark(id).end)..u64::MAX;
-                    tail_bytes += Size::of(old.parts_in(id, &uncopied).iter()).bytes;
+                    tail_bytes += Size::of(source.within(id, &uncopied).iter()).bytes;
                     *end = start.min(*end);
                 }
-                *end = border_below(old, id, *end, unit);
+                *end = border_below(source, id, *end, unit);
             }
             self.tail_bytes = self.tail_bytes.max(tail_bytes);
         }
@@ -193,15 +191,16 @@ impl Copier {
         &self,
         run: &Run<'_, impl RebuildPort>,
         method: &Method,
-        pairs: &[Pair<'_>],
+        copiers: &[Copier<'_>],
         goals: &[Ends],
     ) -> Vec<Option<Chunk>> {
         let limit = self.pace.limit(method, run.request.max_chunk_rows, run.throttle());
-        let each = run.record.groups.iter().zip(pairs).zip(goals);
+        let each = run.record.groups.iter().zip(copiers).zip(goals);
         // In a rebalance the others wait for the last slice, so that a lost one sets back no more than a part in each group.
-        let is_slicing = method.sharding.is_some() && run.record.groups.iter().any(|it| it.sliced.is_some());
-        each.map(|((group, pair), goal)| {
-            Chunk::next(group, pair.tables.old, goal, method.unit, limit)
+        let is_slicing =
+            method.variant.crosses_shards() && run.record.groups.iter().any(|it| it.sliced.is_some());
+        each.map(|((group, copier), goal)| {
+            Chunk::next(group, &copier.source, goal, method.unit, limit)
                 .filter(|_| !is_slicing || group.sliced.is_some())
         })
         .collect()

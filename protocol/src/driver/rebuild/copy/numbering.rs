@@ -10,6 +10,7 @@ use crate::driver::rebuild::{query_log, settings};
 use crate::observation::rebuild::{Table, TableSnapshot};
 use crate::rebuild::changes::void_all;
 use crate::rebuild::method::{Method, Unit};
+use crate::record::rebuild::Variant;
 use crate::sql::marks::Mark;
 use crate::types::rule::Rule;
 
@@ -45,7 +46,7 @@ impl Numbering {
         let is_due = |table: &Table| table.name == method.mapping.old.name || !is_numbered(table);
         let tables = sources.iter().copied().chain(pairs.iter().map(Pair::candidate));
         let tables = Vec::from_iter(tables.filter(|(_, table)| is_due(table)));
-        if let Some(backfill) = &mut run.record.backfill {
+        if let Variant::Backfill(backfill) = &mut run.record.variant {
             backfill.marked.extend(tables.iter().map(|(_, table)| table.uuid.clone()));
         }
         if settings::mark(run, Mark::Numbering, tables).await? {

@@ -2,7 +2,7 @@
 
 use super::start::RoundStart;
 use crate::authority::local::LocalOutcome;
-use crate::driver::rebuild::pair::Pair;
+use crate::driver::rebuild::copier::Copier;
 use crate::driver::rebuild::port::{Change, RebuildPort, Statement};
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::stop::{Step, waits};
@@ -25,13 +25,13 @@ pub(super) async fn record(
     start: &RoundStart,
     changes: Vec<(usize, Change)>,
 ) -> Step<Vec<(ServerUuid, String, Statement)>> {
-    let pairs = Pair::copiers(&run.record, &start.snapshot)?;
+    let copiers = Copier::all(&run.record, &start.snapshot)?;
     let ahead_ms = run.now_ms() - start.taken_ms + DISPATCH_PERMIT_MS_MAX;
     let mut statements = Vec::new();
     for (at, change) in changes {
-        let server = pairs[at].server.uuid.clone();
+        let server = copiers[at].server.uuid.clone();
         let query_id = run.journal.query_id();
-        let until_seconds = pairs[at].server.now_seconds + ahead_ms / 1_000;
+        let until_seconds = copiers[at].server.now_seconds + ahead_ms / 1_000;
         run.record.groups[at].open =
             Some(Open { server: server.clone(), query_id: query_id.clone(), until_seconds, work: None });
         statements.push((
@@ -48,7 +48,7 @@ pub(super) fn answered(group: &mut Group, method: &Method, outcome: LocalOutcome
     group.open.take_if(|_| match outcome {
         LocalOutcome::Done | LocalOutcome::NotSent => true,
         // The other shards may still be storing what they have got.
-        LocalOutcome::Failed(code) => method.sharding.is_none() && !MAY_STILL_ARRIVE.contains(&code),
+        LocalOutcome::Failed(code) => !method.variant.crosses_shards() && !MAY_STILL_ARRIVE.contains(&code),
         _ => false,
     });
 }

@@ -5,13 +5,13 @@
 use super::pace::{Failure, Pace, timed};
 use super::start::RoundStart;
 use super::{open, zones};
+use crate::driver::rebuild::copier::Copier;
 use crate::driver::rebuild::failure::{misfit, result_of};
-use crate::driver::rebuild::pair::{Pair, sync};
+use crate::driver::rebuild::pair::sync;
 use crate::driver::rebuild::port::{Change, Effort, Question, RebuildPort, Tally};
 use crate::driver::rebuild::run::Run;
-use crate::driver::rebuild::sources;
 use crate::driver::rebuild::stop::{Step, Stop};
-use crate::observation::rebuild::Table;
+use crate::observation::parts::Parts;
 use crate::rebuild::changes::{is_candidate_intact, set_checkpoint};
 use crate::rebuild::chunk::{Chunk, Size, scaled};
 use crate::rebuild::method::Method;
@@ -28,7 +28,7 @@ const MISMATCHES_MAX: u32 = 40;
 /// The chunk of one group.
 struct Transfer<'a> {
     group: usize,
-    pair: Pair<'a>,
+    copier: &'a Copier<'a>,
     chunk: Chunk,
     effort: Effort,
 }
@@ -59,10 +59,10 @@ pub(super) async fn copy_and_prove(
     chunks: Vec<Option<Chunk>>,
     pace: &mut Pace,
 ) -> Step<()> {
-    let before = Pair::copiers(&run.record, &start.snapshot)?;
+    let before = Copier::all(&run.record, &start.snapshot)?;
     let each = before.iter().zip(chunks).enumerate();
     let transfers = Vec::from_iter(
-        each.filter_map(|(at, (pair, chunk))| Some(Transfer::new(run, at, *pair, chunk?, pace))),
+        each.filter_map(|(at, (copier, chunk))| Some(Transfer::new(run, at, copier, chunk?, pace))),
     );
     if transfers.is_empty() {
         return Ok(());
@@ -72,12 +72,12 @@ pub(super) async fn copy_and_prove(
     }
     let begun_ms = run.now_ms();
     let read = copy(run, method, start, &transfers).await?;
-    if method.sharding.is_some() {
+    if method.variant.crosses_shards() {
         // Another replica may have got the rows.
-        sync(run.port, before.iter().map(Pair::candidate).collect()).await?;
+        sync(run.port, before.iter().map(|it| it.pair().candidate()).collect()).await?;
     }
-    let snapshot = sources::snapshot(run.port, &run.record).await?;
-    let after = Pair::copiers(&run.record, &snapshot)?;
+    let snapshot = run.snapshot().await;
+    let after = Copier::all(&run.record, &snapshot)?;
     let batches = Batch::all(&run.record, &transfers);
     let effort = pace.effort(run.throttle());
     let stored = join_all(batches.iter().map(|it| it.read_new_parts(run, method, &after, effort))).await;
@@ -122,9 +122,9 @@ async fn copy(
         transfers.iter().map(|it| (it.group, Change::Copy { chunk: it.chunk.clone(), effort: it.effort }));
     let statements = open::record(run, method, start, copies.collect()).await?;
     // A merge can remove rows. Two queries that start together nearly always read the same parts.
-    let checksums = transfers
-        .iter()
-        .map(|it| run.port.ask(method, &it.pair.server.uuid, Question::Source(it.chunk.clone()), it.effort));
+    let checksums = transfers.iter().map(|it| {
+        run.port.ask(method, &it.copier.server.uuid, Question::Source(it.chunk.clone()), it.effort)
+    });
     let (outcomes, checksums) = join(run.journal.send(statements), join_all(checksums)).await;
     let elapsed_ms = run.now_ms() - begun_ms;
     let mut results = Vec::new();
@@ -136,17 +136,23 @@ async fn copy(
 }
 
 impl<'a> Transfer<'a> {
-    fn new(run: &Run<'_, impl RebuildPort>, group: usize, pair: Pair<'a>, chunk: Chunk, pace: &Pace) -> Self {
+    fn new(
+        run: &Run<'_, impl RebuildPort>,
+        group: usize,
+        copier: &'a Copier<'a>,
+        chunk: Chunk,
+        pace: &Pace,
+    ) -> Self {
         // The server would also count the rows that it skips in a merged part. Two statements share the limit.
         let skips_rows =
-            chunk.ranges.iter().any(|(id, range)| pair.tables.old.has_part_across(id, range.start));
+            chunk.ranges.iter().any(|(id, range)| copier.source.has_part_across(id, range.start));
         let effort = pace.effort(run.throttle().filter(|_| !skips_rows).map(|rate| rate.div_ceil(2)));
-        Self { group, pair, chunk, effort }
+        Self { group, copier, chunk, effort }
     }
 
     async fn check_zones(&self, port: &impl RebuildPort, method: &Method, pace: &mut Pace) -> Step<()> {
         let found =
-            timed(port, zones::objection(port, method, self.pair.server, &self.chunk, self.effort)).await;
+            timed(port, zones::objection(port, method, self.copier.server, &self.chunk, self.effort)).await;
         self.outcome(port, method, found, pace).await?.map_or(Ok(()), |why| Err(why.into()))
     }
 
@@ -160,25 +166,25 @@ impl<'a> Transfer<'a> {
     ) -> Step<T> {
         match result {
             Err(Failure { error, .. }) if error.is_about_a_row() => {
-                Err(Stop::Fail(misfit(port, method, self.pair.server, &self.chunk, error).await))
+                Err(Stop::Fail(misfit(port, method, self.copier.server, &self.chunk, error).await))
             }
-            other => Ok(other.map_err(|it| pace.failed("the copy", self.pair.server, it))?),
+            other => Ok(other.map_err(|it| pace.failed("the copy", self.copier.server, it))?),
         }
     }
 
     /// Estimates the bytes that the copy has read. The rows that a view gives say nothing about that.
     fn bytes(&self, method: &Method, group: &Group, read: &[Tally]) -> u64 {
-        let old = self.pair.tables.old;
+        let source = &self.copier.source;
         let rows = match method.feed {
-            Some(_) => self.chunk.new_rows(group, old),
+            Some(_) => self.chunk.new_rows(group, source),
             None => read.iter().map(|it| it.rows).sum(),
         };
-        let size = Size::of(self.chunk.parts(old));
+        let size = Size::of(self.chunk.parts(source));
         scaled(size.bytes, rows, size.rows)
     }
 
-    fn has_the_same_parts(&self, now: &Table) -> bool {
-        let before = self.pair.tables.old;
+    fn has_the_same_parts(&self, now: &Parts) -> bool {
+        let before = &self.copier.source;
         self.chunk.parts(before).eq(self.chunk.parts(now)) && before.mutations == now.mutations
     }
 }
@@ -197,27 +203,28 @@ impl<'a> Batch<'a> {
         &self,
         run: &Run<'_, impl RebuildPort>,
         method: &Method,
-        after: &[Pair<'_>],
+        after: &[Copier<'_>],
         effort: Effort,
     ) -> Vec<Result<Vec<Tally>, Failure>> {
         let checksum = |at: usize| {
-            let question = Question::Landed(run.record.groups[at].unproved(after[at].tables.new));
+            let question = Question::Landed(run.record.groups[at].unproved(&after[at].tables.new.parts));
             timed(run.port, run.port.ask(method, &after[at].server.uuid, question, effort))
         };
         join_all(self.groups.clone().map(checksum)).await
     }
 
-    fn verdict(&self, groups: &[Group], method: &Method, after: &[Pair<'_>]) -> Verdict {
-        let is_intact = self
-            .transfers
-            .iter()
-            .all(|it| it.chunk.is_intact(after[it.group].tables.old, method.unit))
-            && self.groups.clone().all(|at| is_candidate_intact(&groups[at], method, after[at].tables.new));
+    fn verdict(&self, groups: &[Group], method: &Method, after: &[Copier<'_>]) -> Verdict {
+        let is_intact =
+            self.transfers.iter().all(|it| it.chunk.is_intact(&after[it.group].source, method.unit))
+                && self
+                    .groups
+                    .clone()
+                    .all(|at| is_candidate_intact(&groups[at], method, &after[at].tables.new.parts));
         if !is_intact {
             Verdict::Overtaken
         } else if self.read == self.stored {
             Verdict::Proved
-        } else if self.transfers.iter().all(|it| it.has_the_same_parts(after[it.group].tables.old)) {
+        } else if self.transfers.iter().all(|it| it.has_the_same_parts(&after[it.group].source)) {
             Verdict::Different { weight: MISMATCHES_MAX / 2 }
         } else {
             Verdict::Different { weight: 1 }
@@ -229,16 +236,16 @@ impl<'a> Batch<'a> {
     }
 
     /// Moves the watermarks past the chunks, and counts the candidates' new parts as proved.
-    fn commit(&self, groups: &mut [Group], after: &[Pair<'_>]) {
+    fn commit(&self, groups: &mut [Group], after: &[Copier<'_>]) {
         if self.begins_slices(groups) && self.groups.len() > 1 {
             set_checkpoint(groups);
         }
-        for Transfer { group, pair, chunk, .. } in &self.transfers {
-            chunk.commit(&mut groups[*group], pair.tables.old, after[*group].tables);
+        for Transfer { group, copier, chunk, .. } in &self.transfers {
+            chunk.commit(&mut groups[*group], &copier.source, after[*group].parts());
         }
         let is_slicing = groups.iter().any(|group| group.sliced.is_some());
         for at in self.groups.clone() {
-            groups[at].accept_candidate(after[at].tables.new);
+            groups[at].accept_candidate(&after[at].tables.new.parts);
             groups[at].checkpoint.take_if(|_| !is_slicing);
         }
     }
@@ -246,14 +253,14 @@ impl<'a> Batch<'a> {
     fn difference(&self, method: &Method) -> Finding {
         let likeliest = if method.feed.is_some() {
             "the view's query may give other rows each time, as a JOIN with a changing table does"
-        } else if method.sharding.is_some() {
+        } else if method.variant.crosses_shards() {
             "the weights or the shards may have changed during the rebalance"
         } else {
             "if the target has an added column with a default such as now(), run MATERIALIZE COLUMN first"
         };
         let message = format!(
             "the candidate has other values than the target on {}, also after a second copy ({} rows read, {} stored): {likeliest}; otherwise look for a lossy codec, or a writer to the candidate",
-            self.transfers[0].pair.server.label, self.read.rows, self.stored.rows,
+            self.transfers[0].copier.server.label, self.read.rows, self.stored.rows,
         );
         Rule::Y5.blocks(ErrorCode::RowCountMismatch, message)
     }

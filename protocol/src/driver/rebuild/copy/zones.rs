@@ -20,7 +20,7 @@ pub(super) async fn objection(
     chunk: &Chunk,
     effort: Effort,
 ) -> Result<Option<Finding>, QueryError> {
-    let Some(feed) = &method.feed else { return Ok(None) };
+    let Some(feed) = method.feed.as_ref().filter(|it| it.zones.len() > 1) else { return Ok(None) };
     for _ in 0..TRIES {
         let checksums = feed.zones.iter().map(|zone| {
             port.ask(

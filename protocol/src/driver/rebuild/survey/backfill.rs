@@ -1,18 +1,20 @@
 //! Y-12: finds the views of a backfill, and what refuses them.
 
-use super::listed;
+use super::scene::{Scene, listed};
+use super::writers::Writers;
 use crate::admission::activity::{ActivityAnswer, Inlets};
 use crate::driver::rebuild::determinism::{NOT_DETERMINISTIC, try_function};
 use crate::driver::rebuild::failure::refused as failed;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Description, Effort, Keys, Question, RebuildPort};
 use crate::driver::rebuild::request::Request;
-use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
-use crate::rebuild::Risk;
+use crate::observation::rebuild::{Server, SnapshotRequest, Table};
+use crate::rebuild::backfill::history::History;
 use crate::rebuild::backfill::{Backfill, View, check_text, query, refused};
 use crate::rebuild::chunk::{Chunk, Ranges};
 use crate::rebuild::method::Method;
-use crate::rebuild::writers::Writer;
+use crate::rebuild::storage::Storage;
+use crate::rebuild::{Risk, sources};
 use crate::record::rebuild::Route;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
@@ -70,130 +72,106 @@ pub(super) fn routes(
 pub(super) async fn extend(
     port: &impl RebuildPort,
     request: &Request,
-    routes: &[Route],
-    pairs: &[Pair<'_>],
-    described: &Description,
+    scene: &Scene,
+    writers: &Writers<'_>,
+    described: &mut Description,
     method: &mut Method,
 ) -> Result<(), Finding> {
+    let pairs = Pair::all(&request.names, &scene.snapshot)?;
     let server = pairs[0].server;
+    let own_zone = port.ask(method, &server.uuid, Question::OwnZone, Effort::default()).await;
+    let own_zone = own_zone.map_err(|error| failed("a query", &server.label, error))?;
     let mut views = Vec::new();
-    for (route, structure) in routes.iter().zip(&described.others) {
-        let (text, source) = everywhere(route, pairs)?;
+    for (route, structure) in scene.variant.routes().iter().zip(&described.others) {
+        let (text, source) = everywhere(route, &pairs)?;
         check_text(route, text, &method.mapping.old.name)?;
-        let output =
-            port.output(&server.uuid, text).await.map_err(|error| unusable(&route.view, server, error))?;
-        views.push(View { route, text, source, structure, output });
+        let output = port.output(&server.uuid, text).await.map_err(|it| unusable(&route.view, server, it))?;
+        let mut zones = writers.zones_of(&route.view, &scene.inlets);
+        zones.extend(own_zone.iter().map(|it| it.partition.clone()));
+        views.push(View { route, text, source, structure, output, zones });
     }
     let backfill = Backfill {
-        kept: &request.backfill.clone().unwrap_or_default(),
+        kept: &request.variant.backfill().cloned().unwrap_or_default(),
         aggregates: &described.aggregates,
         deduplicates: request.accepted.contains(&Risk::Deduplication),
     };
-    backfill.extend(method, &views)
+    backfill.extend(method, &views)?;
+    described.storage.values_mut().for_each(Storage::allow_for_growth);
+    let columns =
+        guarded_history(request, method).map(|it| it.uncompared.join(", ")).filter(|it| !it.is_empty());
+    method.warnings.extend(columns.map(|it| format!("the history of these columns is not compared: {it}")));
+    let unfired = "views that read the table are not fired, so these may need a backfill next";
+    method.warnings.extend(listed(unfired, &scene.inlets.fed_by_end()));
+    Ok(())
 }
 
 /// The other tables that the views read, also through a plain view or a Distributed table.
 pub(super) async fn lookups(
     port: &impl RebuildPort,
     names: &Names,
-    routes: &[Route],
-    snapshot: &TableSnapshot,
+    scene: &Scene,
 ) -> Result<Vec<TableName>, Finding> {
-    let tables = |snapshot: &TableSnapshot, names: &[TableName]| {
-        Vec::from_iter(snapshot.among(names).into_iter().map(|(_, table)| table.clone()))
-    };
-    let mut readers = tables(snapshot, &Vec::from_iter(routes.iter().map(|it| it.view.clone())));
-    let mut seen = BTreeSet::from_iter(routes.iter().flat_map(|it| [it.view.clone(), it.source.clone()]));
-    seen.insert(SnapshotRequest::of(names).target);
+    let own = sources::request(names, scene.variant.routes());
+    let mut readers = Vec::from_iter(scene.snapshot.among(&own.others).iter().map(|(_, it)| (*it).clone()));
+    let mut seen = BTreeSet::from_iter([own.others, own.sources, vec![own.target]].concat());
     let mut found = BTreeSet::new();
     loop {
         let named = readers.iter().flat_map(|it| query::tables(&it.create_query));
-        let others = Vec::from_iter(named.filter(|name| seen.insert(name.clone())));
-        if others.is_empty() {
+        let ask = SnapshotRequest::without_parts(names, named.filter(|it| seen.insert(it.clone())).collect());
+        if ask.others.is_empty() {
             return Ok(found.into_iter().collect());
         }
-        let ask = SnapshotRequest::without_parts(names, others);
         let snapshot = port.snapshot(&ask).await.whole()?;
-        readers = tables(&snapshot, &ask.others);
+        readers = snapshot.among(&ask.others).iter().map(|(_, it)| (*it).clone()).collect();
         found.extend(readers.iter().map(|it| it.name.clone()));
         readers.retain(|it| !it.engine.ends_with("MergeTree"));
     }
 }
 
-/// A view runs in the time zone of each insert, and the backfill in that of the `rebuildUser`.
-pub(super) async fn note_zones(
-    port: &impl RebuildPort,
-    server: &Server,
-    inlets: &Inlets,
-    writers: &[(Writer, String)],
-    method: &mut Method,
-) -> Result<(), Finding> {
-    let own = port.ask(method, &server.uuid, Question::OwnZone, Effort::default()).await;
-    let own = own.map_err(|error| failed("a query", &server.label, error))?;
-    for feed in method.views.iter_mut().filter_map(|it| it.feed.as_mut()) {
-        let fires_it = |writer: &Writer| {
-            inlets
-                .entered_by(&writer.query)
-                .is_some_and(|into| inlets.reached_from(into, |_| false).contains(&feed.view))
-        };
-        let of_writers = writers.iter().filter(|(writer, _)| fires_it(writer)).map(|(_, zone)| zone.clone());
-        let zones = BTreeSet::from_iter(of_writers.chain(own.iter().map(|it| it.partition.clone())));
-        if zones.len() > 1 {
-            feed.zones = zones;
-        }
-    }
-    Ok(())
+fn guarded_history<'a>(request: &Request, method: &'a Method) -> Option<&'a History> {
+    method.variant.backfill().filter(|_| request.guards_history()).map(|it| &it.history)
 }
 
-/// A warning about the columns in which the comparison would not see a loss.
-pub(super) fn uncompared(method: &Method) -> Option<String> {
-    let columns = &method.history.as_ref()?.uncompared;
-    (!columns.is_empty())
-        .then(|| format!("the history of these columns is not compared: {}", columns.join(", ")))
-}
-
-/// Y-13: a source must not have lost rows that such a column may have counted. If the table also has a sum, this only holds back the
-/// pause, because the comparison can then name the partitions to keep.
-pub(super) async fn check_losses(
+/// Y-13: finds a loss of history that the comparison of totals could miss. As far as that comparison can still name the partitions
+/// to keep, the loss only holds back the pause.
+pub(super) async fn check_history(
     port: &impl RebuildPort,
     request: &Request,
+    scene: &Scene,
+    writers: &Writers<'_>,
     method: &Method,
-    ask: &SnapshotRequest,
-    copiers: &[Pair<'_>],
 ) -> Result<Option<Finding>, Finding> {
-    let Some(history) = method.history.as_ref().filter(|_| request.guards_history()) else { return Ok(None) };
+    let Some(history) = guarded_history(request, method) else { return Ok(None) };
+    let logged = writers.logged.as_ref().filter(|_| history.kept.is_empty());
+    let direct_insert = logged.and_then(|it| writers.inflow.past_the_views(it));
     if history.uncompared.is_empty() || (history.has_sum && !history.kept.is_empty()) {
-        return Ok(None);
+        return Ok(direct_insert);
     }
+    let ask = sources::request(&request.names, scene.variant.routes());
     let replaces_rows =
-        |pair: &&Pair<'_>| pair.tables.old.parts.iter().any(|it| !history.kept.contains(&it.partition));
-    for Pair { server, tables } in copiers.iter().filter(replaces_rows) {
-        for (own, feed) in method.views.iter().filter_map(|it| Some((it, it.feed.as_ref()?))) {
-            let name = &own.mapping.old.name;
-            let Some(source) = server.named(name) else { continue };
+        |pair: &Pair<'_>| pair.tables.old.parts.list.iter().any(|it| !history.kept.contains(&it.partition));
+    let copiers = Pair::first_of_groups(&Pair::all(&request.names, &scene.snapshot)?);
+    for Pair { server, tables } in copiers.into_iter().filter(replaces_rows) {
+        for (source, feed) in
+            method.feeds().filter_map(|(it, feed)| Some((server.named(&it.mapping.old.name)?, feed)))
+        {
             let past = port.past(&server.uuid, &feed.view, source, tables.old).await?;
             // A partition that Keeper has listed has a part on some replica by now.
-            let snapshot = port.snapshot(ask).await.whole()?;
-            let replicas = snapshot.servers.iter().filter_map(|it| {
-                it.named(name).filter(|table| it.group_of(table) == server.group_of(source))
-            });
-            let Some(sign) = past.sign(&Vec::from_iter(replicas), &feed.expiry, server.now_seconds) else {
-                continue;
-            };
+            let snapshot = port.snapshot(&ask).await.whole()?;
+            let mut replicas = snapshot.among(std::slice::from_ref(&source.name));
+            replicas.retain(|(its, table)| its.group_of(table) == server.group_of(source));
+            let replicas = Vec::from_iter(replicas.into_iter().map(|(_, table)| table));
+            let Some(sign) = past.sign(&replicas, &feed.expiry, server.now_seconds) else { continue };
             let message = format!(
                 "backfill: {} has lost rows through {sign}; add LostHistory to spec.accept if these columns may lose what they have counted of them: {}",
-                name.table,
+                source.name.table,
                 history.uncompared.join(", ")
             );
             let why = Rule::Y13.blocks(ErrorCode::RowCountMismatch, message);
-            return if history.has_sum { Ok(Some(why)) } else { Err(why) };
+            return if history.has_sum { Ok(direct_insert.or(Some(why))) } else { Err(why) };
         }
     }
-    Ok(None)
-}
-
-pub(super) fn warning(inlets: &Inlets) -> Option<String> {
-    listed("views that read the table are not fired, so these may need a backfill next", &inlets.fed_by_end())
+    Ok(direct_insert)
 }
 
 /// The query and the source, if all servers agree in them.
@@ -234,11 +212,11 @@ fn everywhere<'a>(route: &Route, pairs: &[Pair<'a>]) -> Result<(&'a str, &'a Tab
 /// Each view's query must run over a chunk, and give a row the same result at any time.
 pub(super) async fn try_views(
     port: &impl RebuildPort,
+    request: &Request,
     method: &Method,
     server: &Server,
 ) -> Result<(), Finding> {
-    for (own, feed) in method.views.iter().filter_map(|it| Some((it, it.feed.as_ref()?))) {
-        let ask = |question: Question| port.ask(own, &server.uuid, question, Effort::default());
+    for (own, feed) in method.feeds() {
         for function in &feed.functions {
             match try_function(port, own, &server.uuid, function).await {
                 Err(NOT_DETERMINISTIC) => {
@@ -252,17 +230,14 @@ pub(super) async fn try_views(
                 Err(error) => return Err(unusable(&feed.view, server, error)),
             }
         }
-        ask(Question::Source(Chunk::default())).await.map_err(|error| unusable(&feed.view, server, error))?;
+        let no_rows =
+            port.ask(own, &server.uuid, Question::Source(Chunk::default()), Effort::default()).await;
+        no_rows.map_err(|error| unusable(&feed.view, server, error))?;
     }
-    Ok(())
+    if request.guards_history() { try_comparison(port, method, server).await } else { Ok(()) }
 }
 
-/// Y-13: over no rows, so that the backfill does not learn after its copy that this cannot run.
-pub(super) async fn try_comparison(
-    port: &impl RebuildPort,
-    method: &Method,
-    server: &Server,
-) -> Result<(), Finding> {
+async fn try_comparison(port: &impl RebuildPort, method: &Method, server: &Server) -> Result<(), Finding> {
     let question = Question::Lost { ranges: Ranges::new(), keys: Keys::OfNewRows, now_seconds: 0 };
     let Err(error) = port.ask(method, &server.uuid, question, Effort::default()).await else { return Ok(()) };
     if error.is_transient() {

@@ -1,7 +1,6 @@
 //! Y-14: reads where the rows of a rebalance belong, and what refuses it.
 
-use super::listed;
-use crate::admission::activity::{ActivityAnswer, Inlets};
+use super::scene::{Scene, listed};
 use crate::admission::distribution::LayoutAsk;
 use crate::admission::inventory;
 use crate::driver::examination::admission_ask;
@@ -29,12 +28,13 @@ const MIXED_READS: &str = "the shards switch at different moments, and a Distrib
 pub(super) async fn extend(
     port: &impl RebuildPort,
     request: &Request,
+    scene: &Scene,
     distributed: &TableName,
-    copiers: &[Pair<'_>],
     described: &mut Description,
     method: &mut Method,
 ) -> Result<Rebalancing, Finding> {
     let names = &request.names;
+    let copiers = Pair::first_of_groups(&Pair::all(names, &scene.snapshot)?);
     request.check_access("rebalance.distributed", distributed)?;
     // The publication's admission judges internal_replication.
     let inventory = inventory(&names.cluster, true, &port.catalog().members(&admission_ask(names)).await)?;
@@ -57,11 +57,13 @@ pub(super) async fn extend(
     }
     sharding.share_out(&mut described.storage, &Vec::from_iter(copiers.iter().map(|it| &it.server.uuid)));
     let design = sharding.digest(&copiers.iter().map(|it| (it.group().old, &it.server.uuid)).collect());
+    let warnings = warnings(&sharding, scene);
     sharding.extend(method, request.accepted.contains(&Risk::Deduplication));
+    method.warnings.extend(warnings);
     Ok(Rebalancing { design, unswitched_ms: 0, switched_ms: None })
 }
 
-pub(super) fn warnings(sharding: &Sharding, inlets: &Inlets, activity: &ActivityAnswer) -> Vec<String> {
+fn warnings(sharding: &Sharding, Scene { inlets, activity, .. }: &Scene) -> Vec<String> {
     let Neighbours { misrouting, alike } = sharding.neighbours(inlets, activity);
     let all = [
         Some(MIXED_READS.to_owned()),
@@ -89,7 +91,7 @@ pub(super) async fn try_sharding(
         ),
         _ => failed("a query over all shards", &server.label, error),
     };
-    if let Some(key) = method.sharding.as_ref().and_then(|it| it.key.as_ref()) {
+    if let Some(key) = method.variant.rebalance().and_then(|it| it.key.as_ref()) {
         try_expression(port, method, &server.uuid, key).await.map_err(unusable)?;
     }
     port.ask(method, &server.uuid, Question::Shards, Effort::default()).await.map(drop).map_err(unusable)

@@ -1,0 +1,115 @@
+//! Y-2, Y-3: the replica that copies the rows of its group, and the check that its tables are still the recorded ones.
+
+use super::pair::{Pair, sync_all};
+use super::port::RebuildPort;
+use super::run::Run;
+use super::stop::{Step, Stop};
+use crate::observation::parts::{Ends, Parts};
+use crate::observation::rebuild::{Both, Server, Table, TableSnapshot};
+use crate::rebuild::chunk::committed;
+use crate::rebuild::sources::{Source, design, prefix_of};
+use crate::record::rebuild::{Backfilling, Group, Rebuild, Route};
+use crate::types::code::ErrorCode;
+use crate::types::rule::Rule;
+
+/// The first replica of a group, as one snapshot shows it.
+#[derive(Debug)]
+pub(super) struct Copier<'a> {
+    pub(super) server: &'a Server,
+    pub(super) tables: Both<&'a Table>,
+    /// The parts that it has to copy. In a backfill, most of them belong to the sources of the views.
+    pub(super) source: Parts,
+}
+
+impl<'a> Copier<'a> {
+    /// Gives one for each group of the record, in that order. It fails the rebuild if a table has been replaced or altered.
+    pub(super) fn all(record: &Rebuild, snapshot: &'a TableSnapshot) -> Step<Vec<Self>> {
+        let pairs = Pair::all(&record.names, snapshot)?;
+        check_views(record, snapshot)?;
+        let is_new = |pair: &Pair<'_>| record.groups.iter().all(|group| group.tables != pair.group());
+        let was_recreated = |Pair { tables, .. }: &Pair<'_>| {
+            snapshot.was_recreated(&tables.old.name, &record.uuids.old)
+                || snapshot.was_recreated(&tables.new.name, &record.uuids.new)
+        };
+        if pairs.iter().any(is_new) || pairs.first().is_some_and(was_recreated) {
+            let what = "the target or the candidate was replaced, or a shard was added, during the rebuild";
+            return Err(changed(Rule::Y3, what));
+        }
+        if pairs.iter().any(|pair| pair.tables.map(Table::definition) != record.definitions) {
+            let what = "a column, index, projection, constraint, key or TTL of the target or the candidate changed during the rebuild";
+            return Err(changed(Rule::Y3, what));
+        }
+        let first = |group: &Group| {
+            let Pair { server, tables } = *pairs.iter().find(|pair| pair.group() == group.tables)?;
+            Some(Self {
+                server,
+                tables,
+                source: Source::parts(&Source::all(&record.variant, server, tables.old)),
+            })
+        };
+        let all: Option<Vec<Self>> = record.groups.iter().map(first).collect();
+        all.ok_or_else(|| changed(Rule::Y3, "a shard was removed during the rebuild"))
+    }
+
+    pub(super) fn pair(&self) -> Pair<'a> {
+        Pair { server: self.server, tables: self.tables }
+    }
+
+    /// The parts that are to be copied, and those of the candidate.
+    pub(super) fn parts(&self) -> Both<&Parts> {
+        Both { old: &self.source, new: &self.tables.new.parts }
+    }
+}
+
+pub(super) const VIEW_CHANGED: &str = "a view or its source changed during the backfill";
+
+fn check_views(record: &Rebuild, snapshot: &TableSnapshot) -> Step<()> {
+    let Some(Backfilling { routes, design: recorded, source_uuids, .. }) = record.variant.backfill() else {
+        return Ok(());
+    };
+    let was_recreated =
+        |it: &Route| !source_uuids.is_empty() && snapshot.was_recreated(&it.source, source_uuids);
+    let is_same = design(routes, snapshot) == *recorded && !routes.iter().any(was_recreated);
+    if is_same { Ok(()) } else { Err(changed(Rule::Y12, VIEW_CHANGED)) }
+}
+
+/// Fails the rebuild, because what it has copied so far belongs to other tables.
+pub(super) fn changed(rule: Rule, what: &str) -> Stop {
+    let message = format!("{what}; the target is as it was, so start again with a new candidate");
+    Stop::Fail(rule.blocks(ErrorCode::IdentityDrift, message))
+}
+
+/// Gives each copier the lowest block that an insert has not committed yet, in each partition of its sources.
+pub(super) async fn uncommitted(run: &Run<'_, impl RebuildPort>, copiers: &[Copier<'_>]) -> Step<Vec<Ends>> {
+    let mut paths = Vec::new();
+    let mut owners = Vec::new();
+    for (at, Copier { server, tables, .. }) in copiers.iter().enumerate() {
+        for source in Source::all(&run.record.variant, server, tables.old) {
+            // A table that is not replicated numbers a block as it commits it.
+            let Some(path) = &source.table.keeper_path else { continue };
+            paths.push((server.uuid.clone(), path.clone()));
+            owners.push((at, source));
+        }
+    }
+    let mut all = vec![Ends::new(); copiers.len()];
+    for ((at, source), found) in owners.into_iter().zip(run.port.uncommitted(&paths).await?) {
+        all[at].extend(source.keyed(&found));
+    }
+    Ok(all)
+}
+
+/// Says for each copier where the sources of the views end, once it has fetched every committed row.
+pub(super) async fn ends_of_views(
+    run: &Run<'_, impl RebuildPort>,
+    copiers: &[Copier<'_>],
+) -> Step<Vec<Ends>> {
+    sync_all(run.port, &run.record, &Vec::from_iter(copiers.iter().map(Copier::pair))).await?;
+    let snapshot = run.snapshot().await;
+    let of_views = |copier: &Copier<'_>| {
+        committed(&copier.source, &Ends::new())
+            .into_iter()
+            .filter(|(key, _)| !prefix_of(key).is_empty())
+            .collect()
+    };
+    Ok(Copier::all(&run.record, &snapshot)?.iter().map(of_views).collect())
+}

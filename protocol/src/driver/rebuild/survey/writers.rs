@@ -1,0 +1,72 @@
+//! Y-9: what the pause and the new columns would do to everyone who writes to the target.
+
+use super::scene::Scene;
+use crate::admission::activity::Inlets;
+use crate::driver::rebuild::pair::Pair;
+use crate::driver::rebuild::port::RebuildPort;
+use crate::driver::rebuild::query_log;
+use crate::driver::rebuild::request::Request;
+use crate::rebuild::mapping::Mapping;
+use crate::rebuild::writers::{Effect, Inflow, Profile, Writer, fires_view, unaccepted};
+use crate::sql::parse::TableName;
+use crate::types::finding::Finding;
+use std::collections::BTreeSet;
+
+pub(super) struct Writers<'a> {
+    pub(super) inflow: Inflow<'a>,
+    /// The recent inserts, unless a server logs no queries.
+    pub(super) logged: Option<Vec<Writer>>,
+    on_clients: BTreeSet<Effect>,
+    /// The effects on Kafka, Distributed and Buffer tables, and on views.
+    on_tables: BTreeSet<Effect>,
+}
+
+impl<'a> Writers<'a> {
+    /// `mapping` is `None` if the candidate is refused anyway.
+    pub(super) async fn read(
+        port: &impl RebuildPort,
+        scene: &Scene,
+        inflow: Inflow<'a>,
+        profiles: &[Profile],
+        mapping: Option<&Mapping>,
+    ) -> Result<Self, Finding> {
+        query_log::flush(port).await?;
+        let logged = port.writers(&Vec::from_iter(scene.inlets.tables().cloned())).await?;
+        let mut on_tables = inflow.on_consumers(profiles);
+        if let Some(mapping) = mapping {
+            on_tables.extend(inflow.on_forwarders(logged.as_deref().unwrap_or_default(), mapping));
+        }
+        Ok(Self { on_clients: inflow.on_clients(logged.as_deref(), mapping), on_tables, inflow, logged })
+    }
+
+    /// The writers with a risk come first.
+    pub(super) fn texts(&self) -> Vec<String> {
+        (&self.on_clients | &self.on_tables).into_iter().rev().map(|it| it.text).collect()
+    }
+
+    /// The time zones of the inserts that fire this view.
+    pub(super) fn zones_of(&self, view: &TableName, inlets: &Inlets) -> BTreeSet<String> {
+        let fires_it = |writer: &&Writer| {
+            inlets
+                .entered_by(&writer.query)
+                .is_some_and(|into| inlets.reached_from(into, |_| false).contains(view))
+        };
+        self.logged.iter().flatten().filter(fires_it).map(|writer| writer.zone.clone()).collect()
+    }
+
+    /// It fails if the copy must not run, and gives what only stands against a pause.
+    pub(super) fn check(
+        &self,
+        request: &Request,
+        scene: &Scene,
+        pairs: &[Pair<'_>],
+    ) -> Result<Option<Finding>, Finding> {
+        let of_tables = self.inflow.unpausable().or(unaccepted(&self.on_tables, &request.accepted));
+        let unpausable = of_tables.or(pairs.iter().find_map(Pair::detached_parts));
+        // With a manual cutover, a view can be detached or changed just before the switch.
+        let against = fires_view(&pairs[0].tables.new.name, &scene.activity)
+            .or(unaccepted(&self.on_clients, &request.accepted))
+            .or(unpausable.clone().filter(|_| !request.manual));
+        against.map_or(Ok(unpausable), Err)
+    }
+}

@@ -1,0 +1,168 @@
+//! Y-2, Y-3: the parts of a table, as `system.parts` and `system.mutations` show them to a rebuild.
+#![allow(missing_docs)]
+
+use crate::types::canonical::{Canonical, Digest};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+/// A block number for each partition.
+pub type Ends = BTreeMap<String, u64>;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub struct Parts {
+    /// The active parts that have rows, ordered by partition and block.
+    pub list: Vec<Part>,
+    /// Each partition's highest block number plus one. Empty parts count.
+    pub ends: Ends,
+    /// The highest mutation or patch version in each partition that has one.
+    pub mutations: BTreeMap<String, u64>,
+    /// A mutation has not finished.
+    pub mutating: bool,
+    /// This number rises with each mutation or patch that no rebuild has sent.
+    pub foreign_mutation: u64,
+    /// A lightweight UPDATE may have changed rows, but none of their files.
+    pub has_patches: bool,
+}
+
+/// It is read from a list of its fields, in this order.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize)]
+pub struct Part {
+    pub partition: String,
+    pub min_block: u64,
+    pub max_block: u64,
+    pub rows: u64,
+    /// Uncompressed.
+    pub bytes: u64,
+    /// Of its files.
+    pub checksum: u64,
+    /// When the TTL of its last row ends, or 0.
+    pub expires_seconds: u64,
+    /// A lightweight DELETE hides some of its rows.
+    pub is_masked: bool,
+    pub is_merged: bool,
+    /// When an insert, a merge or a mutation wrote it.
+    pub written_seconds: u64,
+}
+
+/// While a part keeps these numbers, each of its rows keeps its offset.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct RowsId {
+    pub(crate) min_block: u64,
+    pub(crate) max_block: u64,
+    pub(crate) rows: u64,
+}
+
+impl Part {
+    /// How its name begins. A mutation keeps that.
+    pub fn blocks(&self) -> String {
+        format!("{}_{}_{}", self.partition, self.min_block, self.max_block)
+    }
+
+    pub(crate) fn rows_id(&self) -> RowsId {
+        RowsId { min_block: self.min_block, max_block: self.max_block, rows: self.rows }
+    }
+
+    /// Whether it has blocks both below this one and from it on.
+    pub(crate) fn spans(&self, block: u64) -> bool {
+        self.min_block < block && block <= self.max_block
+    }
+}
+
+/// The parts of one partition, added up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Partition {
+    pub(crate) min_block: u64,
+    /// One more than the highest block number.
+    pub(crate) end: u64,
+    /// How many block numbers the parts cover.
+    blocks: u64,
+    pub(crate) rows: u64,
+    pub(crate) bytes: u64,
+}
+
+impl Parts {
+    /// Takes in a row of `system.parts`.
+    pub fn add(&mut self, part: Part, data_version: u64) {
+        let raise = |all: &mut Ends, id: &str, block: u64| {
+            let highest = all.entry(id.to_owned()).or_default();
+            *highest = block.max(*highest);
+        };
+        // A lightweight update is a part in the partition `patch-<hash>-<id>`.
+        if let Some((_, id)) = part.partition.strip_prefix("patch-").and_then(|rest| rest.split_once('-')) {
+            self.has_patches = true;
+            self.foreign_mutation = self.foreign_mutation.max(data_version + 1);
+            return raise(&mut self.mutations, id, data_version);
+        }
+        if data_version != part.min_block {
+            raise(&mut self.mutations, &part.partition, data_version);
+        }
+        raise(&mut self.ends, &part.partition, part.max_block + 1);
+        // An empty part goes away at any time.
+        if part.rows > 0 {
+            let at = self
+                .list
+                .partition_point(|it| (&it.partition, it.min_block) < (&part.partition, part.min_block));
+            self.list.insert(at, part);
+        }
+    }
+
+    pub(crate) fn of(&self, id: &str) -> &[Part] {
+        self.within(id, &(0..u64::MAX))
+    }
+
+    /// The parts of a partition that have any of these blocks.
+    pub(crate) fn within(&self, id: &str, blocks: &Range<u64>) -> &[Part] {
+        let first =
+            self.list.partition_point(|it| (it.partition.as_str(), it.max_block) < (id, blocks.start));
+        let end = self.list.partition_point(|it| (it.partition.as_str(), it.min_block) < (id, blocks.end));
+        self.list.get(first..end).unwrap_or_default()
+    }
+
+    pub(crate) fn has_part_across(&self, id: &str, block: u64) -> bool {
+        self.of(id).iter().any(|part| part.spans(block))
+    }
+
+    /// Of the parts that begin below this block.
+    pub(crate) fn rows_below(&self, id: &str, end: u64) -> u64 {
+        self.within(id, &(0..end)).iter().map(|part| part.rows).sum()
+    }
+
+    /// How many block numbers below this one are covered by a part.
+    pub(crate) fn blocks_below(&self, id: &str, end: u64) -> u64 {
+        self.within(id, &(0..end)).iter().map(|part| end.min(part.max_block + 1) - part.min_block).sum()
+    }
+
+    pub(crate) fn rows(&self) -> u64 {
+        self.list.iter().map(|part| part.rows).sum()
+    }
+
+    pub(crate) fn partitions(&self) -> BTreeMap<&str, Partition> {
+        let mut all = BTreeMap::new();
+        for part in &self.list {
+            let empty = Partition { min_block: part.min_block, end: 0, blocks: 0, rows: 0, bytes: 0 };
+            let sum = all.entry(part.partition.as_str()).or_insert(empty);
+            (sum.min_block, sum.end) = (sum.min_block.min(part.min_block), sum.end.max(part.max_block + 1));
+            (sum.rows, sum.bytes) = (sum.rows + part.rows, sum.bytes + part.bytes);
+            sum.blocks += (part.max_block + 1).saturating_sub(part.min_block);
+        }
+        all
+    }
+
+    /// For each partition, how many block numbers lie between its parts. A merge lowers that, and a dropped part raises it.
+    pub(crate) fn gaps(&self) -> Vec<u64> {
+        self.partitions().values().map(|it| it.end.saturating_sub(it.min_block + it.blocks)).collect()
+    }
+
+    /// Changes with every insert, mutation and dropped partition, and with no merge. `counted`: merges keep the row count.
+    pub(crate) fn version(&self, counted: bool) -> Digest {
+        let add = |all: Canonical, (id, it): (&str, Partition)| {
+            let mutation = self.mutations.get(id).copied().unwrap_or(0);
+            // Either shows a dropped first part. A merge with an empty part can lower the first block, and one after a DELETE the rows.
+            let extent = if counted && mutation == 0 { it.rows } else { it.min_block };
+            all.text(id).number(extent).number(it.end).number(mutation)
+        };
+        self.partitions().into_iter().fold(Canonical::new("rebuild-parts/v1"), add).digest()
+    }
+}

@@ -1,0 +1,88 @@
+//! Y-2, Y-12: the tables whose rows a rebuild copies. That is the target, and in a backfill the source of each view.
+//!
+//! The record keeps the progress of all of them in one map. Its key is a partition's id, and for a view's source that id after the
+//! number of the view, as in `0/202601`.
+
+use super::backfill::query;
+use crate::observation::parts::{Ends, Part, Parts};
+use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
+use crate::record::rebuild::{Backfilling, Route, Variant};
+use crate::types::canonical::{Canonical, Digest};
+use crate::types::identity::Names;
+use std::collections::BTreeSet;
+
+/// One table that the copy reads on one server.
+#[derive(Debug)]
+pub(crate) struct Source<'a> {
+    pub(crate) table: &'a Table,
+    /// How the keys of its partitions begin.
+    prefix: String,
+    /// A backfill copies only these partitions of the target.
+    only: Option<&'a BTreeSet<String>>,
+}
+
+impl<'a> Source<'a> {
+    pub(crate) fn all<R>(
+        variant: &'a Variant<Backfilling, R>,
+        server: &'a Server,
+        target: &'a Table,
+    ) -> Vec<Self> {
+        let own = Self { table: target, prefix: String::new(), only: variant.backfill().map(|it| &it.kept) };
+        let of_view = |(at, route): (usize, &Route)| {
+            Some(Self { table: server.named(&route.source)?, prefix: prefix(at), only: None })
+        };
+        [own].into_iter().chain(variant.routes().iter().enumerate().filter_map(of_view)).collect()
+    }
+
+    /// Gives these block numbers of the table under the keys of their partitions.
+    pub(crate) fn keyed(&self, blocks: &Ends) -> Ends {
+        blocks.iter().map(|(id, block)| (format!("{}{id}", self.prefix), *block)).collect()
+    }
+
+    /// All parts that are to be copied from these sources, under the keys of their partitions.
+    pub(crate) fn parts(sources: &[Self]) -> Parts {
+        let mut all = Parts::default();
+        for source @ Self { table, prefix, only } in sources {
+            let is_copied = |id: &String| only.is_none_or(|kept| kept.contains(id));
+            let keyed =
+                |part: &Part| Part { partition: format!("{prefix}{}", part.partition), ..part.clone() };
+            all.list.extend(table.parts.list.iter().filter(|it| is_copied(&it.partition)).map(keyed));
+            all.ends.extend(source.keyed(&table.parts.ends).into_iter().filter(|(id, _)| is_copied(id)));
+            all.mutations.extend(source.keyed(&table.parts.mutations));
+            all.mutating |= table.parts.mutating;
+            all.has_patches |= table.may_have_patches();
+        }
+        all.list.sort_by(|one, other| one.partition.cmp(&other.partition));
+        all
+    }
+}
+
+pub(crate) fn prefix(view: usize) -> String {
+    format!("{view}/")
+}
+
+/// It is empty for a partition of the target itself.
+pub(crate) fn prefix_of(key: &str) -> &str {
+    &key[..key.find('/').map_or(0, |at| at + 1)]
+}
+
+/// Asks for both tables, and for these views and their sources.
+pub(crate) fn request(names: &Names, routes: &[Route]) -> SnapshotRequest {
+    SnapshotRequest {
+        others: routes.iter().map(|it| it.view.clone()).collect(),
+        sources: routes.iter().map(|it| it.source.clone()).collect(),
+        ..SnapshotRequest::of(names)
+    }
+}
+
+/// The digest of the views' queries, and of their sources' definitions and replica groups.
+pub(crate) fn design(routes: &[Route], snapshot: &TableSnapshot) -> Digest {
+    let of = |route: &Route, server: &Server| {
+        let source = server.named(&route.source)?;
+        let query = query::text_of(&server.named(&route.view)?.create_query)?;
+        Some(format!("{} {} {query}", source.definition(), server.group_of(source)))
+    };
+    let each =
+        routes.iter().flat_map(|route| BTreeSet::from_iter(snapshot.servers.iter().map(|it| of(route, it))));
+    each.fold(Canonical::new("backfill/v1"), |all, it| all.text(&it.unwrap_or_default())).digest()
+}
