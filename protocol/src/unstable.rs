@@ -27,7 +27,7 @@ pub use crate::verdict::follow::{Followed, MEMBERSHIP_KEY, is_behind};
 pub mod rebuild {
     pub use crate::driver::rebuild::port::{
         Background, Change, Deletion, Description, Effort, Keys, Logged, Order, QUERY_PREFIX, Question,
-        RebuildPort, Statement, Tally, Writes,
+        RebuildPort, Reply, Statement, Tally, Writes,
     };
     pub use crate::driver::rebuild::{Memory, Readiness, Report, Request, View, Wish, pass, plan, turn_key};
     pub use crate::observation::parts::{Ends, Part, Parts};
@@ -35,7 +35,7 @@ pub mod rebuild {
     pub use crate::rebuild::Risk;
     pub use crate::rebuild::backfill::Feed;
     pub use crate::rebuild::backfill::history::{History, Loss, Total};
-    pub use crate::rebuild::backfill::losses::{Past, PastMutation};
+    pub use crate::rebuild::backfill::losses::Past;
     pub use crate::rebuild::chunk::{Chunk, Ranges, Slice};
     pub use crate::rebuild::identity::{Scan, Value};
     pub use crate::rebuild::mapping::{Inserted, Mapping, Source};

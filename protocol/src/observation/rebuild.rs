@@ -137,7 +137,7 @@ pub struct Table {
 }
 
 /// A row of `system.mutations`. Its command may have row values.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct Mutation {
     pub command: String,
     /// It applies below these blocks. A table that is not replicated has one for all partitions, under an empty id.

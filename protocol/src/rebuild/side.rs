@@ -16,7 +16,7 @@ pub struct Structure {
     pub partition_key: String,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, serde::Deserialize)]
 pub struct Column {
     pub name: String,
     pub data_type: String,

@@ -22,7 +22,7 @@ const FEEDERS_MAX: usize = 64;
 const KAFKA_TESTED_FROM: (u32, u32) = (25, 8);
 
 /// Recent inserts that are alike, from the query log.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, serde::Deserialize)]
 pub struct Writer {
     pub query: RunningQuery,
     /// Asynchronous, with `wait_for_async_insert = 0`.

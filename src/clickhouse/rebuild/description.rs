@@ -35,15 +35,10 @@ pub(super) fn of(
 
 fn structures(stack: &mut Stack) -> Result<BTreeMap<TableName, Structure>, ReadFailure> {
     let mut all: BTreeMap<TableName, Structure> = BTreeMap::new();
-    let mut columns: Vec<(String, String, u64, String, String, String, String)> = stack.rows()?;
-    columns.sort();
-    for (database, table, _, name, data_type, kind, default) in columns {
-        all.entry(TableName { database, table }).or_default().columns.push(Column {
-            name,
-            data_type,
-            kind,
-            default,
-        });
+    let mut columns: Vec<(String, String, u64, Column)> = stack.rows()?;
+    columns.sort_by_key(|(_, _, position, _)| *position);
+    for (database, table, _, column) in columns {
+        all.entry(TableName { database, table }).or_default().columns.push(column);
     }
     for (database, table, sorting_key, partition_key) in stack.rows()? {
         let own = all.entry(TableName { database, table }).or_default();

@@ -27,13 +27,13 @@ use publication_protocol::identity::{Names, Random, ServerUuid};
 use publication_protocol::ports::{Catalog, ControlTable, Ddl, Environment, ReadFailure, Silence};
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
-    Background, Both, Change, Column, Description, Effort, Logged, Method, Mutation, Order, Past,
-    PastMutation, QUERY_PREFIX, Question, RebuildPort, Statement, Table, Tally, View, Writer, Writes,
+    Background, Both, Change, Column, Description, Effort, Ends, Logged, Method, Mutation, Order, Past,
+    QUERY_PREFIX, Question, RebuildPort, Statement, Table, Tally, View, Writer, Writes,
 };
 use publication_protocol::unstable::server_error::*;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -57,8 +57,6 @@ pub(crate) struct Servers<'a> {
     pub(crate) shows_the_pause: &'a (dyn Fn() -> bool + Sync),
     pub(crate) is_interrupted: &'a (dyn Fn() -> bool + Sync),
 }
-
-type WriterRow = (String, String, String, String, u8, u8, u8, u8, String);
 
 #[derive(Row, Deserialize)]
 struct TallyRow {
@@ -136,22 +134,13 @@ impl Servers<'_> {
         let mut all = pinned::reading(effort);
         all.push(("query_id", format!("{QUERY_PREFIX}{:032x}", rand::random::<u128>())));
         // A scan groups twice.
-        all.push((
-            "max_bytes_before_external_group_by",
-            (self.memory_bytes >> (2 + effort.halvings.min(4))).to_string(),
-        ));
+        let bytes = self.memory_bytes >> (2 + effort.halvings.min(4));
+        all.push(("max_bytes_before_external_group_by", bytes.to_string()));
         all.extend(more.iter().map(|(name, value)| (*name, (*value).to_owned())));
         let limits = QueryLimits { time: LONG, memory_bytes: self.memory_bytes };
-        let rows = self
-            .user
-            .as_ref()
-            .ok_or(ReadFailure::Credentials)?
-            .read_long(endpoint, query, limits, all)
-            .await?;
-        Ok(rows
-            .into_iter()
-            .map(|TallyRow { partition, rows, hash }| Tally { partition, rows, hash })
-            .collect())
+        let user = self.user.as_ref().ok_or(ReadFailure::Credentials)?;
+        let rows = user.read_long(endpoint, query, limits, all).await?.into_iter();
+        Ok(rows.map(|TallyRow { partition, rows, hash }| Tally { partition, rows, hash }).collect())
     }
 
     async fn describe_at(
@@ -261,14 +250,9 @@ impl RebuildPort for Servers<'_> {
         let endpoint = self.connection.endpoint_of(server).await.ok_or(QueryError::NoAnswer)?;
         let user = self.user.as_ref().ok_or(query_error(ReadFailure::Credentials))?;
         let limits = QueryLimits { time: LONG, memory_bytes: self.memory_bytes };
-        let rows = user
-            .read_long(endpoint, &sql::output(query), limits, pinned::describing())
-            .await
-            .map_err(query_error)?;
-        Ok(rows
-            .into_iter()
-            .map(|OutputRow { name, data_type }| Column { name, data_type, ..Column::default() })
-            .collect())
+        let rows = user.read_long(endpoint, &sql::output(query), limits, pinned::describing()).await;
+        let column = |OutputRow { name, data_type }| Column { name, data_type, ..Column::default() };
+        Ok(rows.map_err(query_error)?.into_iter().map(column).collect())
     }
 
     async fn describe(&self, names: &Names, others: &[TableName]) -> Result<Description, Finding> {
@@ -324,12 +308,7 @@ impl RebuildPort for Servers<'_> {
         server: &ServerUuid,
         table: &TableName,
     ) -> Result<Vec<Mutation>, Finding> {
-        let (_, rows) = self.rows(self.endpoint(server).await?, sql::finished_mutations(table)).await?;
-        let mutation = |(command, ids, blocks): (String, Vec<String>, Vec<u64>)| Mutation {
-            command,
-            blocks: ids.into_iter().zip(blocks).collect(),
-        };
-        Ok(rows.into_iter().map(mutation).collect())
+        Ok(self.rows(self.endpoint(server).await?, sql::finished_mutations(table)).await?.1)
     }
 
     async fn past(
@@ -361,17 +340,8 @@ impl RebuildPort for Servers<'_> {
         if recent.iter().any(|rows| rows.as_ref().is_none_or(Vec::is_empty)) {
             return Ok(None);
         }
-        let writer =
-            |(user, database, head, function, unwaited, ignores, queues, strict, zone): WriterRow| Writer {
-                query: RunningQuery { id: String::new(), user, database, head, function },
-                unwaited: unwaited != 0,
-                ignores_view_errors: ignores != 0,
-                queues_all_shards: queues != 0,
-                refuses_unknown_fields: strict != 0,
-                zone,
-            };
         let each: Option<Vec<_>> = self.logged(|| sql::writers(tables)).await?.into_iter().collect();
-        Ok(each.map(|all| all.into_iter().flatten().map(writer).collect()))
+        Ok(each.map(|all| all.into_iter().flatten().collect()))
     }
 
     async fn has_backlog(&self) -> Result<bool, Finding> {
@@ -393,19 +363,13 @@ impl RebuildPort for Servers<'_> {
 
     async fn refused_inserts(&self, since_seconds: u64) -> Result<Vec<(RunningQuery, u64)>, Finding> {
         let each = self.logged(|| sql::refused_inserts(since_seconds)).await?;
-        let counted = |(user, database, head, function, count)| {
-            (RunningQuery { id: String::new(), user, database, head, function }, count)
-        };
-        Ok(each.into_iter().flatten().flatten().map(counted).collect())
+        Ok(each.into_iter().flatten().flatten().collect())
     }
 
-    async fn uncommitted(
-        &self,
-        paths: &[(ServerUuid, String)],
-    ) -> Result<Vec<BTreeMap<String, u64>>, Finding> {
+    async fn uncommitted(&self, paths: &[(ServerUuid, String)]) -> Result<Vec<Ends>, Finding> {
         try_join_all(paths.iter().map(|(server, path)| async move {
             let endpoint = self.endpoint(server).await?;
-            let mut lowest = BTreeMap::new();
+            let mut lowest = Ends::new();
             for (path, node) in self.rows::<(String, String)>(endpoint, sql::uncommitted(path)).await?.1 {
                 // A node that is not understood holds back its whole partition.
                 let block = node.strip_prefix("block-").and_then(|number| number.parse().ok()).unwrap_or(0);
@@ -470,12 +434,7 @@ impl RebuildPort for Servers<'_> {
 
 fn past_of(stack: &mut Stack) -> Result<Past, ReadFailure> {
     let (view_seconds,) = stack.rows()?.pop().unwrap_or_default();
-    let mutation = |(seconds, deletes, blocks): (u64, u8, Vec<u64>)| PastMutation {
-        seconds,
-        deletes: deletes != 0,
-        blocks,
-    };
-    let mutations = stack.rows()?.into_iter().map(mutation).collect();
+    let mutations = stack.rows()?;
     let (target_seconds, target_zxid) = stack.rows()?.pop().unwrap_or_default();
     let partitions = stack.rows::<(String, u64)>()?.into_iter().collect();
     Ok(Past { view_seconds, target_seconds, target_zxid, mutations, partitions })

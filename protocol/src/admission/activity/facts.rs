@@ -58,7 +58,7 @@ impl MemberActivity {
 }
 
 /// A row of `system.processes`.
-#[derive(Clone, PartialEq, Eq, Hash, Default)]
+#[derive(Clone, PartialEq, Eq, Hash, Default, serde::Deserialize)]
 pub struct RunningQuery {
     /// `query_id`.
     pub id: String,

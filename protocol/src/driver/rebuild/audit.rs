@@ -9,7 +9,7 @@ use super::run::Run;
 use super::stop::Step;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::chunk::{Chunk, left};
-use crate::record::rebuild::{Ending, Group};
+use crate::record::rebuild::{Ending, Group, Rebuild};
 use crate::types::server_error::AUTHENTICATION_FAILED;
 use crate::types::server_error::QueryError::Code;
 use std::collections::BTreeMap;
@@ -17,32 +17,22 @@ use std::collections::BTreeMap;
 /// Gives the record its ending.
 pub(super) async fn audit(run: &mut Run<'_, impl RebuildPort>, before: &TableSnapshot) -> Step<()> {
     let record = &run.record;
-    let old = |snapshot: &TableSnapshot| -> Vec<(Server, Table)> {
-        let own =
-            |server: &Server| server.tables.iter().find(|it| record.uuids.old.contains(&it.uuid)).cloned();
-        snapshot.servers.iter().filter_map(|server| Some((server.clone(), own(server)?))).collect()
-    };
-    let tables = old(before);
-    sync(run.port, tables.iter().map(|(server, table)| (server, table)).collect()).await?;
-    let parts_of: Vec<String> = tables.iter().map(|(_, table)| table.name.table.clone()).collect();
+    let tables = old_tables(record, before);
+    let parts_of = Vec::from_iter(tables.iter().map(|(_, table)| table.name.table.clone()));
+    sync(run.port, tables).await?;
     let old_table = parts_of.first().cloned().unwrap_or_else(|| "the old table, which is gone,".to_owned());
-    let snapshot = run
-        .port
-        .snapshot(&SnapshotRequest { parts_of, ..SnapshotRequest::of(&record.names) })
-        .await
-        .whole()?;
+    let ask = SnapshotRequest { parts_of, ..SnapshotRequest::of(&record.names) };
+    let snapshot = run.port.snapshot(&ask).await.whole()?;
     query_log::flush(run.port).await?;
     let has_lost_a_part = HiddenChanges::read(run.port, record).await?.fail_the_audit(record);
-    let tables = old(&snapshot);
+    let tables = old_tables(record, &snapshot);
     let was_altered = tables.iter().any(|(_, table)| !record.designs.contains(&table.design()));
-    let has_lost_a_part =
-        has_lost_a_part || tables.iter().any(|(_, table)| table.detached_partition.is_some());
-    let mut late_rows = (has_lost_a_part || was_altered).then_some(0);
+    let has_detached_parts = tables.iter().any(|(_, table)| table.detached_partition.is_some());
+    let mut late_rows = (has_lost_a_part || was_altered || has_detached_parts).then_some(0);
     let mut late_blocks = BTreeMap::new();
     for group in &record.groups {
-        let own = Vec::from_iter(
-            tables.iter().filter(|(server, table)| server.group_of(table) == group.tables.old),
-        );
+        let mut own = tables.clone();
+        own.retain(|(server, table)| server.group_of(table) == group.tables.old);
         if is_as_sealed(run, group, &own).await? {
             continue;
         }
@@ -62,14 +52,20 @@ pub(super) async fn audit(run: &mut Run<'_, impl RebuildPort>, before: &TableSna
     Ok(())
 }
 
+/// Finds the old table by its UUID, because the switch has renamed it.
+fn old_tables<'a>(record: &Rebuild, snapshot: &'a TableSnapshot) -> Vec<(&'a Server, &'a Table)> {
+    let own = |server: &'a Server| server.tables.iter().find(|it| record.uuids.old.contains(&it.uuid));
+    snapshot.servers.iter().filter_map(|server| Some((server, own(server)?))).collect()
+}
+
 async fn is_as_sealed(
     run: &Run<'_, impl RebuildPort>,
     group: &Group,
-    replicas: &[&(Server, Table)],
+    replicas: &[(&Server, &Table)],
 ) -> Step<bool> {
-    let (counted, mut tables) = (run.record.counted, replicas.iter().map(|it| &it.1));
+    let (counted, mut parts) = (run.record.counted, replicas.iter().map(|(_, table)| &table.parts));
     let Some(seal) = group.sealed.as_ref().filter(|_| !replicas.is_empty()) else { return Ok(false) };
-    if tables.clone().any(|table| table.parts.mutating || table.parts.version(counted) != seal.versions.old) {
+    if parts.clone().any(|it| it.mutating || it.version(counted) != seal.versions.old) {
         return Ok(false);
     }
     // Either a merge has removed rows, or a part between two others was dropped.
@@ -78,14 +74,12 @@ async fn is_as_sealed(
     };
     if !counted {
         // A replica that is behind with its merges has more gaps.
-        return Ok(
-            tables.any(|table| table.parts.gaps().iter().zip(&seal.gaps).all(|(now, sealed)| now <= sealed))
-        );
+        return Ok(parts.any(|it| it.gaps().iter().zip(&seal.gaps).all(|(now, sealed)| now <= sealed)));
     }
     match run.port.count(&server.uuid, &table.name).await {
+        Ok(rows) => Ok(rows == seal.rows.new),
         // A pass without the `rebuildUser` must end too. In doubt, the old table is kept.
         Err(Code(AUTHENTICATION_FAILED)) => Ok(false),
-        rows => Ok(rows.map_err(|error| refused("counting the old table's rows", &server.label, error))?
-            == seal.rows.new),
+        Err(error) => Err(refused("counting the old table's rows", &server.label, error).into()),
     }
 }

@@ -7,23 +7,19 @@ use super::run::Run;
 use super::stop::Step;
 use super::survey::Survey;
 use crate::admission::activity::Inlets;
-use crate::observation::rebuild::{SnapshotRequest, Table};
+use crate::driver::ports::Catalog;
+use crate::observation::rebuild::{Server, SnapshotRequest, Table};
 use crate::observation::unread::read_failures;
-use crate::types::finding::Finding;
-use crate::types::identity::Names;
+use crate::sql::parse::TableName;
 
 const POLL_MS_MAX: u64 = 200;
 
 /// The running writes that can add rows to the target.
-pub(super) async fn writes(
-    port: &impl RebuildPort,
-    names: &Names,
-    background: &Background,
-) -> Result<Writes, Finding> {
-    let mut all = port.background_writes(background).await?;
-    let activity = port.activity().await;
+pub(super) async fn writes(run: &Run<'_, impl RebuildPort>, background: &Background) -> Step<Writes> {
+    let mut all = run.port.background_writes(background).await?;
+    let activity = run.port.catalog().activity().await;
     read_failures(&activity.failures).map_or(Ok(()), Err)?;
-    let inlets = Inlets::of(SnapshotRequest::of(names).target, &activity.members);
+    let inlets = Inlets::of(SnapshotRequest::of(&run.record.names).target, &activity.members);
     for member in &activity.members {
         let inserts = member.queries.iter().filter(|query| inlets.entered_by(query).is_some());
         all.extend(inserts.map(|query| (member.server_uuid.clone(), query.id.clone())));
@@ -32,17 +28,13 @@ pub(super) async fn writes(
 }
 
 /// Returns when those that are running now have ended.
-pub(super) async fn drain(
-    port: &impl RebuildPort,
-    names: &Names,
-    background: &Background,
-) -> Result<(), Finding> {
-    let mut running = writes(port, names, background).await?;
+pub(super) async fn drain(run: &Run<'_, impl RebuildPort>, background: &Background) -> Step<()> {
+    let mut running = writes(run, background).await?;
     let mut poll_ms = POLL_MS;
     while !running.is_empty() {
-        port.sleep(poll_ms).await;
+        run.port.sleep(poll_ms).await;
         poll_ms = POLL_MS_MAX.min(poll_ms + POLL_MS);
-        running = &running & &writes(port, names, background).await?;
+        running = &running & &writes(run, background).await?;
     }
     Ok(())
 }
@@ -58,13 +50,10 @@ pub(super) async fn send_queued_inserts(run: &mut Run<'_, impl RebuildPort>, sur
         return Ok(());
     }
     run.save().await?;
-    let flushes = queues
-        .iter()
-        .map(|(server, name)| {
-            (server.uuid.clone(), run.journal.query_id(), Statement::Flush((*name).clone()))
-        })
-        .collect();
-    let outcomes = run.journal.send(flushes).await?;
+    let flush = |(server, name): &(&Server, &TableName)| {
+        run.journal.order(&server.uuid, Statement::Flush((*name).clone()))
+    };
+    let outcomes = run.journal.send(queues.iter().map(flush).collect()).await?;
     for ((server, name), outcome) in queues.iter().zip(outcomes) {
         done(&format!("SYSTEM FLUSH DISTRIBUTED {}", name.table), &server.label, outcome)?;
     }

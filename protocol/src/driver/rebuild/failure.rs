@@ -1,11 +1,6 @@
 //! What a server's error means for a rebuild.
 
-use super::port::{Effort, Question, RebuildPort};
 use crate::authority::local::LocalOutcome;
-use crate::observation::rebuild::Server;
-use crate::rebuild::chunk::Chunk;
-use crate::rebuild::mapping::{Inserted, Source, invalid_expression};
-use crate::rebuild::method::Method;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
@@ -16,6 +11,13 @@ use crate::types::server_error::*;
 const MOVED: &[u32] = &[UNKNOWN_TABLE, UNKNOWN_DATABASE, TABLE_IS_DROPPED, TABLE_UUID_MISMATCH];
 
 pub(super) const SEE_THE_LOG: &str = "The server's message is in system.query_log, under a query_id that begins with chpub1-rebuild-. The rebuild continues when the cause is fixed.";
+
+/// A statement has failed after this time.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Failure {
+    pub(super) error: QueryError,
+    pub(super) elapsed_ms: u64,
+}
 
 pub(super) fn result_of(outcome: LocalOutcome) -> Result<(), QueryError> {
     match outcome {
@@ -53,58 +55,4 @@ pub(super) fn retried(what: &str, server: &str, error: QueryError) -> Finding {
         ),
         _ => Rule::Y2.waits(ErrorCode::EndpointUnavailable, format!("{said}; retrying")),
     }
-}
-
-/// Why these rows do not fit the candidate. The server's message may quote a value, so the column is found by trying each.
-pub(super) async fn misfit(
-    port: &impl RebuildPort,
-    method: &Method,
-    server: &Server,
-    chunk: &Chunk,
-    error: QueryError,
-) -> Finding {
-    let inserted = &method.mapping.inserted;
-    let guarded = (MISFIT..).zip(inserted).find(|(own, _)| error == Code(*own)).map(|(_, column)| column);
-    for column in
-        inserted.iter().filter(|it| !it.is_unchanged() && guarded.is_none_or(|guarded| guarded == *it))
-    {
-        let question = Question::Values { expression: column.value(), chunk: chunk.clone() };
-        if let Err(error) = port.ask(method, &server.uuid, question, Effort::default()).await
-            && error.is_about_a_row()
-        {
-            return unconverted(column, server, error);
-        }
-    }
-    let message = format!(
-        "candidate: a row on {} does not fit its types, defaults or constraints: {error}; correct the definition",
-        server.label
-    );
-    guarded.map_or_else(
-        || Rule::Y1.blocks(ErrorCode::CandidateInvalid, message),
-        |it| unconverted(it, server, error),
-    )
-}
-
-fn unconverted(Inserted { column, source }: &Inserted, server: &Server, error: QueryError) -> Finding {
-    let (name, data_type, server) = (&column.name, &column.data_type, &server.label);
-    let why = match error {
-        Code(MISFIT..) => format!("has a value on {server} that {data_type} would change"),
-        Code(CANNOT_INSERT_NULL_IN_ORDINARY_COLUMN) => {
-            format!("has a NULL on {server}, which {data_type} cannot store")
-        }
-        _ => format!("cannot be converted to {data_type} on {server}: {error}"),
-    };
-    if matches!(source, Source::Expression(_)) {
-        return invalid_expression(name, &format!("its result {why}"));
-    }
-    if matches!(source, Source::Output { .. }) {
-        let message = format!(
-            "backfill: for an old row, the view's query fails or its column {name} {why}; correct the query"
-        );
-        return Rule::Y12.blocks(ErrorCode::CandidateInvalid, message);
-    }
-    let message = format!(
-        "candidate: column {name} {why}; choose another type, or give its new value in spec.columns (--set {name}=…)"
-    );
-    Rule::Y1.blocks(ErrorCode::CandidateInvalid, message)
 }

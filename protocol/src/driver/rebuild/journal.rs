@@ -92,15 +92,17 @@ impl<'a, P: RebuildPort> Journal<'a, P> {
         self.written_ms.is_some_and(|at| self.port.now().boot_ms < at + DISPATCH_PERMIT_MS_MAX / 2)
     }
 
-    pub(super) fn query_id(&self) -> String {
-        format!("{QUERY_PREFIX}{}", FenceToken::draw(&self.port.random()))
+    /// The order can be sent only after the record has been written.
+    pub(super) fn order(&self, server: &ServerUuid, statement: Statement) -> Order {
+        let query_id = format!("{QUERY_PREFIX}{}", FenceToken::draw(&self.port.random()));
+        Order { server: server.clone(), query_id, statement, by_ms: 0 }
     }
 
     /// C-12: the statements may leave for as long as a permit lives.
-    pub(super) async fn send(&self, each: Vec<(ServerUuid, String, Statement)>) -> Step<Vec<LocalOutcome>> {
+    pub(super) async fn send(&self, orders: Vec<Order>) -> Step<Vec<LocalOutcome>> {
         let by_ms = self.written_ms.ok_or_else(cas::conflict)? + DISPATCH_PERMIT_MS_MAX;
-        let order = |(server, query_id, statement)| Order { server, query_id, statement, by_ms };
-        let outcomes = self.port.send(&Vec::from_iter(each.into_iter().map(order))).await;
+        let outcomes =
+            self.port.send(&Vec::from_iter(orders.into_iter().map(|it| Order { by_ms, ..it }))).await;
         if outcomes.contains(&LocalOutcome::OneShotViolation) { Err(Stop::Halt) } else { Ok(outcomes) }
     }
 

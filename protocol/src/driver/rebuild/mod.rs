@@ -8,7 +8,6 @@ mod audit;
 mod copier;
 mod copy;
 mod deadline;
-mod determinism;
 mod drain;
 mod failure;
 mod fate;
@@ -18,6 +17,7 @@ mod pair;
 mod pause;
 pub(crate) mod port;
 mod query_log;
+mod reader;
 mod rehearsal;
 mod request;
 mod restoring;
@@ -41,6 +41,7 @@ use crate::types::identity::target_key;
 use crate::types::rule::Rule;
 use copy::CopyState;
 use journal::Journal;
+use lift::Lifting;
 use pair::Pair;
 use port::{RebuildPort, Writes};
 use run::Run;
@@ -134,7 +135,7 @@ async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut M
         run.record.ending = Some(Ending::failed(why));
     }
     if run.record.stage.may_pause() || run.record.ending.is_some() {
-        lift::lift(&mut run, inserts_at_switch).await?;
+        Lifting { run: &mut run, inserts_at_switch }.finish().await?;
         if !run.record.pauses_ms.is_empty() {
             // A log that cannot be read must not keep the rebuild from ending.
             run.view.refused_inserts = query_log::refused_inserts(port, &run.record).await.ok();

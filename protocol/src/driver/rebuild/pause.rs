@@ -1,7 +1,7 @@
 //! Y-4 to Y-6: pauses the writers, copies the remainder, and lets the publication dispatch.
 
 use super::copier::{Copier, uncommitted};
-use super::copy::{CopyState, Round};
+use super::copy::{CopyState, RoundEnd};
 use super::deadline::{POLL_MS, within};
 use super::drain::drain;
 use super::fate::{Fate, read_fate};
@@ -15,7 +15,6 @@ use super::{query_log, settings};
 use crate::admission::rebuild::unchanged;
 use crate::observation::parts::Parts;
 use crate::observation::rebuild::SnapshotRequest;
-use crate::rebuild::method::Method;
 use crate::record::rebuild::{Rebuild, Seal, Variant, Watermark};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
@@ -75,107 +74,106 @@ async fn wait_until_shown(port: &impl RebuildPort) -> Step<()> {
         .ok_or_else(|| waits(Rule::Y4, "waiting until the status can be written"))?)
 }
 
-/// Returns when the publication has dispatched. `doing` names the present step, for when the time runs out.
-pub(super) async fn switch(
-    run: &mut Run<'_, impl RebuildPort>,
-    copy: &mut CopyState,
-    survey: &Survey,
-    doing: &mut &'static str,
-) -> Step<()> {
-    let (port, names) = (run.port, run.record.names.clone());
-    let mut levels = levels(&run.record);
-    let candidate = levels.pop().unwrap_or_default();
-    for level in levels {
-        *doing = "pausing the tables";
-        pause(run, survey, &level).await?;
-        let background = survey.background(|table| level.contains(table));
-        *doing = "waiting for running inserts";
-        drain(port, &names, &background).await?;
-    }
-    *doing = "copying and comparing the remainder";
-    let everywhere = Pair::all(&names, &survey.snapshot)?;
-    let copiers = Copier::all(&run.record, &survey.snapshot)?;
-    sync(port, copiers.iter().flat_map(|it| it.pair().sources(&run.record)).collect()).await?;
-    while !complete(run, copy, &survey.method, &everywhere, &copiers).await? {
-        port.sleep(POLL_MS).await;
-    }
-    *doing = "waiting for the replicas to show the same parts";
-    pause(run, survey, &candidate).await?;
-    // One replica may have done a merge that another has not.
-    while unchanged(&run.record, &port.snapshot(&SnapshotRequest::of(&names)).await).is_err() {
-        port.sleep(POLL_MS).await;
-        complete(run, copy, &survey.method, &everywhere, &copiers).await?;
-    }
-    *doing = "reading the query logs";
-    query_log::check_sources(port, &run.record).await?;
-    run.record.seal();
-    note_unswitched(run, port.now().wall_ms);
-    run.save().await?;
-    *doing = "waiting for the publication";
-    loop {
-        let asked_ms = port.now().wall_ms;
-        if read_fate(run).await?.0 != Fate::Unchanged {
-            return Ok(());
+/// The part of a pause that `maxPauseSeconds` limits.
+pub(super) struct Switch<'a, 'r, P> {
+    pub(super) run: &'a mut Run<'r, P>,
+    pub(super) copy: &'a mut CopyState,
+    pub(super) survey: &'a Survey,
+    /// It names the present step, for the message when the time runs out.
+    pub(super) doing: &'static str,
+}
+
+impl<P: RebuildPort> Switch<'_, '_, P> {
+    /// Pauses the tables, copies the remainder, seals the record, and returns when the publication has sent its EXCHANGE.
+    pub(super) async fn until_dispatched(&mut self) -> Step<()> {
+        let (port, survey) = (self.run.port, self.survey);
+        let mut levels = levels(&self.run.record);
+        let candidate = levels.pop().unwrap_or_default();
+        for level in levels {
+            self.doing = "pausing the tables";
+            self.pause(&level).await?;
+            self.doing = "waiting for running inserts";
+            drain(self.run, &survey.background(|table| level.contains(table))).await?;
         }
-        note_unswitched(run, asked_ms);
-        port.sleep(POLL_MS * 2).await;
+        self.doing = "copying and comparing the remainder";
+        let copiers = Copier::all(&self.run.record, &survey.snapshot)?;
+        sync(port, copiers.iter().flat_map(|it| it.pair().sources(&self.run.record)).collect()).await?;
+        while !self.complete(&copiers).await? {
+            port.sleep(POLL_MS).await;
+        }
+        self.doing = "waiting for the replicas to show the same parts";
+        self.pause(&candidate).await?;
+        // One replica may have done a merge that another has not.
+        let both = SnapshotRequest::of(&self.run.record.names);
+        while unchanged(&self.run.record, &port.snapshot(&both).await).is_err() {
+            port.sleep(POLL_MS).await;
+            self.complete(&copiers).await?;
+        }
+        self.doing = "reading the query logs";
+        query_log::check_sources(port, &self.run.record).await?;
+        self.run.record.seal();
+        self.note_unswitched(port.now().wall_ms);
+        self.run.save().await?;
+        self.doing = "waiting for the publication";
+        loop {
+            let asked_ms = port.now().wall_ms;
+            if read_fate(self.run).await?.0 != Fate::Unchanged {
+                return Ok(());
+            }
+            self.note_unswitched(asked_ms);
+            port.sleep(POLL_MS * 2).await;
+        }
     }
-}
 
-fn note_unswitched<P>(run: &mut Run<'_, P>, at_ms: u64) {
-    if let Variant::Rebalance(rebalance) = &mut run.record.variant {
-        rebalance.unswitched_ms = at_ms;
+    fn note_unswitched(&mut self, at_ms: u64) {
+        if let Variant::Rebalance(rebalance) = &mut self.run.record.variant {
+            rebalance.unswitched_ms = at_ms;
+        }
     }
-}
 
-/// Returns when the tables are paused on every replica.
-async fn pause(run: &mut Run<'_, impl RebuildPort>, survey: &Survey, level: &[TableName]) -> Step<()> {
-    if !run.journal.is_fresh() {
-        run.save().await?;
+    /// Returns when these tables are paused on every replica.
+    async fn pause(&mut self, level: &[TableName]) -> Step<()> {
+        if !self.run.journal.is_fresh() {
+            self.run.save().await?;
+        }
+        let (tables, mark) = (self.survey.snapshot.among(level), Mark::Pause);
+        // In a `Replicated` database the other replicas follow the log.
+        let mut is_pending = tables.iter().any(|(_, table)| table.in_replicated_database);
+        let paused = |(server, table)| Change { server, table, mark, value: Some(mark.value().to_owned()) };
+        settings::alter(self.run, tables.into_iter().map(paused).collect()).await?;
+        let ask = SnapshotRequest::without_parts(&self.run.record.names, level.to_vec());
+        while is_pending {
+            self.run.port.sleep(POLL_MS).await;
+            let snapshot = self.run.port.snapshot(&ask).await.whole()?;
+            is_pending = snapshot.among(level).iter().any(|(_, table)| !table.has(mark));
+        }
+        Ok(())
     }
-    let mark = Mark::Pause;
-    let paused = |(server, table)| Change { server, table, mark, value: Some(mark.value().to_owned()) };
-    settings::alter(run, survey.snapshot.among(level).into_iter().map(paused).collect()).await?;
-    // In a `Replicated` database the other replicas follow the log.
-    let ask = SnapshotRequest::without_parts(&run.record.names, level.to_vec());
-    let mut is_pending =
-        survey.snapshot.among(level).into_iter().any(|(_, table)| table.in_replicated_database);
-    while is_pending {
-        run.port.sleep(POLL_MS).await;
-        let snapshot = run.port.snapshot(&ask).await.whole()?;
-        is_pending = snapshot.among(level).into_iter().any(|(_, table)| !table.has(Mark::Pause));
-    }
-    Ok(())
-}
 
-/// Copies what is left. It is true if nothing more has arrived, and each group of the record then has its seal.
-async fn complete(
-    run: &mut Run<'_, impl RebuildPort>,
-    copy: &mut CopyState,
-    method: &Method,
-    everywhere: &[Pair<'_>],
-    copiers: &[Copier<'_>],
-) -> Step<bool> {
-    if copy.round(run, method).await? == Round::Behind
-        || uncommitted(run, copiers).await?.iter().any(|blocks| !blocks.is_empty())
-    {
-        return Ok(false);
+    /// Copies what is left. It is true if nothing more has arrived, and each group of the record then has its seal.
+    async fn complete(&mut self, copiers: &[Copier<'_>]) -> Step<bool> {
+        let Self { run, copy, survey, .. } = self;
+        if copy.round(run, &survey.method).await? == RoundEnd::Behind
+            || uncommitted(run, copiers).await?.iter().any(|blocks| !blocks.is_empty())
+        {
+            return Ok(false);
+        }
+        sync_all(run.port, &run.record, &Pair::all(&run.record.names, &survey.snapshot)?).await?;
+        let snapshot = run.snapshot().await;
+        let copiers = Copier::all(&run.record, &snapshot)?;
+        if !copy.is_complete(run, &survey.method, &copiers).await? {
+            return Ok(false);
+        }
+        copy.history.compare(run, &survey.method, &copiers, &mut copy.pace).await?;
+        for (group, copier) in run.record.groups.iter_mut().zip(&copiers) {
+            let parts = copier.tables.map(|table| &table.parts);
+            group.sealed = Some(Seal {
+                versions: parts.map(|it| it.version(run.record.counted)),
+                rows: parts.map(Parts::rows),
+                gaps: parts.old.gaps(),
+                target: run.record.variant.runs_views().then(|| Watermark::at_the_end(parts.old)),
+            });
+        }
+        Ok(true)
     }
-    sync_all(run.port, &run.record, everywhere).await?;
-    let snapshot = run.snapshot().await;
-    let copiers = Copier::all(&run.record, &snapshot)?;
-    if !copy.is_complete(run, method, &copiers).await? {
-        return Ok(false);
-    }
-    copy.compare_history(run, method, &copiers).await?;
-    for (group, copier) in run.record.groups.iter_mut().zip(&copiers) {
-        let parts = copier.tables.map(|table| &table.parts);
-        group.sealed = Some(Seal {
-            versions: parts.map(|it| it.version(run.record.counted)),
-            rows: parts.map(Parts::rows),
-            gaps: parts.old.gaps(),
-            target: run.record.variant.runs_views().then(|| Watermark::at_the_end(parts.old)),
-        });
-    }
-    Ok(true)
 }

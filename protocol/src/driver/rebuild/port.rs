@@ -1,7 +1,7 @@
 //! The port of a rebuild. Each method that takes a list works on its servers side by side, and answers in the same order.
 
 use super::view::View;
-use crate::admission::activity::{ActivityAnswer, RunningQuery};
+use crate::admission::activity::RunningQuery;
 use crate::authority::local::LocalOutcome;
 use crate::driver::ports::{Catalog, ControlTable, Environment};
 use crate::observation::parts::Ends;
@@ -23,6 +23,10 @@ use std::collections::{BTreeMap, BTreeSet};
 /// How the query ids of a rebuild's statements begin.
 pub const QUERY_PREFIX: &str = "chpub1-rebuild-";
 
+/// A call of the port that can fail.
+pub trait Reply<T, E = Finding>: Future<Output = Result<T, E>> + Send {}
+impl<T, E, F: Future<Output = Result<T, E>> + Send> Reply<T, E> for F {}
+
 /// The servers, and the process around the rebuild.
 pub trait RebuildPort: Environment + Sync {
     fn control(&self) -> &(impl ControlTable + Sync);
@@ -30,20 +34,9 @@ pub trait RebuildPort: Environment + Sync {
     fn snapshot(&self, ask: &SnapshotRequest) -> impl Future<Output = TableSnapshot> + Send {
         self.catalog().snapshot(ask)
     }
-    fn activity(&self) -> impl Future<Output = ActivityAnswer> + Send {
-        self.catalog().activity()
-    }
-    fn describe(
-        &self,
-        names: &Names,
-        others: &[TableName],
-    ) -> impl Future<Output = Result<Description, Finding>> + Send;
+    fn describe(&self, names: &Names, others: &[TableName]) -> impl Reply<Description>;
     /// Y-12: the columns of a query's result, as the `rebuildUser`.
-    fn output(
-        &self,
-        server: &ServerUuid,
-        query: &str,
-    ) -> impl Future<Output = Result<Vec<Column>, QueryError>> + Send;
+    fn output(&self, server: &ServerUuid, query: &str) -> impl Reply<Vec<Column>, QueryError>;
     /// Flushes the query log on every server, with the name of each.
     fn flush_logs(&self) -> impl Future<Output = Vec<(String, LocalOutcome)>> + Send;
     /// Y-3: the logged statements since this time that kill a mutation, or that mention the target or a source and move parts
@@ -53,42 +46,24 @@ pub trait RebuildPort: Environment + Sync {
         names: &Names,
         sources: &[TableName],
         since_seconds: u64,
-    ) -> impl Future<Output = Result<Vec<Logged>, Finding>> + Send;
-    /// Y-3.
-    fn finished_mutations(
-        &self,
-        server: &ServerUuid,
-        table: &TableName,
-    ) -> impl Future<Output = Result<Vec<Mutation>, Finding>> + Send;
+    ) -> impl Reply<Vec<Logged>>;
+    /// Y-3: the mutations of a table that have finished on this server.
+    fn finished_mutations(&self, server: &ServerUuid, table: &TableName) -> impl Reply<Vec<Mutation>>;
     /// Y-13: what one server still shows of the past of a view, of its source and of the target.
-    fn past(
-        &self,
-        server: &ServerUuid,
-        view: &TableName,
-        source: &Table,
-        target: &Table,
-    ) -> impl Future<Output = Result<Past, Finding>> + Send;
+    fn past(&self, server: &ServerUuid, view: &TableName, source: &Table, target: &Table)
+    -> impl Reply<Past>;
     /// Y-6: the tables that have the mark of a pause, in every database of every server.
-    fn paused_tables(&self) -> impl Future<Output = Result<BTreeSet<TableName>, Finding>> + Send;
+    fn paused_tables(&self) -> impl Reply<BTreeSet<TableName>>;
     /// Y-9: recent inserts that name one of the tables. None if a server logs no queries.
-    fn writers(
-        &self,
-        tables: &[TableName],
-    ) -> impl Future<Output = Result<Option<Vec<Writer>>, Finding>> + Send;
+    fn writers(&self, tables: &[TableName]) -> impl Reply<Option<Vec<Writer>>>;
     /// Y-4: whether the DDL queue has an unfinished entry.
-    fn has_backlog(&self) -> impl Future<Output = Result<bool, Finding>> + Send;
-    /// Y-4.
-    fn background_writes(&self, of: &Background) -> impl Future<Output = Result<Writes, Finding>> + Send;
+    fn has_backlog(&self) -> impl Reply<bool>;
+    /// Y-4: the writes of this kind that are running on any server.
+    fn background_writes(&self, of: &Background) -> impl Reply<Writes>;
     /// Y-9: the logged inserts since this time that a pause or a switch has refused, each kind with its number.
-    fn refused_inserts(
-        &self,
-        since_seconds: u64,
-    ) -> impl Future<Output = Result<Vec<(RunningQuery, u64)>, Finding>> + Send;
+    fn refused_inserts(&self, since_seconds: u64) -> impl Reply<Vec<(RunningQuery, u64)>>;
     /// Y-2: the lowest uncommitted block of each partition below these Keeper paths.
-    fn uncommitted(
-        &self,
-        paths: &[(ServerUuid, String)],
-    ) -> impl Future<Output = Result<Vec<BTreeMap<String, u64>>, Finding>> + Send;
+    fn uncommitted(&self, paths: &[(ServerUuid, String)]) -> impl Reply<Vec<Ends>>;
     /// Reads rows as the `rebuildUser`.
     fn ask(
         &self,
@@ -96,13 +71,9 @@ pub trait RebuildPort: Environment + Sync {
         server: &ServerUuid,
         question: Question,
         effort: Effort,
-    ) -> impl Future<Output = Result<Vec<Tally>, QueryError>> + Send;
+    ) -> impl Reply<Vec<Tally>, QueryError>;
     /// Y-8: the rows that a SELECT sees.
-    fn count(
-        &self,
-        server: &ServerUuid,
-        table: &TableName,
-    ) -> impl Future<Output = Result<u64, QueryError>> + Send;
+    fn count(&self, server: &ServerUuid, table: &TableName) -> impl Reply<u64, QueryError>;
     /// Sends each statement once.
     fn send(&self, orders: &[Order]) -> impl Future<Output = Vec<LocalOutcome>> + Send;
     fn sleep(&self, ms: u64) -> impl Future<Output = ()> + Send;

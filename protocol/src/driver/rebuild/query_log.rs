@@ -4,6 +4,7 @@ use super::failure::done;
 use super::port::{Logged, RebuildPort};
 use super::stop::waits;
 use crate::admission::activity::{Inlets, altered};
+use crate::driver::ports::Catalog;
 use crate::observation::rebuild::SnapshotRequest;
 use crate::rebuild::changes::Partitions;
 use crate::record::rebuild::{Rebuild, Variant};
@@ -24,7 +25,8 @@ pub(super) async fn refused_inserts(
     record: &Rebuild,
 ) -> Result<BTreeMap<String, u64>, Finding> {
     flush(port).await?;
-    let inlets = Inlets::of(SnapshotRequest::of(&record.names).target, &port.activity().await.members);
+    let inlets =
+        Inlets::of(SnapshotRequest::of(&record.names).target, &port.catalog().activity().await.members);
     let mut by_user = BTreeMap::new();
     for (query, count) in port.refused_inserts(record.started_seconds).await? {
         if inlets.entered_by(&query).is_some() {

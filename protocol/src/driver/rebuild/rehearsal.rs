@@ -50,16 +50,15 @@ impl Rehearsal {
 }
 
 pub(super) async fn time_the_drain(run: &Run<'_, impl RebuildPort>, background: &Background) -> Step<u64> {
-    let (port, begun_ms) = (run.port, run.now_ms());
+    let begun_ms = run.now_ms();
     let too_long = if background.consumers.is_empty() {
         "waiting for a long insert into the target"
     } else {
         "an insert or the cycle of a Kafka consumer lasts longer than a pause may; if that lasts, raise maxPauseSeconds above the flush interval"
     };
-    within(port, run.request.max_pause_ms, drain(port, &run.record.names, background))
-        .await
-        .ok_or_else(|| waits(Rule::Y4, too_long))??;
-    Ok(port.now().boot_ms - begun_ms)
+    let drained = within(run.port, run.request.max_pause_ms, drain(run, background)).await;
+    drained.ok_or_else(|| waits(Rule::Y4, too_long))??;
+    Ok(run.now_ms() - begun_ms)
 }
 
 pub(super) async fn time_the_logs(run: &Run<'_, impl RebuildPort>) -> Step<u64> {

@@ -16,16 +16,14 @@ impl<'l> Restoring<'_, 'l> {
     /// The target comes first, then each level of feeding tables from the nearest, and last the block numbers.
     pub(super) fn steps(&self) -> Vec<Vec<Change<'l>>> {
         let Self { record, fate, .. } = *self;
-        let is_feeder = |level: &[(String, String)], table: &Table| {
-            level.iter().any(|(database, name)| (database, name) == (&table.name.database, &table.name.table))
-        };
+        let levels = record.feeding_levels();
         let is_old = |table: &Table| record.uuids.old.contains(&table.uuid);
         let audit = match &record.ending {
             Some(Ending::Switched { late_rows, .. }) => Some(late_rows.is_none()),
             _ => None,
         };
         let own = |table: &Table| match fate {
-            _ if is_feeder(&record.feeders.concat(), table) => false,
+            _ if levels.iter().any(|level| level.contains(&table.name)) => false,
             Fate::Dispatched => self.is_new_target(table),
             Fate::Switched => !is_old(table) || audit.is_some(),
             Fate::Unchanged | Fate::Abandoned => true,
@@ -33,13 +31,9 @@ impl<'l> Restoring<'_, 'l> {
         let mut steps = vec![self.changes(Mark::Pause, own)];
         // A live table must merge, however long the other replicas take.
         steps[0].extend(self.changes(Mark::Hold, |table| self.is_new_target(table)));
-        steps.extend(
-            record
-                .feeders
-                .iter()
-                .rev()
-                .map(|level| self.changes(Mark::Pause, |table| is_feeder(level, table))),
-        );
+        for level in levels.iter().rev() {
+            steps.push(self.changes(Mark::Pause, |table| level.contains(&table.name)));
+        }
         if record.ending.is_some() && fate != Fate::Dispatched && (fate != Fate::Switched || audit.is_some())
         {
             let is_own = |table: &Table| is_old(table) || record.uuids.new.contains(&table.uuid);
@@ -74,10 +68,8 @@ impl<'l> Restoring<'_, 'l> {
         for server in self.snapshot.servers.iter().filter(is_clear) {
             for table in server.tables.iter().filter(|table| wanted(table)) {
                 // The publication knows the new table without these settings, so its own value has to wait.
-                let own = self
-                    .record
-                    .remembered(server, table, mark)
-                    .filter(|_| !(is_dispatched && self.is_new_target(table)));
+                let has_to_wait = is_dispatched && self.is_new_target(table);
+                let own = self.record.remembered(server, table, mark).filter(|_| !has_to_wait);
                 let is_missing = own.is_some()
                     && mark.value_in(&table.engine_full).is_none()
                     && self.record.stage != Stage::Ended;

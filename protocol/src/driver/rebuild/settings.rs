@@ -21,33 +21,20 @@ pub(super) struct Change<'a> {
     pub(super) value: Option<String>,
 }
 
-/// True if any of these tables did not have the mark yet.
-pub(super) async fn mark(
+/// Gives each of these tables the mark, or else its own value of that setting. It is true if any of them had to be altered.
+pub(super) async fn set(
     run: &mut Run<'_, impl RebuildPort>,
     mark: Mark,
+    is_wanted: bool,
     tables: Vec<(&Server, &Table)>,
 ) -> Step<bool> {
     let mut changes = Vec::new();
-    for (server, table) in tables.into_iter().filter(|(_, table)| !table.has(mark)) {
+    for (server, table) in tables.into_iter().filter(|(_, table)| table.has(mark) != is_wanted) {
         run.record.remember(server, table, mark);
-        changes.push(Change { server, table, mark, value: Some(mark.value().to_owned()) });
+        let own = run.record.remembered(server, table, mark);
+        let value = if is_wanted { Some(mark.value().to_owned()) } else { own };
+        changes.push(Change { server, table, mark, value });
     }
-    save_and_alter(run, changes).await
-}
-
-pub(super) async fn unmark(
-    run: &mut Run<'_, impl RebuildPort>,
-    mark: Mark,
-    tables: Vec<(&Server, &Table)>,
-) -> Step<()> {
-    let marked = tables.into_iter().filter(|(_, table)| table.has(mark));
-    let own =
-        |(server, table)| Change { server, table, mark, value: run.record.remembered(server, table, mark) };
-    let changes = marked.map(own).collect();
-    save_and_alter(run, changes).await.map(drop)
-}
-
-async fn save_and_alter(run: &mut Run<'_, impl RebuildPort>, changes: Vec<Change<'_>>) -> Step<bool> {
     if changes.is_empty() {
         return Ok(false);
     }
@@ -66,7 +53,7 @@ pub(super) async fn alter(run: &mut Run<'_, impl RebuildPort>, changes: Vec<Chan
     }
     let statements = sent.iter().map(|Change { server, table, mark, value }| {
         let set = Statement::Set { table: table.name.clone(), mark: *mark, value: value.clone() };
-        (server.uuid.clone(), run.journal.query_id(), set)
+        run.journal.order(&server.uuid, set)
     });
     // If this future is dropped, the statements count as unanswered.
     let before = std::mem::replace(run.late_until_ms, run.now_ms() + LATE_MS);

@@ -1,11 +1,12 @@
 //! The way of a rebuild from its record to its pause. [`Steps::advance`] lists the steps.
 
 use super::copier::{Copier, VIEW_CHANGED, changed, ends_of_views};
-use super::copy::{CopyState, Round, Setback};
+use super::copy::{CopyState, RoundEnd, Setback};
 use super::deadline::within;
 use super::drain::send_queued_inserts;
 use super::pair::{Pair, check_kept};
 use super::pause;
+use super::pause::Switch;
 use super::port::RebuildPort;
 use super::query_log::HiddenChanges;
 use super::rehearsal::{Rehearsal, time_the_drain, time_the_logs, time_the_seal};
@@ -142,7 +143,7 @@ impl Steps {
             return Err(Stop::Later(0, None));
         }
         let begun_ms = run.now_ms();
-        self.copy.compare_history(run, &survey.method, &copiers).await?;
+        self.copy.history.compare(run, &survey.method, &copiers, &mut self.copy.pace).await?;
         let round_ms = round_ms + run.now_ms() - begun_ms;
         Ok(Rehearsal { drain_ms, round_ms, ..Rehearsal::default() })
     }
@@ -156,7 +157,7 @@ impl Steps {
         }
         run.record.begin_copy();
         let begun = run.port.now();
-        if run.port.is_interrupted() || self.copy.round(run, method).await? == Round::Behind {
+        if run.port.is_interrupted() || self.copy.round(run, method).await? == RoundEnd::Behind {
             return Err(Stop::Later(0, None));
         }
         run.view.caught_up_ms = Some(begun.wall_ms);
@@ -217,20 +218,18 @@ impl Steps {
             return Ok(());
         }
         pause::begin(run, survey).await?;
-        let mut doing = "";
-        let why =
-            match within(port, max_pause_ms, pause::switch(run, &mut self.copy, survey, &mut doing)).await {
-                Some(Ok(())) => waits(Rule::Y4, "the statement was not sent"),
-                Some(Err(Stop::Wait(why))) => why,
-                Some(Err(stop)) => return Err(stop),
-                None if port.is_interrupted() => {
-                    waits(Rule::Y4, "the operator is stopping, or the object has changed")
-                }
-                None => waits(Rule::Y4, format!("maxPauseSeconds ran out while {doing}"))
-                    .because(FindingCause::PauseTooShort),
-            };
-        self.backoff =
-            Some(Backoff { why, until_ms: port.now().boot_ms + (1_000 << run.record.attempts.pauses) });
+        let mut switch = Switch { run, copy: &mut self.copy, survey, doing: "" };
+        let why = match within(port, max_pause_ms, switch.until_dispatched()).await {
+            Some(Ok(())) => waits(Rule::Y4, "the statement was not sent"),
+            Some(Err(Stop::Wait(why))) => why,
+            Some(Err(stop)) => return Err(stop),
+            None if port.is_interrupted() => {
+                waits(Rule::Y4, "the operator is stopping, or the object has changed")
+            }
+            None => waits(Rule::Y4, format!("maxPauseSeconds ran out while {}", switch.doing))
+                .because(FindingCause::PauseTooShort),
+        };
+        self.backoff = Some(Backoff { why, until_ms: run.now_ms() + (1_000 << run.record.attempts.pauses) });
         Ok(())
     }
 }
@@ -294,18 +293,13 @@ async fn current_survey(run: &mut Run<'_, impl RebuildPort>) -> Step<Survey> {
 }
 
 async fn survey_for_the_pause(run: &mut Run<'_, impl RebuildPort>) -> Step<Survey> {
-    let (port, request) = (run.port, run.request);
     let survey = current_survey(run).await?;
     survey.unpausable.clone().map_or(Ok(()), Err)?;
-    Pair::all(&request.names, &survey.snapshot)?
-        .iter()
-        .try_for_each(|pair| pair.keeps_options(&run.record))?;
-    if port.has_backlog().await? {
-        return Err(waits(
-            Rule::Y4,
-            "the DDL queue has an unfinished entry, which the switch would wait for",
-        )
-        .into());
+    let pairs = Pair::all(&run.record.names, &survey.snapshot)?;
+    pairs.iter().try_for_each(|pair| pair.keeps_options(&run.record))?;
+    if run.port.has_backlog().await? {
+        let message = "the DDL queue has an unfinished entry, which the switch would wait for";
+        return Err(waits(Rule::Y4, message).into());
     }
     Ok(survey)
 }

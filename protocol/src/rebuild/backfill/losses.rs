@@ -25,7 +25,7 @@ pub struct Past {
 }
 
 /// A mutation of the source.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, serde::Deserialize)]
 pub struct PastMutation {
     pub seconds: u64,
     /// It is a DELETE, or applies a TTL.

@@ -1,4 +1,6 @@
 //! Y: what a rebuild reads of the system tables, and its statements that touch no row.
+//!
+//! A row or a tuple that is read into a struct of the protocol has the fields of that struct, in their order.
 
 mod blocks;
 mod history;
@@ -67,7 +69,7 @@ pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
 pub(in crate::clickhouse) fn finished_mutations(name: &TableName) -> Inner {
     // A command that is not text cannot be repeated.
     Inner(format!(
-        "SELECT if(isValidUTF8(command), command, ''), block_numbers.partition_id, block_numbers.number FROM system.mutations \
+        "SELECT if(isValidUTF8(command), command, ''), mapFromArrays(block_numbers.partition_id, block_numbers.number) FROM system.mutations \
          WHERE database = {} AND table = {} AND is_done",
         literal(&name.database),
         literal(&name.table)
@@ -80,7 +82,7 @@ pub(in crate::clickhouse) fn describe(names: &Names, all: &[TableName], settings
     let (database, candidate) = (literal(&names.database), literal(&names.candidate));
     let both = literals([names.target.as_str(), names.candidate.as_str()]);
     [
-        format!("SELECT database, table, position, name, type, default_kind, default_expression FROM system.columns WHERE {}", among("table", all)),
+        format!("SELECT database, table, position, (name, type, default_kind, default_expression) FROM system.columns WHERE {}", among("table", all)),
         format!("SELECT database, name, sorting_key, partition_key FROM system.tables WHERE {}", among("name", all)),
         format!(
             "SELECT table, disk_name, sum(bytes_on_disk) FROM system.parts \
@@ -185,7 +187,7 @@ pub(in crate::clickhouse) fn writers(tables: &[TableName]) -> Inner {
     );
     let names: Vec<String> = tables.iter().map(|name| mentions(&name.table)).collect();
     Inner(format!(
-        "SELECT who, place, head, called, unwaited, ignores, queues, is_strict, zone \
+        "SELECT ('', who, place, head, called), toBool(unwaited), toBool(ignores), toBool(queues), toBool(is_strict), zone \
          FROM (SELECT DISTINCT if(query_kind = 'AsyncInsertFlush', '', toValidUTF8(user)) AS who, \
          toValidUTF8(current_database) AS place, toValidUTF8(substring({up_to_rows}, 1, 32768)) AS head, {} AS called, \
          toUInt8({} AND ({} OR query_kind = 'AsyncInsertFlush')) AS unwaited, toUInt8({}) AS ignores, \
@@ -207,8 +209,8 @@ pub(in crate::clickhouse) fn writers(tables: &[TableName]) -> Inner {
 /// Y-9. A client that waits for an asynchronous insert has its own row beside that of the flush.
 pub(in crate::clickhouse) fn refused_inserts(since_seconds: u64) -> Inner {
     Inner(format!(
-        "SELECT toValidUTF8(user) AS who, toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 512)) AS head, \
-         {} AS called, count() FROM system.query_log \
+        "SELECT ('', toValidUTF8(user) AS who, toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 512)) AS head, \
+         {} AS called), count() FROM system.query_log \
          WHERE event_date >= toDate(toDateTime({since_seconds})) - 1 AND event_time >= toDateTime({since_seconds}) AND is_initial_query \
          AND (query_kind = 'Insert' OR Settings['wait_for_async_insert'] IN ('0', 'false')) \
          AND (exception_code = {TABLE_UUID_MISMATCH} OR (exception_code = {TOO_MANY_PARTS} AND position(exception, '{}') > 0)) GROUP BY who, place, head, called",

@@ -20,7 +20,7 @@ pub(in crate::clickhouse) fn reads(view: &TableName, source: &Table, target: &Ta
     [
         format!("SELECT toUInt64(metadata_modification_time) FROM system.tables WHERE {}", is("name", view)),
         format!(
-            "SELECT toUInt64(create_time), toUInt8(match(command, {})), block_numbers.number FROM system.mutations WHERE {}",
+            "SELECT toUInt64(create_time), toBool(match(command, {})), block_numbers.number FROM system.mutations WHERE {}",
             literal(r"(^|[ (])(DELETE (WHERE|IN) |UPDATE _row_exists |MATERIALIZE TTL)"),
             is("table", &source.name)
         ),

@@ -3,18 +3,16 @@
 //! A DELETE counts as done only when a query finds none of its rows, so it does not matter what became of the statement.
 
 use super::open;
-use super::pace::{Pace, timed};
-use super::start::RoundStart;
+use super::round::Round;
 use crate::driver::rebuild::copier::Copier;
-use crate::driver::rebuild::determinism::try_expression;
-use crate::driver::rebuild::failure::{done, refused};
+use crate::driver::rebuild::failure::done;
 use crate::driver::rebuild::port::{Change, Deletion, Question, RebuildPort, Tally};
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::stop::{Step, Stop, waits};
 use crate::observation::parts::Parts;
 use crate::observation::rebuild::Both;
 use crate::rebuild::changes;
-use crate::rebuild::changes::{Partitions, Replay, is_candidate_intact};
+use crate::rebuild::changes::{Replay, is_candidate_intact};
 use crate::rebuild::method::Method;
 use crate::rebuild::tails::Tails;
 use crate::record::rebuild::{Group, Rebuild, Stage};
@@ -77,140 +75,121 @@ pub(super) fn is_clean(group: &Group, method: &Method, copier: &Copier<'_>) -> b
 }
 
 impl Cleaner {
-    /// True if some of those rows are still there.
+    /// Deletes the candidate's rows that are not proved, or no longer right. It is true if there were any.
     pub(super) async fn delete_unproved(
         &mut self,
-        run: &mut Run<'_, impl RebuildPort>,
-        method: &Method,
-        start: &RoundStart,
-        pace: &mut Pace,
+        round: &mut Round<'_, '_, impl RebuildPort>,
         tails: &mut [Tails],
     ) -> Step<bool> {
-        let copiers = Copier::all(&run.record, &start.snapshot)?;
+        let (method, copiers) = (round.method, round.copiers);
         let mut conditions = Vec::new();
         for (at, copier) in copiers.iter().enumerate() {
-            let linked = run.record.linked(at);
-            if !is_candidate_intact(&run.record.groups[at], method, &copier.tables.new.parts) {
-                self.correct(run, linked.clone(), Setback::Candidate, changes::void_all)?;
+            let linked = round.run.record.linked(at);
+            if !is_candidate_intact(&round.run.record.groups[at], method, copier.parts().new) {
+                self.correct(round.run, linked.clone(), Setback::Candidate, changes::void_all)?;
             }
-            let groups = &mut run.record.groups;
-            let tables = Vec::from_iter(copiers[linked.clone()].iter().map(Copier::parts));
-            pace.lost_slices +=
-                u32::from(changes::undo_lost_slices(&mut groups[linked.clone()], method, &tables));
+            let groups = &mut round.run.record.groups;
+            let parts = Vec::from_iter(copiers[linked.clone()].iter().map(Copier::parts));
+            let has_lost_slices = changes::undo_lost_slices(&mut groups[linked.clone()], method, &parts);
+            round.pace.lost_slices += u32::from(has_lost_slices);
             let mixed = changes::mixed(&groups[at], method, &copier.source);
             tails[at].overruns += u32::from(!mixed.is_empty());
             changes::void(&mut groups[linked], method, &mixed);
-            conditions.push(self.follow_target(run, method, at, copier).await?);
+            conditions.push(self.follow_source(round, at).await?);
         }
         let mut deletes = Vec::new();
-        for (at, (copier, condition)) in copiers.iter().zip(conditions).enumerate() {
-            let Both { old, new } = copier.parts();
-            let group = &mut run.record.groups[at];
+        for (at, condition) in conditions.into_iter().enumerate() {
+            let (Both { old, new }, group) = (copiers[at].parts(), &round.run.record.groups[at]);
             let partitions = group.proved.iter().flat_map(|it| it.void.clone()).collect();
             let deletion = Deletion { blocks: group.unproved(new), partitions, condition };
-            if deletion != Deletion::default()
-                && !ask(run.port, method, copier, Question::Undeleted(deletion.clone()), pace)
-                    .await?
-                    .is_empty()
-            {
+            let is_done = deletion == Deletion::default()
+                || ask(round, at, Question::Undeleted(deletion.clone())).await?.is_empty();
+            let group = &mut round.run.record.groups[at];
+            if is_done {
+                group.copied.iter_mut().for_each(|(id, watermark)| watermark.accept(old, id));
+                group.accept_candidate(new);
+                self.agreed.insert(at, old.clone());
+            } else {
                 group.proved.get_or_insert_default().is_deleting = true;
                 deletes.push((at, Change::Delete(deletion)));
-                continue;
             }
-            group.copied.iter_mut().for_each(|(id, watermark)| watermark.accept(old, id));
-            group.accept_candidate(new);
-            self.agreed.insert(at, old.clone());
         }
         if deletes.is_empty() {
-            return self.recount(run, method, &copiers, pace).await;
+            return self.recount(round).await;
         }
         let groups = Vec::from_iter(deletes.iter().map(|(at, _)| *at));
-        let statements = open::record(run, method, start, deletes).await?;
-        for (at, outcome) in groups.into_iter().zip(run.journal.send(statements).await?) {
-            open::answered(&mut run.record.groups[at], method, outcome);
+        let orders = open::record(round, deletes).await?;
+        for (at, outcome) in groups.into_iter().zip(round.run.journal.send(orders).await?) {
+            open::answered(&mut round.run.record.groups[at], method, outcome);
             done("ALTER TABLE … DELETE on the candidate", &copiers[at].server.label, outcome)?;
         }
         Ok(true)
     }
 
     /// Voids the partitions whose copied rows have changed. Gives the condition of the DELETEs that are repeated instead.
-    async fn follow_target(
+    async fn follow_source(
         &mut self,
-        run: &mut Run<'_, impl RebuildPort>,
-        method: &Method,
+        round: &mut Round<'_, '_, impl RebuildPort>,
         at: usize,
-        copier: &Copier<'_>,
     ) -> Step<Option<String>> {
-        let (group, old, server) = (&mut run.record.groups[at], &copier.source, copier.server);
-        let mut changed = changes::changed(group, old, self.agreed.get(&at), server.now_seconds);
+        let (reader, Copier { server, tables, source }) = (round.reader(at), &round.copiers[at]);
+        let group = &mut round.run.record.groups[at];
+        let mut changed = changes::changed(group, source, self.agreed.get(&at), server.now_seconds);
         if changed.is_empty() {
             return Ok(None);
         }
-        let finished = run.port.finished_mutations(&server.uuid, &copier.tables.old.name).await?;
+        let finished = reader.port.finished_mutations(&server.uuid, &tables.old.name).await?;
         let mut condition = None;
-        if let Some(replay) = Replay::of(group, method, copier.tables.old, &changed, &finished) {
-            match try_expression(run.port, method, &server.uuid, &replay.condition.old).await {
+        if let Some(replay) = Replay::of(group, reader.method, tables.old, &changed, &finished) {
+            match reader.try_expression(&replay.condition.old).await {
                 Ok(()) => {
-                    group
-                        .copied
-                        .iter_mut()
-                        .for_each(|(id, it)| it.is_inferred |= replay.explained.contains(id));
+                    for (id, watermark) in &mut group.copied {
+                        watermark.is_inferred |= replay.explained.contains(id);
+                    }
                     changed = &changed - &replay.explained;
                     condition = Some(replay.condition.new);
                 }
-                Err(error) if error.is_transient() => {
-                    return Err(refused("a query", &server.label, error).into());
-                }
+                Err(error) if error.is_transient() => return Err(reader.refused(error).into()),
                 Err(_) => {}
             }
         }
-        let is_mutated = |id: &String| old.mutations.get(id) > Some(&group.watermark(id).mutation);
-        let cause =
-            if changes::mutations_since(group, &changed, &finished).iter().any(|it| it.deletes().is_some()) {
-                Setback::Delete
-            } else if changed.iter().any(is_mutated) {
-                Setback::Mutation
-            } else {
-                Setback::MovedPart
-            };
-        self.correct(run, run.record.linked(at), cause, |groups| changes::void(groups, method, &changed))?;
+        let mutations = changes::mutations_since(group, &changed, &finished);
+        let cause = if mutations.iter().any(|it| it.deletes().is_some()) {
+            Setback::Delete
+        } else if changed.iter().any(|id| source.mutations.get(id) > Some(&group.watermark(id).mutation)) {
+            Setback::Mutation
+        } else {
+            Setback::MovedPart
+        };
+        let linked = round.run.record.linked(at);
+        self.correct(round.run, linked, cause, |groups| changes::void(groups, reader.method, &changed))?;
         Ok(condition)
     }
 
-    /// Finds the partitions behind a wrong count. True if the round has to begin again.
-    async fn recount(
-        &mut self,
-        run: &mut Run<'_, impl RebuildPort>,
-        method: &Method,
-        copiers: &[Copier<'_>],
-        pace: &mut Pace,
-    ) -> Step<bool> {
-        let groups = &run.record.groups;
-        let mut miscounted = self.miscounted.iter().map(|at| run.record.linked(*at));
-        let Some(linked) =
-            miscounted.find(|it| groups[it.clone()].iter().all(|group| group.sliced.is_none()))
-        else {
+    /// Finds the partitions behind a wrong count. It is true if the round has to begin again.
+    async fn recount(&mut self, round: &mut Round<'_, '_, impl RebuildPort>) -> Step<bool> {
+        let record = &round.run.record;
+        let is_whole =
+            |linked: &Range<usize>| record.groups[linked.clone()].iter().all(|it| it.sliced.is_none());
+        let Some(linked) = self.miscounted.iter().map(|at| record.linked(*at)).find(is_whole) else {
             return Ok(false);
         };
-        outside_of_a_pause(&run.record)?;
-        let alive_at_seconds = copiers[linked.start].server.now_seconds + EXPIRY_MARGIN_SECONDS;
+        outside_of_a_pause(record)?;
+        let alive_at_seconds = round.copiers[linked.start].server.now_seconds + EXPIRY_MARGIN_SECONDS;
         let mut surplus: BTreeMap<String, u64> = BTreeMap::new();
         for at in linked.clone() {
-            let ranges = groups[at].copied.iter().map(|(id, done)| (id.clone(), 0..done.end)).collect();
-            for tally in
-                ask(run.port, method, &copiers[at], Question::Miscounted { ranges, alive_at_seconds }, pace)
-                    .await?
-            {
+            let copied = &round.run.record.groups[at].copied;
+            let ranges = copied.iter().map(|(id, done)| (id.clone(), 0..done.end)).collect();
+            for tally in ask(round, at, Question::Miscounted { ranges, alive_at_seconds }).await? {
                 let sum = surplus.entry(tally.partition).or_default();
                 *sum = sum.wrapping_add(tally.rows);
             }
         }
-        let differing =
-            Partitions::from_iter(surplus.into_iter().filter(|(_, rows)| *rows != 0).map(|(id, _)| id));
+        surplus.retain(|_, rows| *rows != 0);
         self.miscounted.remove(&linked.start);
-        self.correct(run, linked, Setback::MovedPart, |groups| {
-            if differing.iter().all(|id| groups.iter().any(|group| group.copied.contains_key(id))) {
-                changes::void(groups, method, &differing);
+        self.correct(round.run, linked, Setback::MovedPart, |groups| {
+            if surplus.keys().all(|id| groups.iter().any(|group| group.copied.contains_key(id))) {
+                changes::void(groups, round.method, &surplus.into_keys().collect());
             } else {
                 changes::void_all(groups);
             }
@@ -261,13 +240,7 @@ fn outside_of_a_pause(record: &Rebuild) -> Result<(), Finding> {
     Ok(())
 }
 
-async fn ask(
-    port: &impl RebuildPort,
-    method: &Method,
-    copier: &Copier<'_>,
-    question: Question,
-    pace: &mut Pace,
-) -> Step<Vec<Tally>> {
-    let answer = timed(port, port.ask(method, &copier.server.uuid, question, pace.effort(None))).await;
-    Ok(answer.map_err(|failure| pace.failed("a query of the candidate", copier.server, failure))?)
+async fn ask(round: &mut Round<'_, '_, impl RebuildPort>, at: usize, question: Question) -> Step<Vec<Tally>> {
+    let answer = round.reader(at).read(question, round.pace.effort(None)).await;
+    Ok(answer.map_err(|it| round.pace.failed("a query of the candidate", round.copiers[at].server, it))?)
 }

@@ -5,10 +5,11 @@
 
 use crate::driver::rebuild::copier::Copier;
 use crate::driver::rebuild::failure::refused;
-use crate::driver::rebuild::port::{Effort, Question, RebuildPort};
+use crate::driver::rebuild::port::{Question, RebuildPort};
+use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::run::Run;
 use crate::observation::parts::Part;
-use crate::observation::rebuild::{Both, Server, Table};
+use crate::observation::rebuild::{Both, Table};
 use crate::rebuild::method::Method;
 use crate::record::rebuild::Stage;
 use crate::types::finding::Finding;
@@ -49,13 +50,10 @@ impl Counter {
                 groups: vec![Both::default(); copiers.len()],
             };
         }
-        let (port, at) = (run.port, self.alive_at_seconds);
         let mut each = Vec::new();
-        for (Both { old, new }, copier) in self.groups.iter_mut().zip(copiers) {
-            each.push(join(
-                old.total(port, method, copier.pair().target(), at),
-                new.total(port, method, copier.pair().candidate(), at),
-            ));
+        for (Both { old, new }, Copier { server, tables, .. }) in self.groups.iter_mut().zip(copiers) {
+            let (reader, at) = (|| Reader { port: run.port, method, server }, self.alive_at_seconds);
+            each.push(join(old.total(reader(), tables.old, at), new.total(reader(), tables.new, at)));
         }
         join_all(each).await.into_iter().map(|(old, new)| Ok(Both { old: old?, new: new? })).collect()
     }
@@ -76,9 +74,8 @@ struct Contents {
 impl Counts {
     async fn total(
         &mut self,
-        port: &impl RebuildPort,
-        method: &Method,
-        (server, table): (&Server, &Table),
+        reader: Reader<'_, impl RebuildPort>,
+        table: &Table,
         alive_at_seconds: u64,
     ) -> Result<Option<u64>, Finding> {
         let contents = |part: &Part| Contents {
@@ -87,7 +84,7 @@ impl Counts {
             patch: table.parts.mutations.get(&part.partition).copied().filter(|_| table.parts.has_patches),
         };
         let known = |part: &Part| {
-            let hides_rows = part.is_masked || table.parts.has_patches || !method.keeps_row_counts();
+            let hides_rows = part.is_masked || table.parts.has_patches || !reader.method.keeps_row_counts();
             Some((contents(part), if hides_rows { *self.0.get(&contents(part))? } else { part.rows }))
         };
         self.0 = table.parts.list.iter().filter_map(known).collect();
@@ -98,8 +95,8 @@ impl Counts {
             let batch = take_batch(&mut unknown);
             let parts = batch.iter().map(|part| part.blocks()).collect();
             let question = Question::Alive { table: table.name.clone(), parts, alive_at_seconds };
-            let found = port.ask(method, &server.uuid, question, Effort::default()).await;
-            let found = found.map_err(|error| refused("the count of both tables", &server.label, error))?;
+            let found = reader.ask(question).await;
+            let found = found.map_err(|it| refused("the count of both tables", &reader.server.label, it))?;
             for part in batch.into_iter().map(contents) {
                 // A part that is missing has only deleted rows if the next snapshot still shows it. Otherwise it was merged away.
                 let rows = found.iter().find(|it| it.partition == part.blocks).map(|it| it.rows);

@@ -4,9 +4,11 @@
 //! pause reads only the keys of the newest parts.
 
 use super::keys::queries;
-use super::pace::{Pace, timed};
+use super::pace::Pace;
 use crate::driver::rebuild::copier::Copier;
+use crate::driver::rebuild::failure::Failure;
 use crate::driver::rebuild::port::{Question, RebuildPort};
+use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::stop::Step;
 use crate::observation::parts::Ends;
@@ -53,14 +55,17 @@ impl Comparison {
         }
     }
 
-    /// The candidate must have every source row behind the target's parts in this snapshot.
-    pub(super) async fn compare(
+    /// Does nothing if the user has accepted the loss. The candidate must have every source row behind the target's parts in this snapshot.
+    pub(in crate::driver::rebuild) async fn compare(
         &mut self,
         run: &Run<'_, impl RebuildPort>,
         method: &Method,
         copiers: &[Copier<'_>],
         pace: &mut Pace,
     ) -> Step<()> {
+        if !run.request.guards_history() {
+            return Ok(());
+        }
         if !self.verdict(run)? {
             *self = Self { corrections: run.record.corrections, ..Self::default() };
         }
@@ -73,14 +78,13 @@ impl Comparison {
             if new_rows == 0 {
                 continue;
             }
-            for keys in queries(judged.map(|_| new_rows), old.rows() + copier.tables.new.parts.rows(), effort)
-            {
+            let all_rows = old.rows() + copier.parts().new.rows();
+            let reader = Reader { port: run.port, method, server: copier.server };
+            for keys in queries(judged.map(|_| new_rows), all_rows, effort) {
                 let question =
                     Question::Lost { ranges: ranges.clone(), keys, now_seconds: copier.server.now_seconds };
-                let found =
-                    timed(run.port, run.port.ask(method, &copier.server.uuid, question, effort)).await;
-                let found =
-                    found.map_err(|it| pace.failed("the comparison with the target", copier.server, it))?;
+                let failed = |it: Failure| pace.failed("the comparison with the target", copier.server, it);
+                let found = reader.read(question, effort).await.map_err(failed)?;
                 self.causes.extend(
                     found.iter().filter_map(|it| Loss::ALL.get(it.hash as usize)).map(Loss::to_string),
                 );

@@ -46,12 +46,14 @@ impl Merges {
         let may_rest =
             run.record.stage != Stage::Paused && Pair::first_of_groups(&pairs).iter().all(is_proved);
         let pile = pairs.iter().map(|pair| pile(pair.tables.new)).max().unwrap_or(0);
-        let candidates = Vec::from_iter(pairs.iter().map(Pair::candidate));
-        if !(may_rest && self.needs_rest(pile, run.now_ms())) {
-            return settings::mark(run, Mark::Hold, candidates).await;
+        let is_held = !(may_rest && self.needs_rest(pile, run.now_ms()));
+        let was_altered =
+            settings::set(run, Mark::Hold, is_held, pairs.iter().map(Pair::candidate).collect()).await?;
+        if is_held {
+            Ok(was_altered)
+        } else {
+            Err(waits(Rule::Y2, "waiting for the candidate's parts to merge").into())
         }
-        settings::unmark(run, Mark::Hold, candidates).await?;
-        Err(waits(Rule::Y2, "waiting for the candidate's parts to merge").into())
     }
 
     fn needs_rest(&mut self, pile: usize, now_ms: u64) -> bool {

@@ -8,7 +8,7 @@ mod merges;
 mod numbering;
 mod open;
 mod pace;
-mod start;
+mod round;
 mod transfer;
 mod zones;
 
@@ -28,7 +28,7 @@ use history::Comparison;
 use merges::Merges;
 use numbering::Numbering;
 use pace::Pace;
-use start::RoundStart;
+use round::{Round, fetch_committed, without_mutations};
 
 /// What the copy keeps between rounds. None of it is needed to trust a row.
 #[derive(Debug, Clone, Default)]
@@ -39,15 +39,15 @@ pub(super) struct CopyState {
     pub(super) history: Comparison,
     merges: Merges,
     numbering: Numbering,
-    /// In the order of the record's groups.
+    /// Each group of the record has its own.
     tails: Vec<Tails>,
-    /// What only the pause can copy, in the largest group.
+    /// The bytes that only the pause can copy, in the group that has the most of them.
     pub(super) tail_bytes: u64,
 }
 
 /// How a round has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Round {
+pub(super) enum RoundEnd {
     /// There is more to do at once.
     Behind,
     /// All that the round saw at its start is copied and proved, apart from the tails.
@@ -60,53 +60,46 @@ impl CopyState {
         &mut self,
         run: &mut Run<'_, impl RebuildPort>,
         method: &Method,
-    ) -> Step<Round> {
-        let snapshot = run.snapshot().await;
-        let copiers = Copier::all(&run.record, &snapshot)?;
-        self.record_progress(run, &copiers);
-        open::wait_for_unanswered(&mut run.record, &snapshot)?;
-        if self.numbering.prepare(run, method, &snapshot, &mut self.cleaner).await?
-            || self.merges.hold(run, &snapshot).await?
+    ) -> Step<RoundEnd> {
+        let first = run.snapshot().await;
+        let copiers = Copier::all(&run.record, &first)?;
+        self.tails.resize_with(copiers.len(), Tails::default);
+        for (tails, copier) in self.tails.iter_mut().zip(&copiers) {
+            tails.watch(&copier.source, run.now_ms());
+        }
+        show_progress(run, &self.pace, &copiers);
+        open::wait_for_unanswered(&mut run.record, &first)?;
+        if self.numbering.prepare(run, method, &first, &mut self.cleaner).await?
+            || self.merges.hold(run, &first).await?
         {
-            return Ok(Round::Behind);
+            return Ok(RoundEnd::Behind);
         }
-        let start = RoundStart::after(run, &snapshot).await?;
-        let copiers = Copier::all(&run.record, &start.snapshot)?;
-        if self.cleaner.delete_unproved(run, method, &start, &mut self.pace, &mut self.tails).await? {
-            return Ok(Round::Behind);
+        let mut goals = fetch_committed(run, &first).await?;
+        let snapshot = without_mutations(run, first).await?;
+        let copiers = &Copier::all(&run.record, &snapshot)?;
+        let round = &mut Round { taken_ms: run.now_ms(), run, pace: &mut self.pace, method, copiers };
+        if self.cleaner.delete_unproved(round, &mut self.tails).await? {
+            return Ok(RoundEnd::Behind);
         }
-        let goals = self.goals(run, method, &copiers, &start.committed);
-        let mut round = Round::CaughtUp;
+        self.tail_bytes = leave_the_tails(round, &self.tails, &mut goals);
+        let mut end = RoundEnd::CaughtUp;
         for method in method.each() {
-            let mut sliced = run.record.groups.iter().filter_map(|group| group.sliced.as_ref());
+            let mut sliced = round.run.record.groups.iter().filter_map(|group| group.sliced.as_ref());
             if sliced.any(|it| !method.copies(&it.partition)) {
-                round = Round::Behind;
+                end = RoundEnd::Behind;
                 continue;
             }
+            round.method = method;
             let mut goals = goals.clone();
             goals.iter_mut().for_each(|goal| goal.retain(|id, _| method.copies(id)));
-            let scanned = keys::scan(run, method, &copiers, &goals, &mut self.pace).await?;
-            let chunks = self.next_chunks(run, method, &copiers, &scanned);
-            transfer::copy_and_prove(run, method, &start, chunks, &mut self.pace).await?;
-            self.record_progress(run, &copiers);
-            if self.next_chunks(run, method, &copiers, &goals).iter().any(Option::is_some) {
-                return Ok(Round::Behind);
+            let scanned = keys::scan(round, &goals).await?;
+            transfer::copy_and_prove(round, next_chunks(round, &scanned)).await?;
+            show_progress(round.run, round.pace, copiers);
+            if next_chunks(round, &goals).iter().any(Option::is_some) {
+                return Ok(RoundEnd::Behind);
             }
         }
-        Ok(round)
-    }
-
-    /// Y-13: compares what the target has in this snapshot with the candidate, unless the user has accepted its loss.
-    pub(super) async fn compare_history(
-        &mut self,
-        run: &Run<'_, impl RebuildPort>,
-        method: &Method,
-        copiers: &[Copier<'_>],
-    ) -> Step<()> {
-        if !run.request.guards_history() {
-            return Ok(());
-        }
-        self.history.compare(run, method, copiers, &mut self.pace).await
+        Ok(end)
     }
 
     /// The spec has changed, so what was learned under the old one may not hold.
@@ -141,68 +134,46 @@ impl CopyState {
         }
         Ok(self.cleaner.miscounted.is_empty())
     }
+}
 
-    fn record_progress(&mut self, run: &mut Run<'_, impl RebuildPort>, copiers: &[Copier<'_>]) {
-        self.tails.resize_with(copiers.len(), Tails::default);
-        for (tails, copier) in self.tails.iter_mut().zip(copiers) {
-            tails.watch(&copier.source, run.now_ms());
-        }
-        let left = Vec::from_iter(
-            run.record.groups.iter().zip(copiers).map(|(group, copier)| left(group, &copier.source)),
-        );
-        run.view.rows_left = left.iter().map(|it| it.rows).sum();
-        run.view.bytes_left = left.iter().map(|it| it.bytes).sum();
-        run.view.bytes = Size::of(copiers.iter().flat_map(|copier| &copier.source.list)).bytes;
-        run.view.bytes_per_second =
-            self.pace.bytes_per_second(run.throttle()).map(|it| it * copiers.len() as u64);
-        run.announce();
-    }
+fn show_progress(run: &mut Run<'_, impl RebuildPort>, pace: &Pace, copiers: &[Copier<'_>]) {
+    let left = run.record.groups.iter().zip(copiers).map(|(group, copier)| left(group, &copier.source));
+    run.view.rows_left = left.clone().map(|it| it.rows).sum();
+    run.view.bytes_left = left.map(|it| it.bytes).sum();
+    run.view.bytes = Size::of(copiers.iter().flat_map(|copier| &copier.source.list)).bytes;
+    run.view.bytes_per_second = pace.bytes_per_second(run.throttle()).map(|it| it * copiers.len() as u64);
+    run.announce();
+}
 
-    /// How far each group's partitions can be copied now.
-    fn goals(
-        &mut self,
-        run: &Run<'_, impl RebuildPort>,
-        method: &Method,
-        copiers: &[Copier<'_>],
-        committed: &[Ends],
-    ) -> Vec<Ends> {
-        let mut goals = committed.to_vec();
-        self.tail_bytes = 0;
-        for (at, goal) in goals.iter_mut().enumerate() {
-            let source = &copiers[at].source;
-            let mut tail_bytes = 0;
-            for (id, end) in goal {
-                let unit = method.of_partition(id).unit;
-                if let Some(start) =
-                    self.tails[at].start(source, id, unit).filter(|_| run.record.stage != Stage::Paused)
-                {
-                    let uncopied = start.max(run.record.groups[at].watermark(id).end)..u64::MAX;
-                    tail_bytes += Size::of(source.within(id, &uncopied).iter()).bytes;
-                    *end = start.min(*end);
-                }
-                *end = border_below(source, id, *end, unit);
+/// Lowers each goal to a block at which a chunk can end, before the partition's tail. It gives the bytes of the largest group's tails.
+fn leave_the_tails(round: &Round<'_, '_, impl RebuildPort>, tails: &[Tails], goals: &mut [Ends]) -> u64 {
+    let record = &round.run.record;
+    let mut bytes = vec![0; goals.len()];
+    for (at, goal) in goals.iter_mut().enumerate() {
+        let source = &round.copiers[at].source;
+        for (id, end) in goal {
+            let unit = round.method.of_partition(id).unit;
+            if let Some(start) = tails[at].start(source, id, unit).filter(|_| record.stage != Stage::Paused) {
+                let uncopied = start.max(record.groups[at].watermark(id).end)..u64::MAX;
+                bytes[at] += Size::of(source.within(id, &uncopied).iter()).bytes;
+                *end = start.min(*end);
             }
-            self.tail_bytes = self.tail_bytes.max(tail_bytes);
+            *end = border_below(source, id, *end, unit);
         }
-        goals
     }
+    bytes.into_iter().max().unwrap_or(0)
+}
 
-    fn next_chunks(
-        &self,
-        run: &Run<'_, impl RebuildPort>,
-        method: &Method,
-        copiers: &[Copier<'_>],
-        goals: &[Ends],
-    ) -> Vec<Option<Chunk>> {
-        let limit = self.pace.limit(method, run.request.max_chunk_rows, run.throttle());
-        let each = run.record.groups.iter().zip(copiers).zip(goals);
-        // In a rebalance the others wait for the last slice, so that a lost one sets back no more than a part in each group.
-        let is_slicing =
-            method.variant.crosses_shards() && run.record.groups.iter().any(|it| it.sliced.is_some());
-        each.map(|((group, copier), goal)| {
-            Chunk::next(group, &copier.source, goal, method.unit, limit)
-                .filter(|_| !is_slicing || group.sliced.is_some())
-        })
-        .collect()
-    }
+/// Chooses each group's next chunk below its goal, if it has one.
+fn next_chunks(round: &Round<'_, '_, impl RebuildPort>, goals: &[Ends]) -> Vec<Option<Chunk>> {
+    let Round { run, method, .. } = round;
+    let limit = round.pace.limit(method, run.request.max_chunk_rows, run.throttle());
+    // In a rebalance the others wait for the last slice, so that a lost one sets back no more than a part in each group.
+    let is_slicing =
+        method.variant.crosses_shards() && run.record.groups.iter().any(|it| it.sliced.is_some());
+    let next = |(at, group): (usize, &Group)| {
+        let chunk = Chunk::next(group, &round.copiers[at].source, &goals[at], method.unit, limit);
+        chunk.filter(|_| !is_slicing || group.sliced.is_some())
+    };
+    run.record.groups.iter().enumerate().map(next).collect()
 }

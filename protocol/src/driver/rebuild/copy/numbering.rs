@@ -49,7 +49,7 @@ impl Numbering {
         if let Variant::Backfill(backfill) = &mut run.record.variant {
             backfill.marked.extend(tables.iter().map(|(_, table)| table.uuid.clone()));
         }
-        if settings::mark(run, Mark::Numbering, tables).await? {
+        if settings::set(run, Mark::Numbering, true, tables).await? {
             self.early_merges = None;
             return Ok(true);
         }

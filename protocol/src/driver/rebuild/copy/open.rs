@@ -1,16 +1,13 @@
 //! Y-2: the record has each statement that changes the candidate, from before it is sent until it cannot run any more.
 
-use super::start::RoundStart;
+use super::round::Round;
 use crate::authority::local::LocalOutcome;
-use crate::driver::rebuild::copier::Copier;
-use crate::driver::rebuild::port::{Change, RebuildPort, Statement};
-use crate::driver::rebuild::run::Run;
+use crate::driver::rebuild::port::{Change, Order, RebuildPort, Statement};
 use crate::driver::rebuild::stop::{Step, waits};
 use crate::observation::rebuild::{Server, TableSnapshot};
 use crate::rebuild::method::Method;
 use crate::record::rebuild::{Group, Open, Rebuild};
 use crate::types::finding::Finding;
-use crate::types::identity::ServerUuid;
 use crate::types::limits::DISPATCH_PERMIT_MS_MAX;
 use crate::types::rule::Rule;
 use crate::types::server_error::{QUERY_WITH_SAME_ID_IS_ALREADY_RUNNING, UNKNOWN_STATUS_OF_INSERT};
@@ -20,28 +17,23 @@ const MAY_STILL_ARRIVE: [u32; 2] = [QUERY_WITH_SAME_ID_IS_ALREADY_RUNNING, UNKNO
 
 /// Records a change for each of these groups, and gives the statements to send.
 pub(super) async fn record(
-    run: &mut Run<'_, impl RebuildPort>,
-    method: &Method,
-    start: &RoundStart,
+    round: &mut Round<'_, '_, impl RebuildPort>,
     changes: Vec<(usize, Change)>,
-) -> Step<Vec<(ServerUuid, String, Statement)>> {
-    let copiers = Copier::all(&run.record, &start.snapshot)?;
-    let ahead_ms = run.now_ms() - start.taken_ms + DISPATCH_PERMIT_MS_MAX;
-    let mut statements = Vec::new();
+) -> Step<Vec<Order>> {
+    let ahead_ms = round.run.now_ms() - round.taken_ms + DISPATCH_PERMIT_MS_MAX;
+    let mut orders = Vec::new();
     for (at, change) in changes {
-        let server = copiers[at].server.uuid.clone();
-        let query_id = run.journal.query_id();
-        let until_seconds = copiers[at].server.now_seconds + ahead_ms / 1_000;
-        run.record.groups[at].open =
-            Some(Open { server: server.clone(), query_id: query_id.clone(), until_seconds, work: None });
-        statements.push((
-            server,
-            query_id,
-            Statement::Rows { method: Box::new(method.clone()), change, until_seconds },
-        ));
+        let server = round.copiers[at].server;
+        let until_seconds = server.now_seconds + ahead_ms / 1_000;
+        let statement = Statement::Rows { method: Box::new(round.method.clone()), change, until_seconds };
+        let order = round.run.journal.order(&server.uuid, statement);
+        let open =
+            Open { server: server.uuid.clone(), query_id: order.query_id.clone(), until_seconds, work: None };
+        round.run.record.groups[at].open = Some(open);
+        orders.push(order);
     }
-    run.save().await?;
-    Ok(statements)
+    round.run.save().await?;
+    Ok(orders)
 }
 
 pub(super) fn answered(group: &mut Group, method: &Method, outcome: LocalOutcome) {

@@ -1,7 +1,7 @@
 //! Y-2: how much a statement may do and when the next may begin, as the spec and the last failures say.
 
-use crate::driver::rebuild::failure::{SEE_THE_LOG, retried};
-use crate::driver::rebuild::port::{Effort, RebuildPort};
+use crate::driver::rebuild::failure::{Failure, SEE_THE_LOG, retried};
+use crate::driver::rebuild::port::Effort;
 use crate::observation::rebuild::Server;
 use crate::rebuild::chunk::{Limit, Size, scaled};
 use crate::rebuild::method::Method;
@@ -9,7 +9,7 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
 use crate::types::server_error::QueryError::NoAnswer;
-use crate::types::server_error::{MEMORY_LIMIT_EXCEEDED, QueryError, TOO_MANY_BYTES, TOO_MANY_ROWS};
+use crate::types::server_error::{MEMORY_LIMIT_EXCEEDED, TOO_MANY_BYTES, TOO_MANY_ROWS};
 
 const CHUNK: Size = Size { rows: 8 << 20, bytes: 1 << 30 };
 /// An ordered chunk is sorted in memory.
@@ -28,21 +28,6 @@ const HALVINGS_MAX: u32 = 8;
 const RECOVERY_CHUNKS: u32 = 64;
 const FAILURES_MAX: u32 = 16;
 const HEARTBEAT_MS_MIN: u64 = 1_000;
-
-/// A statement has failed after this time.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Failure {
-    pub(super) error: QueryError,
-    pub(super) elapsed_ms: u64,
-}
-
-pub(super) async fn timed<T>(
-    port: &impl RebuildPort,
-    statement: impl Future<Output = Result<T, QueryError>>,
-) -> Result<T, Failure> {
-    let begun_ms = port.now().boot_ms;
-    statement.await.map_err(|error| Failure { error, elapsed_ms: port.now().boot_ms - begun_ms })
-}
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct Pace {

@@ -3,15 +3,14 @@
 use super::scene::{Scene, listed};
 use super::writers::Writers;
 use crate::admission::activity::{ActivityAnswer, Inlets};
-use crate::driver::rebuild::determinism::{NOT_DETERMINISTIC, try_function};
 use crate::driver::rebuild::failure::refused as failed;
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::port::{Description, Effort, Keys, Question, RebuildPort};
+use crate::driver::rebuild::port::{Description, Question, RebuildPort};
+use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::request::Request;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table};
 use crate::rebuild::backfill::history::History;
 use crate::rebuild::backfill::{Backfill, View, check_text, query, refused};
-use crate::rebuild::chunk::{Chunk, Ranges};
 use crate::rebuild::method::Method;
 use crate::rebuild::storage::Storage;
 use crate::rebuild::{Risk, sources};
@@ -19,10 +18,8 @@ use crate::record::rebuild::Route;
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
-use crate::types::identity::Names;
 use crate::types::rule::Rule;
-use crate::types::server_error::QueryError::Code;
-use crate::types::server_error::{QueryError, SYNTAX_ERROR};
+use crate::types::server_error::QueryError;
 use std::collections::BTreeSet;
 
 /// The pause copies a remainder for each.
@@ -70,17 +67,15 @@ pub(super) fn routes(
 
 /// Adds the views to the method.
 pub(super) async fn extend(
-    port: &impl RebuildPort,
-    request: &Request,
-    scene: &Scene,
+    scene: &Scene<'_, impl RebuildPort>,
     writers: &Writers<'_>,
     described: &mut Description,
     method: &mut Method,
 ) -> Result<(), Finding> {
-    let pairs = Pair::all(&request.names, &scene.snapshot)?;
+    let (port, request, pairs) = (scene.port, scene.request, scene.pairs()?);
     let server = pairs[0].server;
-    let own_zone = port.ask(method, &server.uuid, Question::OwnZone, Effort::default()).await;
-    let own_zone = own_zone.map_err(|error| failed("a query", &server.label, error))?;
+    let reader = Reader { port, method, server };
+    let own_zone = reader.ask(Question::OwnZone).await.map_err(|it| reader.refused(it))?;
     let mut views = Vec::new();
     for (route, structure) in scene.variant.routes().iter().zip(&described.others) {
         let (text, source) = everywhere(route, &pairs)?;
@@ -106,11 +101,8 @@ pub(super) async fn extend(
 }
 
 /// The other tables that the views read, also through a plain view or a Distributed table.
-pub(super) async fn lookups(
-    port: &impl RebuildPort,
-    names: &Names,
-    scene: &Scene,
-) -> Result<Vec<TableName>, Finding> {
+pub(super) async fn lookups(scene: &Scene<'_, impl RebuildPort>) -> Result<Vec<TableName>, Finding> {
+    let (port, names) = (scene.port, &scene.request.names);
     let own = sources::request(names, scene.variant.routes());
     let mut readers = Vec::from_iter(scene.snapshot.among(&own.others).iter().map(|(_, it)| (*it).clone()));
     let mut seen = BTreeSet::from_iter([own.others, own.sources, vec![own.target]].concat());
@@ -135,12 +127,11 @@ fn guarded_history<'a>(request: &Request, method: &'a Method) -> Option<&'a Hist
 /// Y-13: finds a loss of history that the comparison of totals could miss. As far as that comparison can still name the partitions
 /// to keep, the loss only holds back the pause.
 pub(super) async fn check_history(
-    port: &impl RebuildPort,
-    request: &Request,
-    scene: &Scene,
+    scene: &Scene<'_, impl RebuildPort>,
     writers: &Writers<'_>,
     method: &Method,
 ) -> Result<Option<Finding>, Finding> {
+    let Scene { port, request, .. } = scene;
     let Some(history) = guarded_history(request, method) else { return Ok(None) };
     let logged = writers.logged.as_ref().filter(|_| history.kept.is_empty());
     let direct_insert = logged.and_then(|it| writers.inflow.past_the_views(it));
@@ -150,7 +141,7 @@ pub(super) async fn check_history(
     let ask = sources::request(&request.names, scene.variant.routes());
     let replaces_rows =
         |pair: &Pair<'_>| pair.tables.old.parts.list.iter().any(|it| !history.kept.contains(&it.partition));
-    let copiers = Pair::first_of_groups(&Pair::all(&request.names, &scene.snapshot)?);
+    let copiers = Pair::first_of_groups(&scene.pairs()?);
     for Pair { server, tables } in copiers.into_iter().filter(replaces_rows) {
         for (source, feed) in
             method.feeds().filter_map(|(it, feed)| Some((server.named(&it.mapping.old.name)?, feed)))
@@ -209,47 +200,7 @@ fn everywhere<'a>(route: &Route, pairs: &[Pair<'a>]) -> Result<(&'a str, &'a Tab
     Ok((text, source))
 }
 
-/// Each view's query must run over a chunk, and give a row the same result at any time.
-pub(super) async fn try_views(
-    port: &impl RebuildPort,
-    request: &Request,
-    method: &Method,
-    server: &Server,
-) -> Result<(), Finding> {
-    for (own, feed) in method.feeds() {
-        for function in &feed.functions {
-            match try_function(port, own, &server.uuid, function).await {
-                Err(NOT_DETERMINISTIC) => {
-                    let why = format!(
-                        "it or a default of the target calls {function}(), which gives old rows another value today; take that value from a column of the source"
-                    );
-                    return Err(refused(&feed.view, why));
-                }
-                // A keyword, or a function with a syntax of its own.
-                Ok(()) | Err(Code(SYNTAX_ERROR)) => {}
-                Err(error) => return Err(unusable(&feed.view, server, error)),
-            }
-        }
-        let no_rows =
-            port.ask(own, &server.uuid, Question::Source(Chunk::default()), Effort::default()).await;
-        no_rows.map_err(|error| unusable(&feed.view, server, error))?;
-    }
-    if request.guards_history() { try_comparison(port, method, server).await } else { Ok(()) }
-}
-
-async fn try_comparison(port: &impl RebuildPort, method: &Method, server: &Server) -> Result<(), Finding> {
-    let question = Question::Lost { ranges: Ranges::new(), keys: Keys::OfNewRows, now_seconds: 0 };
-    let Err(error) = port.ask(method, &server.uuid, question, Effort::default()).await else { return Ok(()) };
-    if error.is_transient() {
-        return Err(failed("a query", &server.label, error));
-    }
-    let message = format!(
-        "backfill: the candidate cannot be compared with the target ({error}); keep the types of its keys and totals, or add LostHistory to spec.accept"
-    );
-    Err(Rule::Y13.blocks(ErrorCode::RowCountMismatch, message))
-}
-
-fn unusable(view: &TableName, server: &Server, error: QueryError) -> Finding {
+pub(super) fn unusable(view: &TableName, server: &Server, error: QueryError) -> Finding {
     if error.is_transient() {
         return failed("a query", &server.label, error);
     }

@@ -6,11 +6,13 @@ mod scene;
 mod trial;
 mod writers;
 
-use super::pair::Pair;
+use super::pair::{Pair, check_kept};
 use super::port::{Background, Description, RebuildPort};
+use super::reader::Reader;
 use super::request::Request;
 use super::view::View;
 use crate::admission::activity::Inlets;
+use crate::driver::ports::Catalog;
 use crate::observation::parts::Parts;
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::observation::unread::read_failures;
@@ -19,7 +21,6 @@ use crate::rebuild::method::Method;
 use crate::rebuild::sources;
 use crate::rebuild::sources::Source;
 use crate::rebuild::storage::Storage;
-use crate::rebuild::writers::Inflow;
 use crate::record::rebuild::{Backfilling, Rebalancing, Variant};
 use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
@@ -74,7 +75,10 @@ pub(super) async fn first_survey(
     view.bytes_left = view.bytes;
     let pairs = Pair::all(&request.names, &found.snapshot)?;
     trial::check_candidate(&pairs)?;
-    trial::try_everything(port, request, &found.method, &pairs).await?;
+    request.variant.backfill().map_or(Ok(()), |kept| check_kept(kept, &pairs))?;
+    for Pair { server, .. } in &pairs {
+        trial::try_everything(&Reader { port, method: &found.method, server }, request).await?;
+    }
     Ok(found)
 }
 
@@ -85,7 +89,7 @@ pub(super) async fn survey(
     view: &mut View,
 ) -> Result<Survey, Finding> {
     let scene = read_scene(port, request).await?;
-    let pairs = Pair::all(&request.names, &scene.snapshot)?;
+    let pairs = scene.pairs()?;
     let copiers = Pair::first_of_groups(&pairs);
     let first = copiers.first().ok_or_else(crate::driver::intent::invariant)?;
     let sources =
@@ -94,11 +98,10 @@ pub(super) async fn survey(
     let size = Size::of(sources.iter().flat_map(|it| &it.list));
     view.bytes = size.bytes;
 
-    let mut described = describe(port, request, &scene).await?;
+    let mut described = describe(&scene).await?;
     let method = Method::of(first.tables, &described.structures, request.terms());
-    let inflow = Inflow::new(scene.inlets.clone(), &scene.snapshot, copiers.len() > 1);
     let mapping = method.as_ref().ok().map(|it| &it.mapping);
-    let writers = Writers::read(port, &scene, inflow, &described.profiles, mapping).await?;
+    let writers = Writers::read(&scene, &described.profiles, mapping).await?;
     view.writers = writers.texts();
 
     let mut method = method?;
@@ -106,12 +109,12 @@ pub(super) async fn survey(
     let variant = match &scene.variant {
         Variant::Plain => Variant::Plain,
         Variant::Backfill(backfill) => {
-            backfill::extend(port, request, &scene, &writers, &mut described, &mut method).await?;
+            backfill::extend(&scene, &writers, &mut described, &mut method).await?;
             Variant::Backfill(backfill.clone())
         }
-        Variant::Rebalance(distributed) => Variant::Rebalance(
-            rebalance::extend(port, request, &scene, distributed, &mut described, &mut method).await?,
-        ),
+        Variant::Rebalance(distributed) => {
+            Variant::Rebalance(rebalance::extend(&scene, distributed, &mut described, &mut method).await?)
+        }
     };
     method.adapt_to(&described.profiles, &described.deduplication_settings);
     view.warnings = method.warnings.iter().cloned().chain(too_large_to_drop).collect();
@@ -119,8 +122,8 @@ pub(super) async fn survey(
     check_partitions(&sources, if variant.crosses_shards() { PARTITIONS_MAX / 2 } else { PARTITIONS_MAX })?;
     check_servers(&described)?;
     let feeders = writers.inflow.feeders(&request.databases)?;
-    let unpausable = writers.check(request, &scene, &pairs)?;
-    let loses_history = backfill::check_history(port, request, &scene, &writers, &method).await?;
+    let unpausable = writers.check(&scene)?;
+    let loses_history = backfill::check_history(&scene, &writers, &method).await?;
     Ok(Survey {
         method,
         feeders,
@@ -134,8 +137,8 @@ pub(super) async fn survey(
     })
 }
 
-async fn read_scene(port: &impl RebuildPort, request: &Request) -> Result<Scene, Finding> {
-    let (names, activity) = (&request.names, port.activity().await);
+async fn read_scene<'a, P: RebuildPort>(port: &'a P, request: &'a Request) -> Result<Scene<'a, P>, Finding> {
+    let (names, activity) = (&request.names, port.catalog().activity().await);
     read_failures(&activity.failures).map_or(Ok(()), Err)?;
     let inlets = Inlets::of(SnapshotRequest::of(names).target, &activity.members);
     let routes = if request.variant.runs_views() {
@@ -158,15 +161,15 @@ async fn read_scene(port: &impl RebuildPort, request: &Request) -> Result<Scene,
             hidden_changes: 0,
         }),
     };
-    Ok(Scene { activity, inlets, snapshot, variant })
+    Ok(Scene { port, request, activity, inlets, snapshot, variant })
 }
 
 /// Besides both tables, it describes the sources of the views and what these look up, or else the Distributed table.
-async fn describe(port: &impl RebuildPort, request: &Request, scene: &Scene) -> Result<Description, Finding> {
+async fn describe(scene: &Scene<'_, impl RebuildPort>) -> Result<Description, Finding> {
     let mut others = Vec::from_iter(scene.variant.routes().iter().map(|it| it.source.clone()));
-    others.extend(backfill::lookups(port, &request.names, scene).await?);
+    others.extend(backfill::lookups(scene).await?);
     others.extend(scene.variant.rebalance().cloned());
-    port.describe(&request.names, &others).await
+    scene.port.describe(&scene.request.names, &others).await
 }
 
 /// The limit is lower for a rebalance, whose record has each watermark twice.

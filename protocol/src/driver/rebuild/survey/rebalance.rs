@@ -1,16 +1,13 @@
 //! Y-14: reads where the rows of a rebalance belong, and what refuses it.
 
 use super::scene::{Scene, listed};
+use crate::admission::activity::{ActivityAnswer, Inlets};
 use crate::admission::distribution::LayoutAsk;
 use crate::admission::inventory;
 use crate::driver::examination::admission_ask;
 use crate::driver::ports::Catalog;
-use crate::driver::rebuild::determinism::{NOT_DETERMINISTIC, try_expression};
-use crate::driver::rebuild::failure::refused as failed;
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::port::{Description, Effort, Question, RebuildPort};
-use crate::driver::rebuild::request::Request;
-use crate::observation::rebuild::Server;
+use crate::driver::rebuild::port::{Description, RebuildPort};
 use crate::observation::unread::read_failures;
 use crate::rebuild::Risk;
 use crate::rebuild::method::Method;
@@ -20,21 +17,19 @@ use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
-use crate::types::server_error::QueryError;
 
 const MIXED_READS: &str = "the shards switch at different moments, and a Distributed query in between counts moved rows twice or not at all";
 
 /// Adds the sharding to the method, and each server's share to the description.
 pub(super) async fn extend(
-    port: &impl RebuildPort,
-    request: &Request,
-    scene: &Scene,
+    scene: &Scene<'_, impl RebuildPort>,
     distributed: &TableName,
     described: &mut Description,
     method: &mut Method,
 ) -> Result<Rebalancing, Finding> {
+    let Scene { port, request, .. } = scene;
     let names = &request.names;
-    let copiers = Pair::first_of_groups(&Pair::all(names, &scene.snapshot)?);
+    let copiers = Pair::first_of_groups(&scene.pairs()?);
     request.check_access("rebalance.distributed", distributed)?;
     // The publication's admission judges internal_replication.
     let inventory = inventory(&names.cluster, true, &port.catalog().members(&admission_ask(names)).await)?;
@@ -57,13 +52,13 @@ pub(super) async fn extend(
     }
     sharding.share_out(&mut described.storage, &Vec::from_iter(copiers.iter().map(|it| &it.server.uuid)));
     let design = sharding.digest(&copiers.iter().map(|it| (it.group().old, &it.server.uuid)).collect());
-    let warnings = warnings(&sharding, scene);
+    let warnings = warnings(&sharding, &scene.inlets, &scene.activity);
     sharding.extend(method, request.accepted.contains(&Risk::Deduplication));
     method.warnings.extend(warnings);
     Ok(Rebalancing { design, unswitched_ms: 0, switched_ms: None })
 }
 
-fn warnings(sharding: &Sharding, Scene { inlets, activity, .. }: &Scene) -> Vec<String> {
+fn warnings(sharding: &Sharding, inlets: &Inlets, activity: &ActivityAnswer) -> Vec<String> {
     let Neighbours { misrouting, alike } = sharding.neighbours(inlets, activity);
     let all = [
         Some(MIXED_READS.to_owned()),
@@ -75,24 +70,4 @@ fn warnings(sharding: &Sharding, Scene { inlets, activity, .. }: &Scene) -> Vec<
         ),
     ];
     all.into_iter().flatten().collect()
-}
-
-/// The key must be deterministic, and the `rebuildUser` must reach the other shards.
-pub(super) async fn try_sharding(
-    port: &impl RebuildPort,
-    distributed: &TableName,
-    method: &Method,
-    server: &Server,
-) -> Result<(), Finding> {
-    let unusable = |error: QueryError| match error {
-        NOT_DETERMINISTIC => refused(
-            distributed,
-            "has a sharding key that is neither deterministic nor rand(); choose another key",
-        ),
-        _ => failed("a query over all shards", &server.label, error),
-    };
-    if let Some(key) = method.variant.rebalance().and_then(|it| it.key.as_ref()) {
-        try_expression(port, method, &server.uuid, key).await.map_err(unusable)?;
-    }
-    port.ask(method, &server.uuid, Question::Shards, Effort::default()).await.map(drop).map_err(unusable)
 }

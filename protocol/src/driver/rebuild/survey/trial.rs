@@ -1,21 +1,25 @@
 //! Y-1: what is checked only before the start. Each query runs over no rows, so that a rebuild does not copy for a day to learn that
 //! it cannot run.
 
-use super::{backfill, rebalance};
-use crate::driver::rebuild::determinism::{NOT_DETERMINISTIC, try_expression};
-use crate::driver::rebuild::failure::{misfit, refused};
-use crate::driver::rebuild::pair::{Pair, check_kept};
-use crate::driver::rebuild::port::{Effort, Keys, Question, RebuildPort};
+use super::backfill::unusable;
+use crate::driver::rebuild::failure::refused;
+use crate::driver::rebuild::pair::Pair;
+use crate::driver::rebuild::port::{Keys, Question, RebuildPort};
+use crate::driver::rebuild::reader::{NOT_DETERMINISTIC, Reader};
 use crate::driver::rebuild::request::Request;
 use crate::observation::parts::Ends;
-use crate::observation::rebuild::{Server, Table};
+use crate::observation::rebuild::Table;
 use crate::rebuild::chunk::{Chunk, Ranges};
+use crate::rebuild::identity::Scan;
 use crate::rebuild::mapping::invalid_expression;
-use crate::rebuild::method::Method;
+use crate::rebuild::{backfill, rebalance};
 use crate::record::rebuild::Variant;
+use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
+use crate::types::server_error::QueryError::Code;
+use crate::types::server_error::{QueryError, SYNTAX_ERROR};
 
 pub(super) fn check_candidate(pairs: &[Pair<'_>]) -> Result<(), Finding> {
     if let Some((server, new)) = pairs.iter().map(Pair::candidate).find(|(_, new)| new.parts.rows() > 0) {
@@ -39,84 +43,114 @@ pub(super) fn check_candidate(pairs: &[Pair<'_>]) -> Result<(), Finding> {
 }
 
 pub(super) async fn try_everything(
-    port: &impl RebuildPort,
+    reader: &Reader<'_, impl RebuildPort>,
     request: &Request,
-    method: &Method,
-    pairs: &[Pair<'_>],
 ) -> Result<(), Finding> {
-    let kept = request.variant.backfill();
-    kept.map_or(Ok(()), |kept| check_kept(kept, pairs))?;
-    let copies_the_target = kept.is_none_or(|kept| !kept.is_empty());
-    for Pair { server, .. } in pairs {
-        match &request.variant {
-            Variant::Plain => {}
-            Variant::Backfill(_) => backfill::try_views(port, request, method, server).await?,
-            Variant::Rebalance(distributed) => {
-                rebalance::try_sharding(port, distributed, method, server).await?
-            }
-        }
-        try_expressions(port, request, method, server).await?;
-        for method in method.each().filter(|it| copies_the_target || it.feed.is_some()) {
-            try_queries(port, method, server).await?;
-        }
+    match &request.variant {
+        Variant::Plain => {}
+        Variant::Backfill(_) => try_views(reader).await?,
+        Variant::Rebalance(distributed) => try_sharding(reader, distributed).await?,
+    }
+    if request.guards_history() {
+        try_comparison(reader).await?;
+    }
+    try_expressions(reader, request).await?;
+    let copies_the_target = request.variant.backfill().is_none_or(|kept| !kept.is_empty());
+    for method in reader.method.each().filter(|it| copies_the_target || it.feed.is_some()) {
+        try_queries(&Reader { method, ..*reader }).await?;
     }
     Ok(())
 }
 
-/// Y-1: `spec.columns`, and the defaults of new key columns, must give a row the same value each time.
-async fn try_expressions(
-    port: &impl RebuildPort,
-    request: &Request,
-    method: &Method,
-    server: &Server,
-) -> Result<(), Finding> {
+/// Y-12: each view's query must run over a chunk, and give a row the same result at any time.
+async fn try_views(reader: &Reader<'_, impl RebuildPort>) -> Result<(), Finding> {
+    for (method, feed) in reader.method.feeds() {
+        let reader = Reader { method, ..*reader };
+        let unusable = |error: QueryError| unusable(&feed.view, reader.server, error);
+        for function in &feed.functions {
+            match reader.try_function(function).await {
+                Err(NOT_DETERMINISTIC) => {
+                    let why = format!(
+                        "it or a default of the target calls {function}(), which gives old rows another value today; take that value from a column of the source"
+                    );
+                    return Err(backfill::refused(&feed.view, why));
+                }
+                // This is a keyword, or a function with a syntax of its own.
+                Ok(()) | Err(Code(SYNTAX_ERROR)) => {}
+                Err(error) => return Err(unusable(error)),
+            }
+        }
+        reader.ask(Question::Source(Chunk::default())).await.map_err(unusable)?;
+    }
+    Ok(())
+}
+
+/// Y-13: the keys and totals of the target must be comparable with those of the candidate.
+async fn try_comparison(reader: &Reader<'_, impl RebuildPort>) -> Result<(), Finding> {
+    let question = Question::Lost { ranges: Ranges::new(), keys: Keys::OfNewRows, now_seconds: 0 };
+    let Err(error) = reader.ask(question).await else { return Ok(()) };
+    if error.is_transient() {
+        return Err(reader.refused(error));
+    }
+    let message = format!(
+        "backfill: the candidate cannot be compared with the target ({error}); keep the types of its keys and totals, or add LostHistory to spec.accept"
+    );
+    Err(Rule::Y13.blocks(ErrorCode::RowCountMismatch, message))
+}
+
+/// Y-14: the sharding key must be deterministic, and the `rebuildUser` must reach the other shards.
+async fn try_sharding(reader: &Reader<'_, impl RebuildPort>, distributed: &TableName) -> Result<(), Finding> {
+    let why = "has a sharding key that is neither deterministic nor rand(); choose another key";
+    let unusable = |error: QueryError| match error {
+        NOT_DETERMINISTIC => rebalance::refused(distributed, why),
+        _ => refused("a query over all shards", &reader.server.label, error),
+    };
+    if let Some(key) = reader.method.variant.rebalance().and_then(|it| it.key.as_ref()) {
+        reader.try_expression(key).await.map_err(unusable)?;
+    }
+    reader.ask(Question::Shards).await.map(drop).map_err(unusable)
+}
+
+/// `spec.columns`, and the defaults of new key columns, must give a row the same value each time.
+async fn try_expressions(reader: &Reader<'_, impl RebuildPort>, request: &Request) -> Result<(), Finding> {
     for (column, expression) in &request.expressions {
-        let Err(error) = try_expression(port, method, &server.uuid, expression).await else { continue };
+        let Err(error) = reader.try_expression(expression).await else { continue };
         // The login or the profile may be at fault.
-        try_expression(port, method, &server.uuid, "1")
-            .await
-            .map_err(|error| refused("a query", &server.label, error))?;
+        reader.try_expression("1").await.map_err(|it| reader.refused(it))?;
         return Err(match error {
             NOT_DETERMINISTIC => invalid_expression(column, "it is not deterministic"),
-            _ if error.is_transient() => refused("a query", &server.label, error),
-            _ => invalid_expression(column, &format!("{} refuses it with {error}", server.label)),
+            _ if error.is_transient() => reader.refused(error),
+            _ => invalid_expression(column, &format!("{} refuses it with {error}", reader.server.label)),
         });
     }
-    for (column, default) in method.key_defaults() {
-        let Err(error) = try_expression(port, method, &server.uuid, &default).await else { continue };
+    for (column, default) in reader.method.key_defaults() {
+        let Err(error) = reader.try_expression(&default).await else { continue };
         let message = format!(
             "candidate: the default of key column {column} is not deterministic, so rows would merge by chance; give its value in spec.columns (--set {column}=…)"
         );
         return Err(match error {
             NOT_DETERMINISTIC => Rule::Y11.blocks(ErrorCode::CandidateInvalid, message),
-            _ => refused("a query", &server.label, error),
+            _ => reader.refused(error),
         });
     }
     Ok(())
 }
 
 /// Runs the proof and the scans.
-async fn try_queries(port: &impl RebuildPort, method: &Method, server: &Server) -> Result<(), Finding> {
+async fn try_queries(reader: &Reader<'_, impl RebuildPort>) -> Result<(), Finding> {
     let mut questions = vec![Question::Source(Chunk::default()), Question::Landed(Ranges::new())];
-    if method.counted.is_some() {
+    if reader.method.counted.is_some() {
         questions.push(Question::Miscounted { ranges: Ranges::new(), alive_at_seconds: 0 });
     }
-    for scan in method.scans.iter().cloned() {
-        questions.push(Question::Scan {
-            scan,
-            ranges: Ranges::new(),
-            ends: Ends::new(),
-            keys: Keys::OfNewRows,
-        });
-    }
+    let of_no_rows =
+        |scan: Scan| Question::Scan { scan, ranges: Ranges::new(), ends: Ends::new(), keys: Keys::OfNewRows };
+    questions.extend(reader.method.scans.iter().cloned().map(of_no_rows));
     for question in questions {
-        match port.ask(method, &server.uuid, question, Effort::default()).await {
-            Ok(_) => {}
-            Err(error) if error.is_about_a_row() => {
-                return Err(misfit(port, method, server, &Chunk::default(), error).await);
-            }
-            Err(error) => return Err(refused("the comparison of the two tables", &server.label, error)),
+        let Err(error) = reader.ask(question).await else { continue };
+        if error.is_about_a_row() {
+            return Err(reader.misfit(&Chunk::default(), error).await);
         }
+        return Err(refused("the comparison of the two tables", &reader.server.label, error));
     }
     Ok(())
 }

@@ -5,7 +5,6 @@ use crate::admission::activity::Inlets;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::RebuildPort;
 use crate::driver::rebuild::query_log;
-use crate::driver::rebuild::request::Request;
 use crate::rebuild::mapping::Mapping;
 use crate::rebuild::writers::{Effect, Inflow, Profile, Writer, fires_view, unaccepted};
 use crate::sql::parse::TableName;
@@ -24,14 +23,14 @@ pub(super) struct Writers<'a> {
 impl<'a> Writers<'a> {
     /// `mapping` is `None` if the candidate is refused anyway.
     pub(super) async fn read(
-        port: &impl RebuildPort,
-        scene: &Scene,
-        inflow: Inflow<'a>,
+        scene: &'a Scene<'_, impl RebuildPort>,
         profiles: &[Profile],
         mapping: Option<&Mapping>,
     ) -> Result<Self, Finding> {
-        query_log::flush(port).await?;
-        let logged = port.writers(&Vec::from_iter(scene.inlets.tables().cloned())).await?;
+        let is_sharded = Pair::first_of_groups(&scene.pairs()?).len() > 1;
+        let inflow = Inflow::new(scene.inlets.clone(), &scene.snapshot, is_sharded);
+        query_log::flush(scene.port).await?;
+        let logged = scene.port.writers(&Vec::from_iter(scene.inlets.tables().cloned())).await?;
         let mut on_tables = inflow.on_consumers(profiles);
         if let Some(mapping) = mapping {
             on_tables.extend(inflow.on_forwarders(logged.as_deref().unwrap_or_default(), mapping));
@@ -55,12 +54,8 @@ impl<'a> Writers<'a> {
     }
 
     /// It fails if the copy must not run, and gives what only stands against a pause.
-    pub(super) fn check(
-        &self,
-        request: &Request,
-        scene: &Scene,
-        pairs: &[Pair<'_>],
-    ) -> Result<Option<Finding>, Finding> {
+    pub(super) fn check(&self, scene: &Scene<'_, impl RebuildPort>) -> Result<Option<Finding>, Finding> {
+        let (request, pairs) = (scene.request, scene.pairs()?);
         let of_tables = self.inflow.unpausable().or(unaccepted(&self.on_tables, &request.accepted));
         let unpausable = of_tables.or(pairs.iter().find_map(Pair::detached_parts));
         // With a manual cutover, a view can be detached or changed just before the switch.

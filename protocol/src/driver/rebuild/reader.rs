@@ -1,0 +1,116 @@
+//! Y-1, Y-12: the queries that the `rebuildUser` runs on one server.
+
+use super::failure::{Failure, refused};
+use super::port::{Effort, Question, RebuildPort, Tally};
+use crate::observation::rebuild::Server;
+use crate::rebuild::backfill::query::functions;
+use crate::rebuild::chunk::Chunk;
+use crate::rebuild::expression::names;
+use crate::rebuild::mapping::{Inserted, Source, invalid_expression};
+use crate::rebuild::method::Method;
+use crate::types::code::ErrorCode;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
+use crate::types::server_error::QueryError::Code;
+use crate::types::server_error::{
+    CANNOT_INSERT_NULL_IN_ORDINARY_COLUMN, MISFIT, QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS,
+    QueryError,
+};
+
+/// The query cache gives it for a function that is not deterministic.
+pub(super) const NOT_DETERMINISTIC: QueryError = Code(QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS);
+
+pub(super) struct Reader<'a, P> {
+    pub(super) port: &'a P,
+    pub(super) method: &'a Method,
+    pub(super) server: &'a Server,
+}
+
+impl<P: RebuildPort> Reader<'_, P> {
+    pub(super) async fn ask(&self, question: Question) -> Result<Vec<Tally>, QueryError> {
+        self.port.ask(self.method, &self.server.uuid, question, Effort::default()).await
+    }
+
+    /// Asks a question that may read many rows, so that the pace of the copy can learn from its failure.
+    pub(super) async fn read(&self, question: Question, effort: Effort) -> Result<Vec<Tally>, Failure> {
+        let begun_ms = self.port.now().boot_ms;
+        let answer = self.port.ask(self.method, &self.server.uuid, question, effort).await;
+        answer.map_err(|error| Failure { error, elapsed_ms: self.port.now().boot_ms - begun_ms })
+    }
+
+    pub(super) fn refused(&self, error: QueryError) -> Finding {
+        refused("a query", &self.server.label, error)
+    }
+
+    /// It fails unless this is a deterministic expression over a row of the target.
+    pub(super) async fn try_expression(&self, expression: &str) -> Result<(), QueryError> {
+        self.ask(Question::Trial(expression.to_owned())).await?;
+        // A function such as CURRENT_DATE needs no brackets.
+        let mut called = names(expression);
+        called.retain(|it| it.to_lowercase().starts_with("current") || it.eq_ignore_ascii_case("now"));
+        called.retain(|it| self.method.mapping.old.column(it).is_none());
+        called.extend(functions(expression));
+        self.try_without_the_cache(&called).await
+    }
+
+    /// It fails unless this function is deterministic.
+    pub(super) async fn try_function(&self, function: &str) -> Result<(), QueryError> {
+        self.ask(Question::Call(function.to_owned())).await?;
+        self.try_without_the_cache(&[function.to_owned()]).await
+    }
+
+    /// A newer server whose query cache has no room lets every function pass, even `now()`. Its list of functions then decides.
+    async fn try_without_the_cache(&self, functions: &[String]) -> Result<(), QueryError> {
+        match self.ask(Question::Call("now".to_owned())).await {
+            Err(NOT_DETERMINISTIC) => return Ok(()),
+            answer => answer?,
+        };
+        let question = Question::Unsteady(functions.iter().map(|it| it.to_lowercase()).collect());
+        if self.ask(question).await?.is_empty() { Ok(()) } else { Err(NOT_DETERMINISTIC) }
+    }
+
+    /// Says why these rows do not fit the candidate. The server's message may quote a value, so the column is found by trying each.
+    pub(super) async fn misfit(&self, chunk: &Chunk, error: QueryError) -> Finding {
+        let inserted = &self.method.mapping.inserted;
+        let guarded = (MISFIT..).zip(inserted).find(|(own, _)| error == Code(*own)).map(|(_, column)| column);
+        let is_suspect = |it: &&Inserted| !it.is_unchanged() && guarded.is_none_or(|column| column == *it);
+        for column in inserted.iter().filter(is_suspect) {
+            let question = Question::Values { expression: column.value(), chunk: chunk.clone() };
+            if let Some(error) = self.ask(question).await.err().filter(|it| it.is_about_a_row()) {
+                return unconverted(column, self.server, error);
+            }
+        }
+        if let Some(column) = guarded {
+            return unconverted(column, self.server, error);
+        }
+        let message = format!(
+            "candidate: a row on {} does not fit its types, defaults or constraints: {error}; correct the definition",
+            self.server.label
+        );
+        Rule::Y1.blocks(ErrorCode::CandidateInvalid, message)
+    }
+}
+
+fn unconverted(Inserted { column, source }: &Inserted, server: &Server, error: QueryError) -> Finding {
+    let (name, data_type, server) = (&column.name, &column.data_type, &server.label);
+    let why = match error {
+        Code(MISFIT..) => format!("has a value on {server} that {data_type} would change"),
+        Code(CANNOT_INSERT_NULL_IN_ORDINARY_COLUMN) => {
+            format!("has a NULL on {server}, which {data_type} cannot store")
+        }
+        _ => format!("cannot be converted to {data_type} on {server}: {error}"),
+    };
+    if matches!(source, Source::Expression(_)) {
+        return invalid_expression(name, &format!("its result {why}"));
+    }
+    if matches!(source, Source::Output { .. }) {
+        let message = format!(
+            "backfill: for an old row, the view's query fails or its column {name} {why}; correct the query"
+        );
+        return Rule::Y12.blocks(ErrorCode::CandidateInvalid, message);
+    }
+    let message = format!(
+        "candidate: column {name} {why}; choose another type, or give its new value in spec.columns (--set {name}=…)"
+    );
+    Rule::Y1.blocks(ErrorCode::CandidateInvalid, message)
+}
