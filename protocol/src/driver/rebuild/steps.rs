@@ -82,8 +82,7 @@ impl Steps {
             return Some(setback.finding());
         }
         let last = &self.backoff.as_ref()?.why;
-        let why = last.message.trim_end_matches("; retrying");
-        let message = format!("the last pause ended without a switch, because {why}; retrying");
+        let message = format!("retrying: the last pause ended without a switch, because {}", last.message);
         Some(waits(Rule::Y7, message).because(last.cause()))
     }
 
