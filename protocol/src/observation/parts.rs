@@ -32,9 +32,9 @@ pub struct Part {
     pub min_block: u64,
     pub max_block: u64,
     pub rows: u64,
-    /// Uncompressed.
+    /// Its size without compression.
     pub bytes: u64,
-    /// Of its files.
+    /// A checksum of all its files.
     pub checksum: u64,
     /// When the TTL of its last row ends, or 0.
     pub expires_seconds: u64,
@@ -55,7 +55,7 @@ pub(crate) struct RowsId {
 }
 
 impl Part {
-    /// How its name begins. A mutation keeps that.
+    /// Gives the start of its name, which a mutation keeps.
     pub fn blocks(&self) -> String {
         format!("{}_{}_{}", self.partition, self.min_block, self.max_block)
     }
@@ -124,7 +124,7 @@ impl Parts {
         self.of(id).iter().any(|part| part.spans(block))
     }
 
-    /// Of the parts that begin below this block.
+    /// Counts the rows of the parts that begin below this block.
     pub(crate) fn rows_below(&self, id: &str, end: u64) -> u64 {
         self.within(id, &(0..end)).iter().map(|part| part.rows).sum()
     }
@@ -155,7 +155,8 @@ impl Parts {
         self.partitions().values().map(|it| it.end.saturating_sub(it.min_block + it.blocks)).collect()
     }
 
-    /// Changes with every insert, mutation and dropped partition, and with no merge. `counted`: merges keep the row count.
+    /// This digest changes with every insert, mutation and dropped partition, and with no merge. `counted` says that merges keep
+    /// the row count.
     pub(crate) fn version(&self, counted: bool) -> Digest {
         let add = |all: Canonical, (id, it): (&str, Partition)| {
             let mutation = self.mutations.get(id).copied().unwrap_or(0);

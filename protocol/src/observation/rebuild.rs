@@ -120,7 +120,7 @@ impl Server {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Table {
     pub name: TableName,
     pub uuid: String,
@@ -159,21 +159,6 @@ impl Mutation {
 }
 
 impl Table {
-    /// Without a definition and without parts.
-    pub fn named(name: TableName) -> Self {
-        Self {
-            name,
-            uuid: String::new(),
-            engine: String::new(),
-            engine_full: String::new(),
-            create_query: String::new(),
-            keeper_path: None,
-            in_replicated_database: false,
-            detached_partition: None,
-            parts: Parts::default(),
-        }
-    }
-
     /// A lightweight UPDATE needs this setting. It changes no part, and `system.mutations` does not list it.
     pub(crate) fn may_have_patches(&self) -> bool {
         self.parts.has_patches || settings(&self.engine_full).contains_key("enable_block_offset_column")

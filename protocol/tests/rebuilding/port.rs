@@ -124,7 +124,8 @@ fn shown((name, number): (&str, u64), ttl: &str, replica: &Replica, with_parts: 
         engine_full,
         keeper_path: Some(format!("/{number}")),
         parts: Parts { mutating: replica.is_mutating(), ..Parts::default() },
-        ..Table::named(table("db", name))
+        name: table("db", name),
+        ..Table::default()
     };
     for part in replica.parts.iter().filter(|_| with_parts) {
         let (min_block, max_block) = part.blocks;

@@ -49,7 +49,8 @@ async fn one(
                 .iter()
                 .find(|(of, table, _)| is_own(of, table))
                 .map(|(.., id)| id.clone()),
-            ..Table::named(TableName { database: database.clone(), table: name.clone() })
+            name: TableName { database: database.clone(), table: name.clone() },
+            ..Table::default()
         };
         table.parts.mutating = mutations.is_some_and(|(.., all_done, _)| *all_done == 0);
         table.parts.foreign_mutation = mutations.map_or(0, |(.., foreign)| *foreign);

@@ -1,7 +1,50 @@
-//! Y: one pass over a rebuild. [`Steps::advance`] lists the steps.
+//! Rebuilds a table that takes inserts: copies its rows into the candidate, pauses the inserts, and lets a publication swap the two.
 //!
-//! The rebuild fills the candidate and pauses the writers. The switch is an ordinary publication, which waits until the
-//! rebuild's record says `Sealed`.
+//! The controller calls [`pass`] again and again. A pass reads the rebuild's record from Keeper, does what is due, and says when to
+//! call it next. It may be dropped at any point, because the record has all that another process needs to go on. Comments cite the
+//! rules Y-1 to Y-14 of `docs/protocol.md`.
+//!
+//! # The way of a rebuild
+//!
+//! `Steps::advance` in `steps.rs` lists the steps up to the pause.
+//!
+//! | stage of the record | what happens | where |
+//! |---|---|---|
+//! | none yet | A survey decides how to copy the rows, or refuses. | `survey/` |
+//! | `Pending` | The rebuild waits for the admission of its publication. | `steps.rs` |
+//! | `Copying` | Each round deletes what is not proved, chooses a chunk, copies it and proves it. | `CopyState::round` in `copy/mod.rs` |
+//! | `Proved` | The copy has caught up. Checks, the approval and a rehearsal follow. | `steps.rs`, `rehearsal.rs` |
+//! | `Paused` | Inserts are refused, and the remainder is copied. | `pause.rs` |
+//! | `Sealed` | The publication may send its EXCHANGE. | `pause.rs`, `fate.rs` |
+//! | `Lifting` | The tables get their settings back, and the old table is audited. Without a switch, `Proved` follows again. | `lift.rs` |
+//! | `Ended` | The record says how the rebuild has ended. | |
+//!
+//! Within a round, `next_chunks` in `copy/mod.rs` chooses the chunks, `copy` in `copy/transfer.rs` sends their INSERTs, and `prove`
+//! beside it compares the checksums. This folder has the order of the steps. The decisions that need no server are in
+//! `crate::rebuild`, and the record is in `crate::record::rebuild`.
+//!
+//! # Words
+//!
+//! - The *target* is the live table, and the *candidate* takes its place. `Both` holds something of each, as `old` and `new`.
+//! - The *variant* says where rows come from and go. A *source* is a table that the copy reads: the target, and in a backfill the
+//!   table behind each materialized view. A rebalance sends the rows to other shards.
+//! - A *group* is the replicas that share their rows, usually a shard. Its first replica, the *copier*, copies for all of them.
+//!   Groups are *linked* if one can get the rows of another, as in a rebalance.
+//! - A *snapshot* is what every server shows of the tables and their parts at about one moment.
+//! - A *survey* reads the definitions, the disks and the writers. It gives the *method*: how columns are mapped, and which scans run.
+//! - A *block* is the number that ClickHouse gives each insert into a partition. A part has a range of them.
+//! - A *chunk* is the rows of one INSERT: ranges of blocks, or a *slice* of one large part, which is a range of its rows.
+//! - A chunk is *proved* when its row count and checksum equal those of the parts that it has added to the candidate.
+//! - A partition's *watermark* is the first block that is not copied and proved yet.
+//! - A *round* copies one chunk in each group. A *scan* before it looks for keys that the candidate would merge differently.
+//! - To *void* a partition is to delete its rows from the candidate and copy them again, because they have changed in the source.
+//! - A *tail* is the newest parts of a busy partition. They merge all the time, so for some engines they are left for the pause.
+//! - A *mark* is a table setting that the rebuild sets for a while. One keeps block numbers, one holds the candidate's merges, and
+//!   one is the *pause*: the table then refuses inserts. To *lift* the pause is to take that mark away.
+//! - A *feeder* is a table whose materialized view leads to the target. It is paused first. To *drain* is to wait for running inserts.
+//! - The *rehearsal* times the steps of a pause while inserts still run, so that no pause begins which would be too long.
+//! - The *seal* is a digest of both tables' parts at the end of the pause. The publication sends its EXCHANGE only while it holds.
+//! - The *audit* compares the old table with the seal after the switch. If it fails, the old table is kept.
 #![allow(missing_docs)]
 
 mod audit;
@@ -57,7 +100,7 @@ pub struct Memory {
     /// The version of the record that the rest belongs to.
     version: Option<u64>,
     steps: Steps,
-    /// Until then an earlier ALTER may arrive, so the record stays in [`Stage::Lifting`]. By the monotonic clock.
+    /// An earlier ALTER may arrive until this time of the monotonic clock, so the record stays in [`Stage::Lifting`] until then.
     late_until_ms: u64,
     inserts_at_switch: Option<Writes>,
 }
@@ -71,7 +114,7 @@ pub enum Report {
     Over,
     /// Another rebuild of the target has not ended.
     Taken(Box<Rebuild>),
-    /// C-4.
+    /// C-4: a statement may have been sent twice, so the operator must stop.
     Halted,
 }
 
@@ -149,7 +192,7 @@ async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut M
     result.map(|()| Report::Again(0, steps.retrying()))
 }
 
-/// The first record of a rebuild that nothing refuses.
+/// Makes the first record, unless something refuses the rebuild.
 async fn start<P: RebuildPort>(
     port: &P,
     request: &Request,

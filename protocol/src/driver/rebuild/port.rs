@@ -1,4 +1,4 @@
-//! The port of a rebuild. Each method that takes a list works on its servers side by side, and answers in the same order.
+//! The port through which a rebuild reaches the servers. Each method that takes a list works on its servers side by side, and answers in the same order.
 
 use super::view::View;
 use crate::admission::activity::RunningQuery;
@@ -102,7 +102,7 @@ pub struct Background {
 pub struct Description {
     pub profiles: Vec<Profile>,
     pub structures: Both<Structure>,
-    /// Of the other tables, in their order.
+    /// The structures of the other tables, in the order in which they were named.
     pub others: Vec<Structure>,
     /// The aggregate functions in lower case, if there are other tables.
     pub aggregates: BTreeSet<String>,
@@ -119,7 +119,7 @@ pub struct Logged {
     pub query: RunningQuery,
     /// In upper case, such as `DROP PART`.
     pub verb: String,
-    /// Of the parts that they name.
+    /// The partitions of the parts that they name.
     pub partitions: Vec<String>,
     pub count: u64,
 }
@@ -186,7 +186,7 @@ pub struct Effort {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Deletion {
     pub blocks: Ranges,
-    /// Of the target.
+    /// The rows that came from these partitions of the target.
     pub partitions: BTreeSet<String>,
     pub condition: Option<String>,
 }

@@ -28,13 +28,13 @@ pub struct Request {
     /// Where the owner's namespace may publish.
     pub databases: Vec<DatabaseScope>,
     pub dropped_columns: Vec<String>,
-    /// `spec.columns`.
+    /// The expression for each column in `spec.columns`.
     pub expressions: BTreeMap<String, String>,
     pub accepted: BTreeSet<Risk>,
     pub max_pause_ms: u64,
     pub bytes_per_second: Option<u64>,
     pub max_chunk_rows: Option<u64>,
-    /// `cutover: Manual`.
+    /// The spec has `cutover: Manual`, so no pause begins.
     pub manual: bool,
     /// A backfill has the partitions to keep, and a rebalance its Distributed table.
     pub variant: Variant<BTreeSet<String>, TableName>,

@@ -24,7 +24,7 @@ use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 
-/// Pauses under one generation of the object.
+/// After so many pauses without a switch, the rebuild is blocked until its spec changes.
 const ATTEMPTS_MAX: u32 = 6;
 const REHEARSAL_ROUNDS_MAX: u32 = 8;
 /// The disks and the writers are checked this often during the copy.
@@ -53,7 +53,7 @@ struct Backoff {
 }
 
 impl Steps {
-    /// One round of the copy, and the switch if it is due. The caller lifts the pause.
+    /// Runs one round of the copy, and the switch if it is due. The caller lifts the pause.
     pub(super) async fn advance(&mut self, run: &mut Run<'_, impl RebuildPort>) -> Step<()> {
         self.follow_the_spec(run);
         wait_for_admission(run)?;
@@ -95,7 +95,7 @@ impl Steps {
         }
     }
 
-    /// From a survey that is at most a minute old.
+    /// Gives the method of a survey that is at most a minute old.
     async fn method(&mut self, run: &mut Run<'_, impl RebuildPort>) -> Step<Method> {
         let (port, request) = (run.port, run.request);
         let is_current =
@@ -118,7 +118,7 @@ impl Steps {
         Ok(rehearsal.fits(run.request.max_pause_ms)?)
     }
 
-    /// The first half of a pause. In a backfill it also compares what the target had before with the candidate.
+    /// Rehearses the first half of a pause. In a backfill it also compares what the target had before with the candidate.
     async fn drain_and_catch_up(
         &mut self,
         run: &mut Run<'_, impl RebuildPort>,
@@ -147,7 +147,7 @@ impl Steps {
         Ok(Rehearsal { drain_ms, round_ms, ..Rehearsal::default() })
     }
 
-    /// One round, and its time. It passes if that has caught up, and was short enough for a pause to hold another.
+    /// Runs one round, and gives its duration. The pass ends here unless the round has caught up, and was short enough for a pause.
     async fn catch_up(&mut self, run: &mut Run<'_, impl RebuildPort>, method: &Method) -> Step<u64> {
         match self.copy.pace.wait_ms(run.throttle(), run.now_ms()) {
             0 => {}

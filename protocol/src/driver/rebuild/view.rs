@@ -9,7 +9,7 @@ use std::time::Duration;
 /// What people see of a rebuild. Bytes are uncompressed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct View {
-    /// None before the record is taken.
+    /// It is `None` until the rebuild has taken its record.
     pub record: Option<Rebuild>,
     pub bytes: u64,
     pub rows_copied: u64,
@@ -24,7 +24,7 @@ pub struct View {
     /// The writers, each with what it will notice.
     pub writers: Vec<String>,
     pub warnings: Vec<String>,
-    /// By user. None until the query logs have been read after a pause.
+    /// The inserts of each user that a pause has refused. It is `None` until the query logs have been read after a pause.
     pub refused_inserts: Option<BTreeMap<String, u64>>,
 }
 

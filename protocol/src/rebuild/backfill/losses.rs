@@ -103,15 +103,13 @@ impl Past {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sql::parse::TableName;
 
     const DAY: u64 = 86_400;
     const CREATED: u64 = 1_000 * DAY;
 
     /// Each part has a partition, its first and last block, and the time when it was written.
     fn source(is_replicated: bool, parts: &[(&str, u64, u64, u64)]) -> Table {
-        let mut table = Table::named(TableName { database: "db".into(), table: "events".into() });
-        table.keeper_path = is_replicated.then(|| "/events".into());
+        let mut table = Table { keeper_path: is_replicated.then(|| "/events".into()), ..Table::default() };
         for (partition, min_block, max_block, written_seconds) in parts.iter().copied() {
             let part = Part { partition: partition.into(), min_block, max_block, rows: 1, ..Part::default() };
             table.parts.add(

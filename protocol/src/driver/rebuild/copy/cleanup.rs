@@ -22,7 +22,7 @@ use crate::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-/// Corrections without getting further than before.
+/// The rebuild fails when the copy is set back this often without getting further than before.
 const SETBACKS_MAX: usize = 10;
 /// A row that expires this soon after the snapshot might be gone from one table when the count starts.
 const EXPIRY_MARGIN_SECONDS: u64 = 60;
@@ -31,10 +31,10 @@ const EXPIRY_MARGIN_SECONDS: u64 = 60;
 pub(in crate::driver::rebuild) struct Cleaner {
     /// Each group's source, as it was when the candidate last agreed with it.
     agreed: BTreeMap<usize, Parts>,
-    /// The first of any linked groups whose tables had different row counts in a pause.
+    /// These groups had other row counts in their two tables during a pause. Of linked groups, only the first is listed.
     pub(super) miscounted: BTreeSet<usize>,
     setbacks: usize,
-    /// The fewest rows that were left at a correction.
+    /// The fewest rows that were left to copy at a setback, which shows whether the copy gets further.
     rows_left: Option<u64>,
     /// The cause of the last correction, until the copy has caught up again.
     pub(in crate::driver::rebuild) setback: Option<Setback>,
@@ -197,7 +197,7 @@ impl Cleaner {
         Ok(true)
     }
 
-    /// Has proved rows copied again. Checks and an approval that have seen them no longer count.
+    /// Lets `void` take back proved rows of these groups. If it does, the copy is set back.
     pub(in crate::driver::rebuild) fn correct<P>(
         &mut self,
         run: &mut Run<'_, P>,

@@ -1,4 +1,4 @@
-//! Y-2, Y-3, Y-5, Y-11: the copy, on all replica groups at once. [`CopyState::round`] lists its steps.
+//! Y-2, Y-3, Y-5, Y-11: copies the rows in rounds, on all replica groups at once. [`CopyState::round`] lists its steps.
 
 mod cleanup;
 mod count;
