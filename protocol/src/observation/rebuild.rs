@@ -110,7 +110,7 @@ impl Server {
         self.tables.iter().find(|it| it.name.database == database && it.name.table == name)
     }
 
-    pub(crate) fn named(&self, name: &TableName) -> Option<&Table> {
+    pub fn named(&self, name: &TableName) -> Option<&Table> {
         self.table(&name.database, &name.table)
     }
 
@@ -164,7 +164,7 @@ impl Table {
         self.parts.has_patches || settings(&self.engine_full).contains_key("enable_block_offset_column")
     }
 
-    pub(crate) fn has(&self, mark: Mark) -> bool {
+    pub fn has(&self, mark: Mark) -> bool {
         mark.is_in(&self.engine_full)
     }
 

@@ -46,7 +46,7 @@ impl Inserted {
 }
 
 /// The target, the candidate, and the way from a row of the one to a row of the other.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Mapping {
     pub old: Side,
     pub new: Side,

@@ -20,9 +20,10 @@ use crate::types::rule::Rule;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What the copy can tell apart in the target. If copied and uncopied rows meet in one unit, its partition is copied again.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Unit {
     /// Each row keeps its block number through merges.
+    #[default]
     Block,
     /// A merge combines or cancels the rows of different blocks.
     Part,
@@ -39,7 +40,7 @@ pub(crate) struct Terms<'a> {
     pub(crate) runs_views: bool,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Method {
     pub mapping: Mapping,
     pub unit: Unit,
@@ -62,21 +63,6 @@ pub struct Method {
 }
 
 impl Method {
-    pub(super) fn new(mapping: Mapping, unit: Unit) -> Self {
-        Self {
-            mapping,
-            unit,
-            scans: Vec::new(),
-            old_partition: None,
-            counted: None,
-            warnings: Vec::new(),
-            variant: Variant::Plain,
-            feed: None,
-            skips_deleted_rows: false,
-            deduplication_settings: BTreeMap::new(),
-        }
-    }
-
     pub(crate) fn adapt_to(
         &mut self,
         servers: &[Profile],
@@ -116,7 +102,9 @@ impl Method {
             old_partition: old_partition(&mapping).filter(|_| !identities.may_join_partitions()),
             counted,
             warnings: identities.warnings().into_iter().chain(unfilled).collect(),
-            ..Self::new(mapping, unit)
+            mapping,
+            unit,
+            ..Self::default()
         })
     }
 

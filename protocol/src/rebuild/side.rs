@@ -46,8 +46,9 @@ impl Column {
 }
 
 /// An engine's name without `Replicated` and `MergeTree`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display, strum::EnumString)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, strum::Display, strum::EnumString)]
 pub enum Family {
+    #[default]
     #[strum(serialize = "")]
     Plain,
     Replacing,
@@ -65,7 +66,7 @@ pub struct Expiry {
 }
 
 /// One of the two tables. Expressions are SQL over its own columns.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Side {
     pub name: TableName,
     pub family: Family,

@@ -88,11 +88,7 @@ pub(super) async fn lift(subject: &Subject<'_>) -> Result<u8, Stop> {
         )));
     }
     for server in &snapshot.servers {
-        if server
-            .tables
-            .iter()
-            .any(|it| it.name == ask.target && it.engine_full.contains(&Mark::Pause.text()))
-        {
+        if server.named(&ask.target).is_some_and(|it| it.has(Mark::Pause)) {
             return Err(Stop::Unknown(format!(
                 "{} is paused on {}. If an operator runs, it ends the pause. Otherwise add --cancel instead, and then lift again",
                 table.name(),

@@ -38,17 +38,17 @@ async fn one(
     let table = |(database, name, uuid, engine, engine_full, create_query): (String, String, _, _, _, _)| {
         let is_own = |of: &String, table: &String| *of == database && *table == name;
         let mutations = mutations.iter().find(|(of, table, ..)| is_own(of, table));
+        let of_table = |rows: &[(String, String, String)]| {
+            rows.iter().find(|(of, table, _)| is_own(of, table)).map(|(.., text)| text.clone())
+        };
         let mut table = Table {
             uuid,
             engine,
             engine_full,
             create_query,
-            keeper_path: paths.iter().find(|(of, table, _)| is_own(of, table)).map(|(.., path)| path.clone()),
+            keeper_path: of_table(&paths),
             in_replicated_database: replicated.iter().any(|it| it.0 == database),
-            detached_partition: detached
-                .iter()
-                .find(|(of, table, _)| is_own(of, table))
-                .map(|(.., id)| id.clone()),
+            detached_partition: of_table(&detached),
             name: TableName { database: database.clone(), table: name.clone() },
             ..Table::default()
         };

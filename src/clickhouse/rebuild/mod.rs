@@ -117,10 +117,8 @@ impl Servers<'_> {
     }
 
     async fn endpoint(&self, server: &ServerUuid) -> Result<&Endpoint, Finding> {
-        self.connection
-            .endpoint_of(server)
-            .await
-            .ok_or_else(|| read_failure("a replica", ReadFailure::Unavailable))
+        let found = self.connection.endpoint_of(server).await;
+        found.ok_or_else(|| read_failure("a replica", ReadFailure::Unavailable))
     }
 
     /// As the `rebuildUser`.
@@ -152,9 +150,8 @@ impl Servers<'_> {
         let both = Both { old: &names.target, new: &names.candidate }
             .map(|it| TableName { database: names.database.clone(), table: it.clone() });
         let all = [&[both.old.clone(), both.new.clone()], others].concat();
-        let mut stack =
-            Stack::read(&self.connection, endpoint, &sql::describe(names, &all, &pinned::DEDUPLICATION))
-                .await?;
+        let reads = sql::describe(names, &all, &pinned::DEDUPLICATION);
+        let mut stack = Stack::read(&self.connection, endpoint, &reads).await?;
         let mut found = description::of(&mut stack, &both, others, endpoint)?;
         let policies: Vec<(String, String)> = stack.rows()?;
         for name in all.iter().filter(|it| **it != both.new) {
@@ -353,9 +350,8 @@ impl RebuildPort for Servers<'_> {
     async fn background_writes(&self, of: &Background) -> Result<Writes, Finding> {
         let mut reads = Vec::new();
         for endpoint in self.connection.endpoints() {
-            reads.extend(
-                sql::background_writes(of).into_iter().map(|read| self.rows::<(String,)>(endpoint, read)),
-            );
+            let own = sql::background_writes(of).into_iter();
+            reads.extend(own.map(|read| self.rows::<(String,)>(endpoint, read)));
         }
         let each = try_join_all(reads).await?.into_iter();
         Ok(each.flat_map(|(server, rows)| rows.into_iter().map(move |(id,)| (server.clone(), id))).collect())
@@ -368,16 +364,8 @@ impl RebuildPort for Servers<'_> {
 
     async fn uncommitted(&self, paths: &[(ServerUuid, String)]) -> Result<Vec<Ends>, Finding> {
         try_join_all(paths.iter().map(|(server, path)| async move {
-            let endpoint = self.endpoint(server).await?;
-            let mut lowest = Ends::new();
-            for (path, node) in self.rows::<(String, String)>(endpoint, sql::uncommitted(path)).await?.1 {
-                // A node that is not understood holds back its whole partition.
-                let block = node.strip_prefix("block-").and_then(|number| number.parse().ok()).unwrap_or(0);
-                let known =
-                    lowest.entry(path.rsplit('/').next().unwrap_or_default().to_owned()).or_insert(block);
-                *known = block.min(*known);
-            }
-            Ok(lowest)
+            let (_, lowest) = self.rows(self.endpoint(server).await?, sql::uncommitted(path)).await?;
+            Ok(Ends::from_iter(lowest))
         }))
         .await
     }
@@ -400,9 +388,8 @@ impl RebuildPort for Servers<'_> {
             // It allows a SETTINGS clause, and still no write.
             more.push(("readonly", "2"));
         }
-        self.tallies(endpoint, &rows::ask(method, server, &question), effort, &more)
-            .await
-            .map_err(query_error)
+        let query = rows::ask(method, server, &question);
+        self.tallies(endpoint, &query, effort, &more).await.map_err(query_error)
     }
 
     async fn count(&self, server: &ServerUuid, table: &TableName) -> Result<u64, QueryError> {

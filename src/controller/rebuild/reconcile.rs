@@ -48,13 +48,8 @@ async fn reconciled(object: &TableRebuild, ctx: &Context) -> kube::Result<Action
     let reporter = Reporter::new(object, ctx);
     if !has_finalizer(object) {
         if !reporter.has_ended() && object.metadata.deletion_timestamp.is_none() {
-            set_finalizer(
-                &shared.client,
-                object,
-                Finalizer::Add,
-                &Version::of(object, &shared.caches.written),
-            )
-            .await?;
+            let version = Version::of(object, &shared.caches.written);
+            set_finalizer(&shared.client, object, Finalizer::Add, &version).await?;
         }
         return Ok(Action::await_change());
     }
@@ -102,13 +97,8 @@ async fn reconciled(object: &TableRebuild, ctx: &Context) -> kube::Result<Action
                 if no_cluster {
                     leftovers::announce(&ctx.recorder, &latest).await;
                 }
-                set_finalizer(
-                    &shared.client,
-                    &latest,
-                    Finalizer::Remove,
-                    &Version::of(&latest, &shared.caches.written),
-                )
-                .await?;
+                let version = Version::of(&latest, &shared.caches.written);
+                set_finalizer(&shared.client, &latest, Finalizer::Remove, &version).await?;
             }
             forget(object, ctx);
             Ok(Action::await_change())
@@ -184,13 +174,8 @@ async fn run(
     Ok(match report {
         Some(Report::Again(ms, why)) => Report::Again(ms, why.or(held)),
         Some(Report::Taken(other)) if orphan::is_gone(shared, &other.owner).await == Some(true) => {
-            match pass(
-                &servers,
-                &rebuild::from_record(&other, request.root, Wish::Cancel),
-                &mut Memory::default(),
-            )
-            .await
-            {
+            let cancel = rebuild::from_record(&other, request.root, Wish::Cancel);
+            match pass(&servers, &cancel, &mut Memory::default()).await {
                 Report::Again(ms, why) => Report::Again(ms, why),
                 _ => Report::Again(0, None),
             }

@@ -1,10 +1,9 @@
 //! Y-4: waits for the writes that are under way. ClickHouse checks the pause only when one starts.
 
-use super::deadline::POLL_MS;
 use super::failure::done;
 use super::port::{Background, RebuildPort, Statement, Writes};
 use super::run::Run;
-use super::stop::Step;
+use super::stop::{POLL_MS, Step};
 use super::survey::Survey;
 use crate::admission::activity::Inlets;
 use crate::driver::ports::Catalog;

@@ -1,14 +1,13 @@
 //! Y-6 to Y-8: ends a pause, audits the old table, and restores the settings. Each step follows from what the servers show.
 
 use super::audit::audit;
-use super::deadline::POLL_MS;
 use super::drain::writes;
 use super::fate::{Fate, fence};
 use super::port::{Background, RebuildPort, Statement, Writes};
 use super::restoring::Restoring;
 use super::run::Run;
 use super::settings::{Change, alter};
-use super::stop::{Step, waits};
+use super::stop::{POLL_MS, Step, waits};
 use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::record::rebuild::{Ending, Stage, Variant, table_names};
 use crate::sql::marks::Mark;

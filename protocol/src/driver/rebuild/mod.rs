@@ -50,7 +50,6 @@
 mod audit;
 mod copier;
 mod copy;
-mod deadline;
 mod drain;
 mod failure;
 mod fate;

@@ -2,14 +2,13 @@
 
 use super::copier::{Copier, uncommitted};
 use super::copy::{CopyState, RoundEnd};
-use super::deadline::{POLL_MS, within};
 use super::drain::drain;
 use super::fate::{Fate, read_fate};
 use super::pair::{Pair, sync, sync_all};
 use super::port::RebuildPort;
 use super::run::Run;
 use super::settings::Change;
-use super::stop::{Step, waits};
+use super::stop::{POLL_MS, Step, waits, within};
 use super::survey::Survey;
 use super::{query_log, settings};
 use crate::admission::rebuild::unchanged;

@@ -3,7 +3,8 @@
 use super::failure::{Failure, refused};
 use super::port::{Effort, Question, RebuildPort, Tally};
 use crate::observation::rebuild::Server;
-use crate::rebuild::backfill::query::functions;
+use crate::rebuild::backfill;
+use crate::rebuild::backfill::query;
 use crate::rebuild::chunk::Chunk;
 use crate::rebuild::expression::names;
 use crate::rebuild::mapping::{Inserted, Source, invalid_expression};
@@ -16,9 +17,13 @@ use crate::types::server_error::{
     CANNOT_INSERT_NULL_IN_ORDINARY_COLUMN, MISFIT, QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS,
     QueryError,
 };
+use futures_util::future::try_join_all;
 
 /// The query cache gives it for a function that is not deterministic.
 pub(super) const NOT_DETERMINISTIC: QueryError = Code(QUERY_CACHE_USED_WITH_NONDETERMINISTIC_FUNCTIONS);
+
+/// A merge between two queries can change the order in which an aggregate gets its rows, but not several times in a row.
+const ZONE_TRIES: u32 = 3;
 
 pub(super) struct Reader<'a, P> {
     pub(super) port: &'a P,
@@ -49,7 +54,7 @@ impl<P: RebuildPort> Reader<'_, P> {
         let mut called = names(expression);
         called.retain(|it| it.to_lowercase().starts_with("current") || it.eq_ignore_ascii_case("now"));
         called.retain(|it| self.method.mapping.old.column(it).is_none());
-        called.extend(functions(expression));
+        called.extend(query::functions(expression));
         self.try_without_the_cache(&called).await
     }
 
@@ -67,6 +72,31 @@ impl<P: RebuildPort> Reader<'_, P> {
         };
         let question = Question::Unsteady(functions.iter().map(|it| it.to_lowercase()).collect());
         if self.ask(question).await?.is_empty() { Ok(()) } else { Err(NOT_DETERMINISTIC) }
+    }
+
+    /// Y-12: a view runs in the time zone of each insert, and a stored row does not show that zone. So the view must give this
+    /// chunk the same result in every zone of its writers.
+    pub(super) async fn zone_objection(
+        &self,
+        chunk: &Chunk,
+        effort: Effort,
+    ) -> Result<Option<Finding>, Failure> {
+        let Some(feed) = self.method.feed.as_ref().filter(|it| it.zones.len() > 1) else { return Ok(None) };
+        let checksum =
+            |zone: &String| self.read(Question::InZone { chunk: chunk.clone(), zone: zone.clone() }, effort);
+        for _ in 0..ZONE_TRIES {
+            let checksums = try_join_all(feed.zones.iter().map(checksum)).await?;
+            if checksums.iter().all(|it| *it == checksums[0]) {
+                return Ok(None);
+            }
+        }
+        let zones = Vec::from_iter(feed.zones.iter().map(String::as_str)).join(", ");
+        let why = format!(
+            "its result depends on session_timezone, and its writers and the rebuildUser have these zones: {zones}"
+        );
+        Ok(Some(backfill::refused(&feed.view, why).remedied(
+        "Name the time zone in the view's query and start again, or give the rebuildUser the session_timezone that all writers have.",
+    )))
     }
 
     /// Says why these rows do not fit the candidate. The server's message may quote a value, so the column is found by trying each.

@@ -2,13 +2,12 @@
 
 use super::copier::Copier;
 use super::copy::CopyState;
-use super::deadline::within;
 use super::drain::drain;
 use super::pair::{Pair, sync_all};
 use super::port::{Background, RebuildPort};
 use super::query_log;
 use super::run::Run;
-use super::stop::{Step, waits};
+use super::stop::{Step, waits, within};
 use crate::admission::preflight::PreflightAsk;
 use crate::admission::unhealthy;
 use crate::driver::examination::admission_ask;

@@ -2,7 +2,6 @@
 
 use super::copier::{Copier, VIEW_CHANGED, changed, ends_of_views};
 use super::copy::{CopyState, RoundEnd, Setback};
-use super::deadline::within;
 use super::drain::send_queued_inserts;
 use super::pair::{Pair, check_kept};
 use super::pause;
@@ -12,13 +11,13 @@ use super::query_log::HiddenChanges;
 use super::rehearsal::{Rehearsal, time_the_drain, time_the_logs, time_the_seal};
 use super::request::{Readiness, Wish};
 use super::run::Run;
-use super::stop::{IDLE_MS, RETRY_MS, Step, Stop, waits};
+use super::stop::{IDLE_MS, RETRY_MS, Step, Stop, waits, within};
 use super::survey::{Survey, survey};
 use crate::observation::rebuild::SnapshotRequest;
 use crate::rebuild::changes::{void, void_all};
 use crate::rebuild::chunk::Chunk;
 use crate::rebuild::method::Method;
-use crate::record::rebuild::{Attempts, Stage, Variant};
+use crate::record::rebuild::{Attempts, Group, Stage, Variant};
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -41,7 +40,6 @@ pub(super) struct Steps {
 #[derive(Debug, Clone)]
 struct Surveyed {
     method: Method,
-    generation: i64,
     until_ms: u64,
 }
 
@@ -90,6 +88,7 @@ impl Steps {
         let generation = run.request.generation;
         if run.record.attempts.generation != generation {
             run.record.attempts = Attempts { generation, pauses: 0 };
+            self.surveyed = None;
             self.backoff = None;
             self.copy.start_afresh();
         }
@@ -97,17 +96,13 @@ impl Steps {
 
     /// Gives the method of a survey that is at most a minute old.
     async fn method(&mut self, run: &mut Run<'_, impl RebuildPort>) -> Step<Method> {
-        let (port, request) = (run.port, run.request);
-        let is_current =
-            |it: &&Surveyed| port.now().boot_ms < it.until_ms && it.generation == request.generation;
-        if let Some(surveyed) = self.surveyed.as_ref().filter(is_current) {
+        if let Some(surveyed) = self.surveyed.as_ref().filter(|it| run.now_ms() < it.until_ms) {
             return Ok(surveyed.method.clone());
         }
         // A table that was replaced or altered ends the rebuild, whatever else the survey would say of it.
         Copier::all(&run.record, &run.snapshot().await)?;
         let method = current_survey(run).await?.method;
-        let until_ms = port.now().boot_ms + SURVEY_EVERY_MS;
-        self.surveyed = Some(Surveyed { method: method.clone(), generation: request.generation, until_ms });
+        self.surveyed = Some(Surveyed { method: method.clone(), until_ms: run.now_ms() + SURVEY_EVERY_MS });
         Ok(method)
     }
 
@@ -171,10 +166,8 @@ impl Steps {
 
     fn wait_until_a_pause_can_succeed(&self, run: &Run<'_, impl RebuildPort>) -> Step<()> {
         let blocks = |message: String| {
-            Err(Rule::Y7
-                .blocks(ErrorCode::CandidateNotConverged, message)
-                .because(FindingCause::PauseTooShort)
-                .into())
+            let why = Rule::Y7.blocks(ErrorCode::CandidateNotConverged, message);
+            Err(why.because(FindingCause::PauseTooShort).into())
         };
         if run.record.attempts.pauses >= ATTEMPTS_MAX {
             let last = self.backoff.as_ref().map_or("the operator restarted", |it| &it.why.message);
@@ -203,9 +196,8 @@ impl Steps {
         let hidden = HiddenChanges::read(run.port, &run.record).await?;
         for linked in run.record.all_linked() {
             let doubted = hidden.doubted(&run.record, linked.clone());
-            self.copy
-                .cleaner
-                .correct(run, linked, Setback::MovedPart, |groups| void(groups, method, &doubted))?;
+            let void_doubted = |groups: &mut [Group]| void(groups, method, &doubted);
+            self.copy.cleaner.correct(run, linked, Setback::MovedPart, void_doubted)?;
         }
         hidden.mark_as_followed(&mut run.record);
         if run.record.stage == Stage::Proved { Ok(()) } else { Err(Stop::Later(0, None)) }
@@ -283,10 +275,10 @@ async fn current_survey(run: &mut Run<'_, impl RebuildPort>) -> Step<Survey> {
         (Variant::Backfill(now), Variant::Backfill(first)) if now.design != first.design => {
             Err(changed(Rule::Y12, VIEW_CHANGED))
         }
-        (Variant::Rebalance(now), Variant::Rebalance(first)) if now.design != first.design => Err(changed(
-            Rule::Y14,
-            "the sharding key, the weights or the shards changed during the rebalance",
-        )),
+        (Variant::Rebalance(now), Variant::Rebalance(first)) if now.design != first.design => {
+            let what = "the sharding key, the weights or the shards changed during the rebalance";
+            Err(changed(Rule::Y14, what))
+        }
         _ => Ok(survey),
     }
 }

@@ -181,7 +181,7 @@ impl Backfill<'_> {
             let key = new.identity().iter().map(|it| value(it)).collect();
             scans.push(Scan::Unordered { key, version: value(new.version().map_or("0", |it| it)) });
         }
-        Ok(Method { scans, warnings, feed: Some(feed), ..Method::new(mapping, Unit::Block) })
+        Ok(Method { mapping, unit: Unit::Block, scans, warnings, feed: Some(feed), ..Method::default() })
     }
 
     fn is_recomputed(&self, mapping: &Mapping) -> String {

@@ -8,12 +8,13 @@ use std::collections::BTreeSet;
 /// Where the rows of a rebuild come from, and where they go.
 ///
 /// The request, the record and the method each have their own data for a backfill (`B`) and for a rebalance (`R`).
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "Stored<B, R>", into = "Stored<B, R>")]
 #[serde(bound(serialize = "B: Clone + Serialize, R: Clone + Serialize"))]
 #[non_exhaustive]
 pub enum Variant<B, R> {
     /// Each shard copies the target's rows into its own candidate.
+    #[default]
     Plain,
     /// The rows are what the target's materialized views give for their sources.
     Backfill(B),
@@ -74,7 +75,7 @@ impl<B, R> TryFrom<Stored<B, R>> for Variant<B, R> {
         match (backfill, rebalance) {
             (Some(_), Some(_)) => Err("a backfill cannot be a rebalance too"),
             (backfill, rebalance) => {
-                Ok(backfill.map(Self::Backfill).or(rebalance.map(Self::Rebalance)).unwrap_or(Self::Plain))
+                Ok(backfill.map(Self::Backfill).or(rebalance.map(Self::Rebalance)).unwrap_or_default())
             }
         }
     }

@@ -269,12 +269,13 @@ fn pairs<'a>(names: impl IntoIterator<Item = &'a TableName>) -> String {
     Vec::from_iter(each).join(", ")
 }
 
-/// Y-2: an insert holds an ephemeral node for its block until it commits.
+/// Y-2: an insert holds an ephemeral node for its block until it commits. This gives the lowest block of each partition, and
+/// a node that is not understood holds back its whole partition.
 pub(in crate::clickhouse) fn uncommitted(keeper_path: &str) -> Inner {
     let blocks = literal(&format!("{}/block_numbers", keeper_path.trim_end_matches('/')));
     Inner(format!(
-        "SELECT path, name FROM system.zookeeper WHERE path IN \
-         (SELECT concat(path, '/', name) FROM system.zookeeper WHERE path = {blocks} AND numChildren > 0)"
+        "SELECT splitByChar('/', path)[-1] AS id, min(toUInt64OrZero(replaceOne(name, 'block-', ''))) FROM system.zookeeper WHERE path IN \
+         (SELECT concat(path, '/', name) FROM system.zookeeper WHERE path = {blocks} AND numChildren > 0) GROUP BY id"
     ))
 }
 

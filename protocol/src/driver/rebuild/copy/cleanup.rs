@@ -2,7 +2,6 @@
 //!
 //! A DELETE counts as done only when a query finds none of its rows, so it does not matter what became of the statement.
 
-use super::open;
 use super::round::Round;
 use crate::driver::rebuild::copier::Copier;
 use crate::driver::rebuild::failure::done;
@@ -118,9 +117,9 @@ impl Cleaner {
             return self.recount(round).await;
         }
         let groups = Vec::from_iter(deletes.iter().map(|(at, _)| *at));
-        let orders = open::record(round, deletes).await?;
+        let orders = round.record(deletes).await?;
         for (at, outcome) in groups.into_iter().zip(round.run.journal.send(orders).await?) {
-            open::answered(&mut round.run.record.groups[at], method, outcome);
+            round.answered(at, outcome);
             done("ALTER TABLE … DELETE on the candidate", &copiers[at].server.label, outcome)?;
         }
         Ok(true)

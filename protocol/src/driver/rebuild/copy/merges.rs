@@ -1,6 +1,7 @@
 //! Y-2: the candidate's merges are held, so that a chunk stays in parts of its own. When parts pile up, the copy rests and lets
 //! them merge.
 
+use crate::driver::rebuild::copier::Copier;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::RebuildPort;
 use crate::driver::rebuild::run::Run;
@@ -38,22 +39,16 @@ impl Merges {
         snapshot: &TableSnapshot,
     ) -> Step<bool> {
         let pairs = Pair::all(&run.record.names, snapshot)?;
-        let is_proved = |pair: &Pair<'_>| {
-            let has_only_proved =
-                |it: &Group| it.tables == pair.group() && it.unproved(&pair.tables.new.parts).is_empty();
-            run.record.groups.iter().any(has_only_proved)
-        };
-        let may_rest =
-            run.record.stage != Stage::Paused && Pair::first_of_groups(&pairs).iter().all(is_proved);
+        let is_proved = |(group, it): (&Group, Copier<'_>)| group.unproved(it.parts().new).is_empty();
+        let is_proved = run.record.groups.iter().zip(Copier::all(&run.record, snapshot)?).all(is_proved);
         let pile = pairs.iter().map(|pair| pile(pair.tables.new)).max().unwrap_or(0);
-        let is_held = !(may_rest && self.needs_rest(pile, run.now_ms()));
-        let was_altered =
-            settings::set(run, Mark::Hold, is_held, pairs.iter().map(Pair::candidate).collect()).await?;
-        if is_held {
-            Ok(was_altered)
-        } else {
-            Err(waits(Rule::Y2, "waiting for the candidate's parts to merge").into())
+        let rests = is_proved && run.record.stage != Stage::Paused && self.needs_rest(pile, run.now_ms());
+        let candidates = pairs.iter().map(Pair::candidate).collect();
+        let was_altered = settings::set(run, Mark::Hold, !rests, candidates).await?;
+        if rests {
+            return Err(waits(Rule::Y2, "waiting for the candidate's parts to merge").into());
         }
+        Ok(was_altered)
     }
 
     fn needs_rest(&mut self, pile: usize, now_ms: u64) -> bool {

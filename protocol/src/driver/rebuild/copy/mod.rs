@@ -6,11 +6,9 @@ mod history;
 mod keys;
 mod merges;
 mod numbering;
-mod open;
 mod pace;
 mod round;
 mod transfer;
-mod zones;
 
 use super::copier::Copier;
 use super::port::RebuildPort;
@@ -28,7 +26,7 @@ use history::Comparison;
 use merges::Merges;
 use numbering::Numbering;
 use pace::Pace;
-use round::{Round, fetch_committed, without_mutations};
+use round::{Round, fetch_committed, wait_for_unanswered, without_mutations};
 
 /// What the copy keeps between rounds. None of it is needed to trust a row.
 #[derive(Debug, Clone, Default)]
@@ -68,7 +66,7 @@ impl CopyState {
             tails.watch(&copier.source, run.now_ms());
         }
         show_progress(run, &self.pace, &copiers);
-        open::wait_for_unanswered(&mut run.record, &first)?;
+        wait_for_unanswered(&mut run.record, &first)?;
         if self.numbering.prepare(run, method, &first, &mut self.cleaner).await?
             || self.merges.hold(run, &first).await?
         {

@@ -1,22 +1,29 @@
 //! Y-2: what the steps of one round share, and the snapshot on which the round plans its chunks.
 
 use super::pace::Pace;
+use crate::authority::local::LocalOutcome;
 use crate::driver::rebuild::copier::{Copier, uncommitted};
 use crate::driver::rebuild::failure::Failure;
 use crate::driver::rebuild::pair::{Pair, sync};
-use crate::driver::rebuild::port::RebuildPort;
+use crate::driver::rebuild::port::{Change, Order, RebuildPort, Statement};
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::run::Run;
 use crate::driver::rebuild::stop::{Step, Stop, waits};
 use crate::observation::parts::{Ends, Parts};
-use crate::observation::rebuild::TableSnapshot;
+use crate::observation::rebuild::{Server, TableSnapshot};
 use crate::rebuild::chunk::{Chunk, committed};
 use crate::rebuild::method::Method;
+use crate::record::rebuild::{Open, Rebuild};
+use crate::types::finding::Finding;
+use crate::types::limits::DISPATCH_PERMIT_MS_MAX;
 use crate::types::rule::Rule;
+use crate::types::server_error::{QUERY_WITH_SAME_ID_IS_ALREADY_RUNNING, UNKNOWN_STATUS_OF_INSERT};
 
 /// Most mutations of a few rows end while so many snapshots are taken.
 const SNAPSHOTS_MAX: u32 = 20;
 const POLL_MS: u64 = 50;
+/// A proxy has sent the statement twice, or the server does not know whether Keeper has committed its part.
+const MAY_STILL_ARRIVE: [u32; 2] = [QUERY_WITH_SAME_ID_IS_ALREADY_RUNNING, UNKNOWN_STATUS_OF_INSERT];
 
 pub(super) struct Round<'a, 'r, P> {
     pub(super) run: &'a mut Run<'r, P>,
@@ -34,6 +41,40 @@ impl<'a, P: RebuildPort> Round<'a, '_, P> {
         Reader { port: self.run.port, method: self.method, server: self.copiers[group].server }
     }
 
+    /// Records a change for each of these groups, and gives the statements to send. The record keeps each of them until it
+    /// cannot run any more.
+    pub(super) async fn record(&mut self, changes: Vec<(usize, Change)>) -> Step<Vec<Order>> {
+        let ahead_ms = self.run.now_ms() - self.taken_ms + DISPATCH_PERMIT_MS_MAX;
+        let mut orders = Vec::new();
+        for (at, change) in changes {
+            let server = self.copiers[at].server;
+            let until_seconds = server.now_seconds + ahead_ms / 1_000;
+            let statement = Statement::Rows { method: Box::new(self.method.clone()), change, until_seconds };
+            let order = self.run.journal.order(&server.uuid, statement);
+            let open = Open {
+                server: server.uuid.clone(),
+                query_id: order.query_id.clone(),
+                until_seconds,
+                work: None,
+            };
+            self.run.record.groups[at].open = Some(open);
+            orders.push(order);
+        }
+        self.run.save().await?;
+        Ok(orders)
+    }
+
+    /// Takes the statement of this group out of the record, unless it may still have an effect.
+    pub(super) fn answered(&mut self, group: usize, outcome: LocalOutcome) {
+        let crosses_shards = self.method.variant.crosses_shards();
+        self.run.record.groups[group].open.take_if(|_| match outcome {
+            LocalOutcome::Done | LocalOutcome::NotSent => true,
+            // The other shards may still be storing what they have got.
+            LocalOutcome::Failed(code) => !crosses_shards && !MAY_STILL_ARRIVE.contains(&code),
+            _ => false,
+        });
+    }
+
     /// A row that does not fit the candidate fails the rebuild. After any other error, a later round tries again.
     pub(super) async fn failed(&mut self, what: &str, group: usize, rows: &Chunk, failure: Failure) -> Stop {
         if failure.error.is_about_a_row() {
@@ -41,6 +82,23 @@ impl<'a, P: RebuildPort> Round<'a, '_, P> {
         }
         self.pace.failed(what, self.copiers[group].server, failure).into()
     }
+}
+
+/// What a statement without an answer has done need not be known: its rows are unproved, and a DELETE is repeated while its rows are there.
+pub(super) fn wait_for_unanswered(record: &mut Rebuild, snapshot: &TableSnapshot) -> Result<(), Finding> {
+    for group in &mut record.groups {
+        let Some(open) = &group.open else { continue };
+        let may_run = |it: &&Server| {
+            (it.uuid == open.server && it.now_seconds <= open.until_seconds)
+                || it.running.contains_key(&open.query_id)
+        };
+        if let Some(server) = snapshot.servers.iter().find(may_run) {
+            let message = format!("waiting for the end of query {} on {}", open.query_id, server.label);
+            return Err(waits(Rule::Y2, message));
+        }
+        group.open = None;
+    }
+    Ok(())
 }
 
 /// Gives each copier the blocks below which it has, from now on, every row that its sources will ever get.

@@ -3,7 +3,6 @@
 //! The proof compares two checksums: one of the chunk, which is read beside the INSERT, and one of the parts that the INSERT has added.
 
 use super::round::Round;
-use super::{open, zones};
 use crate::driver::rebuild::copier::Copier;
 use crate::driver::rebuild::failure::{Failure, result_of};
 use crate::driver::rebuild::pair::sync;
@@ -64,7 +63,7 @@ pub(super) async fn copy_and_prove(
         return Ok(());
     }
     for Transfer { group, chunk, effort, .. } in &transfers {
-        match zones::objection(round.reader(*group), chunk, *effort).await {
+        match round.reader(*group).zone_objection(chunk, *effort).await {
             Ok(objection) => objection.map_or(Ok(()), Err)?,
             Err(failure) => return Err(round.failed("the copy", *group, chunk, failure).await),
         }
@@ -83,7 +82,7 @@ async fn copy(
 ) -> Step<Vec<Checksum>> {
     let begun_ms = round.run.now_ms();
     let copy = |it: &Transfer<'_>| (it.group, Change::Copy { chunk: it.chunk.clone(), effort: it.effort });
-    let orders = open::record(round, transfers.iter().map(copy).collect()).await?;
+    let orders = round.record(transfers.iter().map(copy).collect()).await?;
     // A merge can remove rows. Two queries that start together nearly always read the same parts.
     let checksums = transfers
         .iter()
@@ -92,7 +91,7 @@ async fn copy(
     let elapsed_ms = round.run.now_ms() - begun_ms;
     let mut results = Vec::new();
     for ((transfer, outcome), checksum) in transfers.iter().zip(outcomes?).zip(checksums) {
-        open::answered(&mut round.run.record.groups[transfer.group], round.method, outcome);
+        round.answered(transfer.group, outcome);
         results.push(result_of(outcome).map_err(|error| Failure { error, elapsed_ms }).and(checksum));
     }
     Ok(results)

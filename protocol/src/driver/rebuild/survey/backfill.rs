@@ -31,21 +31,21 @@ pub(super) fn routes(
     inlets: &Inlets,
     activity: &ActivityAnswer,
 ) -> Result<Vec<Route>, Finding> {
+    if !request.variant.runs_views() {
+        return Ok(Vec::new());
+    }
     let forwarders = Vec::from_iter(activity.members.iter().flat_map(|it| &it.forwarders));
     let stores = |table: &TableName| forwarders.iter().all(|it| it.name != *table);
     let mut routes = BTreeSet::new();
-    for view in
-        forwarders.iter().filter(|it| it.clause.starts_with("CREATE MATERIALIZED VIEW")).map(|it| &it.name)
-    {
+    let views = forwarders.iter().filter(|it| it.clause.starts_with("CREATE MATERIALIZED VIEW"));
+    for view in views.map(|it| &it.name) {
         if !inlets.reached_from(view, stores).iter().any(|it| inlets.is_end(it)) {
             continue;
         }
         request.check_access("backfill", view)?;
         if !inlets.after(view).any(|it| inlets.is_end(it)) {
-            return Err(refused(
-                view,
-                "it writes through a Distributed or Buffer table; let it write to the local table",
-            ));
+            let why = "it writes through a Distributed or Buffer table; let it write to the local table";
+            return Err(refused(view, why));
         }
         let mut triggers = activity.members.iter().flat_map(|it| &it.triggers);
         let (source, _) = triggers.find(|(_, fired)| fired == view).ok_or_else(|| {
@@ -143,9 +143,8 @@ pub(super) async fn check_history(
         |pair: &Pair<'_>| pair.tables.old.parts.list.iter().any(|it| !history.kept.contains(&it.partition));
     let copiers = Pair::first_of_groups(&scene.pairs()?);
     for Pair { server, tables } in copiers.into_iter().filter(replaces_rows) {
-        for (source, feed) in
-            method.feeds().filter_map(|(it, feed)| Some((server.named(&it.mapping.old.name)?, feed)))
-        {
+        for (own, feed) in method.feeds() {
+            let Some(source) = server.named(&own.mapping.old.name) else { continue };
             let past = port.past(&server.uuid, &feed.view, source, tables.old).await?;
             // A partition that Keeper has listed has a part on some replica by now.
             let snapshot = port.snapshot(&ask).await.whole()?;
@@ -185,10 +184,8 @@ fn everywhere<'a>(route: &Route, pairs: &[Pair<'a>]) -> Result<(&'a str, &'a Tab
     for pair in pairs {
         let (own_text, own) = on(pair.server)?;
         if own_text != text || own.definition() != source.definition() {
-            let why = format!(
-                "it or its source differs on {}; run the same ALTER on every server",
-                pair.server.label
-            );
+            let on = &pair.server.label;
+            let why = format!("it or its source differs on {on}; run the same ALTER on every server");
             return Err(refused(view, why));
         }
         groups.insert((pair.group().old, pair.server.group_of(own)));

@@ -141,11 +141,7 @@ async fn read_scene<'a, P: RebuildPort>(port: &'a P, request: &'a Request) -> Re
     let (names, activity) = (&request.names, port.catalog().activity().await);
     read_failures(&activity.failures).map_or(Ok(()), Err)?;
     let inlets = Inlets::of(SnapshotRequest::of(names).target, &activity.members);
-    let routes = if request.variant.runs_views() {
-        backfill::routes(request, &inlets, &activity)?
-    } else {
-        Vec::new()
-    };
+    let routes = backfill::routes(request, &inlets, &activity)?;
     let ask =
         SnapshotRequest { others: inlets.tables().cloned().collect(), ..sources::request(names, &routes) };
     let snapshot = port.snapshot(&ask).await;

@@ -60,14 +60,12 @@ pub(super) async fn extend(
 
 fn warnings(sharding: &Sharding, inlets: &Inlets, activity: &ActivityAnswer) -> Vec<String> {
     let Neighbours { misrouting, alike } = sharding.neighbours(inlets, activity);
+    let fed = inlets.fed_by_end();
     let all = [
         Some(MIXED_READS.to_owned()),
         listed("inserts through these tables still follow another sharding key", &misrouting),
         listed("local joins with these tables are wrong until you rebalance them too", &alike),
-        listed(
-            "views feed these tables, whose rows stay on their shards until a backfill",
-            &inlets.fed_by_end(),
-        ),
+        listed("views feed these tables, whose rows stay on their shards until a backfill", &fed),
     ];
     all.into_iter().flatten().collect()
 }
