@@ -122,7 +122,7 @@ impl<'a> Reporter<'a> {
                     _ => true,
                 };
                 if since > begun && view.record.as_ref().is_some_and(|it| is_news(it.stage)) {
-                    let _ = self.show(&view, &Report::Again(0, None)).await;
+                    let _ = self.show(&view, &Report::Again(0, view.copies_again())).await;
                 }
             }
         };

@@ -130,7 +130,9 @@ pub async fn pass(port: &impl RebuildPort, request: &Request, memory: &mut Memor
     (memory.view.is_suspended, memory.view.is_proving) = (false, false);
     match with_record(port, request, memory).await {
         Ok(report) => report,
-        Err(Stop::Later(ms, why)) => Report::Again(ms, why.or_else(|| memory.steps.retrying())),
+        Err(Stop::Later(ms, why)) => {
+            Report::Again(ms, why.or(memory.view.copies_again()).or(memory.steps.retrying()))
+        }
         Err(Stop::Halt) => Report::Halted,
         Err(Stop::Wait(why) | Stop::Fail(why)) => {
             let is_paused = memory.view.record.as_ref().is_some_and(|record| record.stage.may_pause());
@@ -188,7 +190,7 @@ async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut M
     if run.record.stage == Stage::Ended {
         return Ok(Report::Over);
     }
-    result.map(|()| Report::Again(0, steps.retrying()))
+    result.and(Err(Stop::Later(0, None)))
 }
 
 /// Makes the first record, unless something refuses the rebuild.

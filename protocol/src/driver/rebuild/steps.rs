@@ -1,7 +1,7 @@
 //! The way of a rebuild from its record to its pause. [`Steps::advance`] lists the steps.
 
 use super::copier::{Copier, VIEW_CHANGED, changed, ends_of_views};
-use super::copy::{CopyState, RoundEnd, Setback};
+use super::copy::{CopyState, MOVED_PART, RoundEnd};
 use super::drain::send_queued_inserts;
 use super::pair::{Pair, check_kept};
 use super::pause;
@@ -74,11 +74,8 @@ impl Steps {
         self.pause_and_switch(run, &survey).await
     }
 
-    /// What the status says while rows are copied again, or between two pauses.
+    /// What the status says between two pauses.
     pub(super) fn retrying(&self) -> Option<Finding> {
-        if let Some(setback) = self.copy.cleaner.setback {
-            return Some(setback.finding());
-        }
         let last = &self.backoff.as_ref()?.why;
         let message = format!("retrying: the last pause ended without a switch, because {}", last.message);
         Some(waits(Rule::Y7, message).because(last.cause()))
@@ -158,7 +155,8 @@ impl Steps {
         let round_ms = run.now_ms() - begun.boot_ms;
         let alone = Rehearsal { round_ms, ..Rehearsal::default() };
         // A round that has copied rows again says nothing about the pause.
-        let setback = self.copy.cleaner.setback.take().map(Setback::finding);
+        let setback = run.view.copies_again();
+        run.view.setback = None;
         alone.fits(run.request.max_pause_ms).map_err(|why| Stop::Later(0, setback.or(Some(why))))?;
         run.record.catch_up();
         Ok(round_ms)
@@ -197,7 +195,7 @@ impl Steps {
         for linked in run.record.all_linked() {
             let doubted = hidden.doubted(&run.record, linked.clone());
             let void_doubted = |groups: &mut [Group]| void(groups, method, &doubted);
-            self.copy.cleaner.correct(run, linked, Setback::MovedPart, void_doubted)?;
+            self.copy.cleaner.correct(run, linked, MOVED_PART, void_doubted)?;
         }
         hidden.mark_as_followed(&mut run.record);
         if run.record.stage == Stage::Proved { Ok(()) } else { Err(Stop::Later(0, None)) }

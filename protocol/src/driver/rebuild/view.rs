@@ -1,8 +1,11 @@
 //! What a pass tells the controller, which turns it into the status.
 
+use super::stop::waits;
 use crate::observation::rebuild::TableSnapshot;
 use crate::rebuild::chunk::scaled;
 use crate::record::rebuild::Rebuild;
+use crate::types::finding::Finding;
+use crate::types::rule::Rule;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -21,6 +24,8 @@ pub struct View {
     pub is_suspended: bool,
     /// When the last round that caught up began, by the wall clock.
     pub caught_up_ms: Option<u64>,
+    /// What has made the copy repeat proved rows, until it has caught up again.
+    pub setback: Option<&'static str>,
     /// The writers, each with what it will notice.
     pub writers: Vec<String>,
     pub warnings: Vec<String>,
@@ -29,6 +34,12 @@ pub struct View {
 }
 
 impl View {
+    /// What the status says after a setback.
+    pub fn copies_again(&self) -> Option<Finding> {
+        let advice = "if that keeps coming, stop it until the switch";
+        Some(waits(Rule::Y3, format!("rows are copied again after {}; {advice}", self.setback?)))
+    }
+
     /// Counts in what the open statements have written in this time.
     pub fn add_running(&mut self, snapshot: &TableSnapshot, elapsed: Duration) {
         let open =

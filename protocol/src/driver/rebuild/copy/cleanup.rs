@@ -25,6 +25,8 @@ use std::ops::Range;
 const SETBACKS_MAX: usize = 10;
 /// A row that expires this soon after the snapshot might be gone from one table when the count starts.
 const EXPIRY_MARGIN_SECONDS: u64 = 60;
+/// This cause of a setback is found in several ways.
+pub(in crate::driver::rebuild) const MOVED_PART: &str = "a part that was dropped, attached or replaced";
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct Cleaner {
@@ -35,31 +37,6 @@ pub(in crate::driver::rebuild) struct Cleaner {
     setbacks: usize,
     /// The fewest rows that were left to copy at a setback, which shows whether the copy gets further.
     rows_left: Option<u64>,
-    /// The cause of the last correction, until the copy has caught up again.
-    pub(in crate::driver::rebuild) setback: Option<Setback>,
-}
-
-/// Why proved rows have to be copied again.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
-pub(in crate::driver::rebuild) enum Setback {
-    #[strum(serialize = "a DELETE that the candidate cannot repeat")]
-    Delete,
-    #[strum(serialize = "an UPDATE or another mutation")]
-    Mutation,
-    #[strum(serialize = "a part that was dropped, attached or replaced")]
-    MovedPart,
-    #[strum(serialize = "a change of the candidate")]
-    Candidate,
-    #[strum(serialize = "a reset of enable_block_number_column")]
-    Numbering,
-}
-
-impl Setback {
-    pub(in crate::driver::rebuild) fn finding(self) -> Finding {
-        let message =
-            format!("rows are copied again after {self}; if that keeps coming, stop it until the switch");
-        waits(Rule::Y3, message)
-    }
 }
 
 /// Whether neither table has changed since the last round.
@@ -85,7 +62,7 @@ impl Cleaner {
         for (at, copier) in copiers.iter().enumerate() {
             let linked = round.run.record.linked(at);
             if !is_candidate_intact(&round.run.record.groups[at], method, copier.parts().new) {
-                self.correct(round.run, linked.clone(), Setback::Candidate, changes::void_all)?;
+                self.correct(round.run, linked.clone(), "a change of the candidate", changes::void_all)?;
             }
             let groups = &mut round.run.record.groups;
             let parts = Vec::from_iter(copiers[linked.clone()].iter().map(Copier::parts));
@@ -154,11 +131,11 @@ impl Cleaner {
         }
         let mutations = changes::mutations_since(group, &changed, &finished);
         let cause = if mutations.iter().any(|it| it.deletes().is_some()) {
-            Setback::Delete
+            "a DELETE that the candidate cannot repeat"
         } else if changed.iter().any(|id| source.mutations.get(id) > Some(&group.watermark(id).mutation)) {
-            Setback::Mutation
+            "an UPDATE or another mutation"
         } else {
-            Setback::MovedPart
+            MOVED_PART
         };
         let linked = round.run.record.linked(at);
         self.correct(round.run, linked, cause, |groups| changes::void(groups, reader.method, &changed))?;
@@ -186,7 +163,7 @@ impl Cleaner {
         }
         surplus.retain(|_, rows| *rows != 0);
         self.miscounted.remove(&linked.start);
-        self.correct(round.run, linked, Setback::MovedPart, |groups| {
+        self.correct(round.run, linked, MOVED_PART, |groups| {
             if surplus.keys().all(|id| groups.iter().any(|group| group.copied.contains_key(id))) {
                 changes::void(groups, round.method, &surplus.into_keys().collect());
             } else {
@@ -201,7 +178,7 @@ impl Cleaner {
         &mut self,
         run: &mut Run<'_, P>,
         linked: Range<usize>,
-        cause: Setback,
+        cause: &'static str,
         void: impl FnOnce(&mut [Group]),
     ) -> Step<()> {
         let record = &mut run.record;
@@ -217,7 +194,7 @@ impl Cleaner {
                 self.setbacks = 0;
             }
             self.setbacks += 1;
-            self.setback = Some(cause);
+            run.view.setback = Some(cause);
             record.set_back();
         }
         record.groups.splice(linked, groups);

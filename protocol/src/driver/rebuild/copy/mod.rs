@@ -20,7 +20,7 @@ use crate::rebuild::method::Method;
 use crate::rebuild::tails::Tails;
 use crate::record::rebuild::{Group, Stage};
 use cleanup::Cleaner;
-pub(super) use cleanup::Setback;
+pub(super) use cleanup::MOVED_PART;
 use count::Counter;
 use history::Comparison;
 use merges::Merges;

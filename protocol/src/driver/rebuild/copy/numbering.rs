@@ -1,6 +1,6 @@
 //! Y-2: the copy tells the rows of a merged part apart by their block numbers, which only a merge that began under the mark keeps.
 
-use super::cleanup::{Cleaner, Setback};
+use super::cleanup::Cleaner;
 use crate::driver::rebuild::pair::{Pair, sync};
 use crate::driver::rebuild::port::{Background, RebuildPort, Writes};
 use crate::driver::rebuild::query_log::HiddenChanges;
@@ -40,7 +40,8 @@ impl Numbering {
         if (is_trusted && sources.iter().any(|(_, table)| !is_numbered(table)))
             || pairs.iter().any(is_unmarked)
         {
-            cleaner.correct(run, 0..run.record.groups.len(), Setback::Numbering, void_all)?;
+            let all = 0..run.record.groups.len();
+            cleaner.correct(run, all, "a reset of enable_block_number_column", void_all)?;
         }
         // The target always gets the mark, which later keeps it from expiring before its audit.
         let is_due = |table: &Table| table.name == method.mapping.old.name || !is_numbered(table);
@@ -72,7 +73,7 @@ impl Numbering {
         let early = self.early_merges.get_or_insert_with(|| running.clone());
         early.retain(|it| running.contains(it));
         early.first().map_or(Ok(true), |(_, merge)| {
-            let message = match cleaner.setback {
+            let message = match run.view.setback {
                 Some(cause) => format!("rows are copied again after {cause}, once {merge} is written; if merges are stopped, start them"),
                 None => format!("waiting for the merge {merge}, which began before the rebuild; if merges are stopped, start them"),
             };
