@@ -228,13 +228,11 @@ impl Session {
             Ok(body) => self.exception(&body, http::StatusCode::OK)?,
             Err(exception) => exception,
         };
-        if exception.code == FUNCTION_THROW_IF_VALUE_IS_NON_ZERO
-            && exception.message.contains(&ELSEWHERE.to_uppercase())
-        {
+        let was_thrown = exception.code == FUNCTION_THROW_IF_VALUE_IS_NON_ZERO;
+        if was_thrown && exception.message.contains(&ELSEWHERE.to_uppercase()) {
             return Err(Error::Elsewhere);
         }
-        let is_own =
-            |own: &&str| exception.code == FUNCTION_THROW_IF_VALUE_IS_NON_ZERO || misfit(own).is_some();
+        let is_own = |own: &&str| was_thrown || misfit(own).is_some();
         if let Some(own) = exception.message.split(OWN_MESSAGE).nth(1).filter(is_own) {
             return Err(Error::Refused(own.to_owned()));
         }

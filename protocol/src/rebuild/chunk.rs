@@ -82,12 +82,8 @@ impl Chunk {
         if let Some(sliced) = &group.sliced {
             let part = sliced.part_in(source)?;
             let blocks = sliced.before.end..group.watermark(&part.partition).end;
-            return Some(Self::slice(
-                part,
-                blocks,
-                sliced.offset,
-                limit.rows_of(part, source, sliced.before),
-            ));
+            let rows = limit.rows_of(part, source, sliced.before);
+            return Some(Self::slice(part, blocks, sliced.offset, rows));
         }
         let mut chunk = Self::default();
         let mut load = 0;

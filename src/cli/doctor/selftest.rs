@@ -242,6 +242,7 @@ impl Run<'_> {
             BootstrapOutcome::OneShotViolation => {
                 return Err((Level::Block, "not sent in exactly one request".to_owned()));
             }
+            // After a timeout the server has only stopped waiting for the others, which go on.
             BootstrapOutcome::Answered(code) => code.filter(|code| *code != TIMEOUT_EXCEEDED),
             BootstrapOutcome::Unknown => None,
         };

@@ -41,17 +41,11 @@ async fn one(
         let of_table = |rows: &[(String, String, String)]| {
             rows.iter().find(|(of, table, _)| is_own(of, table)).map(|(.., text)| text.clone())
         };
-        let mut table = Table {
-            uuid,
-            engine,
-            engine_full,
-            create_query,
-            keeper_path: of_table(&paths),
-            in_replicated_database: replicated.iter().any(|it| it.0 == database),
-            detached_partition: of_table(&detached),
-            name: TableName { database: database.clone(), table: name.clone() },
-            ..Table::default()
-        };
+        let name = TableName { database: database.clone(), table: name.clone() };
+        let mut table = Table { name, uuid, engine, engine_full, create_query, ..Table::default() };
+        table.keeper_path = of_table(&paths);
+        table.in_replicated_database = replicated.iter().any(|it| it.0 == database);
+        table.detached_partition = of_table(&detached);
         table.parts.mutating = mutations.is_some_and(|(.., all_done, _)| *all_done == 0);
         table.parts.foreign_mutation = mutations.map_or(0, |(.., foreign)| *foreign);
         for (.., data_version, part) in parts.iter().filter(|(of, table, ..)| is_own(of, table)) {

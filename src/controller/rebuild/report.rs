@@ -28,12 +28,8 @@ pub(super) struct Reporter<'a> {
 
 impl<'a> Reporter<'a> {
     pub(super) fn new(object: &'a TableRebuild, ctx: &'a Context) -> Self {
-        Self {
-            object,
-            ctx,
-            latest: watch::Sender::new((View::default(), Instant::now())),
-            pausing: Notify::new(),
-        }
+        let latest = watch::Sender::new((View::default(), Instant::now()));
+        Self { object, ctx, latest, pausing: Notify::new() }
     }
 
     fn shown(&self) -> Option<TableRebuildStatus> {

@@ -49,12 +49,8 @@ pub(crate) fn explain(why: &Unmeasured, scan: Option<&Scan>) -> (Severity, Strin
             "the query is not read-only, or the user's profile forbids the settings that limit it".to_owned()
         }
         ReadFailure::NoAnswer(Silence::Server(code)) => {
-            // The server was full, or was stopping.
-            let severity = if matches!(code, TOO_MANY_SIMULTANEOUS_QUERIES | ABORTED | QUERY_WAS_CANCELLED) {
-                Severity::Wait
-            } else {
-                Severity::Block
-            };
+            let is_busy = matches!(code, TOO_MANY_SIMULTANEOUS_QUERIES | ABORTED | QUERY_WAS_CANCELLED);
+            let severity = if is_busy { Severity::Wait } else { Severity::Block };
             return (severity, format!("{} on {member}", server_error(code)));
         }
         _ => {

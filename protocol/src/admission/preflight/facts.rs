@@ -4,7 +4,7 @@ use super::rights::Right;
 use crate::observation::backlog::Backlog;
 use crate::observation::failure::ReadFailure;
 use crate::sql::parse::TableName;
-use crate::types::identity::ServerUuid;
+use crate::types::identity::{Names, ServerUuid};
 use std::collections::BTreeSet;
 
 /// What to read of every member, each at its own endpoint: rights and settings are those of the user there.
@@ -26,6 +26,14 @@ pub struct PreflightAsk {
     /// admission on the way to a dispatch does not ask: an entry that waits behind another is seen, and named, when
     /// it does not progress. `plan` asks.
     pub backlog: bool,
+}
+
+impl PreflightAsk {
+    /// Asks about these two tables, without the queue's backlog.
+    pub(crate) fn of(names: &Names, zookeeper_path: String, replaced_path: Option<String>) -> Self {
+        let Names { cluster, database, target, candidate, .. } = names.clone();
+        Self { cluster, database, target, candidate, zookeeper_path, replaced_path, backlog: false }
+    }
 }
 
 /// Kinds of objects that depend on a name (B-9), as the platform accepts them.

@@ -12,15 +12,9 @@ use crate::types::identity::Names;
 /// The table is asked about as the target too, because paths below it and definitions are read for a target. Each member
 /// adds the paths of its own table.
 pub(crate) fn ask(names: &Names, zookeeper_path: &str) -> PreflightAsk {
-    PreflightAsk {
-        cluster: names.cluster.clone(),
-        database: names.database.clone(),
-        target: names.candidate.clone(),
-        candidate: names.candidate.clone(),
-        zookeeper_path: zookeeper_path.to_owned(),
-        replaced_path: (!zookeeper_path.is_empty()).then(|| zookeeper_path.to_owned()),
-        backlog: false,
-    }
+    let path = zookeeper_path.to_owned();
+    let replaced = (!path.is_empty()).then(|| path.clone());
+    PreflightAsk { target: names.candidate.clone(), ..PreflightAsk::of(names, path, replaced) }
 }
 
 pub(crate) fn check(names: &Names, subject: &Subject, answer: &PreflightAnswer) -> Result<(), Finding> {

@@ -135,15 +135,8 @@ impl Subject {
         let path = |table: &Option<Vec<GenerationIdentity>>| {
             Some(table.as_ref()?.iter().find(|identity| identity.is_replicated())?.zookeeper_path.clone())
         };
-        PreflightAsk {
-            cluster: names.cluster.clone(),
-            database: names.database.clone(),
-            target: names.target.clone(),
-            candidate: names.candidate.clone(),
-            zookeeper_path: path(&self.candidate).unwrap_or_default(),
-            replaced_path: path(if self.partial { &self.candidate } else { &self.target }),
-            backlog: false,
-        }
+        let replaced = if self.partial { &self.candidate } else { &self.target };
+        PreflightAsk::of(names, path(&self.candidate).unwrap_or_default(), path(replaced))
     }
 
     /// All findings, worst first.

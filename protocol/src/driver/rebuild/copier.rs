@@ -41,11 +41,8 @@ impl<'a> Copier<'a> {
         }
         let first = |group: &Group| {
             let Pair { server, tables } = *pairs.iter().find(|pair| pair.group() == group.tables)?;
-            Some(Self {
-                server,
-                tables,
-                source: Source::parts(&Source::all(&record.variant, server, tables.old)),
-            })
+            let source = Source::parts(&Source::all(&record.variant, server, tables.old));
+            Some(Self { server, tables, source })
         };
         let all: Option<Vec<Self>> = record.groups.iter().map(first).collect();
         all.ok_or_else(|| changed(Rule::Y3, "a shard was removed during the rebuild"))
@@ -106,10 +103,8 @@ pub(super) async fn ends_of_views(
     sync_all(run.port, &run.record, &Vec::from_iter(copiers.iter().map(Copier::pair))).await?;
     let snapshot = run.snapshot().await;
     let of_views = |copier: &Copier<'_>| {
-        committed(&copier.source, &Ends::new())
-            .into_iter()
-            .filter(|(key, _)| !prefix_of(key).is_empty())
-            .collect()
+        let ends = committed(&copier.source, &Ends::new());
+        ends.into_iter().filter(|(key, _)| !prefix_of(key).is_empty()).collect()
     };
     Ok(Copier::all(&run.record, &snapshot)?.iter().map(of_views).collect())
 }

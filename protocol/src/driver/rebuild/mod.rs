@@ -75,8 +75,8 @@ pub use request::{Readiness, Request, Wish};
 pub use view::View;
 
 use crate::observation::rebuild::{Both, SnapshotRequest, Table};
-use crate::record::Record;
 use crate::record::rebuild::{Attempts, Ending, Group, Proved, Rebuild, Stage, rebuild_key};
+use crate::record::{Owner, Record};
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::identity::target_key;
@@ -209,10 +209,8 @@ async fn start<P: RebuildPort>(
             return Err(Rule::Y1.blocks(ErrorCode::UnsupportedTopology, message).into());
         }
         if !record.phase.is_final() {
-            let message = format!(
-                "waiting for {}/{}, which is changing the target",
-                record.payload.owner.namespace, record.payload.owner.name
-            );
+            let Owner { namespace, name, .. } = &record.payload.owner;
+            let message = format!("waiting for {namespace}/{name}, which is changing the target");
             return Err(Rule::C8.waits(ErrorCode::AuthorityConflict, message).into());
         }
     }

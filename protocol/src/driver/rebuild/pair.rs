@@ -54,15 +54,11 @@ impl<'a> Pair<'a> {
         self.tables.map(|table| self.server.group_of(table))
     }
 
-    pub(super) fn target(&self) -> (&'a Server, &'a Table) {
-        (self.server, self.tables.old)
-    }
-
     /// The target and the sources of a backfill, each once.
     pub(super) fn sources(&self, record: &Rebuild) -> Vec<(&'a Server, &'a Table)> {
         let is_source = |table: &&Table| record.variant.routes().iter().any(|it| it.source == table.name);
         let sources = self.server.tables.iter().filter(is_source).map(|table| (self.server, table));
-        sources.chain([self.target()]).collect()
+        sources.chain([(self.server, self.tables.old)]).collect()
     }
 
     pub(super) fn candidate(&self) -> (&'a Server, &'a Table) {
@@ -110,10 +106,9 @@ pub(super) async fn sync(port: &impl RebuildPort, mut tables: Vec<(&Server, &Tab
     let outcomes = port.catalog().sync(&Vec::from_iter(asks)).await;
     for ((server, table), outcome) in tables.iter().zip(outcomes) {
         if outcome == LocalOutcome::Failed(TIMEOUT_EXCEEDED) {
-            let message = format!(
-                "waiting for {}, which is behind: it has not fetched all parts of {}",
-                server.label, table.name.table
-            );
+            let (server, table) = (&server.label, &table.name.table);
+            let message =
+                format!("waiting for {server}, which is behind: it has not fetched all parts of {table}");
             return Err(waits(Rule::Y4, message));
         }
         done(&format!("SYSTEM SYNC REPLICA {}", table.name.table), &server.label, outcome)?;

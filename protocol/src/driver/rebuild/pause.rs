@@ -14,6 +14,7 @@ use super::{query_log, settings};
 use crate::admission::rebuild::unchanged;
 use crate::observation::parts::Parts;
 use crate::observation::rebuild::SnapshotRequest;
+use crate::record::Owner;
 use crate::record::rebuild::{Rebuild, Seal, Variant, Watermark};
 use crate::sql::marks::Mark;
 use crate::sql::parse::TableName;
@@ -33,10 +34,8 @@ fn levels(record: &Rebuild) -> Vec<Vec<TableName>> {
 /// Records the pause. From here on the caller must lift it.
 pub(super) async fn begin(run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
     let (turn, other) = run.journal.turn().await?;
-    if let Some(other) = other {
-        let message =
-            format!("waiting for the pause of rebuild {}/{}", other.owner.namespace, other.owner.name);
-        return Err(waits(Rule::Y4, message).into());
+    if let Some(Owner { namespace, name, .. }) = other.map(|it| it.owner) {
+        return Err(waits(Rule::Y4, format!("waiting for the pause of rebuild {namespace}/{name}")).into());
     }
     let record = &mut run.record;
     record.feeders.clone_from(&survey.feeders);
@@ -68,9 +67,8 @@ async fn wait_until_shown(port: &impl RebuildPort) -> Step<()> {
             port.sleep(POLL_MS).await;
         }
     };
-    Ok(within(port, SHOWN_WITHIN_MS, shown)
-        .await
-        .ok_or_else(|| waits(Rule::Y4, "waiting until the status can be written"))?)
+    let shown = within(port, SHOWN_WITHIN_MS, shown).await;
+    Ok(shown.ok_or_else(|| waits(Rule::Y4, "waiting until the status can be written"))?)
 }
 
 /// The part of a pause that `maxPauseSeconds` limits.

@@ -77,16 +77,8 @@ pub(super) async fn time_the_seal(
     let (everywhere, copiers) = (Pair::all(names, &snapshot)?, Copier::all(&run.record, &snapshot)?);
     sync_all(port, &run.record, &everywhere).await?;
     copy.counter.count(run, method, &copiers).await?;
-    let preflight = PreflightAsk {
-        cluster: names.cluster.clone(),
-        database: names.database.clone(),
-        target: names.target.clone(),
-        candidate: names.candidate.clone(),
-        zookeeper_path: copiers[0].tables.new.keeper_path.clone().unwrap_or_default(),
-        replaced_path: copiers[0].tables.old.keeper_path.clone(),
-        backlog: false,
-    };
-    port.catalog().preflight(&preflight).await;
+    let paths = copiers[0].tables.map(|table| table.keeper_path.clone());
+    port.catalog().preflight(&PreflightAsk::of(names, paths.new.unwrap_or_default(), paths.old)).await;
     check_replicas(&run.record, &everywhere, &port.catalog().members(&admission_ask(names)).await)?;
     Ok(port.now().boot_ms - begun_ms)
 }

@@ -56,11 +56,8 @@ impl Request {
     }
 
     /// It fails unless the namespace may use this table. `field` is the part of the spec that needs it.
-    pub(super) fn check_access(
-        &self,
-        field: &str,
-        TableName { database, table }: &TableName,
-    ) -> Result<(), Finding> {
+    pub(super) fn check_access(&self, field: &str, name: &TableName) -> Result<(), Finding> {
+        let TableName { database, table } = name;
         if self.databases.iter().any(|scope| scope.covers(database)) {
             return Ok(());
         }
@@ -97,12 +94,11 @@ pub enum Readiness {
 impl Readiness {
     /// From the cause and the error in the status of a publication that has not failed.
     pub fn of(cause: Option<FindingCause>, error: Option<Finding>) -> Self {
+        let unreported = waits(Rule::Y4, "waiting for the publication's admission");
         match cause {
             Some(FindingCause::AwaitsCopy) => Self::Admissible,
             Some(FindingCause::AwaitsPause) => Self::Ready,
-            _ => Self::Objects(
-                error.unwrap_or_else(|| waits(Rule::Y4, "waiting for the publication's admission")),
-            ),
+            _ => Self::Objects(error.unwrap_or(unreported)),
         }
     }
 }

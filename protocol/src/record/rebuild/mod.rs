@@ -144,11 +144,8 @@ pub enum Ending {
 
 impl Ending {
     pub(crate) fn failed(why: &Finding) -> Self {
-        Self::Failed {
-            code: why.code.as_str().to_owned(),
-            rule: why.rule.to_owned(),
-            message: why.message.clone(),
-        }
+        let Finding { code, rule, message, .. } = why.clone();
+        Self::Failed { code: code.as_str().to_owned(), rule: rule.to_owned(), message }
     }
 
     /// Why the rebuild has not succeeded.

@@ -115,7 +115,8 @@ impl<'a> EvidenceReader<'a> {
     }
 }
 
-/// Any other failure would be the same on every server.
+/// ClickHouse before 25.6 gives a syntax error when it cannot parse somebody else's entry. Any other failure would be
+/// the same on every server.
 fn another_server_may_answer(failure: ReadFailure) -> bool {
     failure.is_silence()
         || matches!(failure, ReadFailure::KeeperUnavailable | ReadFailure::Lacks(SYNTAX_ERROR))

@@ -45,10 +45,8 @@ impl Counter {
         let now_seconds = copiers.iter().map(|copier| copier.server.now_seconds).max().unwrap_or(0);
         let margin = if run.record.stage == Stage::Paused { PAUSE_MARGIN_SECONDS } else { VALID_SECONDS / 4 };
         if now_seconds + margin >= self.alive_at_seconds {
-            *self = Self {
-                alive_at_seconds: now_seconds + VALID_SECONDS,
-                groups: vec![Both::default(); copiers.len()],
-            };
+            self.alive_at_seconds = now_seconds + VALID_SECONDS;
+            self.groups = vec![Both::default(); copiers.len()];
         }
         let mut each = Vec::new();
         for (Both { old, new }, Copier { server, tables, .. }) in self.groups.iter_mut().zip(copiers) {

@@ -85,9 +85,8 @@ impl Comparison {
                     Question::Lost { ranges: ranges.clone(), keys, now_seconds: copier.server.now_seconds };
                 let failed = |it: Failure| pace.failed("the comparison with the target", copier.server, it);
                 let found = reader.read(question, effort).await.map_err(failed)?;
-                self.causes.extend(
-                    found.iter().filter_map(|it| Loss::ALL.get(it.hash as usize)).map(Loss::to_string),
-                );
+                let causes = found.iter().filter_map(|it| Loss::ALL.get(it.hash as usize));
+                self.causes.extend(causes.map(Loss::to_string));
                 self.lost.extend(found.into_iter().map(|it| it.partition));
             }
         }

@@ -51,13 +51,8 @@ impl<'a, P: RebuildPort> Round<'a, '_, P> {
             let until_seconds = server.now_seconds + ahead_ms / 1_000;
             let statement = Statement::Rows { method: Box::new(self.method.clone()), change, until_seconds };
             let order = self.run.journal.order(&server.uuid, statement);
-            let open = Open {
-                server: server.uuid.clone(),
-                query_id: order.query_id.clone(),
-                until_seconds,
-                work: None,
-            };
-            self.run.record.groups[at].open = Some(open);
+            let (server, query_id) = (order.server.clone(), order.query_id.clone());
+            self.run.record.groups[at].open = Some(Open { server, query_id, until_seconds, work: None });
             orders.push(order);
         }
         self.run.save().await?;

@@ -128,10 +128,8 @@ async fn prove(
             add(&mut batch.read, read);
         }
         for (at, stored) in batch.groups.clone().zip(stored) {
-            add(
-                &mut batch.stored,
-                &stored.map_err(|it| round.pace.failed("the proof", after[at].server, it))?,
-            );
+            let stored = stored.map_err(|it| round.pace.failed("the proof", after[at].server, it))?;
+            add(&mut batch.stored, &stored);
         }
         let groups = &mut round.run.record.groups;
         match batch.verdict(groups, round.method, &after) {
@@ -185,13 +183,9 @@ impl<'a> Batch<'a> {
     }
 
     fn verdict(&self, groups: &[Group], method: &Method, after: &[Copier<'_>]) -> Verdict {
-        let is_intact =
-            self.transfers.iter().all(|it| it.chunk.is_intact(&after[it.group].source, method.unit))
-                && self
-                    .groups
-                    .clone()
-                    .all(|at| is_candidate_intact(&groups[at], method, &after[at].tables.new.parts));
-        if !is_intact {
+        let has_its_rows = |it: &&Transfer<'_>| it.chunk.is_intact(&after[it.group].source, method.unit);
+        let is_intact = |at: usize| is_candidate_intact(&groups[at], method, after[at].parts().new);
+        if !(self.transfers.iter().all(has_its_rows) && self.groups.clone().all(is_intact)) {
             Verdict::Overtaken
         } else if self.read == self.stored {
             Verdict::Proved

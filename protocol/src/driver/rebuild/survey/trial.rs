@@ -23,12 +23,9 @@ use crate::types::server_error::{QueryError, SYNTAX_ERROR};
 
 pub(super) fn check_candidate(pairs: &[Pair<'_>]) -> Result<(), Finding> {
     if let Some((server, new)) = pairs.iter().map(Pair::candidate).find(|(_, new)| new.parts.rows() > 0) {
-        let message = format!(
-            "candidate: {} has {} rows on {}, and must be empty; create a new table",
-            new.name.table,
-            new.parts.rows(),
-            server.label
-        );
+        let (table, rows, on) = (&new.name.table, new.parts.rows(), &server.label);
+        let message =
+            format!("candidate: {table} has {rows} rows on {on}, and must be empty; create a new table");
         return Err(Rule::Y1.blocks(ErrorCode::CandidateInvalid, message));
     }
     let is_alike = |one: &Pair<'_>, other: &Pair<'_>| {
