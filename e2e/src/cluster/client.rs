@@ -81,7 +81,7 @@ impl Client {
         if !self.flushes_all_logs.load(Ordering::Relaxed) {
             match self.sql("SYSTEM FLUSH LOGS query_log").await {
                 Err(Error::Sql { code: Some(SYNTAX_ERROR), .. }) => {
-                    self.flushes_all_logs.store(true, Ordering::Relaxed)
+                    self.flushes_all_logs.store(true, Ordering::Relaxed);
                 }
                 answer => return answer.map(drop),
             }

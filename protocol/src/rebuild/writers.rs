@@ -154,14 +154,14 @@ impl<'a> Inflow<'a> {
         self.tables.iter().any(|it| it.engine == "Buffer")
     }
 
-    /// `writers` is none without a query log. `mapping` is none if the candidate is refused anyway.
+    /// `writers` is none if a server logs no queries. `mapping` is none if the candidate is refused anyway.
     pub(crate) fn on_clients(
         &self,
         writers: Option<&[Writer]>,
         mapping: Option<&Mapping>,
     ) -> BTreeSet<Effect> {
         let Some(writers) = writers else {
-            let text = "unknown, because a server has no system.query_log: an insert that does not wait could be lost";
+            let text = "unknown, because a server logs no queries in system.query_log: an insert that does not wait could be lost";
             return [Effect { risk: Some(Risk::LostInserts), text: text.to_owned() }].into();
         };
         let mut effects = BTreeSet::new();

@@ -282,6 +282,14 @@ async fn detach_after_the_proof(s: &mut Stage, engine: &str, then: &str) -> Resu
     s.on_first(&format!("alter table `{{db}}`.events detach /* bad load */ part '{middle}'")).await?;
     s.on_first(then).await?;
     s.on_first("OPTIMIZE TABLE {db}.events FINAL").await?;
+    // While the target has a detached part, the rebuild does not switch.
+    let events = format!("{}.events", s.database);
+    if s.env.cluster.members.len() > 1 {
+        s.env.cluster.sql_everywhere(&format!("SYSTEM SYNC REPLICA {events}")).await?;
+    }
+    let give_up =
+        format!("ALTER TABLE {events} DROP DETACHED PARTITION tuple() SETTINGS allow_drop_detached = 1");
+    s.env.cluster.sql_everywhere(&give_up).await?;
     s.change_rebuild(json!({"suspend": false, "cutover": "Automatic"})).await?;
     s.rebuild_is("outcome", "Succeeded").await.map(drop)
 }

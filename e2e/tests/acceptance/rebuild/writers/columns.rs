@@ -39,6 +39,10 @@ const VALUES: &str = "INSERT INTO {table} VALUES (1, 2, 'x')";
 const LISTED: &str = "INSERT INTO {table} (n, tenant, uid) VALUES (1, 2, 'x')";
 const JSON: &str =
     r#"INSERT INTO {table} SETTINGS async_insert = 1 FORMAT JSONEachRow {"n": 1, "tenant": 2, "uid": "x"}"#;
+/// Newer servers log the flush of an asynchronous insert, with its full column list, under the client's user.
+const FLUSHED_BY_A_USER: &str = r#"INSERT INTO {table} SETTINGS async_insert = 1 FORMAT JSONEachRow {"n": 1, "tenant": 2, "uid": "x"}; SYSTEM FLUSH LOGS; INSERT INTO system.query_log SELECT * REPLACE ('default' AS user) FROM system.query_log
+    WHERE query_kind = 'AsyncInsertFlush' AND query LIKE '%{table} %'; SELECT throwIf(count() = 0) FROM system.query_log
+    WHERE query_kind = 'AsyncInsertFlush' AND query LIKE '%{table} %' AND user = 'default'"#;
 const STRICT: &str =
     r#"INSERT INTO {table} SETTINGS input_format_skip_unknown_fields = 0 FORMAT JSONEachRow {"uid": "x"}"#;
 const VIEW: &str = "CREATE TABLE IF NOT EXISTS {table}_in AS {table} ENGINE = Null; \
@@ -66,6 +70,7 @@ const WRITERS: &[(&str, Change, Option<&str>)] = &[
     (LISTED, EPHEMERAL, None),
     (JSON, DROPPED, None),
     (VIEW, SWAPPED, None),
+    (FLUSHED_BY_A_USER, DROPPED, None),
 ];
 
 // proves: Y-9
