@@ -102,7 +102,7 @@ pub(crate) fn request(
 }
 
 /// The CRD allows only one of the two fields.
-fn variant(spec: &TableRebuildSpec) -> Variant<BTreeSet<String>, TableName> {
+pub(crate) fn variant(spec: &TableRebuildSpec) -> Variant<BTreeSet<String>, TableName> {
     match (&spec.backfill, spec.rebalance.clone()) {
         (Some(backfill), _) => Variant::Backfill(backfill.keep_partitions.iter().cloned().collect()),
         (None, Some(it)) => Variant::Rebalance(TableName {

@@ -9,6 +9,7 @@ use crate::cli::output::{Format, screen, size, tell};
 use crate::cli::publish::{Line, draw};
 use crate::cli::status::changes::seconds;
 use crate::cli::submit::{Stop, exit_code, note};
+use crate::cluster_access::rebuild::variant;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use publication_protocol::code::ErrorCode;
@@ -231,7 +232,7 @@ fn figures(status: &TableRebuildStatus) -> String {
 
 fn switched(subject: &Subject<'_>, spec: &TableRebuildSpec, status: &TableRebuildStatus) -> String {
     let shown = |ms: &i64| seconds(Duration::from_millis(ms.unsigned_abs()));
-    let (has, more) = if spec.backfill.is_some() {
+    let (has, more) = if variant(spec).runs_views() {
         ("the rows of its views on every replica", String::new())
     } else if let Some(mixed) = status.mixed_reads_milliseconds.as_ref().map(shown) {
         ("each row on its shard", format!("\nReads across shards could be wrong for at most {mixed}."))

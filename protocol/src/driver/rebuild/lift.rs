@@ -166,7 +166,7 @@ impl<P: RebuildPort> Lifting<'_, '_, P> {
             return Ok(());
         }
         let paused = self.run.port.paused_tables().await?;
-        // Otherwise the paused tables may be those of the other rebuild, which names the rest when it ends.
+        // If another rebuild has the turn to pause, these tables may be its own. That rebuild then warns when it ends.
         if self.run.journal.turn().await?.1.is_none() {
             let resets = Mark::ALL.map(Mark::setting).join(", ");
             self.run.view.warnings.extend(paused.iter().take(COPIES_NAMED).map(|TableName { database, table }| {

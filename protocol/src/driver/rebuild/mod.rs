@@ -16,7 +16,7 @@
 //! | `Proved` | The copy has caught up. Checks, the approval and a rehearsal follow. | `steps.rs`, `rehearsal.rs` |
 //! | `Paused` | Inserts are refused, and the remainder is copied. | `pause.rs` |
 //! | `Sealed` | The publication may send its EXCHANGE. | `pause.rs`, `fate.rs` |
-//! | `Lifting` | The tables get their settings back, and the old table is audited. Without a switch, `Proved` follows again. | `lift.rs` |
+//! | `Lifting` | The tables get their settings back, and the old table is audited. `Proved` follows if the rebuild tries again. | `lift.rs`, `restoring.rs` |
 //! | `Ended` | The record says how the rebuild has ended. | |
 //!
 //! Within a round, `next_chunks` in `copy/mod.rs` chooses the chunks, `copy` in `copy/transfer.rs` sends their INSERTs, and `prove`
@@ -25,9 +25,12 @@
 //!
 //! # Words
 //!
+//! - The *publication* is the ClusterPublication that the controller creates for the rebuild. It runs the checks and sends the
+//!   EXCHANGE, which is the *switch*. Its *fate* says how far that has come.
 //! - The *target* is the live table, and the *candidate* takes its place. `Both` holds something of each, as `old` and `new`.
-//! - The *variant* says where rows come from and go. A *source* is a table that the copy reads: the target, and in a backfill the
-//!   table behind each materialized view. A rebalance sends the rows to other shards.
+//! - The *variant* says where rows come from and go. A *backfill* computes them anew with the target's materialized views, apart from
+//!   the *kept* partitions, which it copies. A *rebalance* sends them to other shards.
+//! - A *source* is a table that the copy reads: the target, and in a backfill the table behind each view.
 //! - A *group* is the replicas that share their rows, usually a shard. Its first replica, the *copier*, copies for all of them.
 //!   Groups are *linked* if one can get the rows of another, as in a rebalance.
 //! - A *snapshot* is what every server shows of the tables and their parts at about one moment.
@@ -36,11 +39,15 @@
 //! - A *chunk* is the rows of one INSERT: ranges of blocks, or a *slice* of one large part, which is a range of its rows.
 //! - A chunk is *proved* when its row count and checksum equal those of the parts that it has added to the candidate.
 //! - A partition's *watermark* is the first block that is not copied and proved yet.
-//! - A *round* copies one chunk in each group. A *scan* before it looks for keys that the candidate would merge differently.
-//! - To *void* a partition is to delete its rows from the candidate and copy them again, because they have changed in the source.
+//! - A *round* copies one chunk in each group, and in a backfill one for each view. Its *goal* is the block at which each partition
+//!   ends for now. Before it copies, a *scan* looks for keys that the candidate would merge differently.
+//! - To *void* a partition is to delete its rows from the candidate and copy them again, mostly because they have changed in
+//!   the source. That is a *setback*.
+//! - A rebuild is *counted* if no merge changes the number of rows in either table.
 //! - A *tail* is the newest parts of a busy partition. They merge all the time, so for some engines they are left for the pause.
 //! - A *mark* is a table setting that the rebuild sets for a while. One keeps block numbers, one holds the candidate's merges, and
-//!   one is the *pause*: the table then refuses inserts. To *lift* the pause is to take that mark away.
+//!   one is the *pause*: the table then refuses inserts. The target gets it, and at last the candidate too. To *lift* the pause is
+//!   to take that mark away. Only one rebuild at a time has the *turn* to pause tables.
 //! - A *feeder* is a table whose materialized view leads to the target. It is paused first. To *drain* is to wait for running inserts.
 //! - The *rehearsal* times the steps of a pause while inserts still run, so that no pause begins which would be too long.
 //! - The *seal* is a digest of both tables' parts at the end of the pause. The publication sends its EXCHANGE only while it holds.

@@ -78,7 +78,7 @@ impl Steps {
     pub(super) fn retrying(&self) -> Option<Finding> {
         let last = &self.backoff.as_ref()?.why;
         let message = format!("retrying: the last pause ended without a switch, because {}", last.message);
-        Some(waits(Rule::Y7, message).because(last.cause()))
+        Some(Finding { remedy: last.remedy, ..waits(Rule::Y7, message) })
     }
 
     fn follow_the_spec<P>(&mut self, run: &mut Run<'_, P>) {
@@ -154,7 +154,7 @@ impl Steps {
         run.view.caught_up_ms = Some(begun.wall_ms);
         let round_ms = run.now_ms() - begun.boot_ms;
         let alone = Rehearsal { round_ms, ..Rehearsal::default() };
-        // A round that has copied rows again says nothing about the pause.
+        // If the round was slow because it has copied rows again, the status names that setback and not maxPauseSeconds.
         let setback = run.view.copies_again();
         run.view.setback = None;
         alone.fits(run.request.max_pause_ms).map_err(|why| Stop::Later(0, setback.or(Some(why))))?;

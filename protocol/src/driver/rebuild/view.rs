@@ -19,6 +19,7 @@ pub struct View {
     pub rows_left: u64,
     pub bytes_left: u64,
     pub bytes_per_second: Option<u64>,
+    /// A long scan of the keys is running.
     pub is_proving: bool,
     /// Nothing refuses the rebuild, and it waits to be resumed.
     pub is_suspended: bool,

@@ -102,7 +102,8 @@ impl Cleaner {
         Ok(true)
     }
 
-    /// Voids the partitions whose copied rows have changed. Gives the condition of the DELETEs that are repeated instead.
+    /// Voids the partitions whose rows have changed in the source since they were copied. If DELETEs explain the change and the
+    /// candidate can repeat them, it gives their condition instead.
     async fn follow_source(
         &mut self,
         round: &mut Round<'_, '_, impl RebuildPort>,

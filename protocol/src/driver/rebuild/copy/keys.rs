@@ -43,7 +43,7 @@ pub(super) async fn scan(round: &mut Round<'_, '_, impl RebuildPort>, goals: &[E
     let mut searches = Vec::new();
     for (at, group) in round.run.record.groups.iter().enumerate() {
         let has_rows = |below: &Ends| Chunk::all(group, below).parts(&copiers[at].source).next().is_some();
-        // New rows are compared with the candidate, so that must first get all rows of the last scan.
+        // A scan compares new rows with the candidate, so it waits until all rows of the last scan are copied.
         if group.sliced.is_none() && !has_rows(&scanned(at, group)) && has_rows(&goals[at]) {
             searches.push(Search::new(round, at, &goals[at]));
         }

@@ -83,7 +83,7 @@ async fn copy(
     let begun_ms = round.run.now_ms();
     let copy = |it: &Transfer<'_>| (it.group, Change::Copy { chunk: it.chunk.clone(), effort: it.effort });
     let orders = round.record(transfers.iter().map(copy).collect()).await?;
-    // A merge can remove rows. Two queries that start together nearly always read the same parts.
+    // The checksum starts together with the INSERT, so both nearly always read the same parts. A merge between them could remove rows.
     let checksums = transfers
         .iter()
         .map(|it| checksum(round.reader(it.group), Question::Source(it.chunk.clone()), it.effort));

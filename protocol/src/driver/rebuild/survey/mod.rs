@@ -43,7 +43,7 @@ pub(super) struct Survey {
     pub(super) consumers: BTreeMap<TableName, Vec<TableName>>,
     /// It stands against a pause, but not against the copy.
     pub(super) unpausable: Option<Finding>,
-    /// It has the feeding tables too.
+    /// This snapshot has the feeders as well as the target and the candidate.
     pub(super) snapshot: TableSnapshot,
     /// The tables that hold back inserts on some server.
     pub(super) holding: BTreeSet<TableName>,

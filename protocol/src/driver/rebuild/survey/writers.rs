@@ -16,7 +16,7 @@ pub(super) struct Writers<'a> {
     /// The recent inserts, unless a server logs no queries.
     pub(super) logged: Option<Vec<Writer>>,
     on_clients: BTreeSet<Effect>,
-    /// The effects on Kafka, Distributed and Buffer tables, and on views.
+    /// These are the effects on the writers inside ClickHouse: Kafka, Distributed and Buffer tables, and views.
     on_tables: BTreeSet<Effect>,
 }
 
