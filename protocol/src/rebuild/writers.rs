@@ -161,7 +161,7 @@ impl<'a> Inflow<'a> {
         mapping: Option<&Mapping>,
     ) -> BTreeSet<Effect> {
         let Some(writers) = writers else {
-            let text = "unknown, because a server logs no queries in system.query_log: an insert that does not wait could be lost";
+            let text = "unknown, because a server has no system.query_log, or it is off, or a row policy filters it: an insert that does not wait could be lost";
             return [Effect { risk: Some(Risk::LostInserts), text: text.to_owned() }].into();
         };
         let mut effects = BTreeSet::new();

@@ -48,13 +48,18 @@ fn uses_tables() -> String {
     format!("(engine LIKE '%View' OR {others})")
 }
 
-/// The system tables in which a missing row would pass a check, and which a row policy filters for the user. A user sees the
-/// rows that any permissive policy and all restrictive ones allow.
+/// The system tables in which a missing row would pass a check, and which a row policy filters for the user.
 pub(in crate::clickhouse) fn filtered_system_tables() -> Inner {
+    filtered(
+        "'asynchronous_inserts', 'dictionaries', 'mutations', 'parts', 'processes', 'replicas', 'tables', 'zookeeper'",
+    )
+}
+
+/// Which of these system tables a row policy filters. A user sees the rows that any permissive policy and all restrictive ones allow.
+pub(super) fn filtered(tables: &str) -> Inner {
     let own = "arrayPushBack(enabledRoles(), currentUser())";
     Inner(format!(
-        "SELECT watched FROM system.row_policies ARRAY JOIN ['asynchronous_inserts', 'dictionaries', 'mutations', 'parts', \
-         'processes', 'replicas', 'tables', 'zookeeper'] AS watched \
+        "SELECT watched FROM system.row_policies ARRAY JOIN [{tables}] AS watched \
          WHERE database = 'system' AND (table = watched OR table = '') AND select_filter IS NOT NULL \
          AND if(apply_to_all, NOT hasAny(apply_to_except, {own}), hasAny(apply_to_list, {own})) GROUP BY watched \
          HAVING countIf(is_restrictive AND select_filter != '1') > 0 \

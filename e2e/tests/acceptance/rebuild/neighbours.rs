@@ -6,6 +6,7 @@ use super::{SEALED, on};
 use crate::case::{Case, case};
 use crate::shapes::ONE_SERVER;
 use crate::stage::{SOON, SPACE, Stage, expect};
+use publication_e2e::cluster::PUBLISHER;
 use publication_e2e::kubernetes::Kind;
 use publication_e2e::proxy::{Fault, Overlay, StatementKind};
 use publication_e2e::{Error, Result};
@@ -17,6 +18,7 @@ pub const CASES: &[Case] = &[
     case("rebuild_names_a_table_that_copied_the_pause", ONE_SERVER, |s| Box::pin(copied_pause(s))),
     case("rebuild_names_the_deletes_that_set_it_back", ONE_SERVER, |s| Box::pin(recurring_deletes(s))),
     case("rebuild_repeats_a_delete_in_some_partitions", ONE_SERVER, |s| Box::pin(pruned_delete(s))),
+    case("rebuild_with_a_row_policy_on_the_query_log", ONE_SERVER, |s| Box::pin(filtered_log(s))),
 ];
 
 const OLD: Table = Table {
@@ -160,4 +162,22 @@ async fn pruned_delete(s: &mut Stage) -> Result<()> {
         expect("chunks after the DELETE", &later_chunks.hits(), &0)
     })
     .await
+}
+
+/// The policy hides every writer from the operator, also one whose inserts the pause would lose.
+// proves: Y-9
+async fn filtered_log(s: &mut Stage) -> Result<()> {
+    s.spoilt = true;
+    s.allow_rebuilds(|_| {}).await?;
+    let trial = Trial::new(s, "unseen");
+    trial.create(OLD, NEW).await?;
+    trial.sql(&format!("INSERT INTO {{table}} {LOADED}")).await?;
+    trial
+        .sql("CREATE ROW POLICY own ON system.query_log USING user = currentUser() TO ALL EXCEPT harness")
+        .await?;
+    trial.start_with_only(json!({})).await?;
+    stops_with(&trial.outcome().await?, "Blocked", "a row policy filters it")?;
+    trial.sql(&format!("CREATE ROW POLICY exempt ON system.query_log USING 1 TO {PUBLISHER}")).await?;
+    has_outcome(&trial.ending().await?, &["Succeeded"])?;
+    trial.has_rows(READ, LOADED).await
 }

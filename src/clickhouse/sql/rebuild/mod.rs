@@ -125,9 +125,13 @@ pub(in crate::clickhouse) fn has_query_log() -> Inner {
     Inner("SELECT name FROM system.tables WHERE database = 'system' AND name = 'query_log'".to_owned())
 }
 
-/// The table stays when the log is turned off. If it is on, it has at least the operator's own queries.
+/// The table stays when the log is turned off. If it is on, it has at least the operator's own queries. A row policy may show
+/// only those, and then the log counts as off too.
 pub(in crate::clickhouse) fn logs_queries() -> Inner {
-    Inner(format!("SELECT query_kind FROM system.query_log WHERE {LAST_HOUR} LIMIT 1"))
+    let Inner(filtered) = super::preflight::filtered("'query_log'");
+    Inner(format!(
+        "SELECT query_kind FROM system.query_log WHERE {LAST_HOUR} AND 'query_log' NOT IN ({filtered}) LIMIT 1"
+    ))
 }
 
 /// Each further log would take a tenth of a second.
