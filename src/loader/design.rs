@@ -51,7 +51,8 @@ impl Design<'_> {
         const MACROS: &str = "SELECT concat(getMacro('shard'), getMacro('replica')) AS name";
         // A plain table would not reach a replica that is added later.
         let may_get_replicas = session.names(MACROS).await.is_ok();
-        if target.has_replicas() || may_get_replicas || target.in_replicated_database {
+        if target.has_replicas() || may_get_replicas || target.in_replicated_database || self.is_replicated()
+        {
             engine = replicated(engine, target);
         }
         let mut clauses = String::new();
@@ -100,6 +101,7 @@ impl Design<'_> {
                 present.arguments.iter().skip(if present.is_replicated() { REPLICATION.len() } else { 0 });
             let own = own.cloned().collect::<Vec<_>>().join(", ");
             if given.name != name
+                || (self.is_replicated() && !present.is_replicated())
                 || !are_alike(session, target, "--engine", &given.arguments.join(", "), &own).await?
             {
                 return differs("--engine", &format!("{name}({own})"));
@@ -135,6 +137,10 @@ impl Design<'_> {
             Some(why) => Err(Error::Refused(why)),
             None => distributed::check_creatable(session, target).await,
         }
+    }
+
+    fn is_replicated(&self) -> bool {
+        self.engine.is_some_and(|it| Engine::parse(it.trim()).is_replicated())
     }
 
     /// Without replication.

@@ -3,6 +3,7 @@
 use super::choice::size;
 use super::setup::Setup;
 use crate::cli::output::{screen, wrapped};
+use crate::cli::printed::as_typed;
 use crate::cli::{grants, request_grants};
 use crate::environment::System;
 use publication_protocol::ports::Environment;
@@ -19,7 +20,7 @@ pub(super) fn manifest(setup: &Setup<'_>) -> String {
     let sql = statements(setup, None).join("\n");
     let mut steps = vec![
         format!("1. Run this SQL on one server. `init --sql` prints it with the password's hash.\n\n{sql}"),
-        format!("2. Store the login, then apply this file.\n\n{}", commands(setup).join("\n")),
+        format!("2. Store the login, then apply this file.\n\n{}", as_typed(&commands(setup).join("\n"))),
     ];
     steps.extend(setup.keeper_map.iter().map(|how| {
         format!("3. Only if the cluster then reports that keeper_map_path_prefix is missing, which no query can tell before. {how}")

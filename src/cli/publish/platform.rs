@@ -44,7 +44,15 @@ impl Place<'_> {
     ) -> Result<Target, Stop> {
         let platform = check(self).await?;
         let cluster = platform.as_ref().map(|platform| platform.cluster_name.clone());
-        let cluster = cluster.or_else(|| stated(connection.clickhouse_cluster.as_ref()));
+        let given = stated(connection.clickhouse_cluster.as_ref());
+        if let Some((cluster, given)) =
+            cluster.as_ref().zip(given.as_ref()).filter(|(own, given)| own != given)
+        {
+            note(&format!(
+                "warning: --clickhouse-cluster {given} is not used, because the PublicationCluster has {cluster}"
+            ));
+        }
+        let cluster = cluster.or(given);
         let target = Target::read(session, cluster.as_deref(), self.database, table).await?;
         let bound = platform.map(|platform| platform.servers).unwrap_or_default();
         let name = &self.cluster.name;

@@ -2,13 +2,12 @@
 
 use super::Args;
 use super::subject::Subject;
-use crate::api::{Cutover, Retain, TableRebuildSpec};
-use crate::cli::Failure;
+use crate::api::{Backfill, Cutover, Retain, TableRebuildSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::{Map, Value, json};
 
 /// A new rebuild is suspended, so that the operator checks it and leaves the target alone.
-pub(super) fn new(subject: &Subject<'_>, candidate: &str) -> Result<TableRebuildSpec, Failure> {
+pub(super) fn new(subject: &Subject<'_>, candidate: &str) -> TableRebuildSpec {
     let (args, table) = (subject.args, &subject.table);
     let fixed = TableRebuildSpec {
         cluster_ref: table.cluster_ref(),
@@ -17,12 +16,12 @@ pub(super) fn new(subject: &Subject<'_>, candidate: &str) -> Result<TableRebuild
         candidate: candidate.to_owned(),
         drop_columns: args.drop_column.clone(),
         columns: args.set.iter().cloned().collect(),
-        backfill: args.backfill.then(|| serde_json::from_value(json!({}))).transpose()?,
+        backfill: args.backfill.then(|| Backfill { keep_partitions: Vec::new() }),
         retain: args.retain.map(Retain::of),
         suspend: true,
         ..TableRebuildSpec::default()
     };
-    Ok(with_controls(args, fixed))
+    with_controls(args, fixed)
 }
 
 /// Gives the merge patch for a running rebuild. It has only the fields that the options change.

@@ -29,7 +29,7 @@ pub(super) async fn start(subject: &Subject<'_>, checks: Vec<Value>) -> Result<T
     let name = format!("{}{CANDIDATE_INFIX}{}_{random}", table.target, Timestamp::now().strftime("%Y%m%d"));
     Names::of_either("cluster", &table.database, &table.target, &name)
         .map_err(|why| Stop::Refused(why.to_string()))?;
-    let mut spec = spec::new(subject, &name)?;
+    let mut spec = spec::new(subject, &name);
     if args.rebalance {
         spec.rebalance = Some(kube.unless_interrupted(distributed(subject, session)).await?);
     }

@@ -48,6 +48,8 @@ async fn reads_and_refuses(s: &mut Stage) -> Result<()> {
     let file = s.env.work.write("admin-password", format!("{}\n", login.1))?.display().to_string();
     let from_file = [&main[..], &["--password-file", &file]].concat();
     let (manifest, _) = init((login.0, "not this one"), &from_file, 0).await?;
+    let (elsewhere, _) = init(login, &[&main[..], &["--context", "staging"]].concat(), 0).await?;
+    contains(&elsewhere, "kubectl --context staging create secret")?;
     let spec = spec_of(&manifest)?;
     // The ports are the servers' own, not the proxy's.
     expect("members", &spec["members"], &json!([{"endpoint": direct[0]}, {"endpoint": direct[1]}]))?;

@@ -333,6 +333,7 @@ async fn cluster_first(s: &mut Stage) -> Result<()> {
     s.env.wait_cluster_ready(SOON).await?;
     s.env.cluster.sql_everywhere(&format!("SYSTEM RESTART REPLICA {}.orders", s.database)).await?;
     desk.run(s, &["--query", &query, "--clickhouse-cluster", ""], 0, "Succeeded").await?;
+    desk.run(s, &["--query", &query, "--clickhouse-cluster", "other"], 0, "other is not used").await?;
     s.published(5).await
 }
 

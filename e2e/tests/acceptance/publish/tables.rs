@@ -272,7 +272,18 @@ pub async fn on_one_server(s: &mut Stage) -> Result<()> {
         "ReplicatedMergeTree",
     )
     .await?;
-    s.published(5).await
+    s.published(5).await?;
+
+    sql(
+        s,
+        &[
+            "DROP TABLE orders SYNC",
+            "CREATE TABLE orders (id UInt64, value String) ENGINE = MergeTree ORDER BY id",
+        ],
+    )
+    .await?;
+    let replicated = ["--query", &rows(5), "--order-by", "id", "--engine", "ReplicatedMergeTree"];
+    desk.run(s, &replicated, 1, "exists with MergeTree").await.map(drop)
 }
 
 pub async fn evolves_and_rolls_back(s: &mut Stage) -> Result<()> {
