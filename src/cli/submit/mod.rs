@@ -199,7 +199,7 @@ impl<'a, K: Followed> Submission<'a, K> {
         match outcome {
             Some(Outcome::Succeeded | Outcome::Failed) => {}
             Some(Outcome::Blocked) => {
-                note(&format!("The publication is blocked, and continues when the cause is fixed: {watch}"))
+                note(&format!("The publication is blocked, and continues when the cause is fixed: {watch}"));
             }
             None => note(&format!(
                 "The publication has not finished, and continues without this command: {watch}"
