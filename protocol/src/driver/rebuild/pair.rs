@@ -73,7 +73,7 @@ impl<'a> Pair<'a> {
             self.server.label
         );
         Some(Rule::Y3.blocks(ErrorCode::TargetInvalid, message).remedied(
-            "system.detached_parts lists them. Run ALTER TABLE … ATTACH PARTITION ID, or DROP DETACHED PARTITION ID on each replica, and the rebuild continues.",
+            "system.detached_parts lists them. Run ALTER TABLE … ATTACH PARTITION ID, or DROP DETACHED PARTITION ID on each replica. A running rebuild then continues.",
         ))
     }
 

@@ -24,6 +24,8 @@ use std::collections::BTreeSet;
 
 /// The pause copies a remainder for each.
 const VIEWS_MAX: usize = 16;
+const KEEP_TOO: &str =
+    "To keep the present values of some partitions, list them in spec.backfill.keepPartitions as well.";
 
 /// The views that write to the target.
 pub(super) fn routes(
@@ -157,7 +159,7 @@ pub(super) async fn check_history(
                 source.name.table,
                 history.uncompared.join(", ")
             );
-            let why = Rule::Y13.blocks(ErrorCode::RowCountMismatch, message);
+            let why = Rule::Y13.blocks(ErrorCode::RowCountMismatch, message).remedied(KEEP_TOO);
             return if history.has_sum { Ok(direct_insert.or(Some(why))) } else { Err(why) };
         }
     }
