@@ -1,9 +1,9 @@
 //! What a pass tells the controller, which turns it into the status.
 
-use super::stop::waits;
 use crate::observation::rebuild::TableSnapshot;
 use crate::rebuild::chunk::scaled;
 use crate::record::rebuild::Rebuild;
+use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
 use std::collections::BTreeMap;
@@ -38,7 +38,8 @@ impl View {
     /// What the status says after a setback.
     pub fn copies_again(&self) -> Option<Finding> {
         let advice = "if that keeps coming, stop it until the switch";
-        Some(waits(Rule::Y3, format!("rows are copied again after {}; {advice}", self.setback?)))
+        let message = format!("rows are copied again after {}; {advice}", self.setback?);
+        Some(Rule::Y3.waits(ErrorCode::CandidateNotConverged, message))
     }
 
     /// Counts in what the open statements have written in this time.
