@@ -297,6 +297,31 @@ spec:
                 description: Bytes that are not copied yet.
                 format: int64
                 type: integer
+              comparison:
+                description: The schema has the description of the type.
+                properties:
+                  columnsLeftOut:
+                    description: The first 100 columns whose values were not compared, such as new defaults, or those that depend on the order of merges.
+                    items:
+                      maxLength: 256
+                      type: string
+                    maxItems: 100
+                    type: array
+                  queryLogMissing:
+                    description: A server has no query log, so the audit would miss a part that was dropped after the comparison and hidden by a merge.
+                    type: boolean
+                  rows:
+                    description: The rows that were equal in both tables, as FINAL shows them. A backfill counts the rows of its sources, once for each view.
+                    format: int64
+                    type: integer
+                  rowsLeftOut:
+                    description: The rows that expire soon, or that reached a large partition of a merging engine after its comparison.
+                    format: int64
+                    type: integer
+                required:
+                - rows
+                - rowsLeftOut
+                type: object
               completionTime:
                 description: When the rebuild ended.
                 format: date-time
@@ -404,7 +429,7 @@ spec:
                 type: string
               phase:
                 description: |-
-                  `Pending`: the target has not been touched. `Verifying`: the operator scans the keys of all rows. `CaughtUp`: it copies new rows as they
+                  `Pending`: the target has not been touched. `Verifying`: the operator scans the keys or compares the tables. `CaughtUp`: it copies new rows as they
                   arrive. `Switching`: inserts may be paused. `Completed`: see `outcome`.
                 enum:
                 - Pending
