@@ -26,8 +26,8 @@ pub use crate::verdict::follow::{Followed, MEMBERSHIP_KEY, is_behind};
 /// Y: rebuilding a live table.
 pub mod rebuild {
     pub use crate::driver::rebuild::port::{
-        Background, Change, Deletion, Description, Effort, Keys, Logged, Order, QUERY_PREFIX, Question,
-        RebuildPort, Reply, Statement, Tally, Writes,
+        Background, Change, Comparison, Deletion, Description, Effort, Keys, Logged, Merging, Order,
+        QUERY_PREFIX, Question, Reading, RebuildPort, Reply, Statement, Tally, Writes,
     };
     pub use crate::driver::rebuild::{Memory, Readiness, Report, Request, View, Wish, pass, plan, turn_key};
     pub use crate::observation::parts::{Ends, Part, Parts};
@@ -37,6 +37,7 @@ pub mod rebuild {
     pub use crate::rebuild::backfill::history::{History, Loss, Total};
     pub use crate::rebuild::backfill::losses::Past;
     pub use crate::rebuild::chunk::{Chunk, Ranges, Slice};
+    pub use crate::rebuild::criteria::{Aggregate, Content, Criteria, LAST_HOUR, hours};
     pub use crate::rebuild::identity::{Scan, Value};
     pub use crate::rebuild::mapping::{Inserted, Mapping, Source};
     pub use crate::rebuild::method::{Method, Unit};
@@ -44,6 +45,8 @@ pub mod rebuild {
     pub use crate::rebuild::side::{Column, Expiry, Family, Side, Structure};
     pub use crate::rebuild::storage::{Storage, Volume};
     pub use crate::rebuild::writers::{Profile, Writer};
-    pub use crate::record::rebuild::{Ending, REBUILD_PREFIX, Rebuild, Stage, Variant, rebuild_key};
+    pub use crate::record::rebuild::{
+        Compared, Ending, REBUILD_PREFIX, Rebuild, Stage, Variant, rebuild_key,
+    };
     pub use crate::sql::marks::Mark;
 }

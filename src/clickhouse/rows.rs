@@ -7,6 +7,9 @@ use serde::Deserialize;
 pub trait Read {
     /// What is read, for people.
     const OF: &'static str;
+    /// The answer to a long query has a head with heartbeats, and a few rows or an exception that quotes the query.
+    #[doc(hidden)]
+    const LONG_ANSWER_BYTES_MAX: u64 = 1 << 20;
 }
 
 /// A row that says which server gave it.

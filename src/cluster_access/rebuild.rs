@@ -22,6 +22,8 @@ use publication_protocol::unstable::rebuild::{Readiness, Rebuild, Request, Risk,
 use std::collections::BTreeSet;
 
 const PAUSE_SECONDS: u64 = 10;
+/// With this annotation, tests show that the comparison is enough by itself. The binary that ships ignores it.
+const ONLY_COMPARISON: &str = "clickhouse.dpone.dev/test-only-comparison";
 
 pub(crate) fn cluster_of(object: &TableRebuild) -> ObjectRef<ExtendedCluster> {
     let reference = &object.spec.cluster_ref;
@@ -97,6 +99,7 @@ pub(crate) fn request(
         bytes_per_second: spec.max_bytes_per_second.as_ref().and_then(bytes),
         max_chunk_rows: spec.max_chunk_rows.and_then(|it| it.try_into().ok()),
         manual: spec.cutover == Some(Cutover::Manual),
+        only_compares: cfg!(debug_assertions) && object.annotations().contains_key(ONLY_COMPARISON),
         variant: variant(spec),
     })
 }
@@ -180,6 +183,7 @@ pub(crate) fn from_record(record: &Rebuild, root: RootId, wish: Wish) -> Request
         bytes_per_second: None,
         max_chunk_rows: None,
         manual: true,
+        only_compares: false,
         variant: Variant::Plain,
     }
 }

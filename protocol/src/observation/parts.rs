@@ -23,11 +23,14 @@ pub struct Parts {
     pub foreign_mutation: u64,
     /// A lightweight UPDATE may have changed rows, but none of their files.
     pub has_patches: bool,
+    /// The sum of the checksums of each partition's patches.
+    pub patches: BTreeMap<String, u64>,
 }
 
 /// It is read from a list of its fields, in this order.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize)]
 pub struct Part {
+    pub name: String,
     pub partition: String,
     pub min_block: u64,
     pub max_block: u64,
@@ -55,11 +58,6 @@ pub(crate) struct RowsId {
 }
 
 impl Part {
-    /// Gives the start of its name, which a mutation keeps.
-    pub fn blocks(&self) -> String {
-        format!("{}_{}_{}", self.partition, self.min_block, self.max_block)
-    }
-
     pub(crate) fn rows_id(&self) -> RowsId {
         RowsId { min_block: self.min_block, max_block: self.max_block, rows: self.rows }
     }
@@ -92,6 +90,8 @@ impl Parts {
         // A lightweight update is a part in the partition `patch-<hash>-<id>`.
         if let Some((_, id)) = part.partition.strip_prefix("patch-").and_then(|rest| rest.split_once('-')) {
             self.has_patches = true;
+            let patches = self.patches.entry(id.to_owned()).or_default();
+            *patches = patches.wrapping_add(part.checksum).wrapping_add(data_version);
             self.foreign_mutation = self.foreign_mutation.max(data_version + 1);
             return raise(&mut self.mutations, id, data_version);
         }
@@ -153,6 +153,24 @@ impl Parts {
     /// For each partition, how many block numbers lie between its parts. A merge lowers that, and a dropped part raises it.
     pub(crate) fn gaps(&self) -> Vec<u64> {
         self.partitions().values().map(|it| it.end.saturating_sub(it.min_block + it.blocks)).collect()
+    }
+
+    /// This digest changes with the rows of the part. Unlike its name, it survives a mutation that does not touch them.
+    pub(crate) fn digest_of(&self, part: &Part) -> Digest {
+        let patches = self.patches.get(&part.partition).copied().unwrap_or(0);
+        let start = Canonical::new("rebuild-part/v1").text(&part.partition);
+        [part.min_block, part.max_block, part.checksum, patches]
+            .into_iter()
+            .fold(start, Canonical::number)
+            .digest()
+    }
+
+    /// The same for all parts, or for those of one partition.
+    pub(crate) fn digest(&self, only: Option<&str>) -> Digest {
+        let parts = only.map_or(self.list.as_slice(), |id| self.of(id)).iter();
+        parts
+            .fold(Canonical::new("rebuild-contents/v1"), |all, part| all.bytes(self.digest_of(part).bytes()))
+            .digest()
     }
 
     /// This digest changes with every insert, mutation and dropped partition, and with no merge. `counted` says that merges keep

@@ -71,6 +71,11 @@ pub struct TableSnapshot {
 }
 
 impl TableSnapshot {
+    /// The time of the slowest clock.
+    pub(crate) fn taken_ms(&self) -> u64 {
+        self.servers.iter().map(|it| it.now_ms).min().unwrap_or(0)
+    }
+
     /// It fails unless every server has answered.
     pub(crate) fn whole(self) -> Result<Self, Finding> {
         read_failures(&self.failures).map_or(Ok(self), Err)
@@ -99,13 +104,17 @@ pub struct Server {
     /// Host and port.
     pub label: String,
     /// Its own clock, read before `running`.
-    pub now_seconds: u64,
+    pub now_ms: u64,
     pub tables: Vec<Table>,
     /// The statements of rebuilds that it runs, also for another server, by query id, with the rows that each has written.
     pub running: BTreeMap<String, u64>,
 }
 
 impl Server {
+    pub(crate) fn now_seconds(&self) -> u64 {
+        self.now_ms / 1_000
+    }
+
     pub(crate) fn table(&self, database: &str, name: &str) -> Option<&Table> {
         self.tables.iter().find(|it| it.name.database == database && it.name.table == name)
     }

@@ -1,5 +1,6 @@
 //! Y-3: what has happened to proved rows since their proof, in either table, and what has to be copied again.
 //!
+//! The comparison (Y-15) would find most of these changes too, but only after the copy.
 //! The numbers in the record show that something has changed, also after a restart. The last look, which only the running
 //! process has, can show that the change was harmless.
 
@@ -25,6 +26,7 @@ pub(crate) fn void_all(groups: &mut [Group]) {
         group.copied.clear();
         group.sliced = None;
         group.checkpoint = None;
+        group.ledger = None;
         group.proved = Some(Proved::default());
     }
 }
@@ -64,10 +66,10 @@ pub(crate) fn is_candidate_intact(group: &Group, method: &Method, new: &Parts) -
     let below = new.list.iter().filter(|part| proved.ends.get(&part.partition) > Some(&part.max_block));
     let may_lose = proved.is_deleting || (side.may_empty_parts() && blocks > 0);
     let is_mixed = proved.ends.iter().any(|(id, end)| new.has_part_across(id, *end));
-    new.foreign_mutation <= proved.foreign_mutation
+    let is_untouched = new.foreign_mutation <= proved.foreign_mutation
         && (blocks >= proved.blocks || may_lose)
-        && below.map(|part| part.rows).sum::<u64>() <= proved.rows
-        && !(is_mixed && side.merges_rows())
+        && below.map(|part| part.rows).sum::<u64>() <= proved.rows;
+    (is_untouched || (method.only_compares && !method.needs_the_log())) && !(is_mixed && side.merges_rows())
 }
 
 /// Takes back the slices of a part that has been merged or has lost rows, because their offsets mean nothing any more.
@@ -108,6 +110,7 @@ fn return_to_checkpoint(group: &mut Group) {
 fn undo_slices(group: &mut Group) {
     let Some(sliced) = group.sliced.take() else { return };
     let now = group.watermark(&sliced.partition);
+    group.ledger = sliced.ledger;
     let Watermark { end, rows, blocks, scanned, .. } = sliced.before;
     group.copied.insert(sliced.partition, Watermark { end, rows, blocks, scanned, ..now });
     let proved = group.proved.get_or_insert_default();

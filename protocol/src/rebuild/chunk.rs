@@ -1,8 +1,7 @@
 //! Y-2: which rows the next statement copies, and what the record says once they are proved.
 
 use super::method::Unit;
-use crate::observation::parts::{Ends, Part, Parts};
-use crate::observation::rebuild::Both;
+use crate::observation::parts::{Ends, Part, Partition, Parts};
 use crate::record::rebuild::{Group, Sliced, Watermark};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -44,7 +43,8 @@ impl Size {
         })
     }
 
-    fn rows_like(self, part: &Part) -> u64 {
+    /// How many rows of this part have this size at most.
+    pub(crate) fn rows_like(self, part: &Part) -> u64 {
         self.rows.min(scaled(self.bytes, part.rows, part.bytes))
     }
 }
@@ -139,15 +139,15 @@ impl Chunk {
     }
 
     /// Moves the watermarks past the proved chunk. `source` has the parts from before the copy.
-    pub(crate) fn commit(&self, group: &mut Group, source: &Parts, now: Both<&Parts>) {
+    pub(crate) fn commit(&self, group: &mut Group, source: &Parts, candidate: &Parts) {
         for (id, range) in &self.ranges {
             let before = group.watermark(id);
             let mut after = Watermark { end: range.end, rows: source.rows_below(id, range.end), ..before };
-            after.is_inferred |= now.old.has_part_across(id, range.start);
             after.accept(source, id);
             if let Some(Slice { part, offsets }) = &self.slice {
-                let mut sliced = group.sliced.take().unwrap_or_else(|| Sliced::new(part, before));
-                for (id, blocks) in group.unproved(now.new) {
+                let mut sliced =
+                    group.sliced.take().unwrap_or_else(|| Sliced::new(part, before, group.ledger.clone()));
+                for (id, blocks) in group.unproved(candidate) {
                     sliced.candidate_ends.entry(id).or_insert(blocks.start);
                 }
                 sliced.offset = offsets.end;
@@ -184,15 +184,21 @@ pub(crate) fn committed(source: &Parts, uncommitted: &Ends) -> Ends {
 /// What is not copied yet. It is an estimate where merges remove rows, but 0 only if nothing is left.
 pub(crate) fn left(group: &Group, source: &Parts) -> Size {
     let mut left = Size::default();
-    for (id, now) in source.partitions() {
-        let done = group.watermark(id);
-        if now.end > done.end || group.sliced.as_ref().is_some_and(|it| it.partition == id) {
-            let rows = now.rows.saturating_sub(done.rows).max(1);
-            left.rows += rows;
-            left.bytes += scaled(now.bytes, rows, now.rows);
-        }
+    for (id, now) in uncopied(group, source) {
+        let rows = now.rows.saturating_sub(group.watermark(id).rows).max(1);
+        left.rows += rows;
+        left.bytes += scaled(now.bytes, rows, now.rows);
     }
     left
+}
+
+/// The partitions that have rows which are not copied yet.
+pub(crate) fn uncopied<'a>(group: &Group, source: &'a Parts) -> BTreeMap<&'a str, Partition> {
+    let mut all = source.partitions();
+    all.retain(|id, now| {
+        now.end > group.watermark(id).end || group.sliced.as_ref().is_some_and(|it| it.partition == *id)
+    });
+    all
 }
 
 /// `value * times / by`, without overflow.
@@ -231,7 +237,7 @@ mod tests {
                     Unit::Block,
                     Limit { read: size, written: size },
                 );
-                chunk.unwrap().commit(&mut group, &source, Both { old: &source, new: &source });
+                chunk.unwrap().commit(&mut group, &source, &source);
             }
             assert_eq!(left(&group, &source).rows, 0, "a part of {rows} rows");
         }

@@ -37,8 +37,6 @@ pub enum Scan {
     Reordered { key: Vec<Value>, old_version: Value, new_version: Value },
     /// Y-12: a view gives different rows with one key and the highest version, so the order of the inserts would decide.
     Unordered { key: Vec<Value>, version: Value },
-    /// Y-12: a row of a view's source has a block number outside of its part, so it could be in two chunks.
-    Renumbered,
 }
 
 impl Scan {
@@ -47,10 +45,6 @@ impl Scan {
         let mapping = &method.mapping;
         let accept = "add Deduplication to spec.accept";
         let why = match self {
-            Self::Renumbered => format!(
-                "{} has attached parts with foreign block numbers; run OPTIMIZE TABLE … FINAL on it while enable_block_number_column is off",
-                mapping.old.name.table
-            ),
             Self::Unordered { .. } => format!(
                 "a view gives different rows with the same key and version, and the order of their inserts is unknown; use a version that tells them apart, or {accept}"
             ),
@@ -115,7 +109,7 @@ impl<'a> Identities<'a> {
         }
     }
 
-    fn may_join(&self) -> bool {
+    pub(super) fn may_join(&self) -> bool {
         self.mapping.new.merges_rows() && !(self.mapping.old.merges_rows() && self.lost.is_empty())
     }
 

@@ -1,6 +1,7 @@
 //! Y-2, Y-5: how the rows of one table are copied into another, or why that cannot be exact.
 
 use super::backfill::{Feed, Recomputation};
+use super::criteria::Criteria;
 use super::expression::reads;
 use super::identity::{Identities, Scan};
 use super::inserts::unfilled;
@@ -10,7 +11,7 @@ use super::side::{Column, Expiry, Family, Side, Structure};
 use super::sources::prefix_of;
 use super::writers::Profile;
 use crate::admission::preflight::versions::line;
-use crate::observation::rebuild::{Both, Table};
+use crate::observation::rebuild::{Both, Server, Table};
 use crate::record::rebuild::Variant;
 use crate::sql::quoting::identifier;
 use crate::types::code::ErrorCode;
@@ -49,29 +50,30 @@ pub struct Method {
     /// The id of the target's partition that a row of the candidate came from, as SQL. Without it, only the whole table can be
     /// copied again.
     pub old_partition: Option<String>,
-    /// If both tables must have the same number of rows: the TTLs of both, over the columns of each.
-    pub counted: Option<Both<Vec<Expiry>>>,
+    pub criteria: Criteria,
     pub(crate) warnings: Vec<String>,
     /// The method of a backfill itself copies only the kept partitions. It has a further method for each view.
     pub variant: Variant<Recomputation, Sharding>,
     /// The rows pass through this view on their way.
     pub feed: Option<Feed>,
+    /// A test has turned off all that notices a change before the comparison does.
+    pub(crate) only_compares: bool,
     /// Some server cannot read offsets while it hides the rows of a lightweight DELETE, so a query of offsets skips those itself.
     pub skips_deleted_rows: bool,
-    /// The copy turns these off. A server refuses a setting that it does not know, so each has its own list.
-    pub deduplication_settings: BTreeMap<ServerUuid, BTreeSet<String>>,
+    /// Statements pin these too. A server refuses a setting that it does not know, so each has its own list.
+    pub newer_settings: BTreeMap<ServerUuid, BTreeSet<String>>,
 }
 
 impl Method {
     pub(crate) fn adapt_to(
         &mut self,
         servers: &[Profile],
-        deduplication_settings: &BTreeMap<ServerUuid, BTreeSet<String>>,
+        newer_settings: &BTreeMap<ServerUuid, BTreeSet<String>>,
     ) {
-        self.deduplication_settings.clone_from(deduplication_settings);
+        self.newer_settings.clone_from(newer_settings);
         self.skips_deleted_rows = servers.iter().any(|it| line(&it.version) < Some((25, 8)));
         if let Variant::Backfill(backfill) = &mut self.variant {
-            backfill.views.iter_mut().for_each(|view| view.adapt_to(servers, deduplication_settings));
+            backfill.views.iter_mut().for_each(|view| view.adapt_to(servers, newer_settings));
         }
     }
 
@@ -89,18 +91,16 @@ impl Method {
         let identities = Identities::of(&mapping, terms.deduplicates);
         let split_scans = identities.split_scans();
         let unfilled = unfilled(&mapping).map(|it| format!("an update can miss its row if it {it}"));
-        let counted = counted(&mapping);
         let unit = match mapping.old.family {
             _ if split_scans.is_none() => Unit::Partition,
-            // An attached part can have wrong block numbers. A count shows that, and a ReplacingMergeTree may get a row twice.
-            Family::Plain if counted.is_some() || mapping.new.merges_rows() => Unit::Block,
+            Family::Plain => Unit::Block,
             Family::Replacing if keeps_newest_row(&mapping.old) => Unit::Block,
             _ => Unit::Part,
         };
         Ok(Self {
             scans: [split_scans.unwrap_or_default(), identities.join_scans()].concat(),
             old_partition: old_partition(&mapping).filter(|_| !identities.may_join_partitions()),
-            counted,
+            criteria: Criteria::of(&mapping, terms.deduplicates, identities.may_join()),
             warnings: identities.warnings().into_iter().chain(unfilled).collect(),
             mapping,
             unit,
@@ -126,9 +126,37 @@ impl Method {
         self.each().find(|it| it.copies(id)).unwrap_or(self)
     }
 
+    /// Whether it copies one MergeTree table into another.
+    pub(crate) fn is_plain(&self) -> bool {
+        let merges_rows = self.mapping.old.merges_rows() || self.mapping.new.merges_rows();
+        !merges_rows && !self.variant.runs_views() && self.feed.is_none()
+    }
+
+    /// Whether each row has the same partition id in both tables.
+    pub fn keeps_partitions(&self) -> bool {
+        self.mapping.old.partition_key == self.mapping.new.partition_key
+            && matches!(self.old_partition.as_deref(), Some("_partition_id" | "'all'"))
+    }
+
+    /// The criteria of each view, and its own unless it is a backfill that keeps no partition.
+    pub(crate) fn criteria_in_use(&self) -> impl Iterator<Item = &Criteria> {
+        let copies_rows = |it: &&Self| it.variant.backfill().is_none_or(|it| !it.history.kept.is_empty());
+        self.each().filter(copies_rows).map(|it| &it.criteria)
+    }
+
+    /// Whether the comparison can miss a lost row.
+    pub(crate) fn needs_the_log(&self) -> bool {
+        self.criteria_in_use().any(|it| it.needs_the_log)
+    }
+
+    /// The number under which a query of the comparison reads this server's rows. It is 0 unless the query crosses shards.
+    pub(crate) fn shard_of(&self, server: &Server) -> u64 {
+        self.variant.rebalance().map_or(0, |it| it.shard_of(&server.uuid))
+    }
+
     /// Whether no merge changes the row count of either table.
     pub(crate) fn keeps_row_counts(&self) -> bool {
-        self.counted.as_ref().is_some_and(|expiry| expiry.old.is_empty())
+        self.is_plain() && self.mapping.old.expiry.is_empty() && self.mapping.new.expiry.is_empty()
     }
 
     /// Whether the candidate must get the rows in the order of their inserts, because its merges prefer the first or the last.
@@ -206,18 +234,6 @@ fn keeps_newest_row(old: &Side) -> bool {
     let expires_last =
         |it: &Expiry| old.follows_from(&it.at, &with_version) && old.follows_from(&it.condition, &key);
     !old.cleans_up && old.expiry.iter().all(expires_last)
-}
-
-fn counted(mapping: &Mapping) -> Option<Both<Vec<Expiry>>> {
-    let Mapping { old, new, .. } = mapping;
-    let mut both = Both { old: old.expiry.clone(), new: new.expiry.clone() };
-    for Expiry { at, condition } in &old.expiry {
-        both.new.push(Expiry { at: mapping.on_new(at)?, condition: mapping.on_new(condition)? });
-    }
-    for Expiry { at, condition } in &new.expiry {
-        both.old.push(Expiry { at: mapping.on_old(at), condition: mapping.on_old(condition) });
-    }
-    (!old.merges_rows() && !new.merges_rows()).then_some(both)
 }
 
 fn old_partition(mapping: &Mapping) -> Option<String> {

@@ -4,6 +4,7 @@
 pub(crate) mod backfill;
 pub(crate) mod changes;
 pub(crate) mod chunk;
+pub(crate) mod criteria;
 pub(crate) mod expression;
 pub(crate) mod identity;
 mod inserts;

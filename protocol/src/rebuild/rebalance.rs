@@ -29,7 +29,7 @@ pub struct Sharding {
     /// None for a random key. A hash of the row takes its place, so that the proof can tell each row's shard.
     pub key: Option<String>,
     /// In the order of the shards.
-    weights: Vec<u64>,
+    pub weights: Vec<u64>,
     /// Each server's place in `weights`.
     shards: BTreeMap<ServerUuid, usize>,
 }
@@ -78,6 +78,11 @@ impl Sharding {
     pub fn remainders(&self, server: &ServerUuid) -> Range<u64> {
         let before = |shard: usize| self.weights.iter().take(shard).sum();
         self.shards.get(server).map_or(0..0, |shard| before(*shard)..before(shard + 1))
+    }
+
+    /// The `_shard_num` of a server.
+    pub(crate) fn shard_of(&self, server: &ServerUuid) -> u64 {
+        self.shards.get(server).map_or(0, |shard| *shard as u64 + 1)
     }
 
     /// `copiers` has a server of each replica group, under the group's name. Replicas may come and go.
@@ -151,6 +156,7 @@ impl Sharding {
                 let warning = "the rebalance fails if an update has gone to another shard than its row, unless you accept Deduplication";
                 method.warnings.push(warning.to_owned());
             }
+            method.criteria.regroups |= deduplicates;
             method.scans.push(if deduplicates {
                 Scan::Tied { identity, version }
             } else {

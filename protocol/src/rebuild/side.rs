@@ -2,11 +2,16 @@
 
 use super::expression::{bare, names, reads};
 use crate::observation::rebuild::Table;
+use crate::sql::data_type::Type;
 use crate::sql::marks::settings;
 use crate::sql::parse::{TableName, Token, parenthesised, render, split_list, table_elements, tokenize};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
+
+/// Their states finalize to the same value after they are written and read again.
+const STABLE_STATES: [&str; 11] =
+    ["count", "sum", "avg", "min", "max", "any", "anyLast", "argMin", "argMax", "uniq", "uniqExact"];
 
 /// What the catalog says of a table beyond its CREATE.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -29,6 +34,16 @@ pub struct Column {
 impl Column {
     pub fn is_stored(&self) -> bool {
         !self.is_alias() && !self.is_ephemeral()
+    }
+
+    /// Whether a copy of a value has the same hash. For most aggregate states it has not.
+    pub fn has_stable_value(&self) -> bool {
+        let data_type = Type::parse(&self.data_type);
+        !data_type.text.contains("AggregateFunction(")
+            || data_type
+                .arguments
+                .first()
+                .is_some_and(|it| STABLE_STATES.contains(&it.trim_end_matches("If")))
     }
 
     /// Whether an INSERT without a column list fills it.
@@ -139,6 +154,10 @@ impl Side {
         self.columns.iter().find(|it| it.name == name)
     }
 
+    pub fn stored_columns(&self) -> Vec<&Column> {
+        self.columns.iter().filter(|it| it.is_stored()).collect()
+    }
+
     pub fn merges_rows(&self) -> bool {
         self.family != Family::Plain
     }
@@ -164,7 +183,7 @@ impl Side {
     }
 
     /// Of a ReplacingMergeTree.
-    pub(super) fn version(&self) -> Option<&String> {
+    pub fn version(&self) -> Option<&String> {
         self.arguments.first().filter(|_| self.family == Family::Replacing)
     }
 

@@ -49,6 +49,7 @@ impl<'a> Source<'a> {
             all.list.extend(table.parts.list.iter().filter(|it| is_copied(&it.partition)).map(keyed));
             all.ends.extend(source.keyed(&table.parts.ends).into_iter().filter(|(id, _)| is_copied(id)));
             all.mutations.extend(source.keyed(&table.parts.mutations));
+            all.patches.extend(source.keyed(&table.parts.patches));
             all.mutating |= table.parts.mutating;
             all.has_patches |= table.may_have_patches();
         }

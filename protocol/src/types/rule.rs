@@ -233,6 +233,8 @@ pub enum Rule {
     Y13,
     #[strum(serialize = "Y-14")]
     Y14,
+    #[strum(serialize = "Y-15")]
+    Y15,
 }
 
 impl Rule {

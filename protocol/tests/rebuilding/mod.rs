@@ -10,7 +10,7 @@ mod table;
 use crate::support::proof::number;
 use publication_protocol::unstable::rebuild::{Mark, Stage};
 
-// proves: Y-2, Y-3, Y-4, Y-6, Y-7, Y-8
+// proves: Y-2, Y-3, Y-4, Y-6, Y-7, Y-8, Y-15
 #[test]
 fn seeded_rebuilds_keep_every_row_and_lift_every_pause() {
     run::play(number("SEEDS").map_or(30, |seeds| seeds.div_ceil(4)));
@@ -36,10 +36,10 @@ fn a_comment_during_the_pause_fails_the_audit() {
     assert!(met.contains("failed audit"));
 }
 
-// proves: Y-8
+// proves: Y-15
 #[test]
-fn a_part_that_is_replaced_in_the_pause_fails_the_audit() {
-    assert!(run::replace_a_part().contains("failed audit"));
+fn a_part_that_is_replaced_as_the_pause_begins_is_copied_again() {
+    assert!(run::replace_a_part().contains("copied again"));
 }
 
 /// After the EXCHANGE, an ALTER that was sent to the candidate finds the old table under that name.

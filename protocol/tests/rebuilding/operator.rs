@@ -29,6 +29,7 @@ pub struct Objects {
     pub wish: Wish,
     pub max_pause_ms: u64,
     pub max_chunk_rows: Option<u64>,
+    pub only_compares: bool,
     pub is_over: bool,
     generation: i64,
     /// None until the publication is created.
@@ -44,6 +45,7 @@ impl Objects {
             wish: Wish::Run,
             max_pause_ms,
             max_chunk_rows,
+            only_compares: false,
             is_over: false,
             generation: 1,
             readiness: None,
@@ -79,6 +81,7 @@ impl Objects {
             max_pause_ms: self.max_pause_ms,
             bytes_per_second: None,
             manual: false,
+            only_compares: self.only_compares,
             variant: Variant::Plain,
         }
     }

@@ -18,9 +18,9 @@ use publication_protocol::ports::{
 use publication_protocol::preflight::{PreflightAnswer, PreflightAsk};
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
-    Background, Both, Change, Column, Description, Effort, Logged, Method, Mutation, Order, Part, Parts,
-    Past, Question, RebuildPort, Server, SnapshotRequest, Statement, Structure, Table, TableSnapshot, Tally,
-    View, Writer, Writes,
+    Background, Both, Change, Column, Comparison, Description, Effort, Logged, Method, Mutation, Order, Part,
+    Parts, Past, Question, Reading, RebuildPort, Server, SnapshotRequest, Statement, Structure, Table,
+    TableSnapshot, Tally, View, Writer, Writes,
 };
 use publication_protocol::unstable::server_error::QueryError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,7 +35,7 @@ pub struct Ports {
     pub servers: Arc<Mutex<Servers>>,
     /// The column of the partition key becomes a float, so only the whole table can be copied again.
     pub retyped: bool,
-    /// The tables have a TTL, so their row counts prove nothing. No row is old enough for it.
+    /// The tables have a TTL, so their versions have no row count. No row is old enough for it.
     pub expiring: bool,
 }
 
@@ -131,6 +131,7 @@ fn shown((name, number): (&str, u64), ttl: &str, replica: &Replica, with_parts: 
         let (min_block, max_block) = part.blocks;
         let rows = part.rows.len() as u64;
         let listed = Part {
+            name: part.name(),
             partition: part.partition.to_string(),
             min_block,
             max_block,
@@ -194,11 +195,10 @@ impl Catalog for Ports {
                 });
             let running =
                 servers.copies.iter().filter(|(_, copy)| copy.at == at).map(|(id, _)| (id.clone(), 0));
-            let now_seconds = world.now.wall_ms / 1_000;
             Server {
                 uuid: uuid(at),
                 label: label(at),
-                now_seconds,
+                now_ms: world.now.wall_ms,
                 tables: tables.collect(),
                 running: running.collect(),
             }
@@ -253,15 +253,20 @@ impl RebuildPort for Ports {
     }
 
     async fn flush_logs(&self) -> Vec<(String, LocalOutcome)> {
-        self.with(|_, servers| servers.logged_drops = servers.table(OLD).drops);
         Vec::new()
     }
 
-    async fn hidden_changes(&self, _: &Names, _: &[TableName], _: u64) -> Result<Vec<Logged>, Finding> {
-        let query =
-            RunningQuery { head: format!("ALTER TABLE db.{TARGET} DROP PART ?"), ..RunningQuery::default() };
-        let count = self.with(|_, servers| servers.logged_drops);
-        Ok(vec![Logged { query, verb: "DROP PART".into(), partitions: Vec::new(), count }])
+    async fn logs_queries(&self) -> Result<bool, Finding> {
+        Ok(true)
+    }
+
+    /// Two plain tables must not depend on the log.
+    async fn hidden_changes(&self, _: &Names, _: u64) -> Result<Vec<Logged>, Finding> {
+        Ok(Vec::new())
+    }
+
+    async fn logged_creation(&self, _: &ServerUuid, table: &TableName) -> Result<u64, Finding> {
+        panic!("only a backfill reads when {table:?} was created")
     }
 
     async fn finished_mutations(&self, server: &ServerUuid, _: &TableName) -> Result<Vec<Mutation>, Finding> {
@@ -269,8 +274,8 @@ impl RebuildPort for Ports {
         found.ok_or_else(|| read_failure("h1", ReadFailure::Unavailable))
     }
 
-    async fn writers(&self, _: &[TableName]) -> Result<Option<Vec<Writer>>, Finding> {
-        Ok(Some(Vec::new()))
+    async fn writers(&self, _: &[TableName], _: u64, _: Option<u64>) -> Result<Vec<(Writer, u64)>, Finding> {
+        Ok(Vec::new())
     }
 
     async fn past(&self, _: &ServerUuid, view: &TableName, _: &Table, _: &Table) -> Result<Past, Finding> {
@@ -322,14 +327,15 @@ impl RebuildPort for Ports {
             .unwrap_or(Err(QueryError::NoAnswer))
     }
 
-    async fn count(&self, server: &ServerUuid, table: &TableName) -> Result<u64, QueryError> {
-        let rows = self.on(server, |world, servers, at| {
-            servers
-                .replica(world, at, &table.table)
-                .map(|it| it.ids(None).len() as u64)
-                .ok_or(QueryError::Code(60))
-        });
-        rows.await.unwrap_or(Err(QueryError::NoAnswer))
+    async fn compare(
+        &self,
+        method: &Method,
+        server: &ServerUuid,
+        query: Comparison,
+        _: Effort,
+    ) -> Result<Vec<Reading>, QueryError> {
+        let sums = self.on(server, |world, servers, at| servers.sums(world, at, method, &query));
+        sums.await.unwrap_or(Err(QueryError::NoAnswer))
     }
 
     async fn send(&self, orders: &[Order]) -> Vec<LocalOutcome> {

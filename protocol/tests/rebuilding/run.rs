@@ -179,9 +179,9 @@ impl Run {
     /// One row, or its whole part.
     fn delete(&mut self, at: usize) {
         let is_drop = self.rng.random_ratio(1, 3);
-        // The audit doubts every part that is dropped after the last read of the query log.
-        let is_late = self.is_in(&[Stage::Sealed, Stage::Lifting])
-            || (is_drop && self.is_in(&[Stage::Proved, Stage::Paused]));
+        // A merge can hide from the last check that a part was dropped after the comparison in the pause.
+        let is_late =
+            self.is_in(&[Stage::Sealed, Stage::Lifting]) || (is_drop && self.is_in(&[Stage::Paused]));
         let rng = &mut self.rng;
         let ids = self.ports.with(|world, servers| {
             let is_old = world.members[at].up && world.members[at].tables[TARGET] == OLD;
@@ -273,6 +273,7 @@ impl Run {
 /// What the run has met, or the first violation.
 fn run(seed: u64) -> Result<BTreeSet<&'static str>, String> {
     let mut run = Run::new(seed);
+    run.objects.only_compares = seed % 5 == 4;
     run.with_faults([0, 8, 30][seed as usize % 3]);
     for _ in 0..STEPS {
         run.trouble();
@@ -353,7 +354,6 @@ pub fn replace_a_part() -> BTreeSet<&'static str> {
             servers.acknowledged.extend(attached);
             Some(dropped)
         })?);
-        run.changed_late = true;
         Some(run.calm().unwrap_or_else(|why| panic!("seed {seed}: {why}")))
     };
     (0..16).filter_map(play).flatten().collect()

@@ -5,7 +5,7 @@ use crate::support::build::{NEW, OLD, TARGET};
 use crate::support::world::Inner;
 use publication_protocol::authority::local::LocalOutcome;
 use publication_protocol::unstable::rebuild::{
-    Change, Deletion, Mark, Method, Order, Question, Statement, Tally,
+    Change, Comparison, Deletion, LAST_HOUR, Mark, Method, Order, Question, Reading, Statement, Tally,
 };
 use publication_protocol::unstable::server_error::QueryError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,8 +49,6 @@ pub struct Servers {
     /// With the time at which each arrives, and where.
     pub late: Vec<(u64, usize, Order)>,
     pub acknowledged: BTreeSet<u64>,
-    /// How many dropped parts the query log shows.
-    pub logged_drops: u64,
     pub violation: Option<String>,
     pub reached: BTreeSet<&'static str>,
     ids: u64,
@@ -191,6 +189,34 @@ impl Servers {
         true
     }
 
+    /// Each row has a reading of its own.
+    pub fn sums(
+        &self,
+        world: &Inner,
+        at: usize,
+        method: &Method,
+        query: &Comparison,
+    ) -> Result<Vec<Reading>, QueryError> {
+        let Comparison::Parts { of_candidate, names, offsets: None, .. } = query else {
+            panic!("two small plain tables need no {query:?}")
+        };
+        let table = if *of_candidate { &method.mapping.new } else { &method.mapping.old };
+        let replica = self.replica(world, at, &table.name.table).ok_or(QueryError::Code(60))?;
+        let mut all = Vec::new();
+        for part in replica.parts.iter().filter(|it| names.contains(&it.name())) {
+            all.push(Reading { part: part.name(), stored: part.rows.len() as u64, ..Reading::default() });
+            all.extend(part.rows.iter().map(|(id, _)| Reading {
+                part: part.name(),
+                partition: method.old_partition.iter().map(|_| partition_of(OLD, *id).to_string()).collect(),
+                hour: LAST_HOUR,
+                rows: 1,
+                hash: hash(id),
+                ..Reading::default()
+            }));
+        }
+        Ok(all)
+    }
+
     pub fn answer(
         &self,
         world: &Inner,
@@ -207,30 +233,6 @@ impl Servers {
             Question::Source(chunk) => checksum(old.ids_of(chunk)),
             Question::Landed(ranges) => checksum(new.ids(Some(ranges))),
             Question::Undeleted(deletion) => vec![Tally::default(); deleted(new, deletion).len().min(1)],
-            Question::Alive { table, parts, .. } => {
-                let each = side(&table.table)?.parts.iter().map(|part| Tally {
-                    partition: format!("{}_{}_{}", part.partition, part.blocks.0, part.blocks.1),
-                    rows: part.rows.len() as u64,
-                    hash: 0,
-                });
-                each.filter(|it| parts.contains(&it.partition)).collect()
-            }
-            Question::Miscounted { ranges, .. } => {
-                let by_partition = method.old_partition.is_some();
-                let mut surplus: BTreeMap<String, i64> = BTreeMap::new();
-                for (ids, step) in [(old.ids(Some(ranges)), 1), (new.ids(None), -1)] {
-                    for id in ids {
-                        let partition =
-                            if by_partition { partition_of(OLD, id).to_string() } else { String::new() };
-                        *surplus.entry(partition).or_default() += step;
-                    }
-                }
-                surplus.retain(|_, rows| *rows != 0);
-                surplus
-                    .into_iter()
-                    .map(|(partition, rows)| Tally { partition, rows: rows.cast_unsigned(), hash: 0 })
-                    .collect()
-            }
             Question::Trial(_) => Vec::new(),
             Question::Call(function) if function == "now" => return Err(QueryError::Code(704)),
             _ => {

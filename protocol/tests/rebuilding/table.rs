@@ -19,6 +19,12 @@ pub struct Part {
     pub rows: Vec<(u64, u64)>,
 }
 
+impl Part {
+    pub fn name(&self) -> String {
+        format!("{}_{}_{}_{}", self.partition, self.blocks.0, self.blocks.1, self.mutation)
+    }
+}
+
 #[derive(Debug, Clone)]
 enum Entry {
     Get(Part),
@@ -137,7 +143,6 @@ pub struct Table {
     pub committed: Replica,
     /// Partition and block.
     pub uncommitted: BTreeSet<(usize, u64)>,
-    pub drops: u64,
     /// The end of its CREATE statement.
     pub comment: &'static str,
     next_block: [u64; PARTITIONS],
@@ -189,7 +194,6 @@ impl Table {
         let part =
             self.committed.parts.iter().find(|it| it.rows.iter().any(|row| row.0 == id)).unwrap().clone();
         self.log(&Entry::Drop(part.clone()));
-        self.drops += 1;
         part.rows.iter().map(|row| row.0).collect()
     }
 

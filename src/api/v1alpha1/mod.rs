@@ -60,8 +60,8 @@ pub use publication_status::{
     ReplicaStatus, StatementStatus, WaitedForStatus,
 };
 pub(crate) use rebuild::{
-    Backfill, Cutover, REBUILD_FINALIZER, REBUILD_WRITERS_MAX, Rebalance, RebuildPhase, RebuildRef,
-    RebuildRisk, TableRebuild, TableRebuildSpec, TableRebuildStatus,
+    Backfill, Cutover, REBUILD_FINALIZER, REBUILD_WRITERS_MAX, Rebalance, RebuildComparison, RebuildPhase,
+    RebuildRef, RebuildRisk, TableRebuild, TableRebuildSpec, TableRebuildStatus,
 };
 pub use references::Reference;
 pub use repair::{Recovery, RepairStatus};

@@ -163,7 +163,7 @@ pub(crate) enum RebuildRisk {
     MixedReads,
 }
 
-/// `Pending`: the target has not been touched. `Verifying`: the operator scans the keys of all rows. `CaughtUp`: it copies new rows as they
+/// `Pending`: the target has not been touched. `Verifying`: the operator scans the keys or compares the tables. `CaughtUp`: it copies new rows as they
 /// arrive. `Switching`: inserts may be paused. `Completed`: see `outcome`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::Display)]
 pub(crate) enum RebuildPhase {
@@ -172,7 +172,7 @@ pub(crate) enum RebuildPhase {
     Pending,
     /// Stage `Copying`.
     Copying,
-    /// The keys are being scanned.
+    /// The keys are being scanned, or the tables compared.
     Verifying,
     /// Stage `Proved`.
     CaughtUp,
@@ -242,6 +242,9 @@ pub(crate) struct TableRebuildStatus {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = REBUILD_WRITERS_MAX))]
     pub refused_inserts: BTreeMap<String, i64>,
+    /// The schema has the description of the type.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub comparison: Option<RebuildComparison>,
     /// The name of the old table. It is set once the new table is the target.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]
@@ -261,6 +264,23 @@ pub(crate) struct TableRebuildStatus {
     #[schemars(length(max = 16))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
+}
+
+/// What was compared between the two tables before the switch.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct RebuildComparison {
+    /// The rows that were equal in both tables, as FINAL shows them. A backfill counts the rows of its sources, once for each view.
+    pub rows: i64,
+    /// The rows that expire soon, or that reached a large partition of a merging engine after its comparison.
+    pub rows_left_out: i64,
+    /// The first 100 columns whose values were not compared, such as new defaults, or those that depend on the order of merges.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 100), inner(length(max = 256)))]
+    pub columns_left_out: Vec<String>,
+    /// A server has no query log, so the audit would miss a part that was dropped after the comparison and hidden by a merge.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub query_log_missing: bool,
 }
 
 /// The TableRebuild that a publication belongs to.

@@ -2,8 +2,8 @@
 
 use super::subject::Subject;
 use crate::api::{
-    ConditionType, ErrorStatus, Outcome, RebuildPhase, TableRebuild, TableRebuildSpec, TableRebuildStatus,
-    Word,
+    ConditionType, ErrorStatus, Outcome, RebuildComparison, RebuildPhase, TableRebuild, TableRebuildSpec,
+    TableRebuildStatus, Word,
 };
 use crate::cli::output::{Format, screen, size, tell};
 use crate::cli::publish::{Line, draw};
@@ -243,9 +243,25 @@ fn switched(subject: &Subject<'_>, spec: &TableRebuildSpec, status: &TableRebuil
         )
     };
     format!(
-        "{} has {has}. Inserts were paused for {}.\nThe old table is retained as {}.{more}",
+        "{} has {has}. Inserts were paused for {}.\n{}The old table is retained as {}.{more}",
         subject.table.name(),
         Vec::from_iter(status.pause_milliseconds.iter().map(shown)).join(" and "),
+        status.comparison.as_ref().map(compared).unwrap_or_default(),
         status.retained_table.as_deref().unwrap_or_default(),
     )
+}
+
+fn compared(comparison: &RebuildComparison) -> String {
+    let RebuildComparison { rows, rows_left_out, columns_left_out, query_log_missing } = comparison;
+    let mut text = format!("{rows} rows were compared before the switch.\n");
+    if *rows_left_out > 0 {
+        text += &format!("Not compared: {rows_left_out} rows that expire soon or arrived last.\n");
+    }
+    if !columns_left_out.is_empty() {
+        text += &format!("Not compared: the values of {}.\n", columns_left_out.join(", "));
+    }
+    if *query_log_missing {
+        text += "A server has no query log, so a part that was dropped after the comparison may have gone unnoticed.\n";
+    }
+    text
 }

@@ -27,7 +27,7 @@ async fn one(
     ask: &SnapshotRequest,
 ) -> Result<Server, ReadFailure> {
     let mut stack = Stack::read(connection, endpoint, &sql::snapshot(ask)).await?;
-    let (now_seconds,) = stack.rows()?.pop().ok_or(ReadFailure::Malformed)?;
+    let (now_ms,) = stack.rows()?.pop().ok_or(ReadFailure::Malformed)?;
     let running = stack.rows::<(String, u64)>()?.into_iter().collect();
     let tables: Vec<(String, String, String, String, String, String)> = stack.rows()?;
     let replicated: Vec<(String,)> = stack.rows()?;
@@ -54,5 +54,5 @@ async fn one(
         table
     };
     let (label, tables) = (endpoint.label().to_owned(), tables.into_iter().map(table).collect());
-    Ok(Server { uuid: stack.server, label, now_seconds, tables, running })
+    Ok(Server { uuid: stack.server, label, now_ms, tables, running })
 }

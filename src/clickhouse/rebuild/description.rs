@@ -21,7 +21,7 @@ pub(super) fn of(
     let both = Both { old: &both.old, new: &both.new };
     let storage = storage(stack, both.map(|it| &it.table), endpoint)?;
     let ignores_view_errors = stack.rows::<(u8,)>()? != [(0,)];
-    let deduplication_settings = stack.rows()?.into_iter().map(|(name,)| name).collect();
+    let newer_settings = stack.rows()?.into_iter().map(|(name,)| name).collect();
     Ok(Description {
         profiles: vec![Profile { version: stack.version.clone(), ignores_view_errors }],
         structures: both.map(structure),
@@ -29,7 +29,7 @@ pub(super) fn of(
         aggregates: stack.rows()?.into_iter().map(|(name,)| name).collect(),
         storage: [(stack.server.clone(), storage)].into(),
         filtered: BTreeSet::new(),
-        deduplication_settings: [(stack.server.clone(), deduplication_settings)].into(),
+        newer_settings: [(stack.server.clone(), newer_settings)].into(),
     })
 }
 

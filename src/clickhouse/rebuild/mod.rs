@@ -1,5 +1,6 @@
 //! Y: the port of a rebuild. Whatever evaluates an author's expressions runs as the `rebuildUser`, and the rest as the operator.
 
+mod answers;
 mod description;
 mod pinned;
 
@@ -9,14 +10,15 @@ use super::authority::Authority;
 use super::catalog::MemberCatalog;
 use super::ddl::DistributedDdl;
 use super::rows::Read;
-use super::sql::rebuild::{self as sql, rows};
+use super::sql::rebuild::{self as sql, merged, rows, sums};
 use super::sql::{Inner, Sql};
 use super::stack::Stack;
 use super::transport::connection::Connection;
 use super::transport::long::QueryLimits;
 use super::transport::{Endpoint, settings};
 use crate::environment::{System, now};
-use clickhouse::Row;
+use answers::{OutputRow, ReadingRow, TallyRow};
+use clickhouse::{RowOwned, RowRead};
 use futures::future::{join_all, try_join_all};
 use publication_protocol::activity::RunningQuery;
 use publication_protocol::admission::read_failure;
@@ -27,11 +29,10 @@ use publication_protocol::identity::{Names, Random, ServerUuid};
 use publication_protocol::ports::{Catalog, ControlTable, Ddl, Environment, ReadFailure, Silence};
 use publication_protocol::sqltext::TableName;
 use publication_protocol::unstable::rebuild::{
-    Background, Both, Change, Column, Description, Effort, Ends, Logged, Method, Mutation, Order, Past,
-    QUERY_PREFIX, Question, RebuildPort, Statement, Table, Tally, View, Writer, Writes,
+    Background, Both, Change, Column, Comparison, Description, Effort, Ends, Logged, Method, Mutation, Order,
+    Past, QUERY_PREFIX, Question, Reading, RebuildPort, Statement, Table, Tally, View, Writer, Writes,
 };
 use publication_protocol::unstable::server_error::*;
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -56,32 +57,6 @@ pub(crate) struct Servers<'a> {
     pub(crate) announce: &'a (dyn Fn(&View) + Sync),
     pub(crate) shows_the_pause: &'a (dyn Fn() -> bool + Sync),
     pub(crate) is_interrupted: &'a (dyn Fn() -> bool + Sync),
-}
-
-#[derive(Row, Deserialize)]
-struct TallyRow {
-    // A column of the table could have a plain name.
-    #[serde(rename = "__partition")]
-    partition: String,
-    #[serde(rename = "__rows")]
-    rows: u64,
-    #[serde(rename = "__hash")]
-    hash: u64,
-}
-
-impl Read for TallyRow {
-    const OF: &'static str = "the comparison of two tables";
-}
-
-#[derive(Row, Deserialize)]
-struct OutputRow {
-    name: String,
-    #[serde(rename = "type")]
-    data_type: String,
-}
-
-impl Read for OutputRow {
-    const OF: &'static str = "the columns of a view's query";
 }
 
 impl Servers<'_> {
@@ -122,13 +97,13 @@ impl Servers<'_> {
     }
 
     /// As the `rebuildUser`.
-    async fn tallies(
+    async fn read_rows<T: RowOwned + RowRead + Read>(
         &self,
         endpoint: &Endpoint,
         query: &Sql,
         effort: Effort,
         more: &[(&'static str, &str)],
-    ) -> Result<Vec<Tally>, ReadFailure> {
+    ) -> Result<Vec<T>, ReadFailure> {
         let mut all = pinned::reading(effort);
         all.push(("query_id", format!("{QUERY_PREFIX}{:032x}", rand::random::<u128>())));
         // A scan groups twice.
@@ -137,8 +112,7 @@ impl Servers<'_> {
         all.extend(more.iter().map(|(name, value)| (*name, (*value).to_owned())));
         let limits = QueryLimits { time: LONG, memory_bytes: self.memory_bytes };
         let user = self.user.as_ref().ok_or(ReadFailure::Credentials)?;
-        let rows = user.read_long(endpoint, query, limits, all).await?.into_iter();
-        Ok(rows.map(|TallyRow { partition, rows, hash }| Tally { partition, rows, hash }).collect())
+        user.read_long(endpoint, query, limits, all).await
     }
 
     async fn describe_at(
@@ -150,7 +124,7 @@ impl Servers<'_> {
         let both = Both { old: &names.target, new: &names.candidate }
             .map(|it| TableName { database: names.database.clone(), table: it.clone() });
         let all = [&[both.old.clone(), both.new.clone()], others].concat();
-        let reads = sql::describe(names, &all, &pinned::DEDUPLICATION);
+        let reads = sql::describe(names, &all, &pinned::NEWER.map(|(name, _)| name));
         let mut stack = Stack::read(&self.connection, endpoint, &reads).await?;
         let mut found = description::of(&mut stack, &both, others, endpoint)?;
         let policies: Vec<(String, String)> = stack.rows()?;
@@ -162,7 +136,10 @@ impl Servers<'_> {
             // An insert or a merge between the two counts looks the same, but not several times in a row.
             for _ in 0..5 {
                 hides_rows = hides_rows
-                    && !self.tallies(endpoint, &query, Effort::default(), &unmasked).await?.is_empty();
+                    && !self
+                        .read_rows::<TallyRow>(endpoint, &query, Effort::default(), &unmasked)
+                        .await?
+                        .is_empty();
             }
             found.filtered.extend(hides_rows.then(|| name.clone()));
         }
@@ -262,7 +239,7 @@ impl RebuildPort for Servers<'_> {
             first.profiles.extend(other.profiles);
             first.storage.extend(other.storage);
             first.filtered.extend(other.filtered);
-            first.deduplication_settings.extend(other.deduplication_settings);
+            first.newer_settings.extend(other.newer_settings);
             first
         };
         Ok(all.into_iter().reduce(together).unwrap_or_default())
@@ -284,20 +261,23 @@ impl RebuildPort for Servers<'_> {
         .await
     }
 
-    async fn hidden_changes(
-        &self,
-        names: &Names,
-        sources: &[TableName],
-        since_seconds: u64,
-    ) -> Result<Vec<Logged>, Finding> {
-        let each = self.logged(|| sql::hidden_changes(&names.target, sources, since_seconds)).await?;
-        let logged = |(database, head, verb, partitions, count): (_, _, String, _, _)| Logged {
+    async fn logs_queries(&self) -> Result<bool, Finding> {
+        let recent = self.logged::<(String,)>(sql::logs_queries).await?;
+        Ok(recent.iter().all(|rows| rows.as_ref().is_some_and(|it| !it.is_empty())))
+    }
+
+    async fn hidden_changes(&self, names: &Names, since_ms: u64) -> Result<Vec<Logged>, Finding> {
+        let each = self.logged(|| sql::hidden_changes(&names.target, since_ms)).await?;
+        let logged = |(database, head, verb): (_, _, String)| Logged {
             query: RunningQuery { database, head, ..RunningQuery::default() },
             verb: verb.trim().to_owned(),
-            partitions,
-            count,
         };
         Ok(each.into_iter().flatten().flatten().map(logged).collect())
+    }
+
+    async fn logged_creation(&self, server: &ServerUuid, table: &TableName) -> Result<u64, Finding> {
+        let logged = self.logged_at(self.endpoint(server).await?, sql::past::logged_creation(table)).await?;
+        Ok(logged.and_then(|mut rows| rows.pop()).map_or(0, |(seconds,)| seconds))
     }
 
     async fn finished_mutations(
@@ -317,12 +297,7 @@ impl RebuildPort for Servers<'_> {
     ) -> Result<Past, Finding> {
         let endpoint = self.endpoint(server).await?;
         let mut stack = self.stack(endpoint, &sql::past::reads(view, source, target)).await?;
-        let mut past = past_of(&mut stack).map_err(|failure| read_failure(endpoint.label(), failure))?;
-        if target.keeper_path.is_none() {
-            let logged = self.logged_at(endpoint, sql::past::logged_creation(&target.name)).await?;
-            (past.target_seconds,) = logged.and_then(|mut rows| rows.pop()).unwrap_or_default();
-        }
-        Ok(past)
+        past_of(&mut stack).map_err(|failure| read_failure(endpoint.label(), failure))
     }
 
     async fn paused_tables(&self) -> Result<BTreeSet<TableName>, Finding> {
@@ -332,13 +307,15 @@ impl RebuildPort for Servers<'_> {
         Ok(each.map(|(database, table)| TableName { database, table }).collect())
     }
 
-    async fn writers(&self, tables: &[TableName]) -> Result<Option<Vec<Writer>>, Finding> {
-        let recent = self.logged::<(String,)>(sql::logs_queries).await?;
-        if recent.iter().any(|rows| rows.as_ref().is_none_or(Vec::is_empty)) {
-            return Ok(None);
-        }
-        let each: Option<Vec<_>> = self.logged(|| sql::writers(tables)).await?.into_iter().collect();
-        Ok(each.map(|all| all.into_iter().flatten().collect()))
+    async fn writers(
+        &self,
+        tables: &[TableName],
+        from_seconds: u64,
+        until_seconds: Option<u64>,
+    ) -> Result<Vec<(Writer, u64)>, Finding> {
+        let read = |endpoint| self.rows(endpoint, sql::writers(tables, from_seconds, until_seconds));
+        let each = try_join_all(Vec::from_iter(self.connection.endpoints().iter().map(read))).await?;
+        Ok(each.into_iter().flat_map(|(_, rows)| rows).collect())
     }
 
     async fn has_backlog(&self) -> Result<bool, Finding> {
@@ -357,8 +334,8 @@ impl RebuildPort for Servers<'_> {
         Ok(each.flat_map(|(server, rows)| rows.into_iter().map(move |(id,)| (server.clone(), id))).collect())
     }
 
-    async fn refused_inserts(&self, since_seconds: u64) -> Result<Vec<(RunningQuery, u64)>, Finding> {
-        let each = self.logged(|| sql::refused_inserts(since_seconds)).await?;
+    async fn refused_inserts(&self, since_ms: u64) -> Result<Vec<(RunningQuery, u64)>, Finding> {
+        let each = self.logged(|| sql::refused_inserts(since_ms)).await?;
         Ok(each.into_iter().flatten().flatten().collect())
     }
 
@@ -389,13 +366,28 @@ impl RebuildPort for Servers<'_> {
             more.push(("readonly", "2"));
         }
         let query = rows::ask(method, server, &question);
-        self.tallies(endpoint, &query, effort, &more).await.map_err(query_error)
+        more.extend(pinned::newer(method, server));
+        let rows = self.read_rows::<TallyRow>(endpoint, &query, effort, &more).await;
+        Ok(rows.map_err(query_error)?.into_iter().map(Tally::from).collect())
     }
 
-    async fn count(&self, server: &ServerUuid, table: &TableName) -> Result<u64, QueryError> {
+    async fn compare(
+        &self,
+        method: &Method,
+        server: &ServerUuid,
+        query: Comparison,
+        effort: Effort,
+    ) -> Result<Vec<Reading>, QueryError> {
         let endpoint = self.connection.endpoint_of(server).await.ok_or(QueryError::NoAnswer)?;
-        let found = self.tallies(endpoint, &sql::count(table), Effort::default(), &[]).await;
-        Ok(found.map_err(query_error)?.iter().map(|row| row.rows).sum())
+        let query = match &query {
+            Comparison::Parts { of_candidate, names, offsets, started_seconds } => {
+                sums::of_parts(method, server, *of_candidate, names, offsets.as_ref(), *started_seconds)
+            }
+            Comparison::Merged(merging) => merged::compare(method, merging),
+        };
+        let more = [pinned::COMPARING.to_vec(), pinned::newer(method, server)].concat();
+        let rows = self.read_rows::<ReadingRow>(endpoint, &query, effort, &more).await;
+        Ok(rows.map_err(query_error)?.into_iter().map(Reading::from).collect())
     }
 
     async fn send(&self, orders: &[Order]) -> Vec<LocalOutcome> {

@@ -22,8 +22,28 @@ pub(super) const DETERMINISTIC: [(&str, &str); 5] = [
     ("query_cache_nondeterministic_function_handling", "throw"),
 ];
 
-/// On the servers that have them, these override `insert_deduplicate`.
-pub(super) const DEDUPLICATION: [&str; 2] = ["deduplicate_insert", "deduplicate_insert_select"];
+pub(super) const COMPARING: [(&str, &str); 3] = [
+    // It allows a SETTINGS clause, and still no write.
+    ("readonly", "2"),
+    // The query has the watermarks of all partitions several times.
+    ("max_ast_elements", "1000000"),
+    ("optimize_aggregation_in_order", "0"),
+];
+
+/// Only some versions have these settings.
+pub(super) const NEWER: [(&str, &str); 3] = [
+    // These two override `insert_deduplicate`.
+    ("deduplicate_insert", "disable"),
+    ("deduplicate_insert_select", "disable"),
+    // What an earlier query has not seen, for a row policy or a lightweight DELETE, must not be skipped.
+    ("use_query_condition_cache", "0"),
+];
+
+/// Those of them that this server has.
+pub(super) fn newer(method: &Method, server: &ServerUuid) -> Vec<(&'static str, &'static str)> {
+    let is_known = |name: &str| method.newer_settings.get(server).is_some_and(|its| its.contains(name));
+    NEWER.into_iter().filter(|(name, _)| is_known(name)).collect()
+}
 
 fn numbers(all: &[(&'static str, u64)]) -> Settings {
     all.iter().map(|(name, value)| (*name, value.to_string())).collect()
@@ -85,9 +105,7 @@ pub(super) fn copying(method: &Method, effort: Effort, server: &ServerUuid) -> S
             ("async_insert", 0),
         ]));
     }
-    let is_known =
-        |name: &&str| method.deduplication_settings.get(server).is_some_and(|its| its.contains(*name));
-    all.extend(DEDUPLICATION.into_iter().filter(is_known).map(|name| (name, "disable".to_owned())));
+    all.extend(newer(method, server).into_iter().map(|(name, value)| (name, value.to_owned())));
     all
 }
 

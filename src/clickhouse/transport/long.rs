@@ -9,8 +9,6 @@ use clickhouse::{RowOwned, RowRead};
 use publication_protocol::ports::{ReadFailure, Silence};
 use std::time::Duration;
 
-/// A head with heartbeats, and a few rows or an exception that quotes the query.
-const ANSWER_BYTES_MAX: u64 = 1024 * 1024;
 /// The server looks at its own time limit only between blocks.
 const GRACE: Duration = Duration::from_secs(5);
 
@@ -45,7 +43,7 @@ impl Transport {
         limits: QueryLimits,
         more: Vec<(&'static str, String)>,
     ) -> Result<Vec<T>, ReadFailure> {
-        let wire = Wire::of_rows(ANSWER_BYTES_MAX);
+        let wire = Wire::of_rows(T::LONG_ANSWER_BYTES_MAX);
         let all = settings::read(limits.time, self.timeouts.ddl_wait)
             .into_iter()
             .chain(limits.settings())

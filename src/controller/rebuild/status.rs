@@ -2,7 +2,7 @@
 
 use crate::api::{
     ConditionType, Cutover, ErrorStatus, MESSAGE_BYTES_MAX, Outcome, REBUILD_WRITERS_MAX, Reason,
-    RebuildPhase, TableRebuild, TableRebuildStatus, Word,
+    RebuildComparison, RebuildPhase, TableRebuild, TableRebuildStatus, Word,
 };
 use crate::clickhouse::rebuild::late_rows as late_rows_query;
 use crate::kubernetes::conditions::{Conditions, cut};
@@ -97,6 +97,18 @@ pub(in crate::controller) fn project(
             record.paused_ms.and_then(|ms| Timestamp::from_second(number(ms / 1_000)?).ok()).map(Time);
         status.pause_milliseconds = record.pauses_ms.iter().copied().filter_map(number).collect();
         status.mixed_reads_milliseconds = record.mixed_reads_ms().and_then(number);
+        status.comparison = record.comparison.as_ref().and_then(|compared| {
+            Some(RebuildComparison {
+                rows: number(compared.rows)?,
+                rows_left_out: number(compared.rows_left_out)?,
+                columns_left_out: compared
+                    .columns_left_out
+                    .iter()
+                    .map(|it| cut(it, MESSAGE_BYTES_MAX))
+                    .collect(),
+                query_log_missing: record.query_log_missing,
+            })
+        });
         if let Some(Ending::Switched { old_table, late_rows }) = &record.ending {
             (status.retained_table, status.late_rows) = (Some(old_table.clone()), late_rows.and_then(number));
             let table = TableName { database: record.names.database.clone(), table: old_table.clone() };

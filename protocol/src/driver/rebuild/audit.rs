@@ -1,21 +1,37 @@
-//! Y-8: whether the old table is still what the proof has compared, on every replica.
+//! Y-8: whether the old table is still what the comparison has read, on every replica.
 
+use super::compare::{Batch, Comparer};
 use super::failure::refused;
 use super::pair::sync;
-use super::port::RebuildPort;
-use super::query_log;
-use super::query_log::HiddenChanges;
+use super::port::{Effort, RebuildPort};
+use super::query_log::hidden_change;
+use super::reader::Reader;
 use super::run::Run;
-use super::stop::Step;
-use crate::observation::rebuild::{Server, SnapshotRequest, Table, TableSnapshot};
+use super::stop::{Step, Stop};
+use crate::observation::rebuild::{Both, Server, SnapshotRequest, Table, TableSnapshot};
 use crate::rebuild::chunk::{Chunk, left};
+use crate::rebuild::criteria::first_unexpired_hour;
+use crate::rebuild::method::Method;
 use crate::record::rebuild::{Ending, Group, Rebuild};
-use crate::types::server_error::AUTHENTICATION_FAILED;
-use crate::types::server_error::QueryError::Code;
+use crate::types::finding::Severity;
+use crate::types::identity::Names;
 use std::collections::BTreeMap;
 
+/// What has become of the old table in one group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    Same,
+    Changed,
+    /// Its parts show no change, but a merge could hide one.
+    AskTheLog,
+}
+
 /// Gives the record its ending.
-pub(super) async fn audit(run: &mut Run<'_, impl RebuildPort>, before: &TableSnapshot) -> Step<()> {
+pub(super) async fn audit(
+    run: &mut Run<'_, impl RebuildPort>,
+    comparer: &mut Comparer,
+    before: &TableSnapshot,
+) -> Step<()> {
     let record = &run.record;
     let tables = old_tables(record, before);
     let parts_of = Vec::from_iter(tables.iter().map(|(_, table)| table.name.table.clone()));
@@ -23,17 +39,18 @@ pub(super) async fn audit(run: &mut Run<'_, impl RebuildPort>, before: &TableSna
     let old_table = parts_of.first().cloned().unwrap_or_else(|| "the old table, which is gone,".to_owned());
     let ask = SnapshotRequest { parts_of, ..SnapshotRequest::of(&record.names) };
     let snapshot = run.port.snapshot(&ask).await.whole()?;
-    query_log::flush(run.port).await?;
-    let has_lost_a_part = HiddenChanges::read(run.port, record).await?.fail_the_audit(record);
     let tables = old_tables(record, &snapshot);
     let was_altered = tables.iter().any(|(_, table)| !record.designs.contains(&table.design()));
     let has_detached_parts = tables.iter().any(|(_, table)| table.detached_partition.is_some());
-    let mut late_rows = (has_lost_a_part || was_altered || has_detached_parts).then_some(0);
+    let mut late_rows = (was_altered || has_detached_parts).then_some(0);
     let mut late_blocks = BTreeMap::new();
-    for group in &record.groups {
+    let mut asks_the_log = false;
+    for (at, group) in record.groups.iter().enumerate() {
         let mut own = tables.clone();
         own.retain(|(server, table)| server.group_of(table) == group.tables.old);
-        if is_as_sealed(run, group, &own).await? {
+        let verdict = judge(run, comparer, at, &own).await?;
+        asks_the_log |= verdict == Verdict::AskTheLog;
+        if verdict != Verdict::Changed {
             continue;
         }
         let ends = group.sealed.as_ref().and_then(|seal| seal.target.as_ref());
@@ -47,6 +64,12 @@ pub(super) async fn audit(run: &mut Run<'_, impl RebuildPort>, before: &TableSna
                 .insert(server.label.clone(), ranges.into_iter().map(|(id, it)| (id, it.start)).collect());
         }
     }
+    if asks_the_log {
+        let was_copying = record.groups.iter().flat_map(|it| &it.sealed).any(|seal| seal.contents.is_none());
+        let hidden = hidden_change(run.port, record, record.unchecked_since_ms(), was_copying).await?;
+        late_rows = late_rows.or(hidden.map(|_| 0));
+        run.record.query_log_missing = !run.port.logs_queries().await?;
+    }
     run.record.late_blocks = late_blocks;
     run.record.ending = Some(Ending::Switched { old_table, late_rows });
     Ok(())
@@ -58,28 +81,69 @@ fn old_tables<'a>(record: &Rebuild, snapshot: &'a TableSnapshot) -> Vec<(&'a Ser
     snapshot.servers.iter().filter_map(|server| Some((server, own(server)?))).collect()
 }
 
-async fn is_as_sealed(
+async fn judge(
     run: &Run<'_, impl RebuildPort>,
-    group: &Group,
+    comparer: &mut Comparer,
+    group: usize,
     replicas: &[(&Server, &Table)],
-) -> Step<bool> {
-    let (counted, mut parts) = (run.record.counted, replicas.iter().map(|(_, table)| &table.parts));
-    let Some(seal) = group.sealed.as_ref().filter(|_| !replicas.is_empty()) else { return Ok(false) };
-    if parts.clone().any(|it| it.mutating || it.version(counted) != seal.versions.old) {
-        return Ok(false);
-    }
-    // Either a merge has removed rows, or a part between two others was dropped.
-    let Some((server, table)) = replicas.iter().find(|(_, table)| table.parts.rows() != seal.rows.old) else {
-        return Ok(true);
+) -> Step<Verdict> {
+    let parts = || replicas.iter().map(|(_, table)| &table.parts);
+    let Some((seal, &(server, table))) = run.record.groups[group].sealed.as_ref().zip(replicas.first())
+    else {
+        return Ok(Verdict::Changed);
     };
-    if !counted {
-        // A replica that is behind with its merges has more gaps.
-        return Ok(parts.any(|it| it.gaps().iter().zip(&seal.gaps).all(|(now, sealed)| now <= sealed)));
+    if parts().any(|it| it.mutating || it.version(run.record.counted) != seal.versions.old) {
+        return Ok(Verdict::Changed);
     }
-    match run.port.count(&server.uuid, &table.name).await {
-        Ok(rows) => Ok(rows == seal.rows.new),
-        // A pass without the `rebuildUser` must end too. In doubt, the old table is kept.
-        Err(Code(AUTHENTICATION_FAILED)) => Ok(false),
-        Err(error) => Err(refused("counting the old table's rows", &server.label, error).into()),
+    if let Some(contents) = &seal.contents {
+        if table.parts.digest(None) == contents.parts {
+            return Ok(Verdict::Same);
+        }
+        let started_seconds = run.record.started_seconds;
+        let has_expired = first_unexpired_hour(started_seconds, server.now_seconds()) > contents.first_hour;
+        if let Some(sealed) = contents.sum.filter(|_| run.record.counted || !has_expired)
+            && let Some(method) = &method_after_the_switch(run, server, table).await?
+        {
+            let (sums, reader) =
+                (comparer.totals.parts_of_target(group), Reader { port: run.port, method, server });
+            match sums.read(reader, table, started_seconds, Effort::default()).await {
+                Ok(Batch::Last | Batch::More) => {
+                    let now = sums.total(&table.parts, contents.first_hour).ok_or(Stop::Later(0, None))?;
+                    return Ok(if now == sealed { Verdict::Same } else { Verdict::Changed });
+                }
+                Err(failure) if failure.error.is_transient() => {
+                    return Err(refused("the audit of the old table", &server.label, failure.error).into());
+                }
+                // A pass whose `rebuildUser` is gone, or cannot read the rows any more, must end too.
+                Ok(Batch::Hidden) | Err(_) => {}
+            }
+        }
     }
+    // Either a merge has removed rows, or a part between two others was dropped. A replica that is behind with its merges has more gaps.
+    let has_no_new_gap = parts().all(|it| it.rows() == seal.rows.old)
+        || parts().any(|it| it.gaps().iter().zip(&seal.gaps).all(|(now, sealed)| now <= sealed));
+    Ok(if has_no_new_gap { Verdict::AskTheLog } else { Verdict::Changed })
+}
+
+/// The method of the copy, with the names that the tables have now. There is none if one of them has been altered.
+async fn method_after_the_switch(
+    run: &Run<'_, impl RebuildPort>,
+    server: &Server,
+    old: &Table,
+) -> Step<Option<Method>> {
+    let names = &run.record.names;
+    let tables = server.table(&names.database, &names.target).map(|new| Both { old, new });
+    let Some(tables) = tables.filter(|it| it.map(Table::definition) == run.record.definitions) else {
+        return Ok(None);
+    };
+    let swapped = Names { target: old.name.table.clone(), candidate: names.target.clone(), ..names.clone() };
+    let described = match run.port.describe(&swapped, &[]).await {
+        Err(why) if why.severity == Severity::Block => return Ok(None),
+        described => described?,
+    };
+    let Ok(mut method) = Method::of(tables, &described.structures, run.request.terms()) else {
+        return Ok(None);
+    };
+    method.adapt_to(&described.profiles, &described.newer_settings);
+    Ok(Some(method))
 }

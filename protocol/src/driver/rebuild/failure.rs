@@ -1,6 +1,7 @@
 //! What a server's error means for a rebuild.
 
 use crate::authority::local::LocalOutcome;
+use crate::sql::parse::TableName;
 use crate::types::code::ErrorCode;
 use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
@@ -55,4 +56,11 @@ pub(super) fn retried(what: &str, server: &str, error: QueryError) -> Finding {
         ),
         _ => Rule::Y2.waits(ErrorCode::EndpointUnavailable, format!("{said}; retrying")),
     }
+}
+
+pub(super) fn hidden_rows(TableName { database, table }: &TableName) -> Finding {
+    let message = format!(
+        "target: a row policy hides some of the rows of {database}.{table} from the rebuildUser, so the new table would be wrong; exempt that user"
+    );
+    Rule::Y1.blocks(ErrorCode::AccessDenied, message)
 }

@@ -1,6 +1,7 @@
 //! Y-6 to Y-8: ends a pause, audits the old table, and restores the settings. Each step follows from what the servers show.
 
 use super::audit::audit;
+use super::compare::Comparer;
 use super::drain::writes;
 use super::fate::{Fate, fence};
 use super::port::{Background, RebuildPort, Statement, Writes};
@@ -25,6 +26,7 @@ const COPIES_NAMED: usize = 5;
 /// The end of a pause, or of the whole rebuild.
 pub(super) struct Lifting<'a, 'r, P> {
     pub(super) run: &'a mut Run<'r, P>,
+    pub(super) comparer: &'a mut Comparer,
     /// The inserts that were running at the end of the switch, and have not ended yet.
     pub(super) inserts_at_switch: &'a mut Option<Writes>,
 }
@@ -156,7 +158,7 @@ impl<P: RebuildPort> Lifting<'_, '_, P> {
             self.run.port.sleep(LATE_POLL_MS).await;
             return Ok(());
         }
-        audit(self.run, snapshot).await?;
+        audit(self.run, self.comparer, snapshot).await?;
         self.run.save().await
     }
 

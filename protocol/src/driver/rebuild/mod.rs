@@ -2,7 +2,7 @@
 //!
 //! The controller calls [`pass`] again and again. A pass reads the rebuild's record from Keeper, does what is due, and says when to
 //! call it next. It may be dropped at any point, because the record has all that another process needs to go on. Comments cite the
-//! rules Y-1 to Y-14 of `docs/protocol.md`.
+//! rules Y-1 to Y-15 of `docs/protocol.md`.
 //!
 //! # The way of a rebuild
 //!
@@ -13,8 +13,9 @@
 //! | none yet | A survey decides how to copy the rows, or refuses. | `survey/` |
 //! | `Pending` | The rebuild waits for the admission of its publication. | `steps.rs` |
 //! | `Copying` | Each round deletes what is not proved, chooses a chunk, copies it and proves it. | `CopyState::round` in `copy/mod.rs` |
-//! | `Proved` | The copy has caught up. Checks, the approval and a rehearsal follow. | `steps.rs`, `rehearsal.rs` |
-//! | `Paused` | Inserts are refused, and the remainder is copied. | `pause.rs` |
+//! | | Once the copy has caught up, the contents of the two tables are compared. | `compare/` |
+//! | `Proved` | Checks and the approval follow. Then what has changed is compared, and the pause is rehearsed. | `steps.rs`, `rehearsal.rs` |
+//! | `Paused` | Inserts are refused, and the remainder is copied and compared. | `pause.rs` |
 //! | `Sealed` | The publication may send its EXCHANGE. | `pause.rs`, `fate.rs` |
 //! | `Lifting` | The tables get their settings back, and the old table is audited. `Proved` follows if the rebuild tries again. | `lift.rs`, `restoring.rs` |
 //! | `Ended` | The record says how the rebuild has ended. | |
@@ -38,6 +39,8 @@
 //! - A *block* is the number that ClickHouse gives each insert into a partition. A part has a range of them.
 //! - A *chunk* is the rows of one INSERT: ranges of blocks, or a *slice* of one large part, which is a range of its rows.
 //! - A chunk is *proved* when its row count and checksum equal those of the parts that it has added to the candidate.
+//! - The *comparison* reads what both tables contain, whichever chunks the rows were in. A backfill is compared with its *ledger*: the
+//!   sums of all rows that its proofs have read.
 //! - A partition's *watermark* is the first block that is not copied and proved yet.
 //! - A *round* copies one chunk in each group, and in a backfill one for each view. Its *goal* is the block at which each partition
 //!   ends for now. Before it copies, a *scan* looks for keys that the candidate would merge differently.
@@ -55,6 +58,7 @@
 #![allow(missing_docs)]
 
 mod audit;
+mod compare;
 mod copier;
 mod copy;
 mod drain;
@@ -93,6 +97,7 @@ use journal::Journal;
 use lift::Lifting;
 use pair::Pair;
 use port::{RebuildPort, Writes};
+use query_log::SurveyedLogs;
 use run::Run;
 use std::collections::{BTreeMap, BTreeSet};
 use steps::Steps;
@@ -129,7 +134,7 @@ pub enum Report {
 /// # Errors
 /// The first objection.
 pub async fn plan(port: &impl RebuildPort, request: &Request, view: &mut View) -> Result<(), Finding> {
-    first_survey(port, request, view).await.map(drop)
+    first_survey(port, request, &mut SurveyedLogs::default(), view).await.map(drop)
 }
 
 /// Runs one pass. Dropping the future is as safe as a crash.
@@ -161,11 +166,12 @@ async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut M
         }
         _ if request.wish == Wish::Lift => return Ok(Report::Again(IDLE_MS, None)),
         Some(other) if other.stage != Stage::Ended => return Ok(Report::Taken(Box::new(other))),
-        _ => (start(port, request, &journal, &mut memory.view).await?, true),
+        _ => (start(port, request, &journal, &mut memory.steps.logs, &mut memory.view).await?, true),
     };
     if !is_new && record.stage != Stage::Ended && memory.version != journal.version() {
         // Another process has written it, and its last statements may be under way.
         memory.steps.copy = CopyState::default();
+        memory.steps.comparer.partitions = Default::default();
         memory.late_until_ms = port.now().boot_ms + settings::LATE_MS;
     }
     let Memory { view, version, late_until_ms, steps, inserts_at_switch } = memory;
@@ -186,10 +192,10 @@ async fn with_record<P: RebuildPort>(port: &P, request: &Request, memory: &mut M
         run.record.ending = Some(Ending::failed(why));
     }
     if run.record.stage.may_pause() || run.record.ending.is_some() {
-        Lifting { run: &mut run, inserts_at_switch }.finish().await?;
+        Lifting { run: &mut run, comparer: &mut steps.comparer, inserts_at_switch }.finish().await?;
         if !run.record.pauses_ms.is_empty() {
             // A log that cannot be read must not keep the rebuild from ending.
-            run.view.refused_inserts = query_log::refused_inserts(port, &run.record).await.ok();
+            run.view.refused_inserts = steps.refused.until_now(port, &run.record).await.ok();
         }
     } else if run.view.record.as_ref() != Some(&run.record) {
         run.save().await?;
@@ -205,6 +211,7 @@ async fn start<P: RebuildPort>(
     port: &P,
     request: &Request,
     journal: &Journal<'_, P>,
+    logs: &mut SurveyedLogs,
     view: &mut View,
 ) -> Step<Rebuild> {
     let names = &request.names;
@@ -221,7 +228,7 @@ async fn start<P: RebuildPort>(
             return Err(Rule::C8.waits(ErrorCode::AuthorityConflict, message).into());
         }
     }
-    let survey = first_survey(port, request, view).await?;
+    let survey = first_survey(port, request, logs, view).await?;
     let pairs = Pair::all(names, &survey.snapshot)?;
     let group =
         |pair: &Pair<'_>| Group { tables: pair.group(), proved: Some(Proved::default()), ..Group::default() };
@@ -240,7 +247,7 @@ async fn start<P: RebuildPort>(
         counted: survey.method.keeps_row_counts() && !survey.variant.crosses_shards(),
         groups: Pair::first_of_groups(&pairs).iter().map(group).collect(),
         corrections: 0,
-        started_seconds: pairs.iter().map(|pair| pair.server.now_seconds).min().unwrap_or(0),
+        started_seconds: survey.snapshot.taken_ms() / 1_000,
         hidden_changes: 0,
         replaced: Vec::new(),
         feeders: Vec::new(),
@@ -250,6 +257,9 @@ async fn start<P: RebuildPort>(
         attempts: Attempts { generation: request.generation, pauses: 0 },
         ending: None,
         late_blocks: BTreeMap::new(),
+        comparison: None,
+        compared_ms: Some(survey.snapshot.taken_ms()),
+        query_log_missing: false,
         variant: survey.variant,
     })
 }

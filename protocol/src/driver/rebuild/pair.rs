@@ -81,8 +81,17 @@ impl<'a> Pair<'a> {
     pub(super) fn keeps_options(&self, record: &Rebuild) -> Result<(), Finding> {
         let Both { old, new } = self.tables;
         let mut unequal = old.unequal_options(new);
-        if record.remembered(self.server, new, Mark::Hold) == Mark::Hold.value_in(&old.engine_full) {
-            unequal.remove(Mark::Hold.setting());
+        for mark in [Mark::Hold, Mark::Numbering] {
+            let own = self.tables.map(|table| {
+                if table.has(mark) {
+                    record.remembered(self.server, table, mark)
+                } else {
+                    mark.value_in(&table.engine_full)
+                }
+            });
+            if own.old == own.new {
+                unequal.remove(mark.setting());
+            }
         }
         unequal.difference(&record.unequal_options).next().map_or(Ok(()), |option| {
             let Names { target, candidate, .. } = &record.names;

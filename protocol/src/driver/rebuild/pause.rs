@@ -1,19 +1,21 @@
 //! Y-4 to Y-6: pauses the writers, copies the remainder, and lets the publication dispatch.
 
+use super::compare::Comparer;
 use super::copier::{Copier, uncommitted};
-use super::copy::{CopyState, RoundEnd};
+use super::copy::{CopyState, RoundEnd, is_comparable};
 use super::drain::drain;
 use super::fate::{Fate, read_fate};
 use super::pair::{Pair, sync, sync_all};
 use super::port::RebuildPort;
 use super::run::Run;
+use super::settings;
 use super::settings::Change;
 use super::stop::{POLL_MS, Step, waits, within};
 use super::survey::Survey;
-use super::{query_log, settings};
 use crate::admission::rebuild::unchanged;
 use crate::observation::parts::Parts;
 use crate::observation::rebuild::SnapshotRequest;
+use crate::rebuild::chunk::uncopied;
 use crate::record::Owner;
 use crate::record::rebuild::{Rebuild, Seal, Variant, Watermark};
 use crate::sql::marks::Mark;
@@ -75,6 +77,7 @@ async fn wait_until_shown(port: &impl RebuildPort) -> Step<()> {
 pub(super) struct Switch<'a, 'r, P> {
     pub(super) run: &'a mut Run<'r, P>,
     pub(super) copy: &'a mut CopyState,
+    pub(super) comparer: &'a mut Comparer,
     pub(super) survey: &'a Survey,
     /// It names the present step, for the message when the time runs out.
     pub(super) doing: &'static str,
@@ -106,8 +109,6 @@ impl<P: RebuildPort> Switch<'_, '_, P> {
             port.sleep(POLL_MS).await;
             self.complete(&copiers).await?;
         }
-        self.doing = "reading the query logs";
-        query_log::check_sources(port, &self.run.record).await?;
         self.run.record.seal();
         self.note_unswitched(port.now().wall_ms);
         self.run.save().await?;
@@ -147,28 +148,37 @@ impl<P: RebuildPort> Switch<'_, '_, P> {
         Ok(())
     }
 
-    /// Copies what is left. It is true if nothing more has arrived, and each group of the record then has its seal.
+    /// Copies what is left. It is true if nothing more has arrived and the tables are equal. Each group of the record then has its seal.
     async fn complete(&mut self, copiers: &[Copier<'_>]) -> Step<bool> {
-        let Self { run, copy, survey, .. } = self;
+        let Self { run, copy, comparer, survey, .. } = self;
+        comparer.partitions.forget_voided(&run.record);
         if copy.round(run, &survey.method).await? == RoundEnd::Behind
             || uncommitted(run, copiers).await?.iter().any(|blocks| !blocks.is_empty())
         {
             return Ok(false);
         }
+        let synced_ms = run.now_ms();
         sync_all(run.port, &run.record, &Pair::all(&run.record.names, &survey.snapshot)?).await?;
         let snapshot = run.snapshot().await;
         let copiers = Copier::all(&run.record, &snapshot)?;
-        if !copy.is_complete(run, &survey.method, &copiers).await? {
+        let is_copied =
+            run.record.groups.iter().zip(&copiers).all(|(group, it)| uncopied(group, &it.source).is_empty());
+        if !is_copied || !is_comparable(&run.record, &survey.method, &copiers) {
             return Ok(false);
         }
+        let Some(contents) = comparer.in_the_pause(run, &survey.method, copy, &copiers, synced_ms).await?
+        else {
+            return Ok(false);
+        };
         copy.history.compare(run, &survey.method, &copiers, &mut copy.pace).await?;
-        for (group, copier) in run.record.groups.iter_mut().zip(&copiers) {
+        for ((group, copier), contents) in run.record.groups.iter_mut().zip(&copiers).zip(contents) {
             let parts = copier.tables.map(|table| &table.parts);
             group.sealed = Some(Seal {
                 versions: parts.map(|it| it.version(run.record.counted)),
                 rows: parts.map(Parts::rows),
                 gaps: parts.old.gaps(),
                 target: run.record.variant.runs_views().then(|| Watermark::at_the_end(parts.old)),
+                contents,
             });
         }
         Ok(true)

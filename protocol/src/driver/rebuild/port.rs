@@ -19,6 +19,7 @@ use crate::types::finding::Finding;
 use crate::types::identity::{Names, ServerUuid};
 use crate::types::server_error::QueryError;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 /// How the query ids of a rebuild's statements begin.
 pub const QUERY_PREFIX: &str = "chpub1-rebuild-";
@@ -39,14 +40,13 @@ pub trait RebuildPort: Environment + Sync {
     fn output(&self, server: &ServerUuid, query: &str) -> impl Reply<Vec<Column>, QueryError>;
     /// Flushes the query log on every server, with the name of each.
     fn flush_logs(&self) -> impl Future<Output = Vec<(String, LocalOutcome)>> + Send;
-    /// Y-3: the logged statements since this time that kill a mutation, or that mention the target or a source and move parts
-    /// or end its numbering.
-    fn hidden_changes(
-        &self,
-        names: &Names,
-        sources: &[TableName],
-        since_seconds: u64,
-    ) -> impl Reply<Vec<Logged>>;
+    /// Whether every server has a query log that is on, and not filtered.
+    fn logs_queries(&self) -> impl Reply<bool>;
+    /// Y-8: the logged statements since this time that kill a mutation, or that mention the target and move parts, remove or hide
+    /// rows, or end its numbering.
+    fn hidden_changes(&self, names: &Names, since_ms: u64) -> impl Reply<Vec<Logged>>;
+    /// Y-13: when the query log shows the creation of a table, or 0.
+    fn logged_creation(&self, server: &ServerUuid, table: &TableName) -> impl Reply<u64>;
     /// Y-3: the mutations of a table that have finished on this server.
     fn finished_mutations(&self, server: &ServerUuid, table: &TableName) -> impl Reply<Vec<Mutation>>;
     /// Y-13: what one server still shows of the past of a view, of its source and of the target.
@@ -54,14 +54,19 @@ pub trait RebuildPort: Environment + Sync {
     -> impl Reply<Past>;
     /// Y-6: the tables that have the mark of a pause, in every database of every server.
     fn paused_tables(&self) -> impl Reply<BTreeSet<TableName>>;
-    /// Y-9: recent inserts that name one of the tables. None if a server logs no queries.
-    fn writers(&self, tables: &[TableName]) -> impl Reply<Option<Vec<Writer>>>;
+    /// Y-9: the inserts of this time that name one of the tables, each kind with the time of its last one.
+    fn writers(
+        &self,
+        tables: &[TableName],
+        from_seconds: u64,
+        until_seconds: Option<u64>,
+    ) -> impl Reply<Vec<(Writer, u64)>>;
     /// Y-4: whether the DDL queue has an unfinished entry.
     fn has_backlog(&self) -> impl Reply<bool>;
     /// Y-4: the writes of this kind that are running on any server.
     fn background_writes(&self, of: &Background) -> impl Reply<Writes>;
     /// Y-9: the logged inserts since this time that a pause or a switch has refused, each kind with its number.
-    fn refused_inserts(&self, since_seconds: u64) -> impl Reply<Vec<(RunningQuery, u64)>>;
+    fn refused_inserts(&self, since_ms: u64) -> impl Reply<Vec<(RunningQuery, u64)>>;
     /// Y-2: the lowest uncommitted block of each partition below these Keeper paths.
     fn uncommitted(&self, paths: &[(ServerUuid, String)]) -> impl Reply<Vec<Ends>>;
     /// Reads rows as the `rebuildUser`.
@@ -72,8 +77,14 @@ pub trait RebuildPort: Environment + Sync {
         question: Question,
         effort: Effort,
     ) -> impl Reply<Vec<Tally>, QueryError>;
-    /// Y-8: the rows that a SELECT sees.
-    fn count(&self, server: &ServerUuid, table: &TableName) -> impl Reply<u64, QueryError>;
+    /// Y-15: runs one query of the comparison as the `rebuildUser`.
+    fn compare(
+        &self,
+        method: &Method,
+        server: &ServerUuid,
+        query: Comparison,
+        effort: Effort,
+    ) -> impl Reply<Vec<Reading>, QueryError>;
     /// Sends each statement once.
     fn send(&self, orders: &[Order]) -> impl Future<Output = Vec<LocalOutcome>> + Send;
     fn sleep(&self, ms: u64) -> impl Future<Output = ()> + Send;
@@ -109,8 +120,8 @@ pub struct Description {
     pub storage: BTreeMap<ServerUuid, Storage>,
     /// The tables of which a row policy hides rows from the user that copies them.
     pub filtered: BTreeSet<TableName>,
-    /// The settings with which each server would deduplicate an insert despite `insert_deduplicate = 0`.
-    pub deduplication_settings: BTreeMap<ServerUuid, BTreeSet<String>>,
+    /// Of the pinned settings that not every version knows, those that each server has.
+    pub newer_settings: BTreeMap<ServerUuid, BTreeSet<String>>,
 }
 
 /// Statements in a query log that differ only in their values.
@@ -119,9 +130,6 @@ pub struct Logged {
     pub query: RunningQuery,
     /// In upper case, such as `DROP PART`.
     pub verb: String,
-    /// The partitions of the parts that they name.
-    pub partitions: Vec<String>,
-    pub count: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -130,13 +138,12 @@ pub enum Question {
     Source(Chunk),
     /// Y-5: the checksum of these blocks of the candidate. A row on the wrong shard adds nothing to its hash.
     Landed(Ranges),
+    /// Y-15: `Source` for a view. Further rows have the ledger's sums of the chunk, with their hour in place of a partition.
+    Fed { chunk: Chunk, started_seconds: u64 },
+    /// Y-15: the same for `Landed`.
+    Results { ranges: Ranges, started_seconds: u64 },
     /// Y-3: a row if the candidate has any of these.
     Undeleted(Deletion),
-    /// Y-3: how many rows of each of these parts are alive at this time. The answer has the part in place of a partition.
-    Alive { table: TableName, parts: Vec<String>, alive_at_seconds: u64 },
-    /// Y-3: a row for each partition in which these ranges of the target have another number of such rows than the candidate.
-    /// It has the difference, which wraps around.
-    Miscounted { ranges: Ranges, alive_at_seconds: u64 },
     /// Y-11: a row if the scan finds a fault, in these ranges of the target or between them and its other rows below `ends`.
     Scan { scan: Scan, ranges: Ranges, ends: Ends, keys: Keys },
     /// Y-1: fails unless the expression has a value for each of these rows.
@@ -157,8 +164,46 @@ pub enum Question {
     Shards,
 }
 
+/// Y-15: a query of the comparison. Its answer also says how many stored rows it has seen of each part.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Comparison {
+    /// The sums of these parts, or of a slice of one, by partition of the target and by hour of expiry.
+    Parts { of_candidate: bool, names: Vec<String>, offsets: Option<Range<u64>>, started_seconds: u64 },
+    /// A reading for each partition of the target. Its hash is 0 if the merged rows of both tables are equal.
+    Merged(Merging),
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Merging {
+    /// It is `None` for the whole table.
+    pub partitions: Option<BTreeSet<String>>,
+    /// The watermarks of each shard that the query reads. The keys of later rows are left out.
+    pub copied: BTreeMap<u64, Ends>,
+    /// The query groups the rows of these keys. Without them it reads all rows with FINAL.
+    pub keys: Option<Keys>,
+    /// The rows that have expired by this time are left out.
+    pub alive_at_seconds: u64,
+}
+
+/// A row of the answer to a [`Comparison`]. It either has `stored`, or the fields after that.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Reading {
+    pub table: String,
+    pub shard: u64,
+    pub part: String,
+    /// The rows that the query can see of the part, also those that a lightweight DELETE hides.
+    pub stored: u64,
+    /// It is empty if the rows of the candidate do not show their partition in the target.
+    pub partition: String,
+    pub hour: u64,
+    pub rows: u64,
+    pub left_out: u64,
+    pub hash: u64,
+}
+
 /// The keys that one query of a scan looks at.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Keys {
     OfNewRows,
     Share { share: u64, shares: u64 },
@@ -170,6 +215,13 @@ pub struct Tally {
     pub partition: String,
     pub rows: u64,
     pub hash: u64,
+}
+
+impl Tally {
+    /// The hour and the hash, if this is a row for the ledger.
+    pub(super) fn of_hour(&self) -> Option<(u64, u64)> {
+        Some((self.partition.parse().ok()?, self.hash))
+    }
 }
 
 /// What a statement may use.

@@ -1,124 +1,146 @@
-//! Y-3, Y-9: what only the servers' query logs show.
+//! Y-8, Y-9: what only the servers' query logs show. A busy server logs millions of rows an hour, so no read repeats an earlier one.
 
 use super::failure::done;
 use super::port::{Logged, RebuildPort};
-use super::stop::waits;
 use crate::admission::activity::{Inlets, altered};
 use crate::driver::ports::Catalog;
 use crate::observation::rebuild::SnapshotRequest;
-use crate::rebuild::changes::Partitions;
-use crate::record::rebuild::{Rebuild, Variant};
+use crate::rebuild::writers::Writer;
+use crate::record::rebuild::Rebuild;
+use crate::sql::parse::TableName;
 use crate::types::finding::Finding;
-use crate::types::rule::Rule;
+use crate::types::identity::ServerUuid;
 use std::collections::BTreeMap;
-use std::ops::Range;
+
+/// A writer counts for this long after its last insert.
+const WRITER_SECONDS: u64 = 3_600;
+/// A row can reach the log a little after the time that it has.
+const OVERLAP_SECONDS: u64 = 5;
+/// A read that fails is tried with a quarter of the time, down to this.
+const SPAN_SECONDS_MIN: u64 = 60;
+const WRITERS_MAX: usize = 4_000;
 
 /// A server keeps its last seconds of queries in memory.
-pub(super) async fn flush(port: &impl RebuildPort) -> Result<(), Finding> {
+async fn flush(port: &impl RebuildPort) -> Result<(), Finding> {
     let outcomes = port.flush_logs().await;
     outcomes.into_iter().try_for_each(|(server, outcome)| done("SYSTEM FLUSH LOGS", &server, outcome))
 }
 
-/// How many inserts of each user the pauses have refused.
-pub(super) async fn refused_inserts(
-    port: &impl RebuildPort,
-    record: &Rebuild,
-) -> Result<BTreeMap<String, u64>, Finding> {
-    flush(port).await?;
-    let inlets =
-        Inlets::of(SnapshotRequest::of(&record.names).target, &port.catalog().activity().await.members);
-    let mut by_user = BTreeMap::new();
-    for (query, count) in port.refused_inserts(record.started_seconds).await? {
-        if inlets.entered_by(&query).is_some() {
-            *by_user.entry(query.user).or_default() += count;
+/// What the surveys have read so far.
+#[derive(Debug, Clone, Default)]
+pub(super) struct SurveyedLogs {
+    tables: Vec<TableName>,
+    until_seconds: u64,
+    /// Each has the time of its last insert.
+    writers: Vec<(Writer, u64)>,
+    /// When the target of a backfill was created on each server.
+    pub(super) created_seconds: BTreeMap<ServerUuid, u64>,
+}
+
+impl SurveyedLogs {
+    /// The inserts of the last hour that name one of the tables, unless a server logs no queries.
+    pub(super) async fn writers(
+        &mut self,
+        port: &impl RebuildPort,
+        tables: Vec<TableName>,
+        now_seconds: u64,
+    ) -> Result<Option<Vec<Writer>>, Finding> {
+        flush(port).await?;
+        if !port.logs_queries().await? {
+            *self = Self::default();
+            return Ok(None);
         }
-    }
-    Ok(by_user)
-}
-
-/// Y-12: it fails if the copy has not followed all that the logs show. The audit cannot do this for a backfill, whose
-/// sources may change again once they have been read.
-pub(super) async fn check_sources(port: &impl RebuildPort, record: &Rebuild) -> Result<(), Finding> {
-    let Some(backfill) = record.variant.backfill() else { return Ok(()) };
-    flush(port).await?;
-    let hidden = HiddenChanges::read(port, record).await?;
-    if hidden.of_sources != backfill.hidden_changes || hidden.count != record.hidden_changes {
-        return Err(waits(Rule::Y4, "a part was attached or dropped, or a mutation killed, after the proof"));
-    }
-    Ok(())
-}
-
-/// The statements since the rebuild's start whose effect a merge or a later mutation can hide from `system.parts`.
-#[derive(Debug, Default)]
-pub(super) struct HiddenChanges {
-    /// Their rows in the logs. It grows with each new one.
-    pub(super) count: u64,
-    /// The same for the sources of a backfill.
-    of_sources: u64,
-    /// Where the target has lost a part.
-    partitions: Partitions,
-    /// An attached part may have wrong block numbers, or a killed mutation may have changed some parts before a DELETE.
-    doubts_inferred: bool,
-    doubts_all: bool,
-}
-
-impl HiddenChanges {
-    /// The logs must have been flushed.
-    pub(super) async fn read(port: &impl RebuildPort, record: &Rebuild) -> Result<Self, Finding> {
-        let names = &record.names;
-        let mut all = Self::default();
-        let sources = Vec::from_iter(record.variant.routes().iter().map(|it| it.source.clone()));
-        for Logged { query, verb, partitions, count } in
-            port.hidden_changes(names, &sources, record.started_seconds).await?
-        {
-            let alters_a_source = altered(&query).is_some_and(|it| sources.contains(&it));
-            let alters = |table: &String| {
-                altered(&query).is_some_and(|it| it.database == names.database && it.table == *table)
-            };
-            match verb.as_str() {
-                "KILL MUTATION" => all.doubts_inferred = true,
-                _ if alters_a_source => {
-                    all.of_sources += count;
+        if self.tables != tables {
+            *self = Self { tables, ..Self::default() };
+        }
+        let oldest = now_seconds.saturating_sub(WRITER_SECONDS);
+        let (mut from, mut span) =
+            (oldest.max(self.until_seconds.saturating_sub(OVERLAP_SECONDS)), WRITER_SECONDS);
+        loop {
+            let until = Some(from + span).filter(|until| *until < now_seconds);
+            match port.writers(&self.tables, from, until).await {
+                Ok(found) => self.add(found, oldest),
+                Err(why) if span.min(now_seconds.saturating_sub(from)) <= SPAN_SECONDS_MIN => {
+                    return Err(why);
+                }
+                Err(_) => {
+                    span = span.min(now_seconds - from) / 4;
                     continue;
                 }
-                "RESET SETTING ENABLE_BLOCK_NUMBER_COLUMN" if alters(&names.target) => all.doubts_all = true,
-                _ if alters(&names.candidate) => all.doubts_all = true,
-                "DROP PART" | "DETACH PART" if alters(&names.target) => {
-                    all.doubts_all |= partitions.is_empty();
-                    all.partitions.extend(partitions);
-                }
-                "ATTACH PART" | "ATTACH PARTITION" if alters(&names.target) => all.doubts_inferred = true,
-                "TO TABLE" | "RESTORE" => all.doubts_inferred = true,
-                _ => continue,
             }
-            all.count += count;
-        }
-        Ok(all)
-    }
-
-    /// The partitions of these groups whose copy they may have made wrong, unless the record has followed them.
-    pub(super) fn doubted(&self, record: &Rebuild, groups: Range<usize>) -> Partitions {
-        let has_other_sources =
-            record.variant.backfill().is_some_and(|it| it.hidden_changes != self.of_sources);
-        let doubted = record.groups[groups].iter().flat_map(|group| &group.copied).filter(|(id, done)| {
-            let is_hit = self.doubts_all
-                || self.partitions.contains(*id)
-                || (self.doubts_inferred && done.is_inferred);
-            has_other_sources || (self.count != record.hidden_changes && is_hit)
-        });
-        doubted.map(|(id, _)| id.clone()).collect()
-    }
-
-    /// Y-8. Where the rows were counted, a change can only hide behind a dropped part.
-    pub(super) fn fail_the_audit(&self, record: &Rebuild) -> bool {
-        let may_have_dropped = self.doubts_all || !self.partitions.is_empty();
-        self.count != record.hidden_changes && (may_have_dropped || !record.counted)
-    }
-
-    pub(super) fn mark_as_followed(&self, record: &mut Rebuild) {
-        record.hidden_changes = self.count;
-        if let Variant::Backfill(backfill) = &mut record.variant {
-            backfill.hidden_changes = self.of_sources;
+            from = until.unwrap_or(now_seconds);
+            self.until_seconds = from;
+            if until.is_none() {
+                return Ok(Some(self.writers.iter().map(|(writer, _)| writer.clone()).collect()));
+            }
         }
     }
+
+    fn add(&mut self, found: Vec<(Writer, u64)>, oldest_seconds: u64) {
+        self.writers
+            .retain(|(known, seconds)| *seconds >= oldest_seconds && found.iter().all(|(it, _)| it != known));
+        self.writers.splice(..0, found);
+        // If there are too many, those stay that a pause can harm.
+        self.writers.sort_by_key(|(it, _)| (!it.unwaited, !it.ignores_view_errors, it.queues_all_shards));
+        self.writers.truncate(WRITERS_MAX);
+    }
+}
+
+/// How many inserts of each user were refused before some time.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Refused {
+    pub(super) by_user: BTreeMap<String, u64>,
+    pub(super) until_ms: u64,
+}
+
+impl Refused {
+    /// Adds those that the pauses have refused since.
+    pub(super) async fn until_now(
+        &self,
+        port: &impl RebuildPort,
+        record: &Rebuild,
+    ) -> Result<BTreeMap<String, u64>, Finding> {
+        flush(port).await?;
+        let inlets =
+            Inlets::of(SnapshotRequest::of(&record.names).target, &port.catalog().activity().await.members);
+        let mut by_user = self.by_user.clone();
+        for (query, count) in port.refused_inserts(self.until_ms.max(record.started_seconds * 1_000)).await? {
+            if inlets.entered_by(&query).is_some() {
+                *by_user.entry(query.user).or_default() += count;
+            }
+        }
+        Ok(by_user)
+    }
+}
+
+/// Finds a statement since this time whose effect a merge can hide from `system.parts`, and gives its verb.
+/// `was_copying` says that the candidate has been written to since.
+pub(super) async fn hidden_change(
+    port: &impl RebuildPort,
+    record: &Rebuild,
+    since_ms: u64,
+    was_copying: bool,
+) -> Result<Option<String>, Finding> {
+    flush(port).await?;
+    let names = &record.names;
+    let copies_the_target = record.variant.backfill().is_none_or(|it| !it.kept.is_empty());
+    let has_repeated_a_delete =
+        record.groups.iter().flat_map(|it| it.copied.values()).any(|it| it.is_inferred);
+    let is_hidden = |Logged { query, verb }: &Logged| {
+        let alters = |table: &String| {
+            altered(query).is_some_and(|it| it.database == names.database && it.table == *table)
+        };
+        match verb.as_str() {
+            _ if alters(&names.candidate) => true,
+            _ if !copies_the_target => false,
+            // It may have changed some parts, whose new names the DELETE seemed to explain.
+            "KILL MUTATION" => was_copying && has_repeated_a_delete,
+            "POLICY" => was_copying,
+            "TO TABLE" | "RESTORE" => true,
+            // No merge hides that all blocks of a partition are gone.
+            "DROP PARTITION" | "DETACH PARTITION" | "TRUNCATE" => false,
+            _ => alters(&names.target),
+        }
+    };
+    Ok(port.hidden_changes(names, since_ms).await?.into_iter().find(is_hidden).map(|it| it.verb))
 }

@@ -1,7 +1,7 @@
 //! Y-1, Y-12: the queries that the `rebuildUser` runs on one server.
 
 use super::failure::{Failure, refused};
-use super::port::{Effort, Question, RebuildPort, Tally};
+use super::port::{Comparison, Effort, Question, Reading, RebuildPort, Reply, Tally};
 use crate::observation::rebuild::Server;
 use crate::rebuild::backfill;
 use crate::rebuild::backfill::query;
@@ -38,9 +38,16 @@ impl<P: RebuildPort> Reader<'_, P> {
 
     /// Asks a question that may read many rows, so that the pace of the copy can learn from its failure.
     pub(super) async fn read(&self, question: Question, effort: Effort) -> Result<Vec<Tally>, Failure> {
+        self.timed(self.port.ask(self.method, &self.server.uuid, question, effort)).await
+    }
+
+    pub(super) async fn compare(&self, query: Comparison, effort: Effort) -> Result<Vec<Reading>, Failure> {
+        self.timed(self.port.compare(self.method, &self.server.uuid, query, effort)).await
+    }
+
+    async fn timed<T>(&self, answer: impl Reply<T, QueryError>) -> Result<T, Failure> {
         let begun_ms = self.port.now().boot_ms;
-        let answer = self.port.ask(self.method, &self.server.uuid, question, effort).await;
-        answer.map_err(|error| Failure { error, elapsed_ms: self.port.now().boot_ms - begun_ms })
+        answer.await.map_err(|error| Failure { error, elapsed_ms: self.port.now().boot_ms - begun_ms })
     }
 
     pub(super) fn refused(&self, error: QueryError) -> Finding {

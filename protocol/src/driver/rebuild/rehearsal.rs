@@ -1,11 +1,11 @@
 //! Y-4: the steps of a pause, while inserts still run. What would be slow or fail in the pause does so here instead.
 
+use super::compare::Comparer;
 use super::copier::Copier;
 use super::copy::CopyState;
 use super::drain::drain;
-use super::pair::{Pair, sync_all};
+use super::pair::Pair;
 use super::port::{Background, RebuildPort};
-use super::query_log;
 use super::run::Run;
 use super::stop::{Step, waits, within};
 use crate::admission::preflight::PreflightAsk;
@@ -26,20 +26,18 @@ pub(super) struct Rehearsal {
     pub(super) drain_ms: u64,
     pub(super) round_ms: u64,
     pub(super) seal_ms: u64,
-    pub(super) log_ms: u64,
 }
 
 impl Rehearsal {
     /// The work may take twice as long in the pause. The cycle of a Kafka consumer does not.
     pub(super) fn fits(self, max_pause_ms: u64) -> Result<(), Finding> {
-        let needed_ms = self.drain_ms + 2 * (self.round_ms + self.seal_ms + self.log_ms);
+        let needed_ms = self.drain_ms + 2 * (self.round_ms + self.seal_ms);
         if needed_ms <= max_pause_ms {
             return Ok(());
         }
         let (_, slowest) = (self.drain_ms, "waiting for running inserts")
             .max((2 * self.round_ms, "copying and checking the newest rows"))
-            .max((2 * self.seal_ms, "waiting for the replicas"))
-            .max((2 * self.log_ms, "reading the query logs"));
+            .max((2 * self.seal_ms, "waiting for the replicas"));
         let message = format!(
             "the switch needs a pause of {} s, mostly for {slowest}; if that lasts, raise maxPauseSeconds",
             needed_ms.div_ceil(1_000)
@@ -60,23 +58,17 @@ pub(super) async fn time_the_drain(run: &Run<'_, impl RebuildPort>, background: 
     Ok(run.now_ms() - begun_ms)
 }
 
-pub(super) async fn time_the_logs(run: &Run<'_, impl RebuildPort>) -> Step<u64> {
-    let begun_ms = run.now_ms();
-    query_log::check_sources(run.port, &run.record).await?;
-    Ok(run.now_ms() - begun_ms)
-}
-
-/// Syncs all replicas, counts the rows, and reads what the publication's admission reads.
+/// Syncs all replicas, compares the newest parts, and reads what the publication's admission reads.
 pub(super) async fn time_the_seal(
-    run: &Run<'_, impl RebuildPort>,
+    run: &mut Run<'_, impl RebuildPort>,
+    comparer: &mut Comparer,
     copy: &mut CopyState,
     method: &Method,
 ) -> Step<u64> {
-    let (port, names, begun_ms) = (run.port, &run.record.names, run.now_ms());
-    let snapshot = run.snapshot().await;
+    let begun_ms = run.now_ms();
+    let snapshot = comparer.before_the_pause(run, method, copy).await?;
+    let (port, names) = (run.port, &run.record.names);
     let (everywhere, copiers) = (Pair::all(names, &snapshot)?, Copier::all(&run.record, &snapshot)?);
-    sync_all(port, &run.record, &everywhere).await?;
-    copy.counter.count(run, method, &copiers).await?;
     let paths = copiers[0].tables.map(|table| table.keeper_path.clone());
     port.catalog().preflight(&PreflightAsk::of(names, paths.new.unwrap_or_default(), paths.old)).await;
     check_replicas(&run.record, &everywhere, &port.catalog().members(&admission_ask(names)).await)?;

@@ -36,6 +36,8 @@ pub struct Request {
     pub max_chunk_rows: Option<u64>,
     /// The spec has `cutover: Manual`, so no pause begins.
     pub manual: bool,
+    /// Only tests set this. Nothing but the comparison then notices that copied rows have changed.
+    pub only_compares: bool,
     /// A backfill has the partitions to keep, and a rebalance its Distributed table.
     pub variant: Variant<BTreeSet<String>, TableName>,
 }

@@ -1,26 +1,27 @@
 //! The way of a rebuild from its record to its pause. [`Steps::advance`] lists the steps.
 
+use super::compare::Comparer;
 use super::copier::{Copier, VIEW_CHANGED, changed, ends_of_views};
-use super::copy::{CopyState, MOVED_PART, RoundEnd};
+use super::copy::{CopyState, RoundEnd};
 use super::drain::send_queued_inserts;
 use super::pair::{Pair, check_kept};
 use super::pause;
 use super::pause::Switch;
-use super::port::RebuildPort;
-use super::query_log::HiddenChanges;
-use super::rehearsal::{Rehearsal, time_the_drain, time_the_logs, time_the_seal};
+use super::port::{Question, RebuildPort, Tally};
+use super::query_log::{Refused, SurveyedLogs, hidden_change};
+use super::reader::Reader;
+use super::rehearsal::{Rehearsal, time_the_drain, time_the_seal};
 use super::request::{Readiness, Wish};
 use super::run::Run;
 use super::stop::{IDLE_MS, RETRY_MS, Step, Stop, waits, within};
 use super::survey::{Survey, survey};
-use crate::observation::rebuild::SnapshotRequest;
-use crate::rebuild::changes::{void, void_all};
+use crate::rebuild::changes::void_all;
 use crate::rebuild::chunk::Chunk;
 use crate::rebuild::method::Method;
-use crate::record::rebuild::{Attempts, Group, Stage, Variant};
+use crate::record::rebuild::{Attempts, Rebuild, Stage, Variant};
 use crate::types::cause::FindingCause;
 use crate::types::code::ErrorCode;
-use crate::types::finding::Finding;
+use crate::types::finding::{Finding, Severity};
 use crate::types::rule::Rule;
 
 /// After so many pauses without a switch, the rebuild is blocked until its spec changes.
@@ -33,6 +34,10 @@ const SURVEY_EVERY_MS: u64 = 60_000;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Steps {
     pub(super) copy: CopyState,
+    pub(super) comparer: Comparer,
+    pub(super) logs: SurveyedLogs,
+    /// What the pauses before the last one have refused.
+    pub(super) refused: Refused,
     surveyed: Option<Surveyed>,
     backoff: Option<Backoff>,
 }
@@ -57,18 +62,20 @@ impl Steps {
         wait_for_admission(run)?;
         let method = self.method(run).await?;
         wait_while_suspended(run)?;
-        follow_kept_partitions(run).await?;
+        follow_kept_partitions(run, &method).await?;
+        self.comparer.repair(run, &method, &mut self.copy)?;
         self.catch_up(run, &method).await?;
+        self.compare_the_bulk(run, &method).await?;
         if run.request.guards_history() && !self.copy.history.verdict(run)? {
-            let survey = current_survey(run).await?;
+            let survey = self.survey(run).await?;
             self.drain_and_catch_up(run, &survey).await?;
         }
         wait_for_checks_and_cutover(run)?;
         self.wait_until_a_pause_can_succeed(run)?;
-        // The first count may take minutes, which would outdate the survey.
-        time_the_seal(run, &mut self.copy, &method).await?;
-        let survey = survey_for_the_pause(run).await?;
-        self.follow_hidden_changes(run, &method).await?;
+        // This may take many passes, which would outdate the survey.
+        self.compare_what_has_changed(run, &method).await?;
+        let survey = self.survey_for_the_pause(run).await?;
+        self.follow_the_log(run, &survey).await?;
         send_queued_inserts(run, &survey).await?;
         self.rehearse(run, &survey).await?;
         self.pause_and_switch(run, &survey).await
@@ -88,6 +95,7 @@ impl Steps {
             self.surveyed = None;
             self.backoff = None;
             self.copy.start_afresh();
+            self.comparer.partitions.outdate();
         }
     }
 
@@ -98,15 +106,14 @@ impl Steps {
         }
         // A table that was replaced or altered ends the rebuild, whatever else the survey would say of it.
         Copier::all(&run.record, &run.snapshot().await)?;
-        let method = current_survey(run).await?.method;
+        let method = self.survey(run).await?.method;
         self.surveyed = Some(Surveyed { method: method.clone(), until_ms: run.now_ms() + SURVEY_EVERY_MS });
         Ok(method)
     }
 
     async fn rehearse(&mut self, run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
         let mut rehearsal = self.drain_and_catch_up(run, survey).await?;
-        rehearsal.seal_ms = time_the_seal(run, &mut self.copy, &survey.method).await?;
-        rehearsal.log_ms = time_the_logs(run).await?;
+        rehearsal.seal_ms = time_the_seal(run, &mut self.comparer, &mut self.copy, &survey.method).await?;
         Ok(rehearsal.fits(run.request.max_pause_ms)?)
     }
 
@@ -147,8 +154,11 @@ impl Steps {
             ms => return Err(Stop::Later(IDLE_MS.min(ms - IDLE_MS), None)),
         }
         run.record.begin_copy();
+        run.view.is_proving = self.comparer.is_running;
+        self.comparer.partitions.forget_voided(&run.record);
         let begun = run.port.now();
         if run.port.is_interrupted() || self.copy.round(run, method).await? == RoundEnd::Behind {
+            self.comparer.is_running = false;
             return Err(Stop::Later(0, None));
         }
         run.view.caught_up_ms = Some(begun.wall_ms);
@@ -158,7 +168,6 @@ impl Steps {
         let setback = run.view.copies_again();
         run.view.setback = None;
         alone.fits(run.request.max_pause_ms).map_err(|why| Stop::Later(0, setback.or(Some(why))))?;
-        run.record.catch_up();
         Ok(round_ms)
     }
 
@@ -186,28 +195,87 @@ impl Steps {
         Ok(())
     }
 
-    async fn follow_hidden_changes(
+    /// Checks and the approval wait for the first comparison, so that they seldom have to be repeated.
+    async fn compare_the_bulk(&mut self, run: &mut Run<'_, impl RebuildPort>, method: &Method) -> Step<()> {
+        if run.record.stage == Stage::Copying {
+            self.comparer.before_the_pause(run, method, &mut self.copy).await?;
+            run.record.catch_up();
+        }
+        Ok(())
+    }
+
+    async fn compare_what_has_changed(
         &mut self,
         run: &mut Run<'_, impl RebuildPort>,
         method: &Method,
     ) -> Step<()> {
-        let hidden = HiddenChanges::read(run.port, &run.record).await?;
-        for linked in run.record.all_linked() {
-            let doubted = hidden.doubted(&run.record, linked.clone());
-            let void_doubted = |groups: &mut [Group]| void(groups, method, &doubted);
-            self.copy.cleaner.correct(run, linked, MOVED_PART, void_doubted)?;
+        if self.comparer.partitions.is_outdated(run.now_ms()) {
+            // A busy partition is read whole each time, so that waits until nothing else stands against a pause.
+            self.survey_for_the_pause(run).await?;
+            self.comparer.partitions.begin_again();
         }
-        hidden.mark_as_followed(&mut run.record);
-        if run.record.stage == Stage::Proved { Ok(()) } else { Err(Stop::Later(0, None)) }
+        self.comparer.before_the_pause(run, method, &mut self.copy).await.map(drop)
+    }
+
+    /// Y-8: the audit asks the query logs about all that the pause does not compare. What would fail it can still be repaired here.
+    async fn follow_the_log(&mut self, run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
+        let (method, copiers) = (&survey.method, Copier::all(&run.record, &survey.snapshot)?);
+        if method.needs_the_log() {
+            let hidden = hidden_change(run.port, &run.record, run.record.unchecked_since_ms(), true).await?;
+            run.record.compared_ms = Some(survey.snapshot.taken_ms());
+            let Some(verb) = hidden else { return Ok(()) };
+            self.copy.cleaner.correct(
+                run,
+                0..copiers.len(),
+                &format!("a statement with {verb}"),
+                void_all,
+            )?;
+        } else if let Some(since_ms) = self.comparer.relies_on_ms(run, method, &mut self.copy, &copiers)
+            && let Some(verb) = hidden_change(run.port, &run.record, since_ms, true).await?
+        {
+            self.comparer.partitions.outdate();
+            let advice = "if that keeps coming, stop it until the switch";
+            let message = format!("the tables are compared again after a statement with {verb}; {advice}");
+            return Err(waits(Rule::Y15, message).into());
+        }
+        Ok(())
+    }
+
+    /// It fails the rebuild if the rows would now come from elsewhere, or go elsewhere.
+    async fn survey(&mut self, run: &mut Run<'_, impl RebuildPort>) -> Step<Survey> {
+        let survey = survey(run.port, run.request, &mut self.logs, run.view).await;
+        if survey.as_ref().is_err_and(|why| why.severity == Severity::Block) {
+            // The cause, such as a row policy, may have spoilt the last chunks.
+            self.comparer.partitions.outdate();
+        }
+        with_the_same_design(survey?, &run.record)
+    }
+
+    async fn survey_for_the_pause(&mut self, run: &mut Run<'_, impl RebuildPort>) -> Step<Survey> {
+        let survey = self.survey(run).await?;
+        survey.unpausable.clone().map_or(Ok(()), Err)?;
+        let pairs = Pair::all(&run.record.names, &survey.snapshot)?;
+        pairs.iter().try_for_each(|pair| pair.keeps_options(&run.record))?;
+        if run.port.has_backlog().await? {
+            let message = "the DDL queue has an unfinished entry, which the switch would wait for";
+            return Err(waits(Rule::Y4, message).into());
+        }
+        Ok(survey)
     }
 
     async fn pause_and_switch(&mut self, run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
         let (port, max_pause_ms) = (run.port, run.request.max_pause_ms);
-        if port.is_interrupted() {
+        if port.is_interrupted() || run.record.stage != Stage::Proved {
             return Ok(());
         }
         pause::begin(run, survey).await?;
-        let mut switch = Switch { run, copy: &mut self.copy, survey, doing: "" };
+        self.comparer.partitions.outdate();
+        if run.view.refused_inserts.is_some() || run.record.pauses_ms.is_empty() {
+            let by_user = run.view.refused_inserts.clone().unwrap_or_default();
+            self.refused = Refused { by_user, until_ms: survey.snapshot.taken_ms() };
+        }
+        let mut switch =
+            Switch { run, copy: &mut self.copy, comparer: &mut self.comparer, survey, doing: "" };
         let why = match within(port, max_pause_ms, switch.until_dispatched()).await {
             Some(Ok(())) => waits(Rule::Y4, "the statement was not sent"),
             Some(Err(Stop::Wait(why))) => why,
@@ -237,23 +305,32 @@ fn wait_while_suspended<P>(run: &mut Run<'_, P>) -> Step<()> {
 }
 
 /// Y-13: a partition that is kept from now on loses its recomputed rows. For one that no longer is, every source is read again.
-async fn follow_kept_partitions(run: &mut Run<'_, impl RebuildPort>) -> Step<()> {
-    let (record, Some(wanted)) = (&mut run.record, run.request.variant.backfill()) else { return Ok(()) };
-    let Variant::Backfill(backfill) = &mut record.variant else { return Ok(()) };
-    if backfill.kept == *wanted {
-        return Ok(());
+async fn follow_kept_partitions(run: &mut Run<'_, impl RebuildPort>, method: &Method) -> Step<()> {
+    let both = run.record.variant.backfill().map(|it| &it.kept).zip(run.request.variant.backfill());
+    let Some((kept, wanted)) = both.filter(|(kept, wanted)| kept != wanted) else { return Ok(()) };
+    let (added, snapshot) = (wanted - kept, run.snapshot().await);
+    check_kept(&added, &Pair::all(&run.record.names, &snapshot)?)?;
+    let mut groups = run.record.groups.clone();
+    if !kept.is_subset(wanted) {
+        void_all(&mut groups);
     }
-    let added = wanted - &backfill.kept;
-    let snapshot = run.port.snapshot(&SnapshotRequest::of(&record.names)).await;
-    check_kept(&added, &Pair::all(&record.names, &snapshot)?)?;
-    if !backfill.kept.is_subset(wanted) {
-        void_all(&mut record.groups);
+    for (group, Copier { server, .. }) in groups.iter_mut().zip(Copier::all(&run.record, &snapshot)?) {
+        let proved = group.proved.get_or_insert_default();
+        proved.void.extend(added.clone());
+        let Some((ledger, (method, _))) = group.ledger.as_mut().zip(method.feeds().next()) else { continue };
+        let ranges = added.iter().filter_map(|id| Some((id.clone(), 0..*proved.ends.get(id)?))).collect();
+        let reader = Reader { port: run.port, method, server };
+        let question = Question::Results { ranges, started_seconds: run.record.started_seconds };
+        let lost = reader.ask(question).await.map_err(|error| reader.refused(error))?;
+        ledger
+            .results
+            .add(lost.iter().filter_map(Tally::of_hour).map(|(hour, hash)| (hour, hash.wrapping_neg())));
     }
-    for group in &mut record.groups {
-        group.proved.get_or_insert_default().void.extend(added.clone());
+    run.record.groups = groups;
+    if let Variant::Backfill(backfill) = &mut run.record.variant {
+        backfill.kept.clone_from(wanted);
     }
-    backfill.kept.clone_from(wanted);
-    record.set_back();
+    run.record.set_back();
     Ok(())
 }
 
@@ -266,10 +343,8 @@ fn wait_for_checks_and_cutover<P>(run: &Run<'_, P>) -> Step<()> {
     }
 }
 
-/// It fails the rebuild if the rows would now come from elsewhere, or go elsewhere.
-async fn current_survey(run: &mut Run<'_, impl RebuildPort>) -> Step<Survey> {
-    let survey = survey(run.port, run.request, run.view).await?;
-    match (&survey.variant, &run.record.variant) {
+fn with_the_same_design(survey: Survey, record: &Rebuild) -> Step<Survey> {
+    match (&survey.variant, &record.variant) {
         (Variant::Backfill(now), Variant::Backfill(first)) if now.design != first.design => {
             Err(changed(Rule::Y12, VIEW_CHANGED))
         }
@@ -279,16 +354,4 @@ async fn current_survey(run: &mut Run<'_, impl RebuildPort>) -> Step<Survey> {
         }
         _ => Ok(survey),
     }
-}
-
-async fn survey_for_the_pause(run: &mut Run<'_, impl RebuildPort>) -> Step<Survey> {
-    let survey = current_survey(run).await?;
-    survey.unpausable.clone().map_or(Ok(()), Err)?;
-    let pairs = Pair::all(&run.record.names, &survey.snapshot)?;
-    pairs.iter().try_for_each(|pair| pair.keeps_options(&run.record))?;
-    if run.port.has_backlog().await? {
-        let message = "the DDL queue has an unfinished entry, which the switch would wait for";
-        return Err(waits(Rule::Y4, message).into());
-    }
-    Ok(survey)
 }

@@ -19,14 +19,14 @@ pub struct View {
     pub rows_left: u64,
     pub bytes_left: u64,
     pub bytes_per_second: Option<u64>,
-    /// A long scan of the keys is running.
+    /// A long scan of the keys, or the comparison, is running.
     pub is_proving: bool,
     /// Nothing refuses the rebuild, and it waits to be resumed.
     pub is_suspended: bool,
     /// When the last round that caught up began, by the wall clock.
     pub caught_up_ms: Option<u64>,
     /// What has made the copy repeat proved rows, until it has caught up again.
-    pub setback: Option<&'static str>,
+    pub setback: Option<String>,
     /// The writers, each with what it will notice.
     pub writers: Vec<String>,
     pub warnings: Vec<String>,
@@ -38,7 +38,7 @@ impl View {
     /// What the status says after a setback.
     pub fn copies_again(&self) -> Option<Finding> {
         let advice = "if that keeps coming, stop it until the switch";
-        let message = format!("rows are copied again after {}; {advice}", self.setback?);
+        let message = format!("rows are copied again after {}; {advice}", self.setback.as_ref()?);
         Some(Rule::Y3.waits(ErrorCode::CandidateNotConverged, message))
     }
 

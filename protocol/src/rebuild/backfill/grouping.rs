@@ -192,7 +192,8 @@ impl<'a> Call<'a> {
     }
 }
 
-pub(super) fn plain(function: &str) -> String {
+/// The name of an aggregate function in lower case, without its neutral combinators.
+pub(in crate::rebuild) fn plain(function: &str) -> String {
     let function = function.to_lowercase();
     let shorter = NEUTRAL_COMBINATORS.iter().find_map(|it| function.strip_suffix(it));
     shorter.map(plain).unwrap_or(function)

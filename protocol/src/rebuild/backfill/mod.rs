@@ -5,7 +5,10 @@ pub(crate) mod history;
 pub(crate) mod losses;
 pub(crate) mod query;
 
+pub(super) use grouping::plain as plain_function;
+
 use super::changes::Partitions;
+use super::criteria::Criteria;
 use super::expression::reads;
 use super::identity::{Scan, Value};
 use super::mapping::{Inserted, Mapping, Source};
@@ -15,7 +18,7 @@ use super::sources::prefix;
 use crate::observation::rebuild::Table;
 use crate::record::rebuild::{Route, Variant};
 use crate::sql::data_type::{Kind, Type};
-use crate::sql::parse::{TableName, tokenize};
+use crate::sql::parse::{TableName, Token, tokenize};
 use crate::sql::quoting::{identifier, literal};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
@@ -45,6 +48,8 @@ pub struct Feed {
     pub query: Query,
     /// The source's columns that the query reads, and `*` leaves out.
     pub computed: Vec<String>,
+    /// The stored columns of the source on which its result can depend.
+    pub inputs: Vec<Column>,
     pub expiry: Vec<Expiry>,
     /// Selects the results that belong to no kept partition.
     pub is_recomputed: String,
@@ -97,7 +102,6 @@ impl Backfill<'_> {
             let own = self.method(view, source, &method.mapping.new, prefix(at));
             methods.push(own.map_err(|why| refused(&view.route.view, why))?);
         }
-        method.counted = None;
         method.scans.clear();
         let names = Vec::from_iter(views.iter().map(|it| it.route.view.table.as_str())).join(", ");
         method.warnings =
@@ -131,9 +135,7 @@ impl Backfill<'_> {
         if self.kept.is_empty() {
             return Ok(());
         }
-        let has_the_partitions = method.mapping.old.partition_key == new.partition_key
-            && matches!(method.old_partition.as_deref(), Some("_partition_id" | "'all'"));
-        if !has_the_partitions || !method.scans.is_empty() {
+        if !method.keeps_partitions() || !method.scans.is_empty() {
             return refuse(
                 "backfill.keepPartitions: the candidate has another partition key, or could merge other rows; change the keys in a separate rebuild",
             );
@@ -150,6 +152,7 @@ impl Backfill<'_> {
         let computed = reads(view.text, &source.columns).into_iter().filter(|it| !it.is_ordinary());
         let computed = Vec::from_iter(computed.cloned());
         let expiry = source.expiry.clone();
+        let (criteria, inputs) = (Criteria::of_view(&source, new), inputs(view.text, &source));
         let rounded =
             view.output.iter().find(|output| grouping.as_ref().is_some_and(|it| it.rounds(output, &source)));
         let warnings = Vec::from_iter(rounded.map(|Column { name, .. }| {
@@ -170,18 +173,27 @@ impl Backfill<'_> {
             prefix,
             query,
             computed: computed.iter().map(|it| identifier(&it.name)).collect(),
+            inputs,
             expiry,
             is_recomputed: self.is_recomputed(&mapping),
             functions,
             zones: view.zones.clone(),
         };
-        let mut scans = vec![Scan::Renumbered];
+        let mut scans = Vec::new();
         if new.family == Family::Replacing && !self.deduplicates {
             let value = |it: &str| Value { old: mapping.on_old(it), new: it.to_owned() };
             let key = new.identity().iter().map(|it| value(it)).collect();
             scans.push(Scan::Unordered { key, version: value(new.version().map_or("0", |it| it)) });
         }
-        Ok(Method { mapping, unit: Unit::Block, scans, warnings, feed: Some(feed), ..Method::default() })
+        Ok(Method {
+            mapping,
+            unit: Unit::Block,
+            scans,
+            criteria,
+            warnings,
+            feed: Some(feed),
+            ..Method::default()
+        })
     }
 
     fn is_recomputed(&self, mapping: &Mapping) -> String {
@@ -191,6 +203,20 @@ impl Backfill<'_> {
         let id = mapping.on_old(&mapping.new.partition_id());
         format!("{id} NOT IN ({})", Vec::from_iter(self.kept.iter().map(|it| literal(it))).join(", "))
     }
+}
+
+/// The columns that the query names, or all if it reads some without their names.
+fn inputs(text: &str, source: &Side) -> Vec<Column> {
+    let selects_all = |pair: &[Token]| {
+        let begins_an_item = matches!(pair[0], Token::Symbol('(' | ',' | '.'))
+            || pair[0].is_word("SELECT")
+            || pair[0].is_word("DISTINCT");
+        pair[0].is_word("COLUMNS") || (begins_an_item && pair[1] == Token::Symbol('*'))
+    };
+    let named = reads(text, &source.columns);
+    let reads_all = named.iter().any(|it| it.is_alias())
+        || tokenize(&text.replace("count(*)", "")).unwrap_or_default().windows(2).any(selects_all);
+    source.stored_columns().into_iter().filter(|it| reads_all || named.contains(it)).cloned().collect()
 }
 
 /// A view fills the columns that have the names of its results.

@@ -1,5 +1,6 @@
 //! Y-2: how far the copy has come in one replica group.
 
+use super::compared::{Contents, Ledger};
 use crate::observation::parts::{Ends, Part, Parts, RowsId};
 use crate::observation::rebuild::Both;
 use crate::types::canonical::Digest;
@@ -26,6 +27,9 @@ pub(crate) struct Group {
     pub(crate) sliced: Option<Sliced>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) checkpoint: Option<Checkpoint>,
+    /// A backfill has one from its first chunk on, unless release 0.1.3 has copied that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) ledger: Option<Ledger>,
 }
 
 impl Group {
@@ -64,7 +68,7 @@ pub(crate) struct Watermark {
     pub(crate) blocks: u64,
     /// The copy has the effects of the mutations up to this block.
     pub(crate) mutation: u64,
-    /// The copy rests on block numbers inside a merged part, or on a repeated DELETE.
+    /// The copy rests on a repeated DELETE.
     pub(crate) is_inferred: bool,
     /// Y-11: the keys are scanned below this block, as they are below `end`.
     pub(crate) scanned: u64,
@@ -134,16 +138,20 @@ pub(crate) struct Sliced {
     /// The watermark before the first slice, and where the partitions that the slices went to ended then.
     pub(crate) before: Watermark,
     pub(crate) candidate_ends: Ends,
+    /// The ledger before the first slice.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) ledger: Option<Ledger>,
 }
 
 impl Sliced {
-    pub(crate) fn new(part: &Part, before: Watermark) -> Self {
+    pub(crate) fn new(part: &Part, before: Watermark, ledger: Option<Ledger>) -> Self {
         Self {
             partition: part.partition.clone(),
             part: part.rows_id(),
             offset: 0,
             before,
             candidate_ends: Ends::new(),
+            ledger,
         }
     }
 
@@ -172,6 +180,8 @@ pub(crate) struct Seal {
     /// Where the target ended, if the watermarks are those of a backfill's sources.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) target: Option<BTreeMap<String, Watermark>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) contents: Option<Contents>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -1,9 +1,12 @@
 //! Y: the row of the control table in which a target's rebuild keeps its progress and its pause.
 #![allow(missing_docs)]
 
+mod compared;
 mod group;
 mod variants;
 
+pub use compared::Compared;
+pub(crate) use compared::{Contents, Sum};
 pub(crate) use group::{Checkpoint, Group, Open, Proved, Seal, Sliced, Watermark};
 pub use variants::Variant;
 pub(crate) use variants::{Backfilling, Rebalancing, Route};
@@ -57,7 +60,7 @@ pub struct Rebuild {
     /// By the servers' clocks.
     #[serde(default)]
     pub(crate) started_seconds: u64,
-    /// The rows of the query logs since then that change a table in a way that merges can hide, as far as the copy has followed them.
+    /// Only releases up to 0.1.3 have used this count of rows in the query logs.
     #[serde(default, rename = "droppedParts")]
     pub(crate) hidden_changes: u64,
     /// The tables' own values of the settings that a mark has replaced.
@@ -77,6 +80,15 @@ pub struct Rebuild {
     /// After a failed audit: a server of each shard whose old table has late rows, and their first block in each partition.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub late_blocks: BTreeMap<String, Ends>,
+    /// Y-15: the tables were equal at the end of the last pause.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub comparison: Option<Compared>,
+    /// No change before this time has gone unnoticed, by the servers' clocks. The query logs are read from here on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) compared_ms: Option<u64>,
+    /// The audit has needed the query logs, and a server has none.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub query_log_missing: bool,
     #[serde(flatten)]
     pub variant: Variant<Backfilling, Rebalancing>,
 }
@@ -87,7 +99,7 @@ pub enum Stage {
     /// The target has not been touched.
     Pending,
     Copying,
-    /// The proof has passed, so checks and approval may begin.
+    /// The copy has caught up and is compared, so checks and approval may begin.
     Proved,
     /// Tables may be paused from here to the end of `Lifting`.
     Paused,
@@ -179,6 +191,8 @@ pub(crate) struct Rebuilt {
     pub(crate) proof: Digest,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) rebalanced: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) comparison: Option<Compared>,
 }
 
 impl Rebuild {
@@ -215,6 +229,12 @@ impl Rebuild {
     /// No table is paused any more. Without an ending, the rebuild tries again.
     pub(crate) fn finish_lifting(&mut self) {
         self.stage = if self.ending.is_some() { Stage::Ended } else { Stage::Proved };
+        self.comparison.take_if(|_| !matches!(self.ending, Some(Ending::Switched { .. })));
+    }
+
+    /// Where a read of the query logs for hidden changes begins.
+    pub(crate) fn unchecked_since_ms(&self) -> u64 {
+        self.compared_ms.unwrap_or(self.started_seconds * 1_000)
     }
 
     /// The tables that are paused before the target, the farthest level first.
@@ -261,15 +281,20 @@ impl Rebuild {
         start.bytes(self.definitions.old.bytes()).bytes(self.definitions.new.bytes()).digest()
     }
 
-    /// Y-6: whether the publication may dispatch. The proof of release 0.1.2 could agree with a wrong copy.
+    /// Y-6: whether the publication may dispatch. Releases up to 0.1.3 have sealed tables without comparing them.
     pub(crate) fn is_sealed(&self) -> bool {
-        self.stage == Stage::Sealed && self.groups.iter().all(|group| group.proved.is_some())
+        self.stage == Stage::Sealed && self.comparison.is_some()
     }
 
     pub(crate) fn rebuilt(&self) -> Rebuilt {
         let groups = serde_json::to_string(&self.groups).unwrap_or_default();
         let proof = Canonical::new("rebuild-proof/v1").bytes(self.binding().bytes()).text(&groups).digest();
-        Rebuilt { uid: self.owner.uid.clone(), proof, rebalanced: self.variant.crosses_shards() }
+        Rebuilt {
+            uid: self.owner.uid.clone(),
+            proof,
+            rebalanced: self.variant.crosses_shards(),
+            comparison: self.comparison.clone(),
+        }
     }
 
     /// # Errors

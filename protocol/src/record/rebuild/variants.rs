@@ -95,7 +95,7 @@ pub struct Backfilling {
     /// The UUIDs of the sources on all servers. Release 0.1.3 has stored none.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) source_uuids: BTreeSet<String>,
-    /// As in the record, but for the sources.
+    /// Only release 0.1.3 has used this count of rows in the query logs.
     pub(crate) hidden_changes: u64,
 }
 

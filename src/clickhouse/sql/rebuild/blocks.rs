@@ -2,14 +2,12 @@
 
 use crate::clickhouse::sql::{literal, literals, table};
 use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::rebuild::{Chunk, Ends, Family, Feed, Method, Ranges, Slice, Unit};
+use publication_protocol::unstable::rebuild::{Chunk, Ends, Family, Feed, Method, Ranges, Side, Slice, Unit};
 use std::ops::Range;
 
 // Unlike `splitByChar`, `extract` keeps `_part` LowCardinality, so it does not run for each row.
 pub(super) const FIRST_BLOCK: &str = "toUInt64(extract(_part, '_([0-9]+)'))";
 pub(super) const LAST_BLOCK: &str = "toUInt64(extract(_part, '_[0-9]+_([0-9]+)'))";
-/// The partition and both of these.
-pub(super) const BLOCKS: &str = "extract(_part, '^[^_]+_[0-9]+_[0-9]+')";
 /// A query that ends in this must test `_row_exists` in every table that it reads.
 pub(super) const WITH_DELETED_ROWS: &str = " SETTINGS apply_deleted_mask = 0";
 
@@ -27,17 +25,22 @@ pub(crate) fn late_rows(old: &TableName, first_blocks: &Ends) -> String {
 
 /// Like [`rows_of`], also for a slice or an order by offsets. It ends the query, after `clauses`.
 pub(super) fn chunk_of(method: &Method, chunk: &Chunk, clauses: &str) -> String {
+    match &method.feed {
+        Some(feed) => through(feed, &stored_chunk(method, chunk, "")) + clauses,
+        None => stored_chunk(method, chunk, clauses),
+    }
+}
+
+/// The same for the rows of the source itself, before they pass a view.
+pub(super) fn stored_chunk(method: &Method, chunk: &Chunk, clauses: &str) -> String {
     let reads_offsets = chunk.slice.is_some() || method.is_ordered();
     if !(reads_offsets && method.skips_deleted_rows) {
-        return rows_of(method, chunk) + clauses;
+        return stored_rows(method, chunk) + clauses;
     }
     // PREWHERE, so that no conversion fails on a deleted row.
     let rows =
         format!("{} PREWHERE _row_exists {}", table(&method.mapping.old.name), selection(method, chunk));
-    match &method.feed {
-        Some(feed) => through(feed, &(rows + WITH_DELETED_ROWS)) + clauses,
-        None => rows + clauses + WITH_DELETED_ROWS,
-    }
+    rows + clauses + WITH_DELETED_ROWS
 }
 
 /// What follows FROM for these rows of the target, or for what a view makes of them. It ends in a condition.
@@ -51,7 +54,7 @@ pub(super) fn through(feed: &Feed, rows: &str) -> String {
     format!("({}) WHERE {}", feed.query.over(&format!("SELECT {columns} FROM {rows}")), feed.is_recomputed)
 }
 
-pub(super) fn stored_rows(method: &Method, chunk: &Chunk) -> String {
+fn stored_rows(method: &Method, chunk: &Chunk) -> String {
     format!("{} {}", table(&method.mapping.old.name), selection(method, chunk))
 }
 
@@ -67,17 +70,7 @@ fn selection(method: &Method, Chunk { ranges, slice }: &Chunk) -> String {
             let Range { start, end } = bounds(ranges);
             format!("WHERE {} AND {FIRST_BLOCK} >= {start} AND {LAST_BLOCK} < {end}", partitions(ranges))
         }
-        Unit::Partition => {
-            // FINAL passes a partition of one merged part through as it is.
-            let alive = old.tombstone().map(|column| format!("{column} = 0"));
-            let uncancelled =
-                old.sign().filter(|_| old.family == Family::Collapsing).map(|sign| format!("{sign} = 1"));
-            format!(
-                "FINAL WHERE {} AND {}",
-                partitions(ranges),
-                alive.or(uncancelled).as_deref().unwrap_or("1")
-            )
-        }
+        Unit::Partition => format!("FINAL WHERE {} AND {}", partitions(ranges), is_visible_with_final(old)),
     };
     if let Some(Slice { part, offsets }) = slice {
         rows += &format!(
@@ -88,12 +81,22 @@ fn selection(method: &Method, Chunk { ranges, slice }: &Chunk) -> String {
     rows
 }
 
+/// FINAL passes a partition of one merged part through as it is, so a query needs this condition too.
+pub(super) fn is_visible_with_final(table: &Side) -> String {
+    let alive = table.tombstone().map(|column| format!("{column} = 0"));
+    let uncancelled =
+        table.sign().filter(|_| table.family == Family::Collapsing).map(|sign| format!("{sign} = 1"));
+    alive.or(uncancelled).unwrap_or_else(|| "1".to_owned())
+}
+
 /// A part that was attached from another table has that table's block numbers, so they count only in a part that reaches beyond a range.
+/// There, a number outside of the part stands for its first block.
 pub(super) fn within(ranges: &Ranges) -> String {
     let Range { start, end } = bounds(ranges);
     format!(
         "{} AND {LAST_BLOCK} >= {start} AND {FIRST_BLOCK} < {end} \
-         AND ({FIRST_BLOCK} >= {start} OR _block_number >= {start}) AND ({LAST_BLOCK} < {end} OR _block_number < {end})",
+         AND ({FIRST_BLOCK} >= {start} OR _block_number BETWEEN {start} AND {LAST_BLOCK}) \
+         AND ({LAST_BLOCK} < {end} OR _block_number NOT BETWEEN {end} AND {LAST_BLOCK})",
         partitions(ranges)
     )
 }

@@ -1,7 +1,8 @@
 //! Y-11: the SQL of the scans. Each groups rows by a key, and within that into *variants*, and looks for one group with a fault.
 
-use super::blocks::{FIRST_BLOCK, LAST_BLOCK, WITH_DELETED_ROWS, rows_of, stored_rows};
-use super::rows::{FOUND, new_hash, old_hash, on_shards};
+use super::blocks::{FIRST_BLOCK, WITH_DELETED_ROWS, rows_of};
+use super::hashes::{new_hash, old_hash};
+use super::rows::{FOUND, on_shards};
 use crate::clickhouse::sql::table;
 use publication_protocol::unstable::rebuild::{Both, Chunk, Ends, Keys, Method, Ranges, Scan, Unit, Value};
 
@@ -18,12 +19,6 @@ pub(super) fn scan(method: &Method, scan: &Scan, ranges: &Ranges, ends: &Ends, k
     let rows = Rows { method, keys, undeleted, new_rows: rows_of(method, &chunk) + undeleted };
     let nothing = Value { old: "0".to_owned(), new: "0".to_owned() };
     let query = match scan {
-        Scan::Renumbered => format!(
-            "SELECT {FOUND} FROM {} AND {} AND _block_number NOT BETWEEN {FIRST_BLOCK} AND {LAST_BLOCK} LIMIT 1",
-            stored_rows(method, &chunk),
-            // It groups nothing, so the first share can read all rows.
-            !matches!(keys, Keys::Share { share: 1.., .. }),
-        ),
         Scan::Unordered { key, version } => {
             let value = Value {
                 old: format!("({}, 0, {})", version.old, old_hash(method)),

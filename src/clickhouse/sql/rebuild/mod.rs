@@ -3,10 +3,13 @@
 //! A row or a tuple that is read into a struct of the protocol has the fields of that struct, in their order.
 
 mod blocks;
+mod hashes;
 mod history;
 mod keys;
+pub(in crate::clickhouse) mod merged;
 pub(in crate::clickhouse) mod past;
 pub(in crate::clickhouse) mod rows;
+pub(in crate::clickhouse) mod sums;
 
 pub(crate) use blocks::late_rows;
 
@@ -29,7 +32,7 @@ pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
     let or_sources =
         if ask.sources.is_empty() { String::new() } else { format!(" OR {}", among("table", &ask.sources)) };
     let mut reads = vec![
-        "SELECT toUInt64(now())".to_owned(),
+        "SELECT toUInt64(toUnixTimestamp64Milli(now64()))".to_owned(),
         format!(
             "SELECT initial_query_id, written_rows FROM system.processes WHERE startsWith(initial_query_id, '{QUERY_PREFIX}')"
         ),
@@ -50,7 +53,7 @@ pub(in crate::clickhouse) fn snapshot(ask: &SnapshotRequest) -> Vec<Inner> {
         let own = ask.parts_of.iter().map(|it| TableName { table: it.clone(), ..ask.target.clone() });
         let these = among("table", &Vec::from_iter(own.chain(ask.sources.clone())));
         reads.push(format!(
-            "SELECT database, table, data_version, (partition_id, min_block_number, max_block_number, rows, data_uncompressed_bytes, \
+            "SELECT database, table, data_version, (name, partition_id, min_block_number, max_block_number, rows, data_uncompressed_bytes, \
              cityHash64(hash_of_all_files), toUInt64(delete_ttl_info_max), toBool(has_lightweight_delete), toBool(level), toUInt64(modification_time)) \
              FROM system.parts WHERE {these} AND active"
         ));
@@ -116,11 +119,6 @@ pub(in crate::clickhouse) fn hidden_rows(target: &TableName) -> Sql {
     ))
 }
 
-/// With the columns of a checksum.
-pub(in crate::clickhouse) fn count(old: &TableName) -> Sql {
-    Sql(format!("SELECT '' AS __partition, count() AS __rows, toUInt64(0) AS __hash FROM {}", table(old)))
-}
-
 pub(in crate::clickhouse) fn has_query_log() -> Inner {
     Inner("SELECT name FROM system.tables WHERE database = 'system' AND name = 'query_log'".to_owned())
 }
@@ -156,31 +154,36 @@ fn mentions(table: &str) -> String {
     format!("position(query, {}) > 0", literal(table.split(['`', '"', '\\']).next().unwrap_or_default()))
 }
 
-/// Y-3. A statement that has failed counts too, because it may only have timed out. The candidate's name begins with the target's.
-pub(in crate::clickhouse) fn hidden_changes(
-    target: &str,
-    sources: &[TableName],
-    since_seconds: u64,
-) -> Inner {
-    let tables = sources.iter().map(|it| it.table.as_str()).chain([target]);
+/// The rows of the query log from this time on. Its primary key lets the server skip the others.
+fn since(ms: u64) -> String {
+    let time = format!("toDateTime({})", ms / 1_000);
+    format!(
+        "event_date >= toDate({time}) - 1 AND event_time >= {time} AND toUnixTimestamp64Milli(event_time_microseconds) >= {ms}"
+    )
+}
+
+/// Y-8. A statement that has failed counts too, because it may only have timed out. The candidate's name begins with the target's.
+pub(in crate::clickhouse) fn hidden_changes(target: &str, since_ms: u64) -> Inner {
+    const VERBS: &str = r"(?i)\b((?:DROP|DETACH|ATTACH)\s*PART(?:ITION)?|TO\s*TABLE|KILL\s*MUTATION|^\s*TRUNCATE|^\s*RESTORE|DEDUPLICATE|^\s*(?:CREATE|ALTER)\s*(?:ROW\s*)?POLICY|RESET SETTING enable_block_number_column)\b";
     Inner(format!(
-        "SELECT toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 1024)) AS head, \
-         replaceRegexpOne(upper(extract({HEAD}, {})), {}, {}) AS verb, groupUniqArrayArray(extractAll(query, {})), count() FROM system.query_log \
-         WHERE event_date >= toDate(toDateTime({since_seconds})) - 1 AND event_time >= toDateTime({since_seconds}) \
-         AND (query_kind = 'KillQuery' OR (query_kind IN ('Alter', 'Drop', 'Restore') AND ({}))) AND verb != '' GROUP BY place, head, verb",
-        literal(
-            r"(?i)\b((?:DROP|DETACH|ATTACH)\s*PART(?:ITION)?|TO\s*TABLE|KILL\s*MUTATION|^\s*TRUNCATE|^\s*RESTORE|RESET SETTING enable_block_number_column)\b"
-        ),
-        literal(r"\s*(PART|TABLE|MUTATION)"),
-        literal(r" \1"),
-        literal(r"'([0-9a-z-]+)_[0-9]+_[0-9]+_[0-9_]+'"),
-        Vec::from_iter(tables.map(mentions)).join(" OR "),
+        "SELECT place, head, verb FROM (SELECT DISTINCT toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 1024)) AS head, \
+         replaceRegexpOne(upper(arrayJoin(extractAll({HEAD}, {}))), {}, {}) AS verb FROM system.query_log WHERE {} \
+         AND (query_kind = 'KillQuery' OR (query_kind IN ('Alter', 'Drop', 'Restore', 'Optimize', 'Create') AND {})))",
+        literal(VERBS),
+        literal(r"\s*(PART|TABLE|MUTATION)|.*(POLICY)"),
+        literal(r" \1\2"),
+        since(since_ms),
+        mentions(target),
     ))
 }
 
-/// Y-9: the inserts of the last hour whose text has one of these names, without their values. The flush of an asynchronous insert
+/// Y-9: the inserts of this time whose text has one of these names, without their values. The flush of an asynchronous insert
 /// has no user, although newer servers log one.
-pub(in crate::clickhouse) fn writers(tables: &[TableName]) -> Inner {
+pub(in crate::clickhouse) fn writers(
+    tables: &[TableName],
+    from_seconds: u64,
+    until_seconds: Option<u64>,
+) -> Inner {
     let on = |setting: &str| format!("Settings['{setting}'] IN ('1', 'true')");
     let off = |setting: &str| format!("Settings['{setting}'] IN ('0', 'false')");
     // The whole column list is needed, but nothing of what follows it in ever new variants.
@@ -189,15 +192,18 @@ pub(in crate::clickhouse) fn writers(tables: &[TableName]) -> Inner {
         literal(r"(?is)(\s(?:SELECT\s+[^\s,)]|VALUES\s*\(\s*\?)).*"),
         literal(r"\1")
     );
+    let until = until_seconds.map(|it| format!(" AND event_time < toDateTime({it})"));
+    let in_the_time = since(from_seconds * 1_000) + &until.unwrap_or_default();
     let names: Vec<String> = tables.iter().map(|name| mentions(&name.table)).collect();
     Inner(format!(
-        "SELECT ('', who, place, head, called), toBool(unwaited), toBool(ignores), toBool(queues), toBool(is_strict), zone \
-         FROM (SELECT DISTINCT if(query_kind = 'AsyncInsertFlush', '', toValidUTF8(user)) AS who, \
+        "SELECT (('', who, place, head, called), toBool(unwaited), toBool(ignores), toBool(queues), toBool(is_strict), zone), last \
+         FROM (SELECT toUInt64(max(event_time)) AS last, if(query_kind = 'AsyncInsertFlush', '', toValidUTF8(user)) AS who, \
          toValidUTF8(current_database) AS place, toValidUTF8(substring({up_to_rows}, 1, 32768)) AS head, {} AS called, \
          toUInt8({} AND ({} OR query_kind = 'AsyncInsertFlush')) AS unwaited, toUInt8({}) AS ignores, \
          toUInt8({} AND NOT {} AND NOT {}) AS queues, toUInt8({}) AS is_strict, \
-         ifNull(nullIf(toString(Settings['session_timezone']), ''), serverTimezone()) AS zone FROM system.query_log WHERE {LAST_HOUR} AND is_initial_query \
-         AND query_kind IN ('Insert', 'AsyncInsertFlush') AND ({}) ORDER BY unwaited DESC, ignores DESC, queues LIMIT 2000)",
+         ifNull(nullIf(toString(Settings['session_timezone']), ''), serverTimezone()) AS zone FROM system.query_log WHERE {in_the_time} AND is_initial_query \
+         AND query_kind IN ('Insert', 'AsyncInsertFlush') AND ({}) \
+         GROUP BY who, place, head, called, unwaited, ignores, queues, is_strict, zone ORDER BY unwaited DESC, ignores DESC, queues LIMIT 2000)",
         called(),
         off("wait_for_async_insert"),
         on("async_insert"),
@@ -211,14 +217,15 @@ pub(in crate::clickhouse) fn writers(tables: &[TableName]) -> Inner {
 }
 
 /// Y-9. A client that waits for an asynchronous insert has its own row beside that of the flush.
-pub(in crate::clickhouse) fn refused_inserts(since_seconds: u64) -> Inner {
+pub(in crate::clickhouse) fn refused_inserts(since_ms: u64) -> Inner {
     Inner(format!(
         "SELECT ('', toValidUTF8(user) AS who, toValidUTF8(current_database) AS place, toValidUTF8(substring({HEAD}, 1, 512)) AS head, \
          {} AS called), count() FROM system.query_log \
-         WHERE event_date >= toDate(toDateTime({since_seconds})) - 1 AND event_time >= toDateTime({since_seconds}) AND is_initial_query \
+         WHERE {} AND is_initial_query \
          AND (query_kind = 'Insert' OR Settings['wait_for_async_insert'] IN ('0', 'false')) \
          AND (exception_code = {TABLE_UUID_MISMATCH} OR (exception_code = {TOO_MANY_PARTS} AND position(exception, '{}') > 0)) GROUP BY who, place, head, called",
         called(),
+        since(since_ms),
         Mark::Pause.setting(),
     ))
 }

@@ -1,22 +1,18 @@
-//! Y-1, Y-2, Y-5: the SQL that copies, deletes and compares a rebuild's rows. No value leaves the server.
+//! Y-1, Y-2, Y-5: the SQL that copies, deletes and proves a rebuild's rows. No value leaves the server.
 
-use super::blocks::{BLOCKS, FIRST_BLOCK, chunk_of, within};
+use super::blocks::{FIRST_BLOCK, chunk_of, stored_chunk, within};
+use super::hashes::{landed_hash, old_hash, sharding_key};
+use super::sums::for_the_ledger;
 use super::{history, keys};
 use crate::clickhouse::conversion::Conversion;
-use crate::clickhouse::sql::distribution::remainder;
-use crate::clickhouse::sql::{Sql, hashable, identifier, literal, literals, table};
+use crate::clickhouse::sql::{Sql, identifier, literal, literals, table};
 use publication_protocol::identity::ServerUuid;
 use publication_protocol::sqltext::TableName;
-use publication_protocol::unstable::data_type::Type;
 use publication_protocol::unstable::rebuild::{
-    Both, Chunk, Deletion, Expiry, Inserted, Method, QUERY_PREFIX, Question, Ranges, Sharding, Source,
+    Chunk, Deletion, Expiry, Inserted, Method, QUERY_PREFIX, Question, Sharding, Source,
 };
 use publication_protocol::unstable::server_error::{MISFIT, TIMEOUT_EXCEEDED};
-use std::ops::Range;
 
-/// Their states finalize to the same value after they are written and read again. Other states are only counted.
-const STABLE_STATES: [&str; 11] =
-    ["count", "sum", "avg", "min", "max", "any", "anyLast", "argMin", "argMax", "uniq", "uniqExact"];
 /// The columns of an answer that only says whether there is a row.
 pub(super) const FOUND: &str = "'' AS __partition, toUInt64(1) AS __rows, toUInt64(0) AS __hash";
 
@@ -55,21 +51,6 @@ fn destination(method: &Method) -> String {
 /// The first arguments of `cluster()`.
 pub(super) fn on_shards(sharding: &Sharding, name: &TableName) -> String {
     literals([sharding.cluster.as_str(), &name.database, &name.table])
-}
-
-fn sharding_key(method: &Method, sharding: &Sharding) -> String {
-    sharding.key.clone().unwrap_or_else(|| new_hash(method))
-}
-
-/// Of a row of the candidate, or 0 if that belongs to another shard.
-fn landed_hash(method: &Method, server: &ServerUuid) -> String {
-    let Some(sharding) = method.variant.rebalance() else { return new_hash(method) };
-    let remainder = remainder(&sharding_key(method, sharding), sharding.total_weight());
-    let Range { start, end } = sharding.remainders(server);
-    format!(
-        "CAST(if(({remainder} AS __remainder) >= {start} AND __remainder < {end}, {}, 0), 'UInt64')",
-        new_hash(method)
-    )
 }
 
 /// Conditions that hold for a value which its new type would change.
@@ -134,17 +115,20 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
         Question::Undeleted(deletion) => {
             format!("SELECT {FOUND} FROM {candidate} WHERE {} LIMIT 1", deleted(method, deletion))
         }
-        Question::Alive { table: name, parts, alive_at_seconds } => {
-            let Both { old, new } = alive(method, *alive_at_seconds);
-            format!(
-                "SELECT CAST({BLOCKS}, 'String') AS __partition, sum(__alive) AS __rows, toUInt64(0) AS __hash \
-                 FROM (SELECT _part, countIf({}) AS __alive FROM {} WHERE {BLOCKS} IN ({}) GROUP BY _part) GROUP BY __partition",
-                if *name == method.mapping.old.name { old } else { new },
-                table(name),
-                literals(parts.iter().map(String::as_str)),
-            )
-        }
-        Question::Miscounted { ranges, alive_at_seconds } => miscounted(method, ranges, *alive_at_seconds),
+        // One statement reads both, so that no row policy or DELETE comes between them.
+        Question::Fed { chunk, started_seconds } => format!(
+            "{} UNION ALL {}",
+            for_the_ledger(method, server, false, *started_seconds, |end| stored_chunk(method, chunk, end)),
+            ask(method, server, &Question::Source(chunk.clone())).0,
+        ),
+        Question::Results { ranges, started_seconds } => format!(
+            "{} UNION ALL {}",
+            for_the_ledger(method, server, true, *started_seconds, |end| format!(
+                "{candidate} WHERE {}{end}",
+                within(ranges)
+            )),
+            ask(method, server, &Question::Landed(ranges.clone())).0,
+        ),
         Question::Scan { scan, ranges, ends, keys } => keys::scan(method, scan, ranges, ends, *keys),
         Question::Values { expression, chunk } => {
             checksum(&format!("byteSize(tuple({expression}))"), &chunk_of(method, chunk, ""))
@@ -187,73 +171,9 @@ pub(in crate::clickhouse) fn ask(method: &Method, server: &ServerUuid, question:
     })
 }
 
-/// Of a row of the target, as the candidate would store it. Defaults are left out, because they may differ each time.
-pub(super) fn old_hash(method: &Method) -> String {
-    hash(method, Inserted::value)
-}
-
-pub(super) fn new_hash(method: &Method) -> String {
-    hash(method, |it| identifier(&it.column.name))
-}
-
-fn hash(method: &Method, value: fn(&Inserted) -> String) -> String {
-    let is_proved =
-        |it: &&Inserted| it.column.is_stored() && it.source != Source::Output { is_repeatable: false };
-    let each = method.mapping.inserted.iter().filter(is_proved).filter_map(|it| {
-        let (value, data_type) = (value(it), Type::parse(&it.column.data_type));
-        if data_type.text.contains("AggregateFunction(") {
-            let is_stable = STABLE_STATES.contains(&data_type.arguments.first()?.trim_end_matches("If"));
-            return is_stable.then(|| hashable(&format!("finalizeAggregation({value})"), ""));
-        }
-        let value = hashable(&with_sorted_maps(&value, &data_type), &data_type.text);
-        Some(if data_type.nullable { format!("ifNull(cityHash64({value}), 1)") } else { value })
-    });
-    format!("CAST(cityHash64({}), 'UInt64')", Vec::from_iter(each).join(", "))
-}
-
-/// A server may store the entries of a map in buckets, and then returns them in another order.
-fn with_sorted_maps(value: &str, data_type: &Type) -> String {
-    // Each level of lambdas needs its own name, and an inner type has a shorter text.
-    let item = format!("__item{}", data_type.text.len());
-    let sorted_item = || with_sorted_maps(&item, &Type::parse(&data_type.item()));
-    match data_type.name.as_str() {
-        _ if !data_type.text.contains("Map(") => value.to_owned(),
-        "Map" => format!(
-            "arraySort(arrayMap({item} -> toString({}), arrayZip(mapKeys({value}), mapValues({value}))))",
-            sorted_item()
-        ),
-        "Array" | "Nested" => format!("arrayMap({item} -> {}, {value})", sorted_item()),
-        "Tuple" => {
-            let each = (1..).zip(data_type.elements()).map(|(at, (_, element)): (usize, _)| {
-                with_sorted_maps(&format!("tupleElement({value}, {at})"), &Type::parse(element))
-            });
-            format!("tuple({})", Vec::from_iter(each).join(", "))
-        }
-        _ => value.to_owned(),
-    }
-}
-
-/// For each table, the condition that no TTL of either has ended for a row by this time.
-fn alive(method: &Method, at_seconds: u64) -> Both<String> {
-    method.counted.clone().unwrap_or_default().map(|rules| format!("NOT {}", has_expired(&rules, at_seconds)))
-}
-
 pub(super) fn has_expired(rules: &[Expiry], at_seconds: u64) -> String {
     let each = rules.iter().map(|Expiry { at, condition }| {
         format!("toDateTime({at}) <= toDateTime({at_seconds}) AND ({condition})")
     });
     format!("ifNull({}, 0)", Vec::from_iter(each.chain(["0".to_owned()])).join(" OR "))
-}
-
-fn miscounted(method: &Method, ranges: &Ranges, alive_at_seconds: u64) -> String {
-    let Both { old: old_alive, new: new_alive } = alive(method, alive_at_seconds);
-    let (old, new) = (table(&method.mapping.old.name), table(&method.mapping.new.name));
-    let (old_id, new_id) = method.old_partition.as_ref().map_or(("''", "''"), |id| ("_partition_id", id));
-    format!(
-        "SELECT CAST(__id, 'String') AS __partition, toUInt64(sum(__surplus)) AS __rows, toUInt64(0) AS __hash FROM (\
-         SELECT toString({old_id}) AS __id, toInt64(count()) AS __surplus FROM {old} WHERE {} AND {old_alive} GROUP BY __id UNION ALL \
-         SELECT toString({new_id}) AS __id, -toInt64(count()) AS __surplus FROM {new} WHERE {new_alive} GROUP BY __id\
-         ) GROUP BY __id HAVING __rows > 0 LIMIT 3000",
-        within(ranges),
-    )
 }

@@ -18,36 +18,40 @@ use crate::record::rebuild::{Group, Rebuild, Stage};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// The rebuild fails when the copy is set back this often without getting further than before.
 const SETBACKS_MAX: usize = 10;
-/// A row that expires this soon after the snapshot might be gone from one table when the count starts.
-const EXPIRY_MARGIN_SECONDS: u64 = 60;
-/// This cause of a setback is found in several ways.
-pub(in crate::driver::rebuild) const MOVED_PART: &str = "a part that was dropped, attached or replaced";
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct Cleaner {
     /// Each group's source, as it was when the candidate last agreed with it.
     agreed: BTreeMap<usize, Parts>,
-    /// These groups had other row counts in their two tables during a pause. Of linked groups, only the first is listed.
-    pub(super) miscounted: BTreeSet<usize>,
     setbacks: usize,
     /// The fewest rows that were left to copy at a setback, which shows whether the copy gets further.
     rows_left: Option<u64>,
 }
 
-/// Whether neither table has changed since the last round.
-pub(super) fn is_clean(group: &Group, method: &Method, copier: &Copier<'_>) -> bool {
+/// Whether each candidate should have exactly the rows below its watermarks, because the next round would have nothing to delete.
+pub(in crate::driver::rebuild) fn is_comparable(
+    record: &Rebuild,
+    method: &Method,
+    copiers: &[Copier<'_>],
+) -> bool {
+    record.groups.iter().zip(copiers).all(|(group, copier)| is_clean(group, method, copier))
+}
+
+fn is_clean(group: &Group, method: &Method, copier: &Copier<'_>) -> bool {
     let Both { old, new } = copier.parts();
     !(old.mutating || new.mutating)
         && group.open.is_none()
         && group.proved.as_ref().is_some_and(|it| it.void.is_empty() && !it.is_deleting)
         && group.unproved(new).is_empty()
         && is_candidate_intact(group, method, new)
-        && changes::changed(group, old, None, 0).is_empty()
+        && group.sliced.is_none()
+        && changes::mixed(group, method, old).is_empty()
+        && (method.only_compares || changes::changed(group, old, None, 0).is_empty())
 }
 
 impl Cleaner {
@@ -63,6 +67,12 @@ impl Cleaner {
             let linked = round.run.record.linked(at);
             if !is_candidate_intact(&round.run.record.groups[at], method, copier.parts().new) {
                 self.correct(round.run, linked.clone(), "a change of the candidate", changes::void_all)?;
+            }
+            let group = &round.run.record.groups[at];
+            if group.ledger.is_none()
+                && group.copied.iter().any(|(id, done)| done.end > 0 && !method.copies(id))
+            {
+                self.correct(round.run, linked.clone(), "an upgrade of the operator", changes::void_all)?;
             }
             let groups = &mut round.run.record.groups;
             let parts = Vec::from_iter(copiers[linked.clone()].iter().map(Copier::parts));
@@ -91,7 +101,7 @@ impl Cleaner {
             }
         }
         if deletes.is_empty() {
-            return self.recount(round).await;
+            return Ok(false);
         }
         let groups = Vec::from_iter(deletes.iter().map(|(at, _)| *at));
         let orders = round.record(deletes).await?;
@@ -111,8 +121,8 @@ impl Cleaner {
     ) -> Step<Option<String>> {
         let (reader, Copier { server, tables, source }) = (round.reader(at), &round.copiers[at]);
         let group = &mut round.run.record.groups[at];
-        let mut changed = changes::changed(group, source, self.agreed.get(&at), server.now_seconds);
-        if changed.is_empty() {
+        let mut changed = changes::changed(group, source, self.agreed.get(&at), server.now_seconds());
+        if changed.is_empty() || reader.method.only_compares {
             return Ok(None);
         }
         let finished = reader.port.finished_mutations(&server.uuid, &tables.old.name).await?;
@@ -136,42 +146,11 @@ impl Cleaner {
         } else if changed.iter().any(|id| source.mutations.get(id) > Some(&group.watermark(id).mutation)) {
             "an UPDATE or another mutation"
         } else {
-            MOVED_PART
+            "a part that was dropped, attached or replaced"
         };
         let linked = round.run.record.linked(at);
         self.correct(round.run, linked, cause, |groups| changes::void(groups, reader.method, &changed))?;
         Ok(condition)
-    }
-
-    /// Finds the partitions behind a wrong count. It is true if the round has to begin again.
-    async fn recount(&mut self, round: &mut Round<'_, '_, impl RebuildPort>) -> Step<bool> {
-        let record = &round.run.record;
-        let is_whole =
-            |linked: &Range<usize>| record.groups[linked.clone()].iter().all(|it| it.sliced.is_none());
-        let Some(linked) = self.miscounted.iter().map(|at| record.linked(*at)).find(is_whole) else {
-            return Ok(false);
-        };
-        outside_of_a_pause(record)?;
-        let alive_at_seconds = round.copiers[linked.start].server.now_seconds + EXPIRY_MARGIN_SECONDS;
-        let mut surplus: BTreeMap<String, u64> = BTreeMap::new();
-        for at in linked.clone() {
-            let copied = &round.run.record.groups[at].copied;
-            let ranges = copied.iter().map(|(id, done)| (id.clone(), 0..done.end)).collect();
-            for tally in ask(round, at, Question::Miscounted { ranges, alive_at_seconds }).await? {
-                let sum = surplus.entry(tally.partition).or_default();
-                *sum = sum.wrapping_add(tally.rows);
-            }
-        }
-        surplus.retain(|_, rows| *rows != 0);
-        self.miscounted.remove(&linked.start);
-        self.correct(round.run, linked, MOVED_PART, |groups| {
-            if surplus.keys().all(|id| groups.iter().any(|group| group.copied.contains_key(id))) {
-                changes::void(groups, round.method, &surplus.into_keys().collect());
-            } else {
-                changes::void_all(groups);
-            }
-        })?;
-        Ok(true)
     }
 
     /// Lets `void` take back proved rows of these groups. If it does, the copy is set back.
@@ -179,7 +158,7 @@ impl Cleaner {
         &mut self,
         run: &mut Run<'_, P>,
         linked: Range<usize>,
-        cause: &'static str,
+        cause: &str,
         void: impl FnOnce(&mut [Group]),
     ) -> Step<()> {
         let record = &mut run.record;
@@ -195,7 +174,7 @@ impl Cleaner {
                 self.setbacks = 0;
             }
             self.setbacks += 1;
-            run.view.setback = Some(cause);
+            run.view.setback = Some(cause.to_owned());
             record.set_back();
         }
         record.groups.splice(linked, groups);

@@ -82,7 +82,7 @@ impl Comparison {
             let reader = Reader { port: run.port, method, server: copier.server };
             for keys in queries(judged.map(|_| new_rows), all_rows, effort) {
                 let question =
-                    Question::Lost { ranges: ranges.clone(), keys, now_seconds: copier.server.now_seconds };
+                    Question::Lost { ranges: ranges.clone(), keys, now_seconds: copier.server.now_seconds() };
                 let failed = |it: Failure| pace.failed("the comparison with the target", copier.server, it);
                 let found = reader.read(question, effort).await.map_err(failed)?;
                 let causes = found.iter().filter_map(|it| Loss::ALL.get(it.hash as usize));

@@ -1,7 +1,6 @@
 //! Y-2, Y-3, Y-5, Y-11: copies the rows in rounds, on all replica groups at once. [`CopyState::round`] lists its steps.
 
 mod cleanup;
-mod count;
 mod history;
 mod keys;
 mod merges;
@@ -20,9 +19,9 @@ use crate::rebuild::method::Method;
 use crate::rebuild::tails::Tails;
 use crate::record::rebuild::{Group, Stage};
 use cleanup::Cleaner;
-pub(super) use cleanup::MOVED_PART;
-use count::Counter;
+pub(super) use cleanup::is_comparable;
 use history::Comparison;
+pub(super) use keys::queries;
 use merges::Merges;
 use numbering::Numbering;
 use pace::Pace;
@@ -32,7 +31,6 @@ use round::{Round, fetch_committed, wait_for_unanswered, without_mutations};
 #[derive(Debug, Clone, Default)]
 pub(super) struct CopyState {
     pub(super) cleaner: Cleaner,
-    pub(super) counter: Counter,
     pub(super) pace: Pace,
     pub(super) history: Comparison,
     merges: Merges,
@@ -79,7 +77,10 @@ impl CopyState {
         if self.cleaner.delete_unproved(round, &mut self.tails).await? {
             return Ok(RoundEnd::Behind);
         }
-        self.tail_bytes = leave_the_tails(round, &self.tails, &mut goals);
+        let tail_bytes = leave_the_tails(round, &self.tails, &mut goals);
+        if round.run.record.stage != Stage::Paused {
+            self.tail_bytes = tail_bytes;
+        }
         let mut end = RoundEnd::CaughtUp;
         for method in method.each() {
             let mut sliced = round.run.record.groups.iter().filter_map(|group| group.sliced.as_ref());
@@ -105,32 +106,6 @@ impl CopyState {
         self.pace.forget_failures();
         self.history.forget_losses();
         self.tails.iter_mut().for_each(|tails| tails.overruns = 0);
-    }
-
-    /// Whether every row of the paused target is copied and proved, and neither table has changed since.
-    pub(super) async fn is_complete(
-        &mut self,
-        run: &Run<'_, impl RebuildPort>,
-        method: &Method,
-        copiers: &[Copier<'_>],
-    ) -> Step<bool> {
-        let is_copied = |(group, copier): (&Group, &Copier<'_>)| {
-            left(group, &copier.source).rows == 0 && cleanup::is_clean(group, method, copier)
-        };
-        if !run.record.groups.iter().zip(copiers).all(is_copied) {
-            return Ok(false);
-        }
-        let counts = self.counter.count(run, method, copiers).await?;
-        for linked in run.record.all_linked().into_iter().filter(|_| !counts.is_empty()) {
-            let old: Option<u64> = counts[linked.clone()].iter().map(|rows| rows.old).sum();
-            let new: Option<u64> = counts[linked.clone()].iter().map(|rows| rows.new).sum();
-            let Some((old, new)) = old.zip(new) else { return Ok(false) };
-            if old != new {
-                self.cleaner.miscounted.insert(linked.start);
-                self.counter = Counter::default();
-            }
-        }
-        Ok(self.cleaner.miscounted.is_empty())
     }
 }
 

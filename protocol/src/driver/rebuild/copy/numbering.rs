@@ -3,10 +3,9 @@
 use super::cleanup::Cleaner;
 use crate::driver::rebuild::pair::{Pair, sync};
 use crate::driver::rebuild::port::{Background, RebuildPort, Writes};
-use crate::driver::rebuild::query_log::HiddenChanges;
 use crate::driver::rebuild::run::Run;
+use crate::driver::rebuild::settings;
 use crate::driver::rebuild::stop::{Step, waits};
-use crate::driver::rebuild::{query_log, settings};
 use crate::observation::rebuild::{Table, TableSnapshot};
 use crate::rebuild::changes::void_all;
 use crate::rebuild::method::{Method, Unit};
@@ -31,8 +30,9 @@ impl Numbering {
     ) -> Step<bool> {
         let pairs = Pair::all(&run.record.names, snapshot)?;
         let sources = Vec::from_iter(pairs.iter().flat_map(|pair| pair.sources(&run.record)));
-        // Otherwise the row counts show wrong numbers, or the copy reads whole parts.
-        let is_trusted = method.counted.is_none() && method.each().any(|it| it.unit == Unit::Block);
+        // The comparison would find the effect of wrong numbers, but for these tables a second copy costs the most.
+        let is_trusted =
+            !method.is_plain() && !method.only_compares && method.each().any(|it| it.unit == Unit::Block);
         // A target that was created again under its old UUID has lost the mark on every replica.
         let is_unmarked = |pair: &Pair<'_>| {
             pairs.iter().all(|it| it.group() != pair.group() || !it.tables.old.has(Mark::Numbering))
@@ -61,11 +61,6 @@ impl Numbering {
         if !is_trusted || self.early_merges.as_ref().is_some_and(Writes::is_empty) {
             return Ok(false);
         }
-        if self.early_merges.is_none() && run.record.corrections > 0 {
-            // What the logs show by now cannot have harmed a copy that is yet to begin.
-            query_log::flush(run.port).await?;
-            HiddenChanges::read(run.port, &run.record).await?.mark_as_followed(&mut run.record);
-        }
         // A replica may fetch the result of a merge that is not in its queue yet.
         let merging = pairs[0].sources(&run.record).iter().map(|(_, table)| table.name.clone()).collect();
         sync(run.port, sources).await?;
@@ -73,7 +68,7 @@ impl Numbering {
         let early = self.early_merges.get_or_insert_with(|| running.clone());
         early.retain(|it| running.contains(it));
         early.first().map_or(Ok(true), |(_, merge)| {
-            let message = match run.view.setback {
+            let message = match &run.view.setback {
                 Some(cause) => format!("rows are copied again after {cause}, once {merge} is written; if merges are stopped, start them"),
                 None => format!("waiting for the merge {merge}, which began before the rebuild; if merges are stopped, start them"),
             };

@@ -60,7 +60,7 @@ impl Pace {
         }
     }
 
-    pub(super) fn effort(&self, bytes_per_second: Option<u64>) -> Effort {
+    pub(in crate::driver::rebuild) fn effort(&self, bytes_per_second: Option<u64>) -> Effort {
         Effort { bytes_per_second, ..self.effort }
     }
 
@@ -95,7 +95,12 @@ impl Pace {
     }
 
     /// Learns from a statement that has failed, and says what the rebuild waits for.
-    pub(super) fn failed(&mut self, what: &str, server: &Server, failure: Failure) -> Finding {
+    pub(in crate::driver::rebuild) fn failed(
+        &mut self,
+        what: &str,
+        server: &Server,
+        failure: Failure,
+    ) -> Finding {
         let Failure { error, elapsed_ms } = failure;
         self.failures += 1;
         self.successes = 0;

@@ -48,7 +48,7 @@ impl<'a, P: RebuildPort> Round<'a, '_, P> {
         let mut orders = Vec::new();
         for (at, change) in changes {
             let server = self.copiers[at].server;
-            let until_seconds = server.now_seconds + ahead_ms / 1_000;
+            let until_seconds = server.now_seconds() + ahead_ms / 1_000;
             let statement = Statement::Rows { method: Box::new(self.method.clone()), change, until_seconds };
             let order = self.run.journal.order(&server.uuid, statement);
             let (server, query_id) = (order.server.clone(), order.query_id.clone());
@@ -84,7 +84,7 @@ pub(super) fn wait_for_unanswered(record: &mut Rebuild, snapshot: &TableSnapshot
     for group in &mut record.groups {
         let Some(open) = &group.open else { continue };
         let may_run = |it: &&Server| {
-            (it.uuid == open.server && it.now_seconds <= open.until_seconds)
+            (it.uuid == open.server && it.now_seconds() <= open.until_seconds)
                 || it.running.contains_key(&open.query_id)
         };
         if let Some(server) = snapshot.servers.iter().find(may_run) {

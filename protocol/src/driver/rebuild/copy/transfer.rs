@@ -1,6 +1,7 @@
 //! Y-5: copies one chunk in each group, and proves that the candidate's new parts have exactly its rows.
 //!
 //! The proof compares two checksums: one of the chunk, which is read beside the INSERT, and one of the parts that the INSERT has added.
+//! Between two MergeTree tables the comparison (Y-15) covers every row, so most of their chunks need no checksums.
 
 use super::round::Round;
 use crate::driver::rebuild::copier::Copier;
@@ -11,9 +12,9 @@ use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::stop::{Step, Stop};
 use crate::observation::parts::Parts;
 use crate::rebuild::changes::{is_candidate_intact, set_checkpoint};
-use crate::rebuild::chunk::{Chunk, Size, scaled};
+use crate::rebuild::chunk::{Chunk, Ranges, Size, scaled};
 use crate::rebuild::method::Method;
-use crate::record::rebuild::{Group, Rebuild};
+use crate::record::rebuild::{Group, Rebuild, Sum};
 use crate::types::code::ErrorCode;
 use crate::types::finding::Finding;
 use crate::types::rule::Rule;
@@ -23,7 +24,8 @@ use std::ops::Range;
 /// The rebuild fails when the chunks that differed in a row weigh this much.
 const MISMATCHES_MAX: u32 = 40;
 
-type Checksum = Result<Tally, Failure>;
+/// One row has the checksum. A backfill has further rows for its ledger, and a chunk that is not checked has none.
+type Checksum = Result<Vec<Tally>, Failure>;
 
 /// The chunk of one group.
 struct Transfer<'a> {
@@ -38,8 +40,8 @@ struct Transfer<'a> {
 struct Batch<'a> {
     groups: Range<usize>,
     transfers: Vec<&'a Transfer<'a>>,
-    read: Tally,
-    stored: Tally,
+    read: Vec<Tally>,
+    stored: Vec<Tally>,
 }
 
 enum Verdict {
@@ -86,7 +88,7 @@ async fn copy(
     // The checksum starts together with the INSERT, so both nearly always read the same parts. A merge between them could remove rows.
     let checksums = transfers
         .iter()
-        .map(|it| checksum(round.reader(it.group), Question::Source(it.chunk.clone()), it.effort));
+        .map(|it| checksum(round.reader(it.group), of_source(round, it.chunk.clone()), it.effort));
     let (outcomes, checksums) = join(round.run.journal.send(orders), join_all(checksums)).await;
     let elapsed_ms = round.run.now_ms() - begun_ms;
     let mut results = Vec::new();
@@ -113,7 +115,7 @@ async fn prove(
     let new_parts = |at: usize| {
         let unproved = round.run.record.groups[at].unproved(after[at].parts().new);
         let reader = Reader { server: after[at].server, ..round.reader(at) };
-        checksum(reader, Question::Landed(unproved), round.pace.effort(round.run.throttle()))
+        checksum(reader, of_candidate(round, unproved), round.pace.effort(round.run.throttle()))
     };
     let stored = join_all(batches.iter().map(|it| join_all(it.groups.clone().map(new_parts)))).await;
 
@@ -125,15 +127,15 @@ async fn prove(
                 Err(failure) => return Err(round.failed("the copy", it.group, &it.chunk, *failure).await),
             };
             bytes = bytes.max(it.bytes(round.method, &round.run.record.groups[it.group], read));
-            add(&mut batch.read, read);
+            batch.read.extend(read.clone());
         }
         for (at, stored) in batch.groups.clone().zip(stored) {
             let stored = stored.map_err(|it| round.pace.failed("the proof", after[at].server, it))?;
-            add(&mut batch.stored, &stored);
+            batch.stored.extend(stored);
         }
         let groups = &mut round.run.record.groups;
         match batch.verdict(groups, round.method, &after) {
-            Verdict::Proved => batch.commit(groups, &after),
+            Verdict::Proved => batch.commit(groups, round.method, &after),
             // The next round counts the loss of a later slice.
             Verdict::Overtaken => lost_slices += u32::from(batch.begins_slices(groups)),
             Verdict::Different { weight } if round.pace.mismatches + weight >= MISMATCHES_MAX => {
@@ -148,8 +150,33 @@ async fn prove(
     Ok(bytes)
 }
 
-async fn checksum(reader: Reader<'_, impl RebuildPort>, question: Question, effort: Effort) -> Checksum {
-    Ok(reader.read(question, effort).await?.pop().unwrap_or_default())
+/// The first chunk is always checked, and so is each one after a setback. So a value that cannot be copied fails the rebuild early.
+fn is_checked(round: &Round<'_, '_, impl RebuildPort>) -> bool {
+    let record = &round.run.record;
+    !round.method.is_plain() || record.corrections > 0 || record.groups.iter().all(|it| it.copied.is_empty())
+}
+
+fn of_source(round: &Round<'_, '_, impl RebuildPort>, chunk: Chunk) -> Option<Question> {
+    is_checked(round).then(|| match round.method.feed {
+        Some(_) => Question::Fed { chunk, started_seconds: round.run.record.started_seconds },
+        None => Question::Source(chunk),
+    })
+}
+
+fn of_candidate(round: &Round<'_, '_, impl RebuildPort>, ranges: Ranges) -> Option<Question> {
+    is_checked(round).then(|| match round.method.feed {
+        Some(_) => Question::Results { ranges, started_seconds: round.run.record.started_seconds },
+        None => Question::Landed(ranges),
+    })
+}
+
+async fn checksum(
+    reader: Reader<'_, impl RebuildPort>,
+    question: Option<Question>,
+    effort: Effort,
+) -> Checksum {
+    let Some(question) = question else { return Ok(Vec::new()) };
+    reader.read(question, effort).await
 }
 
 impl<'a> Transfer<'a> {
@@ -162,8 +189,12 @@ impl<'a> Transfer<'a> {
     }
 
     /// Estimates the bytes that the copy has read. The rows that a view gives say nothing about that.
-    fn bytes(&self, method: &Method, group: &Group, read: &Tally) -> u64 {
-        let rows = if method.feed.is_some() { self.chunk.new_rows(group, self.source) } else { read.rows };
+    fn bytes(&self, method: &Method, group: &Group, read: &[Tally]) -> u64 {
+        let rows = if method.feed.is_some() || read.is_empty() {
+            self.chunk.new_rows(group, self.source)
+        } else {
+            total(read).rows
+        };
         let size = Size::of(self.chunk.parts(self.source));
         scaled(size.bytes, rows, size.rows)
     }
@@ -177,7 +208,7 @@ impl<'a> Batch<'a> {
     fn all(record: &Rebuild, transfers: &'a [Transfer<'a>]) -> Vec<Self> {
         let batch = |groups: Range<usize>| {
             let transfers = transfers.iter().filter(|it| groups.contains(&it.group)).collect();
-            Self { groups, transfers, read: Tally::default(), stored: Tally::default() }
+            Self { groups, transfers, read: Vec::new(), stored: Vec::new() }
         };
         record.all_linked().into_iter().map(batch).filter(|it| !it.transfers.is_empty()).collect()
     }
@@ -187,7 +218,7 @@ impl<'a> Batch<'a> {
         let is_intact = |at: usize| is_candidate_intact(&groups[at], method, after[at].parts().new);
         if !(self.transfers.iter().all(has_its_rows) && self.groups.clone().all(is_intact)) {
             Verdict::Overtaken
-        } else if self.read == self.stored {
+        } else if total(&self.read) == total(&self.stored) {
             Verdict::Proved
         } else if self.transfers.iter().all(|it| it.has_the_same_parts(&after[it.group].source)) {
             Verdict::Different { weight: MISMATCHES_MAX / 2 }
@@ -201,12 +232,17 @@ impl<'a> Batch<'a> {
     }
 
     /// Moves the watermarks past the chunks, and counts the candidates' new parts as proved.
-    fn commit(&self, groups: &mut [Group], after: &[Copier<'_>]) {
+    fn commit(&self, groups: &mut [Group], method: &Method, after: &[Copier<'_>]) {
         if self.begins_slices(groups) && self.groups.len() > 1 {
             set_checkpoint(groups);
         }
         for Transfer { group, source, chunk, .. } in &self.transfers {
-            chunk.commit(&mut groups[*group], source, after[*group].parts());
+            chunk.commit(&mut groups[*group], source, after[*group].parts().new);
+        }
+        if method.feed.is_some() {
+            let ledger = groups[self.groups.start].ledger.get_or_insert_default();
+            ledger.fed.add(self.read.iter().filter_map(Tally::of_hour));
+            ledger.results.add(self.stored.iter().filter_map(Tally::of_hour));
         }
         let is_slicing = groups.iter().any(|group| group.sliced.is_some());
         for at in self.groups.clone() {
@@ -225,13 +261,15 @@ impl<'a> Batch<'a> {
         };
         let message = format!(
             "the candidate has other values than the target on {}, also after a second copy ({} rows read, {} stored): {likeliest}; otherwise look for a lossy codec, or a writer to the candidate",
-            after[self.transfers[0].group].server.label, self.read.rows, self.stored.rows,
+            after[self.transfers[0].group].server.label,
+            total(&self.read).rows,
+            total(&self.stored).rows,
         );
         Rule::Y5.blocks(ErrorCode::RowCountMismatch, message)
     }
 }
 
-fn add(sum: &mut Tally, more: &Tally) {
-    sum.rows += more.rows;
-    sum.hash = sum.hash.wrapping_add(more.hash);
+fn total(answers: &[Tally]) -> Sum {
+    let checksums = answers.iter().filter(|it| it.of_hour().is_none());
+    checksums.fold(Sum::default(), |sum, it| sum.plus(Sum { rows: it.rows, hash: it.hash }))
 }

@@ -6,6 +6,7 @@ use crate::admission::activity::{ActivityAnswer, Inlets};
 use crate::driver::rebuild::failure::refused as failed;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::{Description, Question, RebuildPort};
+use crate::driver::rebuild::query_log::SurveyedLogs;
 use crate::driver::rebuild::reader::Reader;
 use crate::driver::rebuild::request::Request;
 use crate::observation::rebuild::{Server, SnapshotRequest, Table};
@@ -130,6 +131,7 @@ fn guarded_history<'a>(request: &Request, method: &'a Method) -> Option<&'a Hist
 /// to keep, the loss only holds back the pause.
 pub(super) async fn check_history(
     scene: &Scene<'_, impl RebuildPort>,
+    logs: &mut SurveyedLogs,
     writers: &Writers<'_>,
     method: &Method,
 ) -> Result<Option<Finding>, Finding> {
@@ -145,15 +147,21 @@ pub(super) async fn check_history(
         |pair: &Pair<'_>| pair.tables.old.parts.list.iter().any(|it| !history.kept.contains(&it.partition));
     let copiers = Pair::first_of_groups(&scene.pairs()?);
     for Pair { server, tables } in copiers.into_iter().filter(replaces_rows) {
+        if tables.old.keeper_path.is_none() && !logs.created_seconds.contains_key(&server.uuid) {
+            let seconds = port.logged_creation(&server.uuid, &tables.old.name).await?;
+            logs.created_seconds.insert(server.uuid.clone(), seconds);
+        }
         for (own, feed) in method.feeds() {
             let Some(source) = server.named(&own.mapping.old.name) else { continue };
-            let past = port.past(&server.uuid, &feed.view, source, tables.old).await?;
+            let mut past = port.past(&server.uuid, &feed.view, source, tables.old).await?;
+            past.target_seconds =
+                logs.created_seconds.get(&server.uuid).copied().unwrap_or(past.target_seconds);
             // A partition that Keeper has listed has a part on some replica by now.
             let snapshot = port.snapshot(&ask).await.whole()?;
             let mut replicas = snapshot.among(std::slice::from_ref(&source.name));
             replicas.retain(|(its, table)| its.group_of(table) == server.group_of(source));
             let replicas = Vec::from_iter(replicas.into_iter().map(|(_, table)| table));
-            let Some(sign) = past.sign(&replicas, &feed.expiry, server.now_seconds) else { continue };
+            let Some(sign) = past.sign(&replicas, &feed.expiry, server.now_seconds()) else { continue };
             let message = format!(
                 "backfill: {} has lost rows through {sign}; add LostHistory to spec.accept if these columns may lose what they have counted of them: {}",
                 source.name.table,

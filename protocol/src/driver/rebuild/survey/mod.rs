@@ -6,8 +6,10 @@ mod scene;
 mod trial;
 mod writers;
 
+use super::failure::hidden_rows;
 use super::pair::{Pair, check_kept};
 use super::port::{Background, Description, RebuildPort};
+use super::query_log::SurveyedLogs;
 use super::reader::Reader;
 use super::request::Request;
 use super::view::View;
@@ -68,9 +70,10 @@ impl Survey {
 pub(super) async fn first_survey(
     port: &impl RebuildPort,
     request: &Request,
+    logs: &mut SurveyedLogs,
     view: &mut View,
 ) -> Result<Survey, Finding> {
-    let found = survey(port, request, view).await?;
+    let found = survey(port, request, logs, view).await?;
     view.rows_left = found.rows;
     view.bytes_left = view.bytes;
     let pairs = Pair::all(&request.names, &found.snapshot)?;
@@ -86,6 +89,7 @@ pub(super) async fn first_survey(
 pub(super) async fn survey(
     port: &impl RebuildPort,
     request: &Request,
+    logs: &mut SurveyedLogs,
     view: &mut View,
 ) -> Result<Survey, Finding> {
     let scene = read_scene(port, request).await?;
@@ -101,7 +105,7 @@ pub(super) async fn survey(
     let mut described = describe(&scene).await?;
     let method = Method::of(first.tables, &described.structures, request.terms());
     let mapping = method.as_ref().ok().map(|it| &it.mapping);
-    let writers = Writers::read(&scene, &described.profiles, mapping).await?;
+    let writers = Writers::read(&scene, logs, &described.profiles, mapping).await?;
     view.writers = writers.texts();
 
     let mut method = method?;
@@ -116,14 +120,21 @@ pub(super) async fn survey(
             Variant::Rebalance(rebalance::extend(&scene, distributed, &mut described, &mut method).await?)
         }
     };
-    method.adapt_to(&described.profiles, &described.deduplication_settings);
+    method.adapt_to(&described.profiles, &described.newer_settings);
+    if request.only_compares {
+        method.only_compares = true;
+        method
+            .warnings
+            .push("test build: only the comparison notices that copied rows have changed".to_owned());
+        described.filtered.retain(|table| method.each().all(|it| it.mapping.old.name != *table));
+    }
     view.warnings = method.warnings.iter().cloned().chain(too_large_to_drop).collect();
 
     check_partitions(&sources, if variant.crosses_shards() { PARTITIONS_MAX / 2 } else { PARTITIONS_MAX })?;
     check_servers(&described)?;
     let feeders = writers.inflow.feeders(&request.databases)?;
     let unpausable = writers.check(&scene)?;
-    let loses_history = backfill::check_history(&scene, &writers, &method).await?;
+    let loses_history = backfill::check_history(&scene, logs, &writers, &method).await?;
     Ok(Survey {
         method,
         feeders,
@@ -183,9 +194,5 @@ fn check_partitions(sources: &[Parts], limit: usize) -> Result<(), Finding> {
 fn check_servers(described: &Description) -> Result<(), Finding> {
     described.storage.values().try_for_each(Storage::check_room)?;
     described.storage.values().try_for_each(Storage::check_mutations)?;
-    let Some(TableName { database, table }) = described.filtered.first() else { return Ok(()) };
-    let message = format!(
-        "target: a row policy hides some of the rows of {database}.{table} from the rebuildUser, so the new table would be wrong; exempt that user"
-    );
-    Err(Rule::Y1.blocks(ErrorCode::AccessDenied, message))
+    described.filtered.first().map(hidden_rows).map_or(Ok(()), Err)
 }

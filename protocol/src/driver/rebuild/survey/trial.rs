@@ -4,7 +4,7 @@
 use super::backfill::unusable;
 use crate::driver::rebuild::failure::refused;
 use crate::driver::rebuild::pair::Pair;
-use crate::driver::rebuild::port::{Keys, Question, RebuildPort};
+use crate::driver::rebuild::port::{Comparison, Effort, Keys, Merging, Question, RebuildPort};
 use crate::driver::rebuild::reader::{NOT_DETERMINISTIC, Reader};
 use crate::driver::rebuild::request::Request;
 use crate::observation::parts::Ends;
@@ -12,6 +12,7 @@ use crate::observation::rebuild::Table;
 use crate::rebuild::chunk::{Chunk, Ranges};
 use crate::rebuild::identity::Scan;
 use crate::rebuild::mapping::invalid_expression;
+use crate::rebuild::method::Method;
 use crate::rebuild::{backfill, rebalance};
 use crate::record::rebuild::Variant;
 use crate::sql::parse::TableName;
@@ -133,12 +134,9 @@ async fn try_expressions(reader: &Reader<'_, impl RebuildPort>, request: &Reques
     Ok(())
 }
 
-/// Runs the proof and the scans.
+/// Runs the proof, the scans and the comparison.
 async fn try_queries(reader: &Reader<'_, impl RebuildPort>) -> Result<(), Finding> {
     let mut questions = vec![Question::Source(Chunk::default()), Question::Landed(Ranges::new())];
-    if reader.method.counted.is_some() {
-        questions.push(Question::Miscounted { ranges: Ranges::new(), alive_at_seconds: 0 });
-    }
     let of_no_rows =
         |scan: Scan| Question::Scan { scan, ranges: Ranges::new(), ends: Ends::new(), keys: Keys::OfNewRows };
     questions.extend(reader.method.scans.iter().cloned().map(of_no_rows));
@@ -149,5 +147,23 @@ async fn try_queries(reader: &Reader<'_, impl RebuildPort>) -> Result<(), Findin
         }
         return Err(refused("the comparison of the two tables", &reader.server.label, error));
     }
+    for query in comparisons(reader.method) {
+        let answer = reader.compare(query, Effort::default()).await;
+        answer.map_err(|it| refused("the comparison of the two tables", &reader.server.label, it.error))?;
+    }
     Ok(())
+}
+
+fn comparisons(method: &Method) -> Vec<Comparison> {
+    if method.is_plain() || method.feed.is_some() {
+        let of = |of_candidate| Comparison::Parts {
+            of_candidate,
+            names: Vec::new(),
+            offsets: None,
+            started_seconds: 0,
+        };
+        return vec![of(false), of(true)];
+    }
+    let keys = method.criteria.regroups.then_some(Keys::Share { share: 0, shares: 1 });
+    vec![Comparison::Merged(Merging { partitions: Some([].into()), keys, ..Merging::default() })]
 }

@@ -4,7 +4,7 @@ use super::scene::Scene;
 use crate::admission::activity::Inlets;
 use crate::driver::rebuild::pair::Pair;
 use crate::driver::rebuild::port::RebuildPort;
-use crate::driver::rebuild::query_log;
+use crate::driver::rebuild::query_log::SurveyedLogs;
 use crate::rebuild::mapping::Mapping;
 use crate::rebuild::writers::{Effect, Inflow, Profile, Writer, fires_view, unaccepted};
 use crate::sql::parse::TableName;
@@ -24,13 +24,14 @@ impl<'a> Writers<'a> {
     /// `mapping` is `None` if the candidate is refused anyway.
     pub(super) async fn read(
         scene: &'a Scene<'_, impl RebuildPort>,
+        logs: &mut SurveyedLogs,
         profiles: &[Profile],
         mapping: Option<&Mapping>,
     ) -> Result<Self, Finding> {
         let is_sharded = Pair::first_of_groups(&scene.pairs()?).len() > 1;
         let inflow = Inflow::new(scene.inlets.clone(), &scene.snapshot, is_sharded);
-        query_log::flush(scene.port).await?;
-        let logged = scene.port.writers(&Vec::from_iter(scene.inlets.tables().cloned())).await?;
+        let tables = scene.inlets.tables().cloned().collect();
+        let logged = logs.writers(scene.port, tables, scene.snapshot.taken_ms() / 1_000).await?;
         let mut on_tables = inflow.on_consumers(profiles);
         if let Some(mapping) = mapping {
             on_tables.extend(inflow.on_forwarders(logged.as_deref().unwrap_or_default(), mapping));

@@ -1,0 +1,180 @@
+//! Y-15: compares what the two tables contain. A chunk's proof shows that the selected rows have arrived, and only this comparison
+//! shows that these are all rows, and still the right ones.
+//!
+//! | tables | how they are compared | where |
+//! |---|---|---|
+//! | two MergeTree tables | The sums of their parts must be equal. | `totals.rs`, `part_sums.rs` |
+//! | a backfill | The sums of the sources' parts, and of the candidate's, must be those of its ledger. | the same |
+//! | merging engines, and kept partitions | One query merges a partition of both tables, and compares the results. | `partitions.rs`, `scope.rs` |
+//!
+//! Results are kept for as long as their parts stay the same. They are in memory only, so a new process compares again.
+
+mod part_sums;
+mod partitions;
+mod scope;
+mod step;
+mod totals;
+
+pub(super) use part_sums::Batch;
+
+use super::copier::Copier;
+use super::copy::{CopyState, is_comparable};
+use super::pair::{Pair, sync_all};
+use super::port::RebuildPort;
+use super::run::Run;
+use super::stop::{Step, Stop, waits};
+use crate::observation::rebuild::TableSnapshot;
+use crate::rebuild::changes::{void, void_all};
+use crate::rebuild::method::Method;
+use crate::record::rebuild::{Compared, Contents, Group};
+use crate::types::code::ErrorCode;
+use crate::types::rule::Rule;
+use partitions::MergedPartitions;
+use std::collections::BTreeSet;
+use step::{Comparing, Difference, Progress};
+use totals::Totals;
+
+/// The rebuild fails when the tables have differed this often in a row.
+const DIFFERENCES_MAX: u32 = 10;
+/// The record of the publication has their names too.
+const COLUMNS_NAMED: usize = 100;
+
+/// What the comparison keeps between passes.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Comparer {
+    pub(super) totals: Totals,
+    pub(super) partitions: MergedPartitions,
+    /// The next pass has these rows copied again.
+    found: Vec<Difference>,
+    differences: u32,
+    /// The comparison needs further passes.
+    pub(super) is_running: bool,
+}
+
+impl Comparer {
+    /// Compares some more while inserts run. The pass ends here unless all that can be compared before a pause is equal.
+    /// It gives the snapshot that it has used.
+    pub(super) async fn before_the_pause(
+        &mut self,
+        run: &mut Run<'_, impl RebuildPort>,
+        method: &Method,
+        copy: &mut CopyState,
+    ) -> Step<TableSnapshot> {
+        let (snapshot, synced_ms) = (run.snapshot().await, run.now_ms());
+        sync_all(run.port, &run.record, &Pair::all(&run.record.names, &snapshot)?).await?;
+        let snapshot = run.snapshot().await;
+        let copiers = Copier::all(&run.record, &snapshot)?;
+        // A query across shards may read any replica.
+        let is_mutating = snapshot.servers.iter().flat_map(|it| &it.tables).any(|it| it.parts.mutating);
+        if !is_comparable(&run.record, method, &copiers) || (is_mutating && method.variant.crosses_shards()) {
+            return Err(Stop::Later(0, None));
+        }
+        run.view.is_proving = true;
+        run.announce();
+        let is_equal = self.compare(&mut Comparing::new(run, method, &copiers, copy, synced_ms)).await;
+        self.is_running = matches!(is_equal, Ok(false));
+        run.view.is_proving = self.is_running;
+        run.announce();
+        if !is_equal? {
+            return Err(Stop::Later(0, None));
+        }
+        self.differences = 0;
+        Ok(snapshot)
+    }
+
+    /// Compares what has changed since. Every row must be copied, and the sync before the snapshot has begun at `synced_ms`.
+    /// If the tables are equal, it gives what each group's seal keeps for the audit. Otherwise it needs a newer snapshot.
+    pub(super) async fn in_the_pause(
+        &mut self,
+        run: &mut Run<'_, impl RebuildPort>,
+        method: &Method,
+        copy: &mut CopyState,
+        copiers: &[Copier<'_>],
+        synced_ms: u64,
+    ) -> Step<Option<Vec<Option<Contents>>>> {
+        let step = &mut Comparing::new(run, method, copiers, copy, synced_ms);
+        if !self.compare(step).await? {
+            return Ok(None);
+        }
+        let columns = BTreeSet::from_iter(method.criteria_in_use().flat_map(|it| &it.columns_left_out));
+        let columns_left_out = columns.into_iter().take(COLUMNS_NAMED).cloned().collect();
+        let mut compared = Compared { columns_left_out, ..Compared::default() };
+        self.totals.count(step, &mut compared);
+        self.partitions.count(step, &mut compared);
+        let earlier_ms = self.partitions.changed_since_ms(step);
+        let contents = |(at, copier): (usize, &Copier<'_>)| {
+            (earlier_ms.is_none() && !method.needs_the_log()).then(|| Contents {
+                parts: copier.tables.old.parts.digest(None),
+                sum: self.totals.of_target(step, at),
+                first_hour: step.first_hour(),
+            })
+        };
+        let contents = copiers.iter().enumerate().map(contents).collect();
+        let compared_ms = earlier_ms.unwrap_or(step.as_of_ms);
+        if !method.needs_the_log() {
+            run.record.compared_ms = Some(compared_ms);
+        }
+        run.record.comparison = Some(compared);
+        Ok(Some(contents))
+    }
+
+    /// The time of the oldest result that is outdated, and too large to be renewed in the pause.
+    pub(super) fn relies_on_ms(
+        &self,
+        run: &Run<'_, impl RebuildPort>,
+        method: &Method,
+        copy: &mut CopyState,
+        copiers: &[Copier<'_>],
+    ) -> Option<u64> {
+        self.partitions.changed_since_ms(&Comparing::new(run, method, copiers, copy, run.now_ms()))
+    }
+
+    /// It is false while there is more to read, and fails if the tables differ.
+    async fn compare(&mut self, step: &mut Comparing<'_, '_, impl RebuildPort>) -> Step<bool> {
+        let progress = match self.totals.compare(step).await? {
+            Progress::Equal => self.partitions.compare(step).await?,
+            progress => progress,
+        };
+        match progress {
+            Progress::Equal => Ok(true),
+            Progress::Unfinished => Ok(false),
+            Progress::Different(found) => {
+                let why = waits(Rule::Y15, found[0].to_string());
+                self.found = found;
+                Err(why.into())
+            }
+        }
+    }
+
+    /// Voids the partitions in which the last comparison has found a difference.
+    pub(super) fn repair<P>(
+        &mut self,
+        run: &mut Run<'_, P>,
+        method: &Method,
+        copy: &mut CopyState,
+    ) -> Step<()> {
+        self.differences += u32::from(!self.found.is_empty());
+        for difference in std::mem::take(&mut self.found) {
+            if self.differences >= DIFFERENCES_MAX {
+                let message = format!(
+                    "after {DIFFERENCES_MAX} copies, {difference}; the target is as it was, so stop what changes old rows or the candidate, and start again"
+                );
+                return Err(Stop::Fail(Rule::Y15.blocks(ErrorCode::RowCountMismatch, message)));
+            }
+            let Difference { groups, partitions, .. } = &difference;
+            copy.cleaner.correct(
+                run,
+                groups.clone(),
+                &difference.to_string(),
+                |groups: &mut [Group]| {
+                    if partitions.iter().all(|id| groups.iter().any(|group| group.watermark(id).end > 0)) {
+                        void(groups, method, partitions);
+                    } else {
+                        void_all(groups);
+                    }
+                },
+            )?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,177 @@
+//! Divides two merging tables into the scopes that are compared one by one, and sends the query for some of them.
+
+use super::step::{Comparing, WHOLE_TABLE};
+use crate::driver::rebuild::copy::queries;
+use crate::driver::rebuild::failure::{Failure, hidden_rows};
+use crate::driver::rebuild::port::{Comparison, Keys, Merging, Reading, RebuildPort};
+use crate::driver::rebuild::reader::Reader;
+use crate::observation::parts::{Ends, Part, Parts};
+use crate::observation::rebuild::Both;
+use crate::rebuild::chunk::Size;
+use crate::types::canonical::{Canonical, Digest};
+use crate::types::finding::Finding;
+use std::collections::BTreeMap;
+
+/// A statement takes further partitions until it has so many rows, or so many parts. FINAL needs memory for each part.
+const ROWS_MAX: u64 = 32 << 20;
+const PARTS_MAX: usize = 256;
+/// After so many failures for lack of memory, GROUP BY takes the place of FINAL, because it can spill to disk.
+const HALVINGS_FOR_FINAL: u32 = 3;
+/// A row that expires this soon may be gone from one of the tables.
+const EXPIRY_MARGIN_SECONDS: u64 = 3_600;
+
+/// The rows that have one result: a partition that both tables have alike, or else the whole table.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Scope {
+    /// The first of the linked groups.
+    pub(super) group: usize,
+    pub(super) partition: String,
+    /// It is `None` for a query with FINAL. One that groups rows takes a share of the keys.
+    pub(super) keys: Option<Keys>,
+}
+
+/// A scope, as one snapshot shows it.
+#[derive(Debug, Clone)]
+pub(super) struct Shown {
+    pub(super) scope: Scope,
+    /// The watermarks of each linked group.
+    pub(super) copied: Vec<Ends>,
+    /// It covers the watermarks, and the parts of both tables.
+    pub(super) digest: Digest,
+    pub(super) patches: u64,
+    pub(super) size: Size,
+    pub(super) parts: usize,
+    pub(super) candidate_rows: u64,
+}
+
+impl Scope {
+    pub(super) fn has(&self, partition: &str) -> bool {
+        self.partition == WHOLE_TABLE || self.partition == partition
+    }
+
+    fn parts<'a>(&self, all: &'a Parts) -> &'a [Part] {
+        if self.partition == WHOLE_TABLE { &all.list } else { all.of(&self.partition) }
+    }
+}
+
+impl Shown {
+    /// They are in the order of their groups.
+    pub(super) fn all(step: &Comparing<'_, '_, impl RebuildPort>) -> Vec<Self> {
+        let (record, method, effort) = (&step.run.record, step.method, step.copy.pace.effort(None));
+        let groups_rows = method.mapping.new.merges_rows()
+            && (method.criteria.regroups || effort.halvings >= HALVINGS_FOR_FINAL);
+        let mut all = Vec::new();
+        for linked in record.all_linked().into_iter().filter(|_| !method.is_plain()) {
+            let tables = step.copiers[linked.clone()].iter().flat_map(|it| [it.tables.old, it.tables.new]);
+            let partitions = match record.variant.backfill() {
+                Some(backfill) => backfill.kept.clone(),
+                None if method.keeps_partitions() => {
+                    tables.flat_map(|it| it.parts.ends.keys().cloned()).collect()
+                }
+                None => [WHOLE_TABLE.to_owned()].into(),
+            };
+            for partition in partitions {
+                let whole = Self::of(step, Scope { group: linked.start, partition, keys: None });
+                if groups_rows {
+                    // The number of shares changes seldom while the table grows.
+                    let shares = queries(None, (whole.size.rows / 2).next_power_of_two(), effort).into_iter();
+                    let share = |keys| Scope { keys: Some(keys), ..whole.scope.clone() };
+                    all.extend(shares.map(|keys| Self { scope: share(keys), ..whole.clone() }));
+                } else {
+                    all.push(whole);
+                }
+            }
+        }
+        all
+    }
+
+    fn of<P>(step: &Comparing<'_, '_, P>, scope: Scope) -> Self {
+        let only = Some(scope.partition.as_str()).filter(|id| *id != WHOLE_TABLE);
+        let mut digest = Canonical::new("rebuild-scope/v1");
+        let (mut copied, mut parts, mut patches) = (Vec::new(), Both::<Vec<&Part>>::default(), 0);
+        for at in step.run.record.linked(scope.group) {
+            let (group, Both { old, new }) =
+                (&step.run.record.groups[at], step.copiers[at].tables.map(|it| &it.parts));
+            let ends: Ends = match only {
+                Some(id) => [(id.to_owned(), group.watermark(id).end)].into(),
+                None => group.copied.iter().map(|(id, it)| (id.clone(), it.end)).collect(),
+            };
+            digest = digest.bytes(old.digest(only).bytes()).bytes(new.digest(only).bytes());
+            digest = digest.number(ends.values().sum());
+            let own = old.patches.iter().chain(&new.patches).filter(|(id, _)| scope.has(id));
+            patches = own.fold(patches, |all: u64, (_, checksum)| all.wrapping_add(*checksum));
+            parts.old.extend(scope.parts(old));
+            parts.new.extend(scope.parts(new));
+            copied.push(ends);
+        }
+        Self {
+            scope,
+            copied,
+            digest: digest.digest(),
+            patches,
+            size: Size::of(parts.old.iter().chain(&parts.new).copied()),
+            parts: parts.old.len() + parts.new.len(),
+            candidate_rows: Size::of(parts.new.into_iter()).rows,
+        }
+    }
+}
+
+/// The first scope, and those after it that fit into the same query.
+pub(super) fn first_batch<'a>(due: &'a [&'a Shown], halvings: u32) -> &'a [&'a Shown] {
+    let (mut rows, mut parts) = (0, 0);
+    let fitting = due.iter().take_while(|it| {
+        rows += it.size.rows;
+        parts += it.parts;
+        it.scope.keys == due[0].scope.keys && rows <= ROWS_MAX >> halvings && parts <= PARTS_MAX >> halvings
+    });
+    &due[..fitting.count().max(1)]
+}
+
+pub(super) async fn ask(
+    step: &Comparing<'_, '_, impl RebuildPort>,
+    batch: &[&Shown],
+) -> Result<Vec<Reading>, Failure> {
+    let Scope { group, partition, keys } = &batch[0].scope;
+    let mut copied: BTreeMap<u64, Ends> = BTreeMap::new();
+    for shown in batch {
+        for (copier, ends) in step.copiers[*group..].iter().zip(&shown.copied) {
+            copied.entry(step.method.shard_of(copier.server)).or_default().extend(ends.clone());
+        }
+    }
+    let query = Merging {
+        partitions: (partition != WHOLE_TABLE)
+            .then(|| batch.iter().map(|it| it.scope.partition.clone()).collect()),
+        copied,
+        keys: *keys,
+        alive_at_seconds: step.as_of_ms / 1_000 + EXPIRY_MARGIN_SECONDS,
+    };
+    let effort = step.copy.pace.effort(step.throttle(batch.iter().map(|it| it.size.bytes).sum()));
+    let reader = Reader { port: step.run.port, method: step.method, server: step.copiers[*group].server };
+    reader.compare(Comparison::Merged(query), effort).await
+}
+
+/// Counts the rows of the snapshot's parts that the query has not found. It fails if the query has seen only some rows of a part.
+pub(super) fn unseen_rows<P>(
+    step: &Comparing<'_, '_, P>,
+    batch: &[&Shown],
+    answer: &[Reading],
+) -> Result<u64, Finding> {
+    let seen = BTreeMap::from_iter(answer.iter().map(|it| ((&it.table, it.shard, &it.part), it.stored)));
+    let mut unseen = 0;
+    for at in step.run.record.linked(batch[0].scope.group) {
+        let (group, copier) = (&step.run.record.groups[at], &step.copiers[at]);
+        for table in [copier.tables.old, copier.tables.new] {
+            let is_compared = |part: &&Part| {
+                table.name == copier.tables.new.name || part.min_block < group.watermark(&part.partition).end
+            };
+            for part in batch.iter().flat_map(|it| it.scope.parts(&table.parts)).filter(is_compared) {
+                match seen.get(&(&table.name.table, step.method.shard_of(copier.server), &part.name)) {
+                    Some(rows) if *rows < part.rows => return Err(hidden_rows(&table.name)),
+                    Some(_) => {}
+                    None => unseen += part.rows,
+                }
+            }
+        }
+    }
+    Ok(unseen)
+}

@@ -1,0 +1,69 @@
+//! Y-15: what the record keeps for the comparison, and of its result.
+
+use crate::types::canonical::Digest;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// What the last comparison has covered. The audit receipt has it too.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Compared {
+    pub rows: u64,
+    /// These expire soon, or have arrived after their partition was compared.
+    pub rows_left_out: u64,
+    pub columns_left_out: Vec<String>,
+}
+
+/// A number of rows, and the sum of their hashes.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Sum {
+    pub(crate) rows: u64,
+    pub(crate) hash: u64,
+}
+
+impl Sum {
+    pub(crate) fn plus(self, other: Self) -> Self {
+        Self { rows: self.rows + other.rows, hash: self.hash.wrapping_add(other.hash) }
+    }
+}
+
+/// The target of one group, if all of it was compared in the pause.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Contents {
+    /// While its parts have this digest, the audit need not read a row.
+    pub(crate) parts: Digest,
+    /// Only the rows of two MergeTree tables add up.
+    pub(crate) sum: Option<Sum>,
+    /// The sum leaves out the rows that expire before this hour of the rebuild.
+    pub(crate) first_hour: u64,
+}
+
+/// What the proofs of a backfill's chunks have read, added up.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Ledger {
+    /// The rows of the sources that have passed through the views.
+    pub(crate) fed: HourlyHashes,
+    /// What these have added to the candidate.
+    pub(crate) results: HourlyHashes,
+}
+
+/// A sum of hashes for each hour of the rebuild in which rows expire.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct HourlyHashes(BTreeMap<u64, u64>);
+
+impl HourlyHashes {
+    pub(crate) fn add(&mut self, hashes: impl Iterator<Item = (u64, u64)>) {
+        for (hour, hash) in hashes {
+            let sum = self.0.entry(hour).or_default();
+            *sum = sum.wrapping_add(hash);
+        }
+    }
+
+    pub(crate) fn since(&self, first_hour: u64) -> u64 {
+        self.0.range(first_hour..).fold(0, |sum, (_, hash)| sum.wrapping_add(*hash))
+    }
+}

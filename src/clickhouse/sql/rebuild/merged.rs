@@ -1,0 +1,249 @@
+//! Y-15: the SQL that merges some partitions of both tables, and compares the results.
+//!
+//! Each table gives one row for each identity, with a hash of its values. The hashes of the target are added, and those of the
+//! candidate subtracted.
+
+use super::blocks::{FIRST_BLOCK, LAST_BLOCK, WITH_DELETED_ROWS, bounds, is_visible_with_final};
+use super::hashes::{bits, key_values, new_hash, old_hash, sharding_key};
+use super::rows::{has_expired, on_shards};
+use super::sums::{OldPartition, finalized, readings, stored_rows};
+use crate::clickhouse::sql::distribution::remainder;
+use crate::clickhouse::sql::{Sql, hashable, identifier, literal, literals, table};
+use publication_protocol::unstable::rebuild::{
+    Aggregate, Content, Ends, Family, Keys, Merging, Method, Side, Unit,
+};
+
+/// These stand in place of a hash. A merge may remove the first kind of row at any time, and a TTL the second.
+const REMOVABLE: u64 = 0;
+const EXPIRING: u64 = 1;
+/// Floats have no exact hash. They are added up in about so many groups of keys, and compared with a tolerance.
+const FLOAT_GROUPS: usize = 1 << 18;
+
+/// One table in one query.
+struct Rows<'a> {
+    method: &'a Method,
+    query: &'a Merging,
+    of_candidate: bool,
+}
+
+/// The answer to `Comparison::Merged`.
+pub(in crate::clickhouse) fn compare(method: &Method, query: &Merging) -> Sql {
+    let [old, new] = [false, true].map(|of_candidate| Rows { method, query, of_candidate });
+    let OldPartition { names, id, .. } = OldPartition::of(method, false);
+    let mut differs = "sumIf(__sign * toInt64(__value), __counts) != 0".to_owned();
+    let mut keys = names.clone();
+    for (at, Aggregate { error, .. }) in floats(method).enumerate() {
+        differs += &format!(
+            " OR abs(sumIf(__sign * __float{at}, __counts)) > sumIf(abs(__float{at}), __counts) * {error} / 2e6"
+        );
+        let partitions = query.copied.values().map(Ends::len).max().unwrap_or(0);
+        keys = format!("{names}, cityHash64(__key) % {}", FLOAT_GROUPS / partitions.max(1));
+    }
+    let compared = format!(
+        "(SELECT {names}, countIf(__sign = 1 AND __counts) AS __equal, countIf(__sign = 1 AND NOT __counts) AS __skipped, \
+         {differs} AS __differs FROM (SELECT *, __value != {EXPIRING} AND {} AS __counts FROM (SELECT * FROM ({}) UNION ALL SELECT * FROM ({}))) \
+         GROUP BY {keys}) GROUP BY {names}",
+        old.has_no_later_row(),
+        old.merged(),
+        new.merged(),
+    );
+    let fields = [
+        ("partition", id.as_str()),
+        ("rows", "sum(__equal)"),
+        ("left_out", "sum(__skipped)"),
+        ("hash", "max(__differs)"),
+    ];
+    Sql([readings(&fields, &compared), old.stored(), new.stored()].join(" UNION ALL "))
+}
+
+fn floats(method: &Method) -> impl Iterator<Item = &Aggregate> {
+    let all = if let Content::Aggregates(all) = &method.criteria.content { all.as_slice() } else { &[] };
+    all.iter().filter(|it| it.error > 0)
+}
+
+impl Rows<'_> {
+    fn side(&self) -> &Side {
+        if self.of_candidate { &self.method.mapping.new } else { &self.method.mapping.old }
+    }
+
+    /// An expression over the candidate's columns, for a row of this table.
+    fn own(&self, expression: &str) -> String {
+        if self.of_candidate { expression.to_owned() } else { self.method.mapping.on_old(expression) }
+    }
+
+    fn table(&self) -> String {
+        let name = &self.side().name;
+        self.method
+            .variant
+            .rebalance()
+            .map_or_else(|| table(name), |it| format!("cluster({})", on_shards(it, name)))
+    }
+
+    fn in_the_partitions(&self) -> String {
+        let listed =
+            self.query.partitions.as_ref().map(|ids| literals(ids.iter().map(String::as_str).chain([""])));
+        listed.map_or("1".to_owned(), |ids| format!("_partition_id IN ({ids})"))
+    }
+
+    fn shard(&self) -> &str {
+        if self.method.variant.crosses_shards() { "_shard_num" } else { "0" }
+    }
+
+    fn stored(&self) -> String {
+        let rows = format!("{} WHERE {}", self.table(), self.in_the_partitions());
+        stored_rows(&literal(&self.side().name.table), self.shard(), &rows)
+    }
+
+    /// The watermark of a row's partition. It is 0 for one that the copy has not seen.
+    fn watermark(&self) -> String {
+        self.query.copied.iter().fold("0".to_owned(), |others, (shard, ends)| {
+            let known = ends.iter().map(|(id, end)| (id.clone(), 0..*end));
+            let own = bounds(&known.chain([(String::new(), 0..0)]).collect()).end;
+            if self.method.variant.crosses_shards() {
+                format!("if(_shard_num = {shard}, {own}, {others})")
+            } else {
+                own
+            }
+        })
+    }
+
+    /// The parts above the watermark are not read. But a merge may have put rows that are not copied yet into an older part, and
+    /// only their keys are left out. A wrong block number does no harm here, because the next chunk copies that row.
+    fn has_no_later_row(&self) -> String {
+        if self.method.unit != Unit::Block {
+            return "1".to_owned();
+        }
+        let end = self.watermark();
+        format!(
+            "__key NOT IN (SELECT {} FROM {} WHERE {} AND {FIRST_BLOCK} < {end} AND {LAST_BLOCK} >= {end} \
+             AND _block_number BETWEEN {end} AND {LAST_BLOCK})",
+            self.key(),
+            self.table(),
+            self.in_the_partitions(),
+        )
+    }
+
+    fn row_hash(&self) -> String {
+        if self.of_candidate { new_hash(self.method) } else { old_hash(self.method) }
+    }
+
+    /// A hash of the row's identity. A row of the candidate that is on the wrong shard gets another.
+    fn key(&self) -> String {
+        if !self.method.mapping.new.merges_rows() {
+            return self.row_hash();
+        }
+        let identity = &self.method.criteria.identity;
+        let values = key_values(self.method, if self.of_candidate { &identity.new } else { &identity.old });
+        let is_misplaced = self.method.variant.rebalance().filter(|_| self.of_candidate).map(|sharding| {
+            let remainder = remainder(&sharding_key(self.method, sharding), sharding.total_weight());
+            let starts = format!("arrayCumSum({:?})", [&[0], sharding.weights.as_slice()].concat());
+            format!("toUInt8({remainder} < {starts}[_shard_num] OR {remainder} >= {starts}[_shard_num + 1])")
+        });
+        // Among billions of keys, some have the same 64 bits. That matters only where rows are grouped by them.
+        let (function, data_type) = if self.query.keys.is_some() {
+            ("sipHash128", "FixedString(16)")
+        } else {
+            ("cityHash64", "UInt64")
+        };
+        format!("CAST({function}({values}, {}), '{data_type}')", is_misplaced.as_deref().unwrap_or("0"))
+    }
+
+    /// The copy has read the target with FINAL.
+    fn was_final(&self) -> bool {
+        !self.of_candidate && self.method.unit == Unit::Partition
+    }
+
+    /// Selects one row for each identity.
+    fn merged(&self) -> String {
+        let (mut from, mut conditions, mut end) =
+            (self.table(), vec![self.in_the_partitions()], String::new());
+        let OldPartition { selected, names, .. } = OldPartition::of(self.method, self.of_candidate);
+        if !self.of_candidate {
+            // A condition on the names of parts applies before FINAL.
+            conditions.push(format!("{FIRST_BLOCK} < {}", self.watermark()));
+        }
+        if let Some(Keys::Share { share, shares }) = self.query.keys {
+            conditions.push(format!("cityHash64(__key) % {shares} = {share}"));
+            end = format!(" GROUP BY __key, {names}");
+        }
+        if self.was_final() || (self.side().merges_rows() && self.query.keys.is_none()) {
+            from += " FINAL";
+            conditions.push(is_visible_with_final(self.side()));
+        } else if self.query.keys.is_some() && self.method.skips_deleted_rows {
+            from += " PREWHERE _row_exists";
+            end += WITH_DELETED_ROWS;
+        }
+        let floats = floats(self.method).enumerate().map(|(at, it)| {
+            format!(", ifNotFinite(toFloat64(ifNull({}, 0)), 0) AS __float{at}", self.aggregated(it))
+        });
+        format!(
+            "SELECT toInt8({}) AS __sign, {selected}, {} AS __key, CAST({}, 'UInt64') AS __value{} FROM {from} WHERE {}{end}",
+            if self.of_candidate { -1 } else { 1 },
+            self.key(),
+            self.value(),
+            String::from_iter(floats),
+            conditions.join(" AND "),
+        )
+    }
+
+    /// The hash of all that is compared exactly.
+    fn value(&self) -> String {
+        let expiry = &self.method.criteria.expiry;
+        let expires = has_expired(
+            if self.of_candidate { &expiry.new } else { &expiry.old },
+            self.query.alive_at_seconds,
+        );
+        let hash = match &self.method.criteria.content {
+            Content::Row => format!("cityHash64(__key, {})", self.row_hash()),
+            Content::Presence => "cityHash64(__key)".to_owned(),
+            Content::Aggregates(all) => {
+                let expires = if self.query.keys.is_some() { format!("max({expires})") } else { expires };
+                return format!("if({expires}, {EXPIRING}, {})", self.hash_of_aggregates(all));
+            }
+        };
+        let new = &self.method.mapping.new;
+        let is_removable = new.tombstone().map(|it| format!("{} != 0", self.own(it)));
+        let is_removable = is_removable.or(new.sign().map(|it| format!("{} != 1", self.own(it))));
+        let value = format!(
+            "multiIf({}, {REMOVABLE}, {expires}, {EXPIRING}, {hash})",
+            is_removable.as_deref().unwrap_or("0")
+        );
+        if self.query.keys.is_none() {
+            return value;
+        }
+        // Of the rows with the highest version or sign, merges keep the one that was inserted last.
+        let rank = new.version().or(new.sign()).map_or("0".to_owned(), |it| self.own(it));
+        let place = if self.was_final() { "0".to_owned() } else { format!("{FIRST_BLOCK}, _part_offset") };
+        let kept = format!("argMax({value}, ({rank}, {place}))");
+        if new.sign().is_some() { format!("if(sum({rank}) > 0, {kept}, {REMOVABLE})") } else { kept }
+    }
+
+    fn hash_of_aggregates(&self, all: &[Aggregate]) -> String {
+        let exact = all.iter().filter(|it| it.error == 0).map(|it| {
+            if it.adds_up { bits(&self.aggregated(it)) } else { hashable(&self.aggregated(it), "") }
+        });
+        let exact = Vec::from_iter(exact);
+        let hash =
+            format!("cityHash64(__key{})", String::from_iter(exact.iter().map(|it| format!(", {it}"))));
+        if self.method.mapping.new.family != Family::Summing
+            || all.is_empty()
+            || !all.iter().all(|it| it.adds_up)
+        {
+            return hash;
+        }
+        // A merge removes a row whose sums are all 0.
+        format!(
+            "if(0{}, {hash}, {REMOVABLE})",
+            String::from_iter(exact.iter().map(|it| format!(" OR {it} != 0")))
+        )
+    }
+
+    fn aggregated(&self, aggregate: &Aggregate) -> String {
+        let value = self.own(&identifier(&aggregate.column.name));
+        if self.query.keys.is_some() {
+            format!("{}({value})", aggregate.function)
+        } else {
+            finalized(aggregate, &value)
+        }
+    }
+}

@@ -1,0 +1,166 @@
+//! Y-15: the SQL that adds up the rows of whole parts, and what both queries of the comparison have in common.
+
+use super::blocks::WITH_DELETED_ROWS;
+use super::hashes::{bits, key_values, landed_hash, of_columns, old_hash};
+use crate::clickhouse::sql::{Sql, identifier, literals, table};
+use publication_protocol::identity::ServerUuid;
+use publication_protocol::unstable::rebuild::{Aggregate, Content, Expiry, LAST_HOUR, Method, hours};
+use std::ops::Range;
+
+/// The fields of a `Reading`.
+const FIELDS: [(&str, &str); 9] = [
+    ("table", "String"),
+    ("shard", "UInt64"),
+    ("part", "String"),
+    ("stored", "UInt64"),
+    ("partition", "String"),
+    ("hour", "UInt64"),
+    ("rows", "UInt64"),
+    ("left_out", "UInt64"),
+    ("hash", "UInt64"),
+];
+
+/// A branch of the answer that has these fields, and defaults in the others.
+pub(super) fn readings(values: &[(&str, &str)], from: &str) -> String {
+    let each = FIELDS.map(|(field, data_type)| {
+        let default = if data_type == "String" { "''" } else { "0" };
+        let value = values.iter().find(|(name, _)| *name == field).map_or(default, |(_, value)| value);
+        format!("CAST({value}, '{data_type}') AS __{field}")
+    });
+    format!("SELECT {} FROM {from}", each.join(", "))
+}
+
+/// Counts the stored rows of each part. It is the last branch of its query, so a part that it finds was there for the others too.
+pub(super) fn stored_rows(name: &str, shard: &str, rows: &str) -> String {
+    readings(
+        &[("table", name), ("shard", "__on"), ("part", "_part"), ("stored", "__count")],
+        &format!(
+            "(SELECT {shard} AS __on, _part, count() AS __count FROM {rows} GROUP BY __on, _part{WITH_DELETED_ROWS})"
+        ),
+    )
+}
+
+/// How a query finds the partition that a row has in the target. It groups rows by the key first, because computing an id is slow.
+pub(super) struct OldPartition {
+    /// Selects the key as `__in0`, `__in1` and so on.
+    pub(super) selected: String,
+    pub(super) names: String,
+    /// The partition's id, from those names.
+    pub(super) id: String,
+}
+
+impl OldPartition {
+    pub(super) fn of(method: &Method, of_candidate: bool) -> Self {
+        let key = &method.criteria.old_partition_key;
+        let key = if of_candidate { &key.new } else { &key.old };
+        let direct = match &method.old_partition {
+            // The comparison of a backfill skips the candidate's kept partitions.
+            _ if method.feed.is_some() || method.keeps_partitions() => Some("_partition_id"),
+            None => Some("''"),
+            Some(id) => key.is_empty().then_some(id.as_str()),
+        };
+        let elements = direct.map_or_else(|| key.clone(), |id| vec![id.to_owned()]);
+        let names = Vec::from_iter((0..elements.len()).map(|at| format!("__in{at}")));
+        let selected =
+            Vec::from_iter(elements.iter().zip(&names).map(|(it, name)| format!("{it} AS {name}")));
+        let names = names.join(", ");
+        let id = if direct.is_some() { names.clone() } else { format!("partitionId({names})") };
+        Self { selected: selected.join(", "), names, id }
+    }
+}
+
+/// The answer to `Comparison::Parts`.
+pub(in crate::clickhouse) fn of_parts(
+    method: &Method,
+    server: &ServerUuid,
+    of_candidate: bool,
+    names: &[String],
+    offsets: Option<&Range<u64>>,
+    started_seconds: u64,
+) -> Sql {
+    let name = table(if of_candidate { &method.mapping.new.name } else { &method.mapping.old.name });
+    let mut selection =
+        format!("WHERE _part IN ({})", literals(names.iter().map(String::as_str).chain([""])));
+    if let Some(Range { start, end }) = offsets {
+        selection += &format!(" AND _part_offset >= {start} AND _part_offset < {end}");
+    }
+    let (undeleted, settings) = if offsets.is_some() && method.skips_deleted_rows {
+        ("PREWHERE _row_exists", WITH_DELETED_ROWS)
+    } else {
+        ("", "")
+    };
+    let OldPartition { selected, names, id } = OldPartition::of(method, of_candidate);
+    // A server groups by one key several times as fast as by two, and leaves out those that follow from another.
+    let selected = selected.replace("_partition_id AS", "extract(_part, '^[^_]+') AS");
+    let sums = format!(
+        "(SELECT _part, {selected}, {} AS __expiry, count() AS __count, sum({}) AS __sum FROM {name} {undeleted} {selection} \
+         GROUP BY _part, {names}, __expiry{settings})",
+        hour(method, of_candidate, started_seconds),
+        addend(method, server, of_candidate),
+    );
+    let fields =
+        [("part", "_part"), ("partition", &id), ("hour", "__expiry"), ("rows", "__count"), ("hash", "__sum")];
+    Sql(format!(
+        "{} UNION ALL {}",
+        readings(&fields, &sums),
+        stored_rows("''", "0", &format!("{name} {selection}"))
+    ))
+}
+
+/// The sums of these rows for a backfill's ledger, with the columns of a checksum. `rows` puts a clause after its condition.
+pub(super) fn for_the_ledger(
+    method: &Method,
+    server: &ServerUuid,
+    of_candidate: bool,
+    started_seconds: u64,
+    rows: impl Fn(&str) -> String,
+) -> String {
+    format!(
+        "SELECT CAST(__expiry, 'String') AS __partition, __rows, __hash FROM (SELECT {} AS __expiry, count() AS __rows, sum({}) AS __hash FROM {})",
+        hour(method, of_candidate, started_seconds),
+        addend(method, server, of_candidate),
+        rows(" GROUP BY __expiry"),
+    )
+}
+
+/// What a row adds to the sum of its part. No merge changes the sum over all parts.
+fn addend(method: &Method, server: &ServerUuid, of_candidate: bool) -> String {
+    match (&method.feed, &method.criteria.content) {
+        (None, _) if of_candidate => landed_hash(method, server),
+        (None, _) => old_hash(method),
+        // The sums of all views are added up, and one must not make up for another.
+        (Some(feed), _) if !of_candidate => {
+            format!("cityHash64({}, '{}')", of_columns(&feed.inputs), feed.prefix)
+        }
+        (Some(_), Content::Aggregates(sums)) => {
+            weighted(&key_values(method, &method.criteria.identity.new), sums)
+        }
+        (Some(_), _) => of_columns(method.mapping.new.stored_columns()),
+    }
+}
+
+/// Each sum of a row, times a hash of its key. A narrow number moves to the highest bits, so that it overflows as in a merge.
+fn weighted(key: &str, sums: &[Aggregate]) -> String {
+    let each = sums.iter().enumerate().map(|(at, sum)| {
+        let number = finalized(sum, &identifier(&sum.column.name));
+        let shift = format!("toUInt8(64 - 8 * least(8, byteSize(assumeNotNull({number}))))");
+        format!(" + bitOr(cityHash64({key}, {at}), 1) * bitShiftLeft({}, {shift})", bits(&number))
+    });
+    format!("CAST(0{}, 'UInt64')", String::from_iter(each))
+}
+
+pub(super) fn finalized(aggregate: &Aggregate, value: &str) -> String {
+    if aggregate.is_state { format!("finalizeAggregation({value})") } else { value.to_owned() }
+}
+
+/// The hour of the rebuild in which a row expires.
+fn hour(method: &Method, of_candidate: bool, started_seconds: u64) -> String {
+    let expiry = &method.criteria.expiry;
+    let each =
+        (if of_candidate { &expiry.new } else { &expiry.old }).iter().map(|Expiry { at, condition }| {
+            let hour = format!("intDiv(toInt64(toDateTime({at})) - {started_seconds}, 3600)");
+            format!(", ifNull(if({condition}, {hour}, {LAST_HOUR}), {LAST_HOUR})")
+        });
+    let hours = Vec::from_iter(hours().map(|it| it.to_string())).join(", ");
+    format!("roundDown(least(toInt64({LAST_HOUR}){}), [{hours}])", String::from_iter(each))
+}
