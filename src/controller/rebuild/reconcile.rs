@@ -132,6 +132,11 @@ async fn run(
     };
     let publication = ObjectRef::new(&request.publication).within(&request.owner.namespace);
     request.readiness = readiness(shared.caches.publications.get(&publication).as_deref());
+    // By itself, a publication that its preflight has blocked looks again only after minutes, while the copy has to keep up.
+    if matches!(&request.readiness, Readiness::Objects(why) if why.is_about(Rule::B9) && why.severity == Severity::Block)
+    {
+        shared.wake.publication_named(publication.clone());
+    }
 
     let now = || ctx.rebuilds.get(&ObjectRef::from_obj(object)).filter(|now| now.uid() == object.uid());
     let is_suspended = || shared.caches.clusters.get(&reference).is_none_or(|cluster| cluster.spec.suspend);

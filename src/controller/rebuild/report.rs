@@ -65,7 +65,14 @@ impl<'a> Reporter<'a> {
                     &format!("the rebuild is in phase {}", new.phase.unwrap_or_default()),
                 );
             }
-            write_status(&shared.client, self.object, &new, None).await?;
+            match write_status(&shared.client, self.object, &new, None).await {
+                // The operator also starts with the CRD of release 0.1.3, and the status must not go on showing a pause then.
+                Err(kube::Error::Api(refusal)) if refusal.message.contains(".status.comparison") => {
+                    let older = TableRebuildStatus { comparison: None, ..new.clone() };
+                    write_status(&shared.client, self.object, &older, None).await?
+                }
+                written => written?,
+            };
         }
         shared.metrics.rebuilds.changed(shown.as_ref(), Some(&new));
         self.ctx.shown.set(&self.object.uid().unwrap_or_default(), Some(new));
