@@ -197,15 +197,17 @@ impl Servers {
         method: &Method,
         query: &Comparison,
     ) -> Result<Vec<Reading>, QueryError> {
-        let Comparison::Parts { of_candidate, names, offsets: None, .. } = query else {
-            panic!("two small plain tables need no {query:?}")
+        let Comparison::Parts { of_candidate, names, offsets, .. } = query else {
+            panic!("two plain tables need no {query:?}")
         };
         let table = if *of_candidate { &method.mapping.new } else { &method.mapping.old };
         let replica = self.replica(world, at, &table.name.table).ok_or(QueryError::Code(60))?;
         let mut all = Vec::new();
         for part in replica.parts.iter().filter(|it| names.contains(&it.name())) {
-            all.push(Reading { part: part.name(), stored: part.rows.len() as u64, ..Reading::default() });
-            all.extend(part.rows.iter().map(|(id, _)| Reading {
+            let rows =
+                offsets.as_ref().map_or(&part.rows[..], |it| &part.rows[it.start as usize..it.end as usize]);
+            all.push(Reading { part: part.name(), stored: rows.len() as u64, ..Reading::default() });
+            all.extend(rows.iter().map(|(id, _)| Reading {
                 part: part.name(),
                 partition: method.old_partition.iter().map(|_| partition_of(OLD, *id).to_string()).collect(),
                 hour: LAST_HOUR,

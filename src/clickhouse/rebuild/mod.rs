@@ -362,8 +362,7 @@ impl RebuildPort for Servers<'_> {
             _ => Vec::new(),
         };
         if method.skips_deleted_rows && !matches!(question, Question::Trial(_) | Question::Call(_)) {
-            // It allows a SETTINGS clause, and still no write.
-            more.push(("readonly", "2"));
+            more.push(pinned::WITH_SETTINGS);
         }
         let query = rows::ask(method, server, &question);
         more.extend(pinned::newer(method, server));
@@ -385,7 +384,7 @@ impl RebuildPort for Servers<'_> {
             }
             Comparison::Merged(merging) => merged::compare(method, merging),
         };
-        let more = [pinned::COMPARING.to_vec(), pinned::newer(method, server)].concat();
+        let more = [vec![pinned::WITH_SETTINGS], pinned::newer(method, server)].concat();
         let rows = self.read_rows::<ReadingRow>(endpoint, &query, effort, &more).await;
         Ok(rows.map_err(query_error)?.into_iter().map(Reading::from).collect())
     }

@@ -22,13 +22,8 @@ pub(super) const DETERMINISTIC: [(&str, &str); 5] = [
     ("query_cache_nondeterministic_function_handling", "throw"),
 ];
 
-pub(super) const COMPARING: [(&str, &str); 3] = [
-    // It allows a SETTINGS clause, and still no write.
-    ("readonly", "2"),
-    // The query has the watermarks of all partitions several times.
-    ("max_ast_elements", "1000000"),
-    ("optimize_aggregation_in_order", "0"),
-];
+/// It allows a SETTINGS clause, and still no write.
+pub(super) const WITH_SETTINGS: (&str, &str) = ("readonly", "2");
 
 /// Only some versions have these settings.
 pub(super) const NEWER: [(&str, &str); 3] = [

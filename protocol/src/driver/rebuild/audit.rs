@@ -4,7 +4,7 @@ use super::compare::{Batch, Comparer};
 use super::failure::refused;
 use super::pair::sync;
 use super::port::{Effort, RebuildPort};
-use super::query_log::hidden_change;
+use super::query_log::{Doubt, hidden_change};
 use super::reader::Reader;
 use super::run::Run;
 use super::stop::{Step, Stop};
@@ -64,12 +64,17 @@ pub(super) async fn audit(
                 .insert(server.label.clone(), ranges.into_iter().map(|(id, it)| (id, it.start)).collect());
         }
     }
-    if asks_the_log {
-        let was_copying = record.groups.iter().flat_map(|it| &it.sealed).any(|seal| seal.contents.is_none());
-        let hidden = hidden_change(run.port, record, record.unchecked_since_ms(), was_copying).await?;
-        late_rows = late_rows.or(hidden.map(|_| 0));
-        run.record.query_log_missing = !run.port.logs_queries().await?;
-    }
+    let doubt = if record.groups.iter().flat_map(|it| &it.sealed).any(|seal| seal.contents.is_none()) {
+        Doubt::TheCopy
+    } else if asks_the_log {
+        Doubt::TheTarget
+    } else {
+        // It takes inserts by now, so its parts cannot show what has happened to it just before the switch.
+        Doubt::TheCandidate
+    };
+    let hidden = hidden_change(run.port, record, record.unchecked_since_ms(), doubt).await?;
+    late_rows = late_rows.or(hidden.map(|_| 0));
+    run.record.query_log_missing = asks_the_log && !run.port.logs_queries().await?;
     run.record.late_blocks = late_blocks;
     run.record.ending = Some(Ending::Switched { old_table, late_rows });
     Ok(())
@@ -106,7 +111,7 @@ async fn judge(
         {
             let (sums, reader) =
                 (comparer.totals.parts_of_target(group), Reader { port: run.port, method, server });
-            match sums.read(reader, table, started_seconds, Effort::default()).await {
+            match sums.read(&reader, table, started_seconds, None, Effort::default()).await {
                 Ok(Batch::Last | Batch::More) => {
                     let now = sums.total(&table.parts, contents.first_hour).ok_or(Stop::Later(0, None))?;
                     return Ok(if now == sealed { Verdict::Same } else { Verdict::Changed });

@@ -157,7 +157,6 @@ impl<P: RebuildPort> Switch<'_, '_, P> {
         {
             return Ok(false);
         }
-        let synced_ms = run.now_ms();
         sync_all(run.port, &run.record, &Pair::all(&run.record.names, &survey.snapshot)?).await?;
         let snapshot = run.snapshot().await;
         let copiers = Copier::all(&run.record, &snapshot)?;
@@ -166,8 +165,7 @@ impl<P: RebuildPort> Switch<'_, '_, P> {
         if !is_copied || !is_comparable(&run.record, &survey.method, &copiers) {
             return Ok(false);
         }
-        let Some(contents) = comparer.in_the_pause(run, &survey.method, copy, &copiers, synced_ms).await?
-        else {
+        let Some(contents) = comparer.in_the_pause(run, &survey.method, copy, &copiers).await? else {
             return Ok(false);
         };
         copy.history.compare(run, &survey.method, &copiers, &mut copy.pace).await?;

@@ -113,13 +113,21 @@ impl Refused {
     }
 }
 
+/// What a statement may have spoilt. Each includes those before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Doubt {
+    TheCandidate,
+    TheTarget,
+    /// Rows have been copied that no comparison covers.
+    TheCopy,
+}
+
 /// Finds a statement since this time whose effect a merge can hide from `system.parts`, and gives its verb.
-/// `was_copying` says that the candidate has been written to since.
 pub(super) async fn hidden_change(
     port: &impl RebuildPort,
     record: &Rebuild,
     since_ms: u64,
-    was_copying: bool,
+    doubt: Doubt,
 ) -> Result<Option<String>, Finding> {
     flush(port).await?;
     let names = &record.names;
@@ -132,10 +140,10 @@ pub(super) async fn hidden_change(
         };
         match verb.as_str() {
             _ if alters(&names.candidate) => true,
-            _ if !copies_the_target => false,
+            _ if doubt == Doubt::TheCandidate || !copies_the_target => false,
             // It may have changed some parts, whose new names the DELETE seemed to explain.
-            "KILL MUTATION" => was_copying && has_repeated_a_delete,
-            "POLICY" => was_copying,
+            "KILL MUTATION" => doubt == Doubt::TheCopy && has_repeated_a_delete,
+            "POLICY" => doubt == Doubt::TheCopy,
             "TO TABLE" | "RESTORE" => true,
             // No merge hides that all blocks of a partition are gone.
             "DROP PARTITION" | "DETACH PARTITION" | "TRUNCATE" => false,

@@ -4,17 +4,17 @@ use super::compare::Comparer;
 use super::copier::Copier;
 use super::copy::CopyState;
 use super::drain::drain;
-use super::pair::Pair;
+use super::pair::{Pair, sync_all};
 use super::port::{Background, RebuildPort};
 use super::run::Run;
 use super::stop::{Step, waits, within};
+use super::survey::Survey;
 use crate::admission::preflight::PreflightAsk;
 use crate::admission::unhealthy;
 use crate::driver::examination::admission_ask;
 use crate::driver::ports::Catalog;
 use crate::observation::members::MembersAnswer;
 use crate::observation::unread::read_failures;
-use crate::rebuild::method::Method;
 use crate::record::rebuild::Rebuild;
 use crate::types::cause::FindingCause;
 use crate::types::finding::Finding;
@@ -63,10 +63,11 @@ pub(super) async fn time_the_seal(
     run: &mut Run<'_, impl RebuildPort>,
     comparer: &mut Comparer,
     copy: &mut CopyState,
-    method: &Method,
+    survey: &Survey,
 ) -> Step<u64> {
     let begun_ms = run.now_ms();
-    let snapshot = comparer.before_the_pause(run, method, copy).await?;
+    sync_all(run.port, &run.record, &Pair::all(&run.record.names, &survey.snapshot)?).await?;
+    let snapshot = comparer.before_the_pause(run, &survey.method, copy).await?;
     let (port, names) = (run.port, &run.record.names);
     let (everywhere, copiers) = (Pair::all(names, &snapshot)?, Copier::all(&run.record, &snapshot)?);
     let paths = copiers[0].tables.map(|table| table.keeper_path.clone());

@@ -8,7 +8,7 @@ use super::pair::{Pair, check_kept};
 use super::pause;
 use super::pause::Switch;
 use super::port::{Question, RebuildPort, Tally};
-use super::query_log::{Refused, SurveyedLogs, hidden_change};
+use super::query_log::{Doubt, Refused, SurveyedLogs, hidden_change};
 use super::reader::Reader;
 use super::rehearsal::{Rehearsal, time_the_drain, time_the_seal};
 use super::request::{Readiness, Wish};
@@ -113,7 +113,7 @@ impl Steps {
 
     async fn rehearse(&mut self, run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
         let mut rehearsal = self.drain_and_catch_up(run, survey).await?;
-        rehearsal.seal_ms = time_the_seal(run, &mut self.comparer, &mut self.copy, &survey.method).await?;
+        rehearsal.seal_ms = time_the_seal(run, &mut self.comparer, &mut self.copy, survey).await?;
         Ok(rehearsal.fits(run.request.max_pause_ms)?)
     }
 
@@ -221,7 +221,8 @@ impl Steps {
     async fn follow_the_log(&mut self, run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
         let (method, copiers) = (&survey.method, Copier::all(&run.record, &survey.snapshot)?);
         if method.needs_the_log() {
-            let hidden = hidden_change(run.port, &run.record, run.record.unchecked_since_ms(), true).await?;
+            let hidden =
+                hidden_change(run.port, &run.record, run.record.unchecked_since_ms(), Doubt::TheCopy).await?;
             run.record.compared_ms = Some(survey.snapshot.taken_ms());
             let Some(verb) = hidden else { return Ok(()) };
             self.copy.cleaner.correct(
@@ -231,7 +232,7 @@ impl Steps {
                 void_all,
             )?;
         } else if let Some(since_ms) = self.comparer.relies_on_ms(run, method, &mut self.copy, &copiers)
-            && let Some(verb) = hidden_change(run.port, &run.record, since_ms, true).await?
+            && let Some(verb) = hidden_change(run.port, &run.record, since_ms, Doubt::TheCopy).await?
         {
             self.comparer.partitions.outdate();
             let advice = "if that keeps coming, stop it until the switch";

@@ -37,7 +37,7 @@ pub(super) fn of_columns<'a>(columns: impl IntoIterator<Item = &'a Column>) -> S
 
 /// The arguments with which a function hashes these elements of a key.
 pub(super) fn key_values(method: &Method, elements: &[String]) -> String {
-    let all = Vec::from_iter(elements.iter().map(String::as_str).chain(["materialize(0)"])).join(", ");
+    let all = if elements.is_empty() { "materialize(0)".to_owned() } else { elements.join(", ") };
     if method.has_nullable_key() { hashable(&all, "") } else { all }
 }
 

@@ -37,7 +37,7 @@ pub(in crate::clickhouse) fn compare(method: &Method, query: &Merging) -> Sql {
             " OR abs(sumIf(__sign * __float{at}, __counts)) > sumIf(abs(__float{at}), __counts) * {error} / 2e6"
         );
         let partitions = query.copied.values().map(Ends::len).max().unwrap_or(0);
-        keys = format!("{names}, cityHash64(__key) % {}", FLOAT_GROUPS / partitions.max(1));
+        keys = format!("{names}, reinterpretAsUInt64(__key) % {}", FLOAT_GROUPS / partitions.max(1));
     }
     let compared = format!(
         "(SELECT {names}, countIf(__sign = 1 AND __counts) AS __equal, countIf(__sign = 1 AND NOT __counts) AS __skipped, \
@@ -134,10 +134,15 @@ impl Rows<'_> {
         }
         let identity = &self.method.criteria.identity;
         let values = key_values(self.method, if self.of_candidate { &identity.new } else { &identity.old });
-        let is_misplaced = self.method.variant.rebalance().filter(|_| self.of_candidate).map(|sharding| {
+        let is_misplaced = self.method.variant.rebalance().map(|sharding| {
+            if !self.of_candidate {
+                return ", 0".to_owned();
+            }
             let remainder = remainder(&sharding_key(self.method, sharding), sharding.total_weight());
             let starts = format!("arrayCumSum({:?})", [&[0], sharding.weights.as_slice()].concat());
-            format!("toUInt8({remainder} < {starts}[_shard_num] OR {remainder} >= {starts}[_shard_num + 1])")
+            format!(
+                ", toUInt8({remainder} < {starts}[_shard_num] OR {remainder} >= {starts}[_shard_num + 1])"
+            )
         });
         // Among billions of keys, some have the same 64 bits. That matters only where rows are grouped by them.
         let (function, data_type) = if self.query.keys.is_some() {
@@ -145,7 +150,7 @@ impl Rows<'_> {
         } else {
             ("cityHash64", "UInt64")
         };
-        format!("CAST({function}({values}, {}), '{data_type}')", is_misplaced.as_deref().unwrap_or("0"))
+        format!("CAST({function}({values}{}), '{data_type}')", is_misplaced.unwrap_or_default())
     }
 
     /// The copy has read the target with FINAL.
@@ -163,7 +168,7 @@ impl Rows<'_> {
             conditions.push(format!("{FIRST_BLOCK} < {}", self.watermark()));
         }
         if let Some(Keys::Share { share, shares }) = self.query.keys {
-            conditions.push(format!("cityHash64(__key) % {shares} = {share}"));
+            conditions.push(format!("reinterpretAsUInt64(__key) % {shares} = {share}"));
             end = format!(" GROUP BY __key, {names}");
         }
         if self.was_final() || (self.side().merges_rows() && self.query.keys.is_none()) {
@@ -194,8 +199,8 @@ impl Rows<'_> {
             self.query.alive_at_seconds,
         );
         let hash = match &self.method.criteria.content {
-            Content::Row => format!("cityHash64(__key, {})", self.row_hash()),
-            Content::Presence => "cityHash64(__key)".to_owned(),
+            Content::Row => format!("reinterpretAsUInt64(__key) + {}", self.row_hash()),
+            Content::Presence => "reinterpretAsUInt64(__key)".to_owned(),
             Content::Aggregates(all) => {
                 let expires = if self.query.keys.is_some() { format!("max({expires})") } else { expires };
                 return format!("if({expires}, {EXPIRING}, {})", self.hash_of_aggregates(all));

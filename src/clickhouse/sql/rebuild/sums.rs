@@ -64,7 +64,7 @@ impl OldPartition {
         let selected =
             Vec::from_iter(elements.iter().zip(&names).map(|(it, name)| format!("{it} AS {name}")));
         let names = names.join(", ");
-        let id = if direct.is_some() { names.clone() } else { format!("partitionId({names})") };
+        let id = if direct.is_some() { names.clone() } else { format!("ifNull(partitionId({names}), '')") };
         Self { selected: selected.join(", "), names, id }
     }
 }
@@ -90,7 +90,7 @@ pub(in crate::clickhouse) fn of_parts(
         ("", "")
     };
     let OldPartition { selected, names, id } = OldPartition::of(method, of_candidate);
-    // A server groups by one key several times as fast as by two, and leaves out those that follow from another.
+    // A server groups by one key faster than by two, and leaves out those that follow from another.
     let selected = selected.replace("_partition_id AS", "extract(_part, '^[^_]+') AS");
     let sums = format!(
         "(SELECT _part, {selected}, {} AS __expiry, count() AS __count, sum({}) AS __sum FROM {name} {undeleted} {selection} \

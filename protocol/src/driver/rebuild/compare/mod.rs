@@ -26,7 +26,7 @@ use super::stop::{Step, Stop, waits};
 use crate::observation::rebuild::TableSnapshot;
 use crate::rebuild::changes::{void, void_all};
 use crate::rebuild::method::Method;
-use crate::record::rebuild::{Compared, Contents, Group};
+use crate::record::rebuild::{Compared, Contents, Group, Stage};
 use crate::types::code::ErrorCode;
 use crate::types::rule::Rule;
 use partitions::MergedPartitions;
@@ -60,18 +60,22 @@ impl Comparer {
         method: &Method,
         copy: &mut CopyState,
     ) -> Step<TableSnapshot> {
-        let (snapshot, synced_ms) = (run.snapshot().await, run.now_ms());
-        sync_all(run.port, &run.record, &Pair::all(&run.record.names, &snapshot)?).await?;
         let snapshot = run.snapshot().await;
         let copiers = Copier::all(&run.record, &snapshot)?;
-        // A query across shards may read any replica.
-        let is_mutating = snapshot.servers.iter().flat_map(|it| &it.tables).any(|it| it.parts.mutating);
-        if !is_comparable(&run.record, method, &copiers) || (is_mutating && method.variant.crosses_shards()) {
+        if !is_comparable(&run.record, method, &copiers) {
             return Err(Stop::Later(0, None));
         }
-        run.view.is_proving = true;
+        if method.variant.crosses_shards() && !method.is_plain() {
+            // A query across shards may read any replica.
+            sync_all(run.port, &run.record, &Pair::all(&run.record.names, &snapshot)?).await?;
+            if snapshot.servers.iter().flat_map(|it| &it.tables).any(|it| it.parts.mutating) {
+                return Err(waits(Rule::Y15, "waiting until every replica has finished its mutations").into());
+            }
+        }
+        // The phase of a small table would flicker with each check before a pause.
+        run.view.is_proving = self.is_running || run.record.stage == Stage::Copying;
         run.announce();
-        let is_equal = self.compare(&mut Comparing::new(run, method, &copiers, copy, synced_ms)).await;
+        let is_equal = self.compare(&mut Comparing::new(run, method, &copiers, copy)).await;
         self.is_running = matches!(is_equal, Ok(false));
         run.view.is_proving = self.is_running;
         run.announce();
@@ -82,7 +86,7 @@ impl Comparer {
         Ok(snapshot)
     }
 
-    /// Compares what has changed since. Every row must be copied, and the sync before the snapshot has begun at `synced_ms`.
+    /// Compares what has changed since. Every row must be copied.
     /// If the tables are equal, it gives what each group's seal keeps for the audit. Otherwise it needs a newer snapshot.
     pub(super) async fn in_the_pause(
         &mut self,
@@ -90,9 +94,8 @@ impl Comparer {
         method: &Method,
         copy: &mut CopyState,
         copiers: &[Copier<'_>],
-        synced_ms: u64,
     ) -> Step<Option<Vec<Option<Contents>>>> {
-        let step = &mut Comparing::new(run, method, copiers, copy, synced_ms);
+        let step = &mut Comparing::new(run, method, copiers, copy);
         if !self.compare(step).await? {
             return Ok(None);
         }
@@ -126,7 +129,7 @@ impl Comparer {
         copy: &mut CopyState,
         copiers: &[Copier<'_>],
     ) -> Option<u64> {
-        self.partitions.changed_since_ms(&Comparing::new(run, method, copiers, copy, run.now_ms()))
+        self.partitions.changed_since_ms(&Comparing::new(run, method, copiers, copy))
     }
 
     /// It is false while there is more to read, and fails if the tables differ.

@@ -1,7 +1,7 @@
 //! The row count and the sum of the row hashes of each part of one table. A part is read once, so the pause reads only new ones.
 
 use crate::driver::rebuild::failure::Failure;
-use crate::driver::rebuild::port::{Comparison, Effort, RebuildPort};
+use crate::driver::rebuild::port::{Comparison, Effort, Reading, RebuildPort};
 use crate::driver::rebuild::reader::Reader;
 use crate::observation::parts::{Part, Parts};
 use crate::observation::rebuild::Table;
@@ -9,21 +9,30 @@ use crate::rebuild::chunk::{Size, scaled};
 use crate::record::rebuild::Sum;
 use crate::types::canonical::Digest;
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 /// What one statement reads at most.
 const SIZE_MAX: Size = Size { rows: 32 << 20, bytes: 2 << 30 };
 const PARTS_MAX: usize = 500;
 /// A throttled statement takes about this long.
 const THROTTLED_SECONDS: u64 = 10;
+/// After this time the copy gets its next round.
+const TURN_MS: u64 = 2_000;
 
-/// The key is the digest of a part's contents.
 #[derive(Debug, Clone, Default)]
-pub(in crate::driver::rebuild) struct PartSums(BTreeMap<Digest, Summed>);
+pub(in crate::driver::rebuild) struct PartSums {
+    /// The key is the digest of a part's contents.
+    parts: BTreeMap<Digest, Summed>,
+    /// How often a part has changed while its slices were read. Larger slices get through between two changes.
+    lost_slices: u32,
+}
 
 /// One part, as far as it is read.
 #[derive(Debug, Clone, Default)]
 struct Summed {
     offset: u64,
+    /// Only some of its rows are read.
+    is_sliced: bool,
     sums: Vec<HourlySum>,
     /// A query has not seen all its rows under this name.
     missed_as: Option<String>,
@@ -37,7 +46,7 @@ pub(in crate::driver::rebuild) struct HourlySum {
     pub(super) sum: Sum,
 }
 
-/// How one statement has ended.
+/// How far a turn of reading has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::driver::rebuild) enum Batch {
     /// It has asked for all parts that were left. A merge may have taken some of them away.
@@ -48,56 +57,63 @@ pub(in crate::driver::rebuild) enum Batch {
 }
 
 impl PartSums {
-    /// Reads some of the parts that are not read yet, or a slice of one that is large.
+    /// Reads the parts that are not read yet for a while, and large ones in slices.
     pub(in crate::driver::rebuild) async fn read(
         &mut self,
-        reader: Reader<'_, impl RebuildPort>,
+        reader: &Reader<'_, impl RebuildPort>,
         table: &Table,
         started_seconds: u64,
+        max_rows: Option<u64>,
         effort: Effort,
     ) -> Result<Batch, Failure> {
-        let all = &table.parts;
-        let mut earlier = std::mem::take(&mut self.0);
-        self.0 = all.list.iter().filter_map(|part| earlier.remove_entry(&all.digest_of(part))).collect();
-        let unread = self.unread(all);
-        let Some(&(first, offset)) = unread.first() else { return Ok(Batch::Last) };
-        let throttled =
-            effort.bytes_per_second.map_or(u64::MAX, |rate| rate.saturating_mul(THROTTLED_SECONDS));
-        let limit = Size {
-            rows: SIZE_MAX.rows >> effort.halvings,
-            bytes: throttled.min(SIZE_MAX.bytes >> effort.halvings),
-        };
-        let end = first.rows.min(offset + limit.rows_like(first).max(1));
-        let slice = (offset > 0 || end < first.rows).then_some(offset..end);
-        let batch = if slice.is_some() { vec![first] } else { whole_parts(&unread, limit) };
-        let is_last = batch.len() == unread.len() && end == first.rows;
-
-        let query = Comparison::Parts {
-            of_candidate: table.name == reader.method.mapping.new.name,
-            names: batch.iter().map(|part| part.name.clone()).collect(),
-            offsets: slice.clone(),
-            started_seconds,
-        };
-        let found = reader.compare(query, effort).await?;
-        for part in batch {
-            let own = || found.iter().filter(|it| it.part == part.name);
-            let summed = self.0.entry(all.digest_of(part)).or_default();
-            let offsets = slice.clone().unwrap_or(0..part.rows);
-            if own().map(|it| it.stored).sum::<u64>() == offsets.end - offsets.start {
-                summed.offset = offsets.end;
-                for it in own().filter(|it| it.rows > 0) {
-                    summed.add(&it.partition, it.hour, Sum { rows: it.rows, hash: it.hash });
+        let (all, until_ms) = (&table.parts, reader.port.now().boot_ms + TURN_MS);
+        let mut gone = std::mem::take(&mut self.parts);
+        self.parts = all.list.iter().filter_map(|part| gone.remove_entry(&all.digest_of(part))).collect();
+        self.lost_slices += u32::from(gone.values().any(|it| it.is_sliced));
+        let limit = self.limit(max_rows, effort);
+        let mut unread = self.unread(all);
+        while let Some(&(first, offset)) = unread.first() {
+            if reader.port.now().boot_ms > until_ms {
+                return Ok(Batch::More);
+            }
+            let end = first.rows.min(offset.saturating_add(limit.rows_like(first).max(1)));
+            let slice = (offset > 0 || end < first.rows).then_some(offset..end);
+            let batch = if slice.is_some() { vec![first] } else { whole_parts(&unread, limit) };
+            let query = Comparison::Parts {
+                of_candidate: table.name == reader.method.mapping.new.name,
+                names: batch.iter().map(|part| part.name.clone()).collect(),
+                offsets: slice.clone(),
+                started_seconds,
+            };
+            let found = reader.compare(query, effort).await?;
+            unread.drain(..batch.len());
+            for part in batch {
+                let summed = self.parts.entry(all.digest_of(part)).or_default();
+                if summed.take_in(part, slice.clone().unwrap_or(0..part.rows), &found) {
+                    unread.splice(..0, summed.is_sliced.then_some((part, end)));
+                } else if summed.missed_as.replace(part.name.clone()).as_ref() == Some(&part.name) {
+                    return Ok(Batch::Hidden);
                 }
-            } else if summed.missed_as.replace(part.name.clone()).as_ref() == Some(&part.name) {
-                return Ok(Batch::Hidden);
             }
         }
-        Ok(if is_last { Batch::Last } else { Batch::More })
+        self.lost_slices = 0;
+        Ok(Batch::Last)
+    }
+
+    fn limit(&self, max_rows: Option<u64>, effort: Effort) -> Size {
+        let throttled = effort.bytes_per_second.map(|rate| rate.saturating_mul(THROTTLED_SECONDS));
+        let limit = |own: u64, of_the_spec: Option<u64>| {
+            let growth = 4_u64.saturating_pow(self.lost_slices);
+            own.min(of_the_spec.unwrap_or(u64::MAX)).saturating_mul(growth) >> effort.halvings
+        };
+        // A statement that only reads may take two chunks.
+        let max_rows = max_rows.map(|rows| rows.saturating_mul(2));
+        Size { rows: limit(SIZE_MAX.rows, max_rows), bytes: limit(SIZE_MAX.bytes, throttled) }
     }
 
     /// Each part with the offset of its first unread row.
     fn unread<'a>(&self, all: &'a Parts) -> Vec<(&'a Part, u64)> {
-        let offset = |part: &Part| self.0.get(&all.digest_of(part)).map_or(0, |it| it.offset);
+        let offset = |part: &Part| self.parts.get(&all.digest_of(part)).map_or(0, |it| it.offset);
         all.list
             .iter()
             .map(|part| (part, offset(part)))
@@ -113,7 +129,7 @@ impl PartSums {
     pub(super) fn sums(&self, all: &Parts) -> Option<Vec<&HourlySum>> {
         let mut sums = Vec::new();
         for part in &all.list {
-            sums.extend(&self.0.get(&all.digest_of(part)).filter(|it| it.offset == part.rows)?.sums);
+            sums.extend(&self.parts.get(&all.digest_of(part)).filter(|it| it.offset == part.rows)?.sums);
         }
         Some(sums)
     }
@@ -126,6 +142,20 @@ impl PartSums {
 }
 
 impl Summed {
+    /// It is false, and takes nothing, unless the query has seen each of these rows.
+    fn take_in(&mut self, part: &Part, offsets: Range<u64>, answer: &[Reading]) -> bool {
+        let own = Vec::from_iter(answer.iter().filter(|it| it.part == part.name));
+        if own.iter().map(|it| it.stored).sum::<u64>() != offsets.end - offsets.start {
+            return false;
+        }
+        self.offset = offsets.end;
+        self.is_sliced = offsets.end < part.rows;
+        for it in own.into_iter().filter(|it| it.rows > 0) {
+            self.add(&it.partition, it.hour, Sum { rows: it.rows, hash: it.hash });
+        }
+        true
+    }
+
     fn add(&mut self, partition: &str, hour: u64, sum: Sum) {
         match self.sums.binary_search_by_key(&(partition, hour), |it| (&it.partition, it.hour)) {
             Ok(at) => self.sums[at].sum = self.sums[at].sum.plus(sum),

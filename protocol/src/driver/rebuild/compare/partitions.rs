@@ -98,9 +98,12 @@ impl MergedPartitions {
         self.equal.insert(shown.scope.clone(), equal);
     }
 
-    /// The last result of a scope, unless a lightweight UPDATE has ended since. Neither versions nor the log show each of those.
+    /// The last result of a scope. It does not count after a lightweight UPDATE, which the versions can miss, or after a merge
+    /// of the largest part, which can hide any change.
     fn result(&self, now: &Shown) -> Option<&Equal> {
-        self.equal.get(&now.scope).filter(|it| it.shown.patches == now.patches)
+        self.equal
+            .get(&now.scope)
+            .filter(|it| it.shown.patches == now.patches && it.shown.largest_part == now.largest_part)
     }
 
     fn has_changed(&self, now: &Shown) -> bool {

@@ -1,7 +1,6 @@
 //! Divides two merging tables into the scopes that are compared one by one, and sends the query for some of them.
 
 use super::step::{Comparing, WHOLE_TABLE};
-use crate::driver::rebuild::copy::queries;
 use crate::driver::rebuild::failure::{Failure, hidden_rows};
 use crate::driver::rebuild::port::{Comparison, Keys, Merging, Reading, RebuildPort};
 use crate::driver::rebuild::reader::Reader;
@@ -17,6 +16,10 @@ const ROWS_MAX: u64 = 32 << 20;
 const PARTS_MAX: usize = 256;
 /// After so many failures for lack of memory, GROUP BY takes the place of FINAL, because it can spill to disk.
 const HALVINGS_FOR_FINAL: u32 = 3;
+/// A query with GROUP BY takes a share of the keys with about so many rows in both tables together.
+const SHARE_ROWS: u64 = 256 << 20;
+/// Under inserts, a part up to this size may merge all the time.
+const SMALL_PART_BYTES: u64 = 16 << 20;
 /// A row that expires this soon may be gone from one of the tables.
 const EXPIRY_MARGIN_SECONDS: u64 = 3_600;
 
@@ -39,6 +42,8 @@ pub(super) struct Shown {
     /// It covers the watermarks, and the parts of both tables.
     pub(super) digest: Digest,
     pub(super) patches: u64,
+    /// The name of the target's largest part without the number of its mutation, unless that part is small.
+    pub(super) largest_part: Option<String>,
     pub(super) size: Size,
     pub(super) parts: usize,
     pub(super) candidate_rows: u64,
@@ -57,9 +62,9 @@ impl Scope {
 impl Shown {
     /// They are in the order of their groups.
     pub(super) fn all(step: &Comparing<'_, '_, impl RebuildPort>) -> Vec<Self> {
-        let (record, method, effort) = (&step.run.record, step.method, step.copy.pace.effort(None));
-        let groups_rows = method.mapping.new.merges_rows()
-            && (method.criteria.regroups || effort.halvings >= HALVINGS_FOR_FINAL);
+        let (record, method, halvings) = (&step.run.record, step.method, step.copy.pace.most_halvings);
+        let groups_rows =
+            method.mapping.new.merges_rows() && (method.criteria.regroups || halvings >= HALVINGS_FOR_FINAL);
         let mut all = Vec::new();
         for linked in record.all_linked().into_iter().filter(|_| !method.is_plain()) {
             let tables = step.copiers[linked.clone()].iter().flat_map(|it| [it.tables.old, it.tables.new]);
@@ -74,9 +79,10 @@ impl Shown {
                 let whole = Self::of(step, Scope { group: linked.start, partition, keys: None });
                 if groups_rows {
                     // The number of shares changes seldom while the table grows.
-                    let shares = queries(None, (whole.size.rows / 2).next_power_of_two(), effort).into_iter();
-                    let share = |keys| Scope { keys: Some(keys), ..whole.scope.clone() };
-                    all.extend(shares.map(|keys| Self { scope: share(keys), ..whole.clone() }));
+                    let shares = (whole.size.rows << halvings).div_ceil(SHARE_ROWS).next_power_of_two();
+                    let scope =
+                        |share| Scope { keys: Some(Keys::Share { share, shares }), ..whole.scope.clone() };
+                    all.extend((0..shares).map(|share| Self { scope: scope(share), ..whole.clone() }));
                 } else {
                     all.push(whole);
                 }
@@ -104,11 +110,14 @@ impl Shown {
             parts.new.extend(scope.parts(new));
             copied.push(ends);
         }
+        let largest =
+            parts.old.iter().max_by_key(|part| part.bytes).filter(|part| part.bytes > SMALL_PART_BYTES);
         Self {
             scope,
             copied,
             digest: digest.digest(),
             patches,
+            largest_part: largest.map(|part| Vec::from_iter(part.name.split('_').take(4)).join("_")),
             size: Size::of(parts.old.iter().chain(&parts.new).copied()),
             parts: parts.old.len() + parts.new.len(),
             candidate_rows: Size::of(parts.new.into_iter()).rows,

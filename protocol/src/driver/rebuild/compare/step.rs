@@ -48,10 +48,10 @@ impl<'a, 'r, P: RebuildPort> Comparing<'a, 'r, P> {
         method: &'a Method,
         copiers: &'a [Copier<'a>],
         copy: &'a mut CopyState,
-        synced_ms: u64,
     ) -> Self {
         let taken_ms = copiers.iter().map(|it| it.server.now_ms).min().unwrap_or(0);
-        Self { run, method, copiers, copy, as_of_ms: taken_ms.saturating_sub(run.now_ms() - synced_ms) }
+        let as_of_ms = taken_ms.saturating_sub(run.now_ms() - copy.synced_ms);
+        Self { run, method, copiers, copy, as_of_ms }
     }
 
     pub(super) fn is_paused(&self) -> bool {

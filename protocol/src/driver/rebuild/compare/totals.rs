@@ -53,10 +53,11 @@ impl Totals {
         Ok(if found.is_empty() { Progress::Equal } else { Progress::Different(found) })
     }
 
-    /// Sends one statement for each table that has unread parts.
+    /// Reads some more of each table that has unread parts.
     async fn read(&mut self, step: &mut Comparing<'_, '_, impl RebuildPort>) -> Step<Batch> {
         let (run, copiers) = (step.run, step.copiers);
         (0..copiers.len()).for_each(|at| _ = self.0.entry(at).or_default());
+        let max_rows = run.request.max_chunk_rows.filter(|_| !step.is_paused());
         let mut reads = Vec::new();
         for ((&at, group), copier) in self.0.iter_mut().zip(copiers) {
             let mut tables = sources(step.method, copier);
@@ -71,7 +72,7 @@ impl Totals {
             let effort = step.copy.pace.effort(shared);
             reads.extend(all.into_iter().map(|(sums, (method, table))| async move {
                 let reader = Reader { port: run.port, method, server: copier.server };
-                (at, table, sums.read(reader, table, run.record.started_seconds, effort).await)
+                (at, table, sums.read(&reader, table, run.record.started_seconds, max_rows, effort).await)
             }));
         }
         let mut all = Batch::Last;

@@ -86,7 +86,7 @@ pub(super) async fn scan(round: &mut Round<'_, '_, impl RebuildPort>, goals: &[E
 }
 
 /// The queries that cover the keys of so many new rows, or else those of all rows.
-pub(in crate::driver::rebuild) fn queries(new_rows: Option<u64>, all_rows: u64, effort: Effort) -> Vec<Keys> {
+pub(super) fn queries(new_rows: Option<u64>, all_rows: u64, effort: Effort) -> Vec<Keys> {
     if new_rows.is_some_and(|rows| rows <= FEW_ROWS >> effort.halvings) {
         return vec![Keys::OfNewRows];
     }

@@ -21,7 +21,6 @@ use crate::record::rebuild::{Group, Stage};
 use cleanup::Cleaner;
 pub(super) use cleanup::is_comparable;
 use history::Comparison;
-pub(super) use keys::queries;
 use merges::Merges;
 use numbering::Numbering;
 use pace::Pace;
@@ -39,6 +38,8 @@ pub(super) struct CopyState {
     tails: Vec<Tails>,
     /// The bytes that only the pause can copy, in the group that has the most of them.
     pub(super) tail_bytes: u64,
+    /// The copiers have all that happened before this time of the monotonic clock, because the last round has synced them.
+    pub(super) synced_ms: u64,
 }
 
 /// How a round has ended.
@@ -70,6 +71,7 @@ impl CopyState {
         {
             return Ok(RoundEnd::Behind);
         }
+        self.synced_ms = run.now_ms();
         let mut goals = fetch_committed(run, &first).await?;
         let snapshot = without_mutations(run, first).await?;
         let copiers = &Copier::all(&run.record, &snapshot)?;

@@ -32,6 +32,8 @@ const HEARTBEAT_MS_MIN: u64 = 1_000;
 #[derive(Debug, Clone, Default)]
 pub(in crate::driver::rebuild) struct Pace {
     effort: Effort,
+    /// Unlike the effort, this never recovers. The comparison loses its results whenever it changes.
+    pub(in crate::driver::rebuild) most_halvings: u32,
     /// How often a merge or a DELETE has replaced the part that is being sliced. Larger slices get through between two of them.
     pub(super) lost_slices: u32,
     /// These three count since the last chunk that was proved, or the last failure.
@@ -119,6 +121,7 @@ impl Pace {
             );
         }
         self.effort.halvings += u32::from(error.is_among(&TOO_LARGE));
+        self.most_halvings = self.most_halvings.max(self.effort.halvings);
         match retried(what, &server.label, error) {
             why if why.severity == Severity::Block || self.failures < FAILURES_MAX => why,
             _ => blocks.remedied(SEE_THE_LOG),
