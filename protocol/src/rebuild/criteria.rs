@@ -50,7 +50,7 @@ pub struct Aggregate {
     /// The aggregate function that gives this value.
     pub function: String,
     pub is_state: bool,
-    /// It is a sum or a count, which every lost row changes.
+    /// It is a sum or a count.
     pub adds_up: bool,
     /// How far two floats may differ, in parts per million. It is 0 for an exact value.
     pub error: u32,
@@ -63,7 +63,10 @@ impl Criteria {
         let has_another_version =
             old.merges_rows() && !mapping.is_same_argument(old.version(), new.version());
         let mut aggregates = Aggregate::all(new);
-        aggregates.retain(|it| is_copied(&it.column));
+        // Without Deduplication, and for rows that collapse, the scans rule out that identities are joined.
+        let joins = deduplicates && may_join && new.sign().is_none();
+        // A Float32 sum of many joined rows drifts beyond any tolerance.
+        aggregates.retain(|it| is_copied(&it.column) && (it.error <= 1 || !joins));
         let mut is_widened = false;
         for aggregate in &mut aggregates {
             let Some(origin) = mapping.origin(&aggregate.column) else { continue };
@@ -82,7 +85,7 @@ impl Criteria {
             Content::Row => false,
             Content::Presence => true,
             Content::Aggregates(all) => {
-                !all.iter().any(|it| it.adds_up)
+                !all.iter().any(|it| it.function == "countMerge")
                     && left_out.iter().any(|it| is_copied(it) && new.combines(it))
             }
         };
@@ -94,8 +97,7 @@ impl Criteria {
                 old: old.partition_key.clone(),
                 new: old.partition_key.iter().filter_map(|it| mapping.on_new(it)).collect(),
             },
-            // Without Deduplication, and for rows that collapse, the scans rule out that identities are joined.
-            regroups: is_widened || (deduplicates && may_join && new.sign().is_none()),
+            regroups: is_widened || joins,
             columns_left_out: left_out.iter().map(|it| it.name.clone()).collect(),
             needs_the_log,
             content,

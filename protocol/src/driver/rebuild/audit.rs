@@ -72,7 +72,7 @@ pub(super) async fn audit(
         // It takes inserts by now, so its parts cannot show what has happened to it just before the switch.
         Doubt::TheCandidate
     };
-    let hidden = hidden_change(run.port, record, record.unchecked_since_ms(), doubt).await?;
+    let hidden = hidden_change(run.port, record, &snapshot, record.unchecked_since_ms(), doubt).await?;
     late_rows = late_rows.or(hidden.map(|_| 0));
     run.record.query_log_missing = asks_the_log && !run.port.logs_queries().await?;
     run.record.late_blocks = late_blocks;

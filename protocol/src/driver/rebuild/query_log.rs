@@ -4,7 +4,7 @@ use super::failure::done;
 use super::port::{Logged, RebuildPort};
 use crate::admission::activity::{Inlets, altered};
 use crate::driver::ports::Catalog;
-use crate::observation::rebuild::SnapshotRequest;
+use crate::observation::rebuild::{SnapshotRequest, TableSnapshot};
 use crate::rebuild::writers::Writer;
 use crate::record::rebuild::Rebuild;
 use crate::sql::parse::TableName;
@@ -126,6 +126,7 @@ pub(super) enum Doubt {
 pub(super) async fn hidden_change(
     port: &impl RebuildPort,
     record: &Rebuild,
+    snapshot: &TableSnapshot,
     since_ms: u64,
     doubt: Doubt,
 ) -> Result<Option<String>, Finding> {
@@ -134,6 +135,11 @@ pub(super) async fn hidden_change(
     let copies_the_target = record.variant.backfill().is_none_or(|it| !it.kept.is_empty());
     let has_repeated_a_delete =
         record.groups.iter().flat_map(|it| it.copied.values()).any(|it| it.is_inferred);
+    // Other engines are copied in whole parts, so the block numbers of an attached one do not matter.
+    let mut tables =
+        snapshot.servers.iter().flat_map(|it| &it.tables).filter(|it| record.uuids.old.contains(&it.uuid));
+    let is_copied_by_blocks = tables
+        .any(|it| ["MergeTree", "ReplacingMergeTree"].contains(&it.engine.trim_start_matches("Replicated")));
     let is_hidden = |Logged { query, verb }: &Logged| {
         let alters = |table: &String| {
             altered(query).is_some_and(|it| it.database == names.database && it.table == *table)
@@ -144,7 +150,8 @@ pub(super) async fn hidden_change(
             // It may have changed some parts, whose new names the DELETE seemed to explain.
             "KILL MUTATION" => doubt == Doubt::TheCopy && has_repeated_a_delete,
             "POLICY" => doubt == Doubt::TheCopy,
-            "TO TABLE" | "RESTORE" => true,
+            "TO TABLE" | "RESTORE" => is_copied_by_blocks,
+            "ATTACH PART" | "ATTACH PARTITION" => is_copied_by_blocks && alters(&names.target),
             // No merge hides that all blocks of a partition are gone.
             "DROP PARTITION" | "DETACH PARTITION" | "TRUNCATE" => false,
             _ => alters(&names.target),

@@ -221,8 +221,14 @@ impl Steps {
     async fn follow_the_log(&mut self, run: &mut Run<'_, impl RebuildPort>, survey: &Survey) -> Step<()> {
         let (method, copiers) = (&survey.method, Copier::all(&run.record, &survey.snapshot)?);
         if method.needs_the_log() {
-            let hidden =
-                hidden_change(run.port, &run.record, run.record.unchecked_since_ms(), Doubt::TheCopy).await?;
+            let hidden = hidden_change(
+                run.port,
+                &run.record,
+                &survey.snapshot,
+                run.record.unchecked_since_ms(),
+                Doubt::TheCopy,
+            )
+            .await?;
             run.record.compared_ms = Some(survey.snapshot.taken_ms());
             let Some(verb) = hidden else { return Ok(()) };
             self.copy.cleaner.correct(
@@ -232,7 +238,8 @@ impl Steps {
                 void_all,
             )?;
         } else if let Some(since_ms) = self.comparer.relies_on_ms(run, method, &mut self.copy, &copiers)
-            && let Some(verb) = hidden_change(run.port, &run.record, since_ms, Doubt::TheCopy).await?
+            && let Some(verb) =
+                hidden_change(run.port, &run.record, &survey.snapshot, since_ms, Doubt::TheCopy).await?
         {
             self.comparer.partitions.outdate();
             let advice = "if that keeps coming, stop it until the switch";

@@ -33,11 +33,17 @@ pub(in crate::clickhouse) fn compare(method: &Method, query: &Merging) -> Sql {
     let mut differs = "sumIf(__sign * toInt64(__value), __counts) != 0".to_owned();
     let mut keys = names.clone();
     for (at, Aggregate { error, .. }) in floats(method).enumerate() {
+        // The tolerance has a floor, because amounts that cancel out leave different remainders.
         differs += &format!(
-            " OR abs(sumIf(__sign * __float{at}, __counts)) > sumIf(abs(__float{at}), __counts) * {error} / 2e6"
+            " OR abs(sumIf(__sign * __float{at}, __counts)) > (2 + sumIf(abs(__float{at}), __counts)) * {error} / 2e6"
         );
         let partitions = query.copied.values().map(Ends::len).max().unwrap_or(0);
         keys = format!("{names}, reinterpretAsUInt64(__key) % {}", FLOAT_GROUPS / partitions.max(1));
+    }
+    if query.keys.is_some() && !method.criteria.expiry.new.is_empty() {
+        // One table may still have an expiring row of a key, which the other has merged into a row that lasts.
+        keys = format!("{names}, __key");
+        differs = format!("min(__counts) AND ({differs})");
     }
     let compared = format!(
         "(SELECT {names}, countIf(__sign = 1 AND __counts) AS __equal, countIf(__sign = 1 AND NOT __counts) AS __skipped, \
@@ -207,12 +213,15 @@ impl Rows<'_> {
             }
         };
         let new = &self.method.mapping.new;
-        let is_removable = new.tombstone().map(|it| format!("{} != 0", self.own(it)));
-        let is_removable = is_removable.or(new.sign().map(|it| format!("{} != 1", self.own(it))));
-        let value = format!(
-            "multiIf({}, {REMOVABLE}, {expires}, {EXPIRING}, {hash})",
-            is_removable.as_deref().unwrap_or("0")
-        );
+        // FINAL shows a cancelling row that has not met its row only in a VersionedCollapsingMergeTree.
+        let cancelling = if self.method.mapping.old.family == Family::VersionedCollapsing {
+            "reinterpretAsUInt64(__key)".to_owned()
+        } else {
+            REMOVABLE.to_string()
+        };
+        let tombstone = new.tombstone().map(|it| format!("{} != 0, {REMOVABLE}, ", self.own(it)));
+        let special = tombstone.or(new.sign().map(|it| format!("{} != 1, {cancelling}, ", self.own(it))));
+        let value = format!("multiIf({expires}, {EXPIRING}, {}{hash})", special.unwrap_or_default());
         if self.query.keys.is_none() {
             return value;
         }

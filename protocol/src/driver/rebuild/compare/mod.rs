@@ -160,7 +160,7 @@ impl Comparer {
         for difference in std::mem::take(&mut self.found) {
             if self.differences >= DIFFERENCES_MAX {
                 let message = format!(
-                    "after {DIFFERENCES_MAX} copies, {difference}; the target is as it was, so stop what changes old rows or the candidate, and start again"
+                    "after {DIFFERENCES_MAX} copies, {difference}; the target is as it was, so stop the statements or TTL merges that change copied rows, and start again"
                 );
                 return Err(Stop::Fail(Rule::Y15.blocks(ErrorCode::RowCountMismatch, message)));
             }

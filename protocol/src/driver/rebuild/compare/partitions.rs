@@ -64,7 +64,13 @@ impl MergedPartitions {
             let differing = Partitions::from_iter(differing);
             // The newest parts of a busy table merge too often for a query to find all that a snapshot has shown.
             let has_seen_enough = unseen_rows * 100 <= batch.iter().map(|it| it.size.rows).sum();
-            if !has_seen_enough || (unseen_rows > 0 && !differing.is_empty() && self.tries < TRIES_MAX) {
+            let fits_the_pause = step.is_little(batch.iter().map(|it| it.size.bytes).sum());
+            if !has_seen_enough && fits_the_pause && !step.is_paused() {
+                // The pause compares every scope that has no result, and no insert disturbs it then.
+                batch.iter().for_each(|shown| _ = self.equal.remove(&shown.scope));
+                settled += batch.len();
+            } else if !has_seen_enough || (unseen_rows > 0 && !differing.is_empty() && self.tries < TRIES_MAX)
+            {
                 doubt = Some(&step.copiers[group].server.label);
             } else if differing.is_empty() {
                 batch.iter().for_each(|shown| self.accept(shown, &answer, step.as_of_ms));

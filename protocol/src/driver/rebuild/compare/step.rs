@@ -88,7 +88,7 @@ impl<'a, 'r, P: RebuildPort> Comparing<'a, 'r, P> {
 
 impl Difference {
     pub(super) fn of_rows(groups: Range<usize>, partitions: Partitions) -> Self {
-        Self { groups, partitions, what: "other rows in the candidate than in the target" }
+        Self { groups, partitions, what: "that the rows of the two tables differ" }
     }
 }
 

@@ -127,9 +127,9 @@ impl Totals {
         let results = results.iter().fold(Sum::default(), |total, it| total.plus(it.sum));
         let is_copied = uncopied(group, &copier.source).is_empty();
         let what = if results.hash != ledger.results.since(first_hour) {
-            "other totals in the candidate than the views have given"
+            "that the candidate differs from the output of the views"
         } else if is_copied && self.of_sources(step, at, first_hour)?.hash != ledger.fed.since(first_hour) {
-            "other rows in the sources than the views have got"
+            "that the sources differ from the input of the views"
         } else {
             return Some(Vec::new());
         };
